@@ -1,5 +1,7 @@
 #include "proto/record_codec.hpp"
 
+#include "storage/base/varint.hpp"
+
 #include <algorithm>
 #include <fmt/format.h>
 #include <google/protobuf/io/coded_stream.h>
@@ -21,6 +23,7 @@ constexpr std::uint32_t length_tag(std::uint32_t field) {
 
 // Field numbers of proto/cairn/v1/record.proto. All are below 16, so that every tag is one byte.
 constexpr std::uint32_t k_batch_records_tag = length_tag(1);
+constexpr std::uint32_t k_batch_skip_tag = 4U << 3 | WireFormatLite::WIRETYPE_VARINT;
 constexpr std::uint32_t k_record_value_tag = length_tag(1);
 constexpr std::uint32_t k_record_key_tag = length_tag(2);
 constexpr std::uint32_t k_record_headers_tag = length_tag(3);
@@ -338,17 +341,26 @@ bool batch_reader::fail(std::string_view what) {
   return false;
 }
 
-bool batch_reader::next_encoded(byte_span& encoded) {
+bool batch_reader::next_encoded(byte_span& encoded, std::uint64_t stop) {
   if (!failed_.ok()) return false;
   field_reader in(rest_, k_batch_depth);
   while (const auto tag = in.tag()) {
-    if (tag != k_batch_records_tag) {
+    if (tag == k_batch_records_tag) [[likely]] {
+      if (!in.block(encoded)) return fail("the record ends after the batch");
+      rest_ = rest_.subspan(in.position());
+      return true;
+    }
+    if (tag != k_batch_skip_tag) {
       if (!in.skip_field(tag)) return fail("unknown field is cut off");
       continue;
     }
-    if (!in.block(encoded)) return fail("the record ends after the batch");
+    std::uint64_t count = 0;
+    if (!in.varint(count) || count > UINT32_MAX || position_ + count > UINT32_MAX)
+      return fail("invalid skip");
+    position_ += count;
+    if (position_ < stop) continue;
     rest_ = rest_.subspan(in.position());
-    return true;
+    return false;
   }
   if (!in.at_end()) return fail("no valid field tag");
   rest_ = {};
@@ -369,9 +381,9 @@ bool batch_reader::next(record_view& record) {
 
 bool batch_reader::skip(std::uint64_t count) {
   byte_span encoded;
-  for (std::uint64_t i = 0; i < count; ++i) {
-    if (!next_encoded(encoded)) return false;
-    ++position_;
+  const std::uint64_t stop = position_ + std::min(count, UINT64_MAX - position_);
+  for (; position_ < stop; ++position_) {
+    if (!next_encoded(encoded, stop)) return position_ >= stop;
   }
   return true;
 }
@@ -430,7 +442,59 @@ result<std::uint32_t> count_records(byte_span payload) {
   while (reader.next(record)) {
   }
   if (!reader.ok()) return reader.failure();
+  if (reader.position() > UINT32_MAX)
+    return error{errc::corruption, "a batch has too many offsets"};
   return static_cast<std::uint32_t>(reader.position());
+}
+
+void put_skip(std::string& batch, std::uint64_t count) {
+  if (count != 0) put_numbers(batch, k_batch_skip_tag, count);
+}
+
+result<std::uint32_t> remove_records(
+    shared_bytes& payload,
+    const std::function<bool(std::uint64_t, const record_view&)>& is_removed) {
+  batch_reader reader(payload.span());
+  std::optional<std::string> rest;  // from the first removal on
+  std::size_t same_bytes = 0;       // up to the last record before that
+  std::uint64_t kept_to = 0;
+  std::uint32_t kept = 0;
+  record_view record;
+  for (byte_span encoded; reader.next(encoded);) {
+    const std::uint64_t place = reader.position() - 1;
+    if (!decode_record(encoded, record))
+      return error{errc::corruption, fmt::format("record {} of a batch is malformed", place)};
+    if (is_removed(place, record)) {
+      if (!rest) rest.emplace(payload.text().substr(0, same_bytes));
+      continue;
+    }
+    if (rest) {
+      put_skip(*rest, place - kept_to);
+      put_numbers(*rest, k_batch_records_tag);
+      put_text(*rest, as_text(encoded));
+    } else {
+      same_bytes = payload.size() - reader.rest().size();
+    }
+    kept_to = place + 1;
+    ++kept;
+  }
+  if (!reader.ok()) return reader.failure();
+  if (!rest) return kept;
+  put_skip(*rest, reader.position() - kept_to);
+  CAIRN_CHECK(rest->size() <= payload.size(), "a skip is larger than its records");
+  payload = shared_bytes::from(*std::move(rest));
+  return kept;
+}
+
+bool drop_front(shared_bytes& payload, std::uint64_t count) {
+  batch_reader reader(payload.span());
+  if (!reader.skip(count)) return false;
+  const byte_span rest = reader.rest();
+  std::string front;
+  put_skip(front, reader.position() - count);
+  payload = front.empty() ? payload.slice(payload.size() - rest.size(), rest.size())
+                          : shared_bytes::from(std::move(front += as_text(rest)));
+  return true;
 }
 
 }  // namespace cairn::proto

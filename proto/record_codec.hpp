@@ -5,15 +5,19 @@
 //
 // Wire format: https://protobuf.dev/programming-guides/encoding. Unknown fields are skipped. If a
 // field occurs twice, the last one wins, as in the generated classes.
+//
+// A stored batch may have *skips* between its records: field 4, a count of removed offsets.
 
 #include "storage/base/bytes.hpp"
 #include "storage/base/result.hpp"
 
 #include <cstdint>
+#include <functional>
 #include <iterator>
 #include <memory>
 #include <optional>
 #include <span>
+#include <string>
 #include <string_view>
 
 namespace cairn::proto {
@@ -166,21 +170,22 @@ public:
     return true;
   }
 
-  /// Skips `count` records, looking only at their lengths. False when there are fewer, or
-  /// when the batch is malformed.
+  /// Passes `count` offsets, looking only at lengths. If they end inside a skip, it passes all of
+  /// that: see position(). False when there are fewer, or when the batch is malformed.
   [[nodiscard]] bool skip(std::uint64_t count);
 
-  /// Number of records read or skipped so far.
+  /// Offsets passed so far, with removed ones. The record from next() is at position() - 1.
   [[nodiscard]] std::uint64_t position() const { return position_; }
 
-  /// The remaining records, as a batch.
+  /// The remaining records, as a batch that starts at position().
   [[nodiscard]] byte_span rest() const { return rest_; }
   [[nodiscard]] bool ok() const { return failed_.ok(); }
   /// corruption. @pre `!ok()`.
   [[nodiscard]] const error& failure() const { return failed_.error(); }
 
 private:
-  [[nodiscard]] bool next_encoded(byte_span& encoded);
+  /// Also false if a skip reaches position `stop`.
+  [[nodiscard]] bool next_encoded(byte_span& encoded, std::uint64_t stop = UINT64_MAX);
   bool fail(std::string_view what);
 
   const std::byte* begin_ = nullptr;
@@ -192,7 +197,20 @@ private:
 /// Decodes one serialized cairn.v1.Record. False when it is malformed.
 [[nodiscard]] bool decode_record(byte_span encoded, record_view& record);
 
-/// Checks every record of `payload`. Returns their number. corruption.
+/// Checks every record of `payload`. Returns the number of offsets. corruption.
 [[nodiscard]] result<std::uint32_t> count_records(byte_span payload);
+
+/// Appends a skip to a batch, unless `count` is 0. A batch has fewer than 2^32 offsets.
+void put_skip(std::string& batch, std::uint64_t count);
+
+/// Replaces the records for which `is_removed(place, record)` is true with skips. `place` counts
+/// offsets from 0. The payload never grows, and is not copied if all stay. Returns how many records
+/// are left. corruption: it is malformed, and unchanged.
+[[nodiscard]] result<std::uint32_t> remove_records(
+    shared_bytes& payload,
+    const std::function<bool(std::uint64_t, const record_view&)>& is_removed);
+
+/// Cuts off exactly `count` offsets. False: it has fewer or is malformed, and is unchanged.
+[[nodiscard]] bool drop_front(shared_bytes& payload, std::uint64_t count);
 
 }  // namespace cairn::proto

@@ -34,9 +34,9 @@ bool readers_use_old_packs(const stream_state& state,
 /// none out of order fits. A log that has gone another way has other records there, but at other
 /// times.
 bool take_place_in(v1::PackRow& lost, const storage::run& r) {
-  const bool fits = r.position >= lost.begin() && r.position + r.count <= lost.end() &&
+  const bool fits = r.position >= lost.begin() && r.end_position() <= lost.end() &&
                     r.time_ms >= lost.first_ms() && r.time_ms <= lost.last_ms();
-  if (fits) lost.set_begin(r.position + r.count);
+  if (fits && !r.is_gap()) lost.set_begin(r.end_position());
   return fits;
 }
 

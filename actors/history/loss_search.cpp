@@ -27,12 +27,18 @@ std::string ask_for_trims(const trim_list& trims) {
                      fmt::join(parts, ", "));
 }
 
-void loss_search::look_at(const auto& runs) {
+void loss_search::look_at(const auto& runs, std::uint64_t end) {
   node_.with_state([&](const stream_state& state) {
-    for (const storage::run& r : runs) {
+    for (const storage::run& row : runs) {
+      storage::run r = row;
       if (r.position < next_) continue;
+      // Readers find the rest of this gap through the next table, so only its start counts here.
+      if (r.position >= end) {
+        r.count = r.gap_span = 0;
+        r.position = end;
+      }
       follow(state, r);
-      next_ = r.position + r.count;
+      next_ = r.end_position();
       is_in_loss_ = false;
     }
   });
@@ -53,7 +59,7 @@ result<bool> loss_search::advance() {
   for (; scan.next(); next_ = scan.position()) {
     // The scan leaves out what a new pack has taken meanwhile.
     if (node_.history(&history_table::object_after, next_)) return false;
-    look_at(scan.runs());
+    look_at(scan.runs(), scan.position());
   }
   if (!scan.outcome()) return scan.outcome().error();
   conclude();
@@ -76,7 +82,7 @@ status loss_search::look_at_pack(const v1::PackRow& pack) {
   if (seen && has_begun_) {
     live_scan scan = node_.scan_of(pack);
     while (scan.next())
-      look_at(scan.runs_with_dead());
+      look_at(scan.runs_with_dead(), scan.position());
     seen = scan.outcome();
   }
   if (!seen && seen.code() != errc::not_found) return seen;
@@ -119,10 +125,11 @@ void loss_search::follow(const stream_state& state, const storage::run& r) {
   if (s == nullptr) return;
   const storage::run_floor floor = state.floor_of(*s);
   trail& now = trails_[s->id];
-  const trail before = std::exchange(now, {r.offset + r.count, r.position + r.count, now.intact});
+  const trail before =
+      std::exchange(now, {std::max(now.next_offset, r.end_offset()), r.end_position(), now.intact});
   if (!floor.keeps(r)) return;  // `r` may be empty, and still show a loss before it
   const live_range live = liveness(state).of(r);
-  now.intact += live.end - live.first;
+  if (live) now.intact += live.end - live.first;
   const std::uint64_t first = std::max(before.next_offset, floor.offset);
   if (r.offset <= first || r.bytes_before <= floor.bytes || r.previous < floor.position) return;
 

@@ -56,7 +56,7 @@ private:
   void start_over();
   [[nodiscard]] status look_at_pack(const v1::PackRow& pack);
   void look_at_newest_runs();
-  void look_at(const auto& runs);
+  void look_at(const auto& runs, std::uint64_t end);
   /// Notes what is lost between `r` and the last run of its stream that was seen.
   void follow(const stream_state& state, const storage::run& r);
   void conclude();

@@ -95,7 +95,8 @@ result<bool> loss_watch::scan_for_holes() {
     node_.with_state([&](const stream_state& state) {
       for (const live_run& r : scan.runs()) {
         // The pack may have been replaced since the last step, and the run may have died.
-        if (r.position >= next_ && liveness(state).of(r)) hole_search_->add(state, r, true);
+        if (r.position >= next_ && liveness(state).of(r).needs_row())
+          hole_search_->add(state, r, true);
       }
     });
   }

@@ -7,7 +7,13 @@ status upload_survey::extend(const applied_streams& streams, std::uint64_t end,
   live_scan scan(streams, end_, end);
   for (; !is_full_ && scan.next(); end_ = scan.position()) {
     for (const live_run& r : scan.runs()) {
+      if (r.position >= scan.position()) continue;  // a gap row that a later step has too
       if (r.time_ms > newest_ms) return {};
+      if (r.is_gap()) {  // no pack can end after it, so a later call may meet it again
+        bytes_ = std::max<std::uint64_t>(bytes_, k_pack_row_bytes);
+        oldest_ms_ = std::min(oldest_ms_, r.time_ms);
+        continue;
+      }
       is_full_ = limits_.span_ms != 0 && bytes_ > 0 && r.time_ms > oldest_ms_ + limits_.span_ms;
       if (is_full_) return {};
       end_ = r.position + r.count;

@@ -1,6 +1,8 @@
 #include "actors/streams/applied_streams.hpp"
 
+#include "actors/state/compaction_table.hpp"
 #include "actors/state/group_table.hpp"
+#include "actors/state/transaction_table.hpp"
 #include "actors/state/history_table.hpp"
 #include "actors/state/stream_state.hpp"
 #include "actors/state/subscription_table.hpp"
@@ -103,6 +105,11 @@ std::vector<std::string> applied_streams::take_expired_groups(const expiry_time&
   return state_->groups().take_expired(now);
 }
 
+std::vector<std::string> applied_streams::take_expired_transactions(const expiry_time& now) {
+  const std::lock_guard lock(mutex_);
+  return state_->transactions().take_expired(now);
+}
+
 void applied_streams::note_read(std::string_view stream, unix_ms settled_ms) {
   const std::lock_guard lock(mutex_);
   state_->note_read(stream, settled_ms);
@@ -152,6 +159,10 @@ void applied_streams::set_over_cap_below(record_offset position, std::uint64_t c
 std::shared_ptr<const run_tables> applied_streams::tables() const {
   const std::lock_guard lock(mutex_);
   return tables_;
+}
+
+bool applied_streams::is_stale(const stream_state& state) const {
+  return files_round_ < state.compaction().finished_round();
 }
 
 streams_summary applied_streams::summary() const {

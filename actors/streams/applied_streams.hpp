@@ -100,6 +100,8 @@ public:
                                                          unix_ms leads_since_ms);
   /// See group_table::take_expired().
   [[nodiscard]] std::vector<std::string> take_expired_groups(const expiry_time& now);
+  /// See transaction_table::take_expired().
+  [[nodiscard]] std::vector<std::string> take_expired_transactions(const expiry_time& now);
   void note_read(std::string_view stream, unix_ms settled_ms);
   [[nodiscard]] subscription_tasks find_tasks(unix_ms log_ms, const lease_grace& grace);
 
@@ -150,6 +152,13 @@ public:
   /// the live records alone have exceeded it, without those of spared topics.
   [[nodiscard]] record_offset over_cap_below() const { return over_cap_below_; }
 
+  /// See manifest::round.
+  void set_files_round(std::uint64_t round) { files_round_ = round; }
+  [[nodiscard]] std::uint64_t files_round() const { return files_round_; }
+  /// True if the files have missed a finished round. They may have aborted or deleted records that
+  /// the state no longer hides. Call it inside with_state().
+  [[nodiscard]] bool is_stale(const stream_state& state) const;
+
   /// For the history_keeper: this node and a majority have read all packs below this position.
   void confirm_to(record_offset position) { confirmed_to_ = position; }
   [[nodiscard]] record_offset confirmed_to() const { return confirmed_to_; }
@@ -184,6 +193,7 @@ private:
   const std::uint64_t checkpoint_bytes_;
   const member_flags own_flags_;
   std::atomic<std::uint64_t> settings_changes_ = 0;
+  std::atomic<std::uint64_t> files_round_ = 0;
   std::atomic<bool> log_recycles_ = false;
   std::atomic<bool> checkpoint_due_ = false;
   std::atomic<bool> may_limit_records_ = false;  // see stream_state

@@ -61,6 +61,7 @@ stream_effects stream_store::work() {
   }
   eraser_.look();
   drive_copy();  // one that gives up leaves this turn to the others
+  repair_.look();
   const upkeep_facts last = take_turn();
   // Also after a failure, new files get their second copies before those that they replace go.
   if (store_.writable && files_.is_committed() && files_.has_obsolete() &&
@@ -88,6 +89,7 @@ upkeep_facts stream_store::facts() const {
   const bool makes_room = !now.copying && room_.is_due();  // only saved runs can be replaced
   if (repair_.next_table()) now[job::repair] = 0;
   if (makes_room || cleaner_.needs_checkpoint() || checkpoints_.is_due()) now[job::checkpoint] = 0;
+  if (repair_.needs_checkpoint()) now[job::checkpoint] = 0;
   if (!files_.is_committed()) now[job::commit] = 0;
   now[job::second_copies] = scrubber_.copies_due_ns();
   if (makes_room) now[job::make_room] = 0;
@@ -201,8 +203,8 @@ bool stream_store::is_idle() const {
   // A disk that is nearly full gets no second copies.
   const std::uint64_t copies_ns = now[upkeep_job::second_copies];
   if (copies_ns == 0 || (copies_ns != k_never_ns && !store_.space().is_short)) return false;
-  return !files_.has_obsolete() && store_.settings == store_.streams->settings() &&
-         eraser_.is_idle() && cleaner_.is_idle();
+  return !files_.has_obsolete() && !store_.is_stale() &&
+         store_.settings == store_.streams->settings() && eraser_.is_idle() && cleaner_.is_idle();
 }
 
 copy_receiver* stream_store::running_copy() {
@@ -261,6 +263,7 @@ void stream_store::clean_past(record_offset position) {
 }
 
 std::string stream_store::why_unready() const {
+  if (store_.is_stale()) return "this node has missed a compaction, and is replacing its files";
   const bool lacks_packs = files_.content().local_from != 0 && store_.counts.history.lacks_target;
   return lacks_packs ? k_no_history_target : catch_up_.why_behind();
 }

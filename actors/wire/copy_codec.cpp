@@ -38,6 +38,7 @@ envelope_parts encode_copy(const copy_answer& answer) {
   head.set_compressed(answer.compressed);
   head.set_saved_bytes(answer.saved_bytes);
   head.set_local_from(answer.local_from);
+  head.set_round(answer.round);
   return {peer_kind::copy_answer, peer_lane::bulk, head_bytes(head), answer.piece};
 }
 
@@ -72,7 +73,8 @@ result<copy_answer> decode_copy_answer(const shared_bytes& head, const shared_by
                      from.origin(),
                      from.compressed(),
                      from.saved_bytes(),
-                     from.local_from()};
+                     from.local_from(),
+                     from.round()};
 }
 
 }  // namespace cairn::wire

@@ -49,6 +49,7 @@ struct copy_answer {
   bool compressed = false;
   std::uint64_t saved_bytes = 0;  ///< with `sizes`: how much less than `end` they take there
   std::uint64_t local_from = 0;   ///< runs below this position are in the bucket, and left out
+  std::uint64_t round = 0;        ///< of compaction; the sender's files have passed it
 };
 
 [[nodiscard]] envelope_parts encode_copy(const copy_request& request);

@@ -6,7 +6,8 @@
 #include "actors/cluster/roster.hpp"
 #include "actors/replica/announced_flags.hpp"
 #include "actors/replica/log_store.hpp"
-#include "actors/streams/files/stream_files.hpp"
+#include "actors/state/stream_state.hpp"
+#include "actors/streams/files/file_set.hpp"
 #include "actors/streams/live/stream_holes.hpp"
 #include "actors/streams/stream_store.hpp"
 #include "apps/cairnd/node.hpp"
@@ -68,13 +69,15 @@ result<remains> read_remains(actors::log_store& store) {
   }
   auto holes = actors::find_holes(*store.streams(), store.log().start().next_offset);
   if (!holes && holes.code() != errc::corruption) return holes.error();  // see print_damage()
+  const bool is_stale = store.streams()->with_state(
+      [&](const auto& state, const auto&) { return store.streams()->is_stale(state); });
   return remains{.members = *members,
                  .context = *context,
                  .last = {boot->last, store.log().last_term()},
                  .next_position = boot->next_offset,
                  .last_ms = boot->last_timestamp_ms,
                  .unconfirmed_count = streams->unapplied.size(),
-                 .half_filled = boot->last < streams->store->whole_at(),
+                 .half_filled = boot->last < streams->store->whole_at() || is_stale,
                  .holes = holes ? *std::move(holes) : decltype(remains::holes){},
                  .settings = store.streams()->report_settings().set};
 }
@@ -94,7 +97,17 @@ status check_holes(const std::string& path, const remains& found, bool accepted)
           path, found.holes.empty() ? "may have" : "has")};
 }
 
-result<remains> find_remains(storage::env& env, const data_directory& data) {
+status end_gaps_with_log(storage::env& env, actors::log_store& store) {
+  actors::file_set files(env, store.config().directory);
+  const auto saved = files.read();
+  if (!saved) return saved.error();
+  files.resume(*saved);
+  return store.streams()->with_state(
+      [&](const auto& state, const auto&) { return actors::shorten_gaps(files, state); });
+}
+
+result<remains> find_remains(storage::env& env, const data_directory& data,
+                             bool ends_gaps = false) {
   actors::log_store_config config;
   config.directory = data.log_path(config.name);
   storage::recovery_report report;
@@ -103,6 +116,9 @@ result<remains> find_remains(storage::env& env, const data_directory& data) {
       std::make_shared<actors::log_observer>(), report);
   if (!store) return store.error();
   auto found = read_remains(**store);
+  if (found && ends_gaps) {
+    if (auto ended = end_gaps_with_log(env, **store); !ended) found = ended.error();
+  }
   if (auto closed = (*store)->close(); found && !closed) return closed.error();
   return found;
 }
@@ -251,6 +267,9 @@ status recover_directory(const std::string& path, const std::string& confirmatio
                  fmt::format("--confirm {}: wrong code for the current log in {}; run the command "
                              "without --confirm first",
                              confirmation, path)};
+  }
+  if (found->half_filled) {
+    if (const auto again = find_remains(*env, *data, true); !again) return again.error();
   }
   if (auto begun = data->begin_recovery(); !begun) return begun;
   print_next_steps(data->identity());

@@ -102,6 +102,7 @@ std::uint64_t compressed_blocks_of(std::span<const run> runs) {
   std::uint64_t blocks = 0;
   std::uint64_t last_start = UINT64_MAX;
   for (const run& r : runs) {
+    if (r.is_gap()) continue;
     const std::uint64_t start = r.at >> k_place_bits;
     blocks +=
         (start == last_start ? 0 : 1) + ((r.at & k_place_mask) + r.size) / k_compressed_block_bytes;

@@ -55,22 +55,33 @@ status memory_run_table::find(std::uint64_t stream, const run_floor& from, std::
 
 status memory_run_table::scan(std::uint64_t position, std::uint64_t time_ms, std::size_t count_max,
                               bool, std::vector<run>& to) const {
+  collect(position, time_ms, count_max, false, to);
+  return {};
+}
+
+status memory_run_table::scan_rows(std::uint64_t position, std::size_t count_max,
+                                   std::vector<run>& to) const {
+  collect(position, 0, count_max, true, to);
+  return {};
+}
+
+void memory_run_table::collect(std::uint64_t position, std::uint64_t time_ms, std::size_t count_max,
+                               bool with_gaps, std::vector<run>& to) const {
   const std::lock_guard lock(mutex_);
   const auto is_before = [&](const run& r) {
-    return r.position + r.count <= position || (by_time_ && r.time_ms < time_ms);
+    return r.end_position() <= position || (by_time_ && r.time_ms < time_ms);
   };
   const auto chunk = std::ranges::partition_point(
       chunks_, [&](const auto& runs) { return is_before(runs.back()); });
-  if (chunk == chunks_.end()) return {};
+  if (chunk == chunks_.end()) return;
   auto row =
       static_cast<std::size_t>(chunk - chunks_.begin()) * k_chunk_runs +
       static_cast<std::size_t>(std::ranges::partition_point(*chunk, is_before) - chunk->begin());
   for (; row < size_ && count_max > 0; ++row) {
-    if ((*this)[row].time_ms < time_ms) continue;
+    if ((*this)[row].time_ms < time_ms || (!with_gaps && (*this)[row].is_gap())) continue;
     to.push_back((*this)[row]);
     --count_max;
   }
-  return {};
 }
 
 }  // namespace cairn::storage

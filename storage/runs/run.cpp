@@ -10,26 +10,32 @@ constexpr std::array k_run_fields{&run::stream,   &run::offset,       &run::coun
                                   &run::previous, &run::bytes_before, &run::time_ms, &run::term,
                                   &run::index,    &run::at,           &run::size,    &run::cut};
 
+// A plain list has these only after the mark. It is a zero in two bytes, which no number is.
+constexpr std::array k_wide_fields{&run::removed_bytes, &run::gap_span, &run::producer_ms};
+constexpr std::string_view k_wide_mark("\x80\x00", 2);
+
 // Small negative differences become small numbers.
 std::uint64_t zigzag(std::uint64_t difference) {
   return (difference << 1) ^ (0 - (difference >> 63));
 }
 
 // Those that are most often wrongly predicted come first, so that their bits fit in one byte.
-constexpr std::array k_compact_fields{
-    &run::stream, &run::size,     &run::offset, &run::previous, &run::bytes_before, &run::time_ms,
-    &run::index,  &run::position, &run::at,     &run::count,    &run::term,         &run::cut};
+constexpr std::array k_compact_fields{&run::stream,      &run::size,          &run::offset,
+                                      &run::previous,    &run::bytes_before,  &run::time_ms,
+                                      &run::index,       &run::position,      &run::at,
+                                      &run::count,       &run::term,          &run::cut,
+                                      &run::producer_ms, &run::removed_bytes, &run::gap_span};
 
 run predict(const run& before, std::uint64_t stream) {
   run r = before;
-  r.position += before.count;
+  r.position = before.end_position();
   r.at += before.size;
-  r.cut = 0;
+  r.cut = r.removed_bytes = r.gap_span = 0;
   r.checksum = 0;
   if (stream != before.stream) return r;
   r.offset += before.count;
   r.previous = before.position;
-  r.bytes_before += before.size;
+  r.bytes_before = before.end_bytes();
   return r;
 }
 
@@ -74,24 +80,36 @@ bool decode_compact(std::string_view bytes, std::vector<run>& to) {
 
 void encode_runs(std::string& to, std::span<const run> runs, run_coding coding) {
   if (coding == run_coding::compact) return encode_compact(to, runs);
+  const bool is_wide = std::ranges::any_of(
+      runs, [](const run& r) { return (r.removed_bytes | r.gap_span | r.producer_ms) != 0; });
+  if (is_wide) to += k_wide_mark;
   run before;
   for (const run& r : runs) {
     std::apply([&](auto... field) { put_numbers(to, zigzag(r.*field - before.*field)...); },
                k_run_fields);
-    put_fixed(to, r.checksum);
+    if (is_wide) {
+      for (const auto field : k_wide_fields)
+        put_numbers(to, zigzag(r.*field - before.*field));
+    }
+    if (!r.is_gap()) put_fixed(to, r.checksum);
     before = r;
   }
 }
 
 bool decode_runs(std::string_view bytes, std::vector<run>& to, run_coding coding) {
   if (coding == run_coding::compact) return decode_compact(bytes, to);
-  varint_reader from(bytes);
+  const bool is_wide = bytes.starts_with(k_wide_mark);
+  varint_reader from(bytes.substr(is_wide ? k_wide_mark.size() : 0));
   for (run r; !from.empty(); to.push_back(r)) {
-    for (const auto field : k_run_fields) {
-      const std::uint64_t coded = from.number();
-      r.*field += (coded >> 1) ^ (0 - (coded & 1));
-    }
-    r.checksum = from.fixed<std::uint32_t>();
+    const auto read = [&](const auto& fields) {
+      for (const auto field : fields) {
+        const std::uint64_t coded = from.number();
+        r.*field += (coded >> 1) ^ (0 - (coded & 1));
+      }
+    };
+    read(k_run_fields);
+    if (is_wide) read(k_wide_fields);
+    r.checksum = r.is_gap() ? 0 : from.fixed<std::uint32_t>();
   }
   return from.ok();
 }

@@ -46,7 +46,8 @@ std::string encode_any_table(const Runs& runs, std::uint64_t at, run_file_info& 
   for (std::size_t i = 0; i < runs.size(); ++i) {
     const run& r = runs[i];
     order.emplace_back(r.stream, &r);
-    info.run_bytes += r.size;
+    info.run_bytes += r.stored_bytes();
+    info.gap_span = std::max(info.gap_span, r.gap_span);
     if (r.time_ms < info.last_ms) info.first_ms = 0;
     info.last_ms = std::max(info.last_ms, r.time_ms);
   }
@@ -148,14 +149,14 @@ result<std::shared_ptr<const run_file::block_list>> run_file::blocks(bool cached
 // The wanted runs are consecutive: those for which neither `before` nor `after` is true.
 template <class Before, class After>
 status run_file::search(bool by_stream, Before before, After after, std::size_t count_max,
-                        bool cached_only, std::vector<run>& to) const {
+                        bool cached_only, std::vector<run>& to, bool with_gaps) const {
   const auto list = blocks(cached_only);
   if (!list) return list.error();
   const std::size_t half = (*list)->firsts.size() / 2;
   const auto firsts = std::span((*list)->firsts).subspan(by_stream ? half : 0, half);
   const auto starts = std::span((*list)->starts).subspan(by_stream ? half : 0);
   auto i = static_cast<std::size_t>(std::ranges::partition_point(firsts, before) - firsts.begin());
-  if (i == 0 && count_max == 1 && half > 0) {
+  if (i == 0 && count_max == 1 && half > 0 && (with_gaps || !firsts[0].is_gap())) {
     if (!after(firsts[0])) to.push_back(firsts[0]);
     return {};
   }
@@ -169,7 +170,7 @@ status run_file::search(bool by_stream, Before before, After after, std::size_t 
     if (!decode(bytes->text(), block) || block.empty() || block[0] != firsts[i])
       return file.damage(starts[i]);
     for (const run& r : block) {
-      if (before(r) || after(r)) continue;
+      if (before(r) || after(r) || (!with_gaps && r.is_gap())) continue;
       to.push_back(r);
       if (--count_max == 0) return {};
     }
@@ -196,17 +197,24 @@ status run_file::scan(std::uint64_t position, std::uint64_t time_ms, std::size_t
     if (auto found = scan(position, 0, 16 * k_block_runs, false, some); !found || some.empty())
       return found;
     for (const run& r : some) {
-      position = r.position + r.count;
+      position = r.end_position();
       if (r.time_ms < time_ms) continue;
       to.push_back(r);
       if (--count_max == 0) return {};
     }
   }
   const auto before = [&](const run& r) {
-    return r.position + r.count <= position || r.time_ms < time_ms;
+    return r.end_position() <= position || r.time_ms < time_ms;
   };
   const auto never = [](const run&) { return false; };
-  return search(false, before, never, count_max, cached_only, to);
+  return search(false, before, never, count_max, cached_only, to, false);
+}
+
+status run_file::scan_rows(std::uint64_t position, std::size_t count_max,
+                           std::vector<run>& to) const {
+  const auto before = [&](const run& r) { return r.end_position() <= position; };
+  const auto never = [](const run&) { return false; };
+  return search(false, before, never, count_max, false, to);
 }
 
 status run_file::read(std::span<const run> runs, bool cached_only,
@@ -218,6 +226,11 @@ status run_file::read(std::span<const run> runs, bool cached_only,
     return runs.empty() ? status() : read_compressed(file, info, runs, to);
   }
   while (!runs.empty()) {
+    if (runs[0].is_gap()) {
+      to.emplace_back();
+      runs = runs.subspan(1);
+      continue;
+    }
     const std::uint64_t start = runs[0].at;
     std::uint64_t end = start;
     std::size_t count = 0;
@@ -229,7 +242,7 @@ status run_file::read(std::span<const run> runs, bool cached_only,
     if (!bytes) return bytes.error();
     for (const run& r : runs.first(count)) {
       shared_bytes one = bytes->slice(r.at - start, r.size);
-      if (checksum32(one.span()) != r.checksum) return file.damage(r.at);
+      if (!r.is_gap() && checksum32(one.span()) != r.checksum) return file.damage(r.at);
       to.push_back(std::move(one));
     }
     runs = runs.subspan(count);

@@ -20,14 +20,18 @@ public:
   explicit run_table(std::uint64_t first_position) : begin(first_position) {}
   virtual ~run_table() = default;
 
-  /// Appends the first `count_max` runs of `stream` that `from` keeps.
+  /// Appends the first `count_max` runs of `stream` that `from` keeps, with gap rows.
   [[nodiscard]] virtual status find(std::uint64_t stream, const run_floor& from,
                                     std::size_t count_max, bool cached_only,
                                     std::vector<run>& to) const = 0;
   /// Appends the first `count_max` runs that end after `position` and are not older than `time_ms`.
+  /// Leaves out gap rows.
   [[nodiscard]] virtual status scan(std::uint64_t position, std::uint64_t time_ms,
                                     std::size_t count_max, bool cached_only,
                                     std::vector<run>& to) const = 0;
+  /// The same with gap rows. The last ones may have positions after the table's end.
+  [[nodiscard]] virtual status scan_rows(std::uint64_t position, std::size_t count_max,
+                                         std::vector<run>& to) const = 0;
 
   const std::uint64_t begin;
 };
@@ -53,10 +57,15 @@ public:
               std::vector<run>& to) const override;
   status scan(std::uint64_t position, std::uint64_t time_ms, std::size_t count_max,
               bool cached_only, std::vector<run>& to) const override;
+  status scan_rows(std::uint64_t position, std::size_t count_max,
+                   std::vector<run>& to) const override;
 
 private:
   static constexpr std::size_t k_chunk_runs = 256;
   struct by_stream;
+
+  void collect(std::uint64_t position, std::uint64_t time_ms, std::size_t count_max, bool with_gaps,
+               std::vector<run>& to) const;
 
   mutable std::mutex mutex_;
   std::vector<std::vector<run>> chunks_;  // a single vector would copy all runs to grow
@@ -75,12 +84,13 @@ struct run_file_info {
   std::uint64_t file_bytes = 0;  ///< 0: no runs, and no file
   std::uint64_t directory_at = 0;
   std::uint64_t log_bytes = 0;         ///< of its entries; 0 if cleaned
-  std::uint64_t run_bytes = 0;         ///< sum of the runs' sizes
+  std::uint64_t run_bytes = 0;         ///< sum of the runs' stored_bytes()
   std::uint64_t void_bytes = 0;        ///< part of log_bytes that no reader will ever need
   std::uint64_t first_ms = 0;          ///< of the first run; 0 if the runs are not sorted by time
   std::uint64_t last_ms = 0;           ///< of the newest run
   std::uint64_t compressed_bytes = 0;  ///< of the blocks of records; 0: they are not compressed
   std::uint64_t run_count = 0;         ///< known only if compressed
+  std::uint64_t gap_span = 0;          ///< the largest of its rows; not known for a pack
 
   [[nodiscard]] std::string name() const;
   [[nodiscard]] std::uint64_t disk_bytes() const { return file_bytes + log_bytes; }
@@ -129,6 +139,8 @@ public:
               std::vector<run>& to) const override;
   status scan(std::uint64_t position, std::uint64_t time_ms, std::size_t count_max,
               bool cached_only, std::vector<run>& to) const override;
+  status scan_rows(std::uint64_t position, std::size_t count_max,
+                   std::vector<run>& to) const override;
   /// Appends the verified bytes of each run, and stops at the first failure. With `cached_only`, it
   /// also returns would_block if it had much to decompress. @pre info.cleaned; positions rise.
   [[nodiscard]] status read(std::span<const run> runs, bool cached_only,
@@ -159,7 +171,7 @@ private:
   [[nodiscard]] result<std::shared_ptr<const block_list>> blocks(bool cached_only) const;
   template <class Before, class After>
   [[nodiscard]] status search(bool by_stream, Before before, After after, std::size_t count_max,
-                              bool cached_only, std::vector<run>& to) const;
+                              bool cached_only, std::vector<run>& to, bool with_gaps = true) const;
 
   env& env_;
   mutable latest<block_list> directory_;

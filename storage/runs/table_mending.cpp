@@ -12,7 +12,7 @@ namespace cairn::storage {
 namespace {
 
 /// More than a block of runs can have. Bounds the search for the next block after damage.
-constexpr std::uint64_t k_runs_block_bytes_max = 8 * k_kib_bytes;
+constexpr std::uint64_t k_runs_block_bytes_max = 10 * k_kib_bytes;
 
 /// A file that cannot be opened counts as damaged, unless descriptors are short.
 status open_to_check(env& env, const std::string& path, file_remains& into) {
@@ -95,9 +95,9 @@ result<std::vector<run>> recover_runs(env& env, const run_file& table) {
   std::vector<run> runs;
   std::uint64_t run_bytes = 0;
   for (const auto& [position, r] : by_position) {
-    if (position < info.begin || position >= info.end) continue;
+    if (position < info.begin || r.first_position() >= info.end) continue;
     runs.push_back(r);
-    run_bytes += r.size;
+    run_bytes += r.stored_bytes();
   }
   // No run is empty, so the sum shows whether one is missing.
   if (run_bytes != info.run_bytes)

@@ -1,5 +1,6 @@
 // Run tables. First the input is the content of a table's blocks, with correct checksums: every use
 // ends with a result or an error. Then it says how to damage a good table, which must be mended.
+#include "proto/record_codec.hpp"
 #include "storage/runs/compressed_records.hpp"
 #include "storage/runs/table_mending.hpp"
 #include "storage/sim/sim_env.hpp"
@@ -31,6 +32,7 @@ void use_hostile_table(std::string_view input, bool compressed) {
   std::vector<run> runs;
   static_cast<void>(table.find(1, {.offset = 1}, 100, false, runs));
   static_cast<void>(table.scan(1, 0, 100, false, runs));
+  static_cast<void>(table.scan_rows(1, 100, runs));
   std::vector<shared_bytes> records;
   static_cast<void>(table.read(runs, false, records));
   static_cast<void>(table.read(std::array{run{.size = 16}}, true, records));
@@ -46,6 +48,10 @@ void mend_damaged_table(std::string_view input) {
   std::vector<run> runs(1 + from.number() % 200);
   for (std::uint64_t i = 0; i < runs.size(); ++i)
     runs[i] = {.stream = 1 + i % 3, .offset = i / 3, .count = 1, .position = i, .size = 1 + i};
+  for (std::size_t i = input.size() % 256; i < runs.size(); i += 5) {
+    runs[i].removed_bytes = std::exchange(runs[i].size, 0);
+    runs[i].gap_span = 1 + i / 2;
+  }
   storage::run_file_info info{.number = 1, .end = runs.size()};
   const std::string good = storage::encode_table(runs, 0, info);
   testing::sim_env env(1);
@@ -78,7 +84,8 @@ void compress_and_read(std::string_view input) {
   std::vector<std::string> texts;
   for (varint_reader from(input); !from.empty() && runs.size() < 100;) {
     run& r = runs.emplace_back(run{.count = 1, .position = runs.size()});
-    from.numbers(r.stream, r.offset, r.previous, r.bytes_before, r.time_ms, r.index, r.cut);
+    from.numbers(r.stream, r.offset, r.previous, r.bytes_before, r.time_ms, r.index, r.cut,
+                 r.removed_bytes, r.producer_ms);
     std::string& text = texts.emplace_back(from.text());
     text.resize(text.size() + 1 + from.number() % 70'000, 'x');
     r.size = text.size();
@@ -95,10 +102,39 @@ void compress_and_read(std::string_view input) {
               "runs or records have changed");
 }
 
+/// Whatever is read as rows must be written so that it reads the same.
+void code_again(std::string_view input, storage::run_coding coding) {
+  std::vector<run> runs;
+  if (!storage::decode_runs(input, runs, coding)) return;
+  std::string bytes;
+  storage::encode_runs(bytes, runs, coding);
+  std::vector<run> again;
+  CAIRN_CHECK(storage::decode_runs(bytes, again, coding) && again == runs, "rows have changed");
+}
+
+/// The input is a run's payload. Each second record is removed, and then its front.
+void remove_and_cut(std::string_view input) {
+  shared_bytes payload = shared_bytes::from(std::string(input));
+  const auto count = proto::count_records(payload.span());
+  const auto left =
+      proto::remove_records(payload, [](std::uint64_t i, const auto&) { return i % 2 == 0; });
+  if (!count) return;
+  proto::batch_reader reader(payload.span());
+  std::uint32_t seen = 0;
+  for (byte_span record; reader.next(record); ++seen)
+    CAIRN_CHECK(reader.position() % 2 == 0, "a record has moved");
+  CAIRN_CHECK(left && seen == *left && proto::drop_front(payload, *count / 2) &&
+                  *proto::count_records(payload.span()) == *count - *count / 2,
+              "offsets are lost");
+}
+
 extern "C" int run_table_fuzz(const std::uint8_t* data, std::size_t size) {
   const std::string_view input = as_text(std::as_bytes(std::span(data, size))).substr(0, 4096);
   use_hostile_table(input, false);
   use_hostile_table(input, true);
+  code_again(std::string("\x80\x00", 2) += input, storage::run_coding::plain);
+  code_again(input, storage::run_coding::compact);
+  remove_and_cut(input);
   compress_and_read(input);
   mend_damaged_table(input);
   return 0;

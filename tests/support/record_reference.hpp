@@ -16,6 +16,17 @@ inline bool parse_records(std::string_view bytes, v1::RecordBatch& out) {
   google::protobuf::Empty all;  // every field is unknown to it
   if (!all.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) return false;
   all.GetReflection()->MutableUnknownFields(&all)->DeleteByNumber(k_stamps_field);
+  // To the generated classes a skip is an unknown field, so its limit is checked here.
+  const auto& fields = all.GetReflection()->GetUnknownFields(all);
+  std::uint64_t offsets = 0;
+  for (int i = 0; i < fields.field_count(); ++i) {
+    using field = google::protobuf::UnknownField;
+    const field& one = fields.field(i);
+    if (one.number() == 1 && one.type() == field::TYPE_LENGTH_DELIMITED) ++offsets;
+    if (one.number() != 4 || one.type() != field::TYPE_VARINT) continue;
+    offsets += one.varint();
+    if (one.varint() > UINT32_MAX || offsets > UINT32_MAX) return false;
+  }
   return out.ParseFromString(all.SerializeAsString());
 }
 

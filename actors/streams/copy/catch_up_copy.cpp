@@ -1,5 +1,7 @@
 #include "actors/streams/copy/catch_up_copy.hpp"
 
+#include "actors/state/compaction_table.hpp"
+#include "actors/state/stream_state.hpp"
 #include "actors/streams/files/byte_origin.hpp"
 
 namespace cairn::actors {
@@ -27,6 +29,7 @@ void catch_up_copy::begin(const copy_wanted& wanted, copy_receiver* running) {
   wanted_ = wanted;
   needed_bytes_ = 0;
   origin_ = files_.content().copied_origin;
+  round_ = UINT64_MAX;
   replaces_all_ = false;
   state_ = {files_.new_number(), 0, wanted.index};
   start({wanted.from}, {.from = copied_end(), .end = wanted.end.value(), .sizes = true});
@@ -75,6 +78,10 @@ std::string catch_up_copy::why_behind() const {
 std::uint64_t catch_up_copy::copied_end() const {
   if (!copied_.empty()) return copied_.back()->info.end;
   return replaces_all_ ? 0 : files_.cleaned_end();
+}
+
+std::uint64_t catch_up_copy::copied_round() const {
+  return copied_.empty() ? round_ : std::min(round_, files_.content().copied_round);
 }
 
 // The copy brings the sender's state, so it keeps no file that counts from another origin. True if
@@ -137,6 +144,7 @@ status catch_up_copy::take(const wire::copy_answer& answer) {
   if (state_writer_) return take_state(answer);
   const auto runs = take_runs(answer, nullptr);
   if (!runs) return runs.error();
+  round_ = std::min(copied_round(), answer.round);
   for (const live_run& r : *runs)
     writer_->add(r, r.bytes.text());
   ask(answer.next);
@@ -144,7 +152,8 @@ status catch_up_copy::take(const wire::copy_answer& answer) {
   if (!complete && writer_->plain_bytes() < store_.file_bytes_max()) return {};
   const auto made = std::exchange(writer_, {})->finish(answer.next);
   if (!made) return made.error();
-  file_edit edit{.copied = copied_, .whole_at = whole_at_, .copied_origin = origin_};
+  file_edit edit{
+      .copied = copied_, .whole_at = whole_at_, .copied_origin = origin_, .copied_round = round_};
   edit.copied->push_back(*made);
   files_.apply(edit);
   return complete ? finish() : status();
@@ -157,7 +166,12 @@ status catch_up_copy::finish() {
   const applied_point at = (*state)->applied();
   if (at.next_position != wanted_.end) return k_bad_piece;
   const auto old = std::span(files_.tables()).subspan(replaces_all_ ? 0 : files_.cleaned_count());
-  const file_edit edit{run_files(old.begin(), old.end()), copied_, state_, true, at, run_files{}};
+  file_edit edit{run_files(old.begin(), old.end()), copied_, state_, true, at, run_files{}};
+  // A later round may concern entries that the log will bring. If the files that this node keeps
+  // have missed a finished round, repair_copy replaces them next.
+  const bool keeps_files = !replaces_all_ && files_.cleaned_end() > 0;
+  edit.round = std::min({copied_round(), (*state)->compaction().round(),
+                         keeps_files ? files_.content().round : UINT64_MAX});
   const auto next = files_.after(edit);
   if (!next && at.entry.index >= store_.applied().entry.index) return next.error();
   if (!next || !store_.streams->replace(*std::move(state), next->tables))

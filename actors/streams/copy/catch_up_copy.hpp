@@ -33,6 +33,7 @@ private:
   status take(const wire::copy_answer& answer) override;
   void failed(const error& why, bool was_silent) override;
   [[nodiscard]] std::uint64_t copied_end() const;
+  [[nodiscard]] std::uint64_t copied_round() const;
   [[nodiscard]] bool follow_origin(std::uint64_t origin);
   [[nodiscard]] status take_size(const wire::copy_answer& answer);
   [[nodiscard]] status take_state(const wire::copy_answer& answer);
@@ -48,6 +49,7 @@ private:
   copy_wanted wanted_;
   std::uint64_t needed_bytes_ = 0;
   std::uint64_t origin_ = 0;
+  std::uint64_t round_ = 0;    // the lowest of its pieces
   bool replaces_all_ = false;  // it keeps no cleaned segment of this node
   state_file_info state_;
   std::unique_ptr<storage::block_writer> state_writer_;

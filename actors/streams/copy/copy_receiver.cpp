@@ -8,20 +8,25 @@ namespace {
 /// Makes another member's runs count like those of `own`, which has the same positions. Blocks on
 /// the disk. unavailable: `own` lacks them. Errors of run_table::find().
 status count_bytes_like(const storage::run_table& own, std::span<live_run> runs) {
-  const auto first = std::ranges::find(runs, k_first_stream_id, &storage::run::stream);
-  if (first == runs.end()) return {};
-  // The cleaner cuts runs at the front, so compare their ends.
-  const std::uint64_t end = first->offset + first->count;
-  std::vector<storage::run> same;
-  if (auto found = own.find(k_first_stream_id, {.offset = end - 1}, 1, false, same); !found)
-    return found;
-  if (same.empty() || same[0].offset + same[0].count != end)
-    return error{errc::unavailable, "a member has records that this node has cleaned"};
-  // May wrap around.
-  const std::uint64_t shift =
-      same[0].bytes_before + same[0].size - first->bytes_before - first->size;
+  if (std::ranges::count(runs, k_first_stream_id, &storage::run::stream) == 0) return {};
+  std::optional<std::uint64_t> shift;  // may wrap around
+  for (const storage::run& r : runs) {
+    if (r.stream != k_first_stream_id) continue;
+    std::vector<storage::run> same;
+    const storage::run_floor from{.offset = r.offset};
+    if (auto found = own.find(k_first_stream_id, from, 1, false, same); !found) return found;
+    if (same.empty()) break;
+    // The cleaner cuts runs at the front, so compare their ends. Gap rows may share only the start.
+    const storage::run& mine = same[0];
+    const bool has_gap = r.is_gap() || mine.is_gap();
+    if (has_gap && mine.offset == r.offset && (mine.cut | r.cut) == 0)
+      shift = mine.bytes_before - r.bytes_before;
+    if (mine.end_offset() == r.end_offset()) shift = mine.end_bytes() - r.end_bytes();
+    if (shift || !has_gap) break;
+  }
+  if (!shift) return error{errc::unavailable, "a member has records that this node has cleaned"};
   for (storage::run& r : runs) {
-    if (r.stream == k_first_stream_id) r.bytes_before += shift;
+    if (r.stream == k_first_stream_id) r.bytes_before += *shift;
   }
   return {};
 }
@@ -97,6 +102,7 @@ result<bool> copy_receiver::take_sizes(const wire::copy_answer& answer) {
 
 result<std::vector<live_run>> copy_receiver::take_runs(const wire::copy_answer& answer,
                                                        const storage::run_file* own) {
+  if (own != nullptr && answer.round < files_.content().round) return k_older_round;
   auto runs = runs_in(request_, answer);
   if (!runs) return runs;
   if (own != nullptr && answer.origin != 0 && answer.origin != byte_origin(*store_.streams)) {

@@ -11,6 +11,9 @@
 
 namespace cairn::actors {
 
+/// Its records would bring back what this node has removed.
+inline const error k_older_round{errc::would_block, "the other member is still compacting"};
+
 class copy_receiver {
 public:
   virtual ~copy_receiver() = default;

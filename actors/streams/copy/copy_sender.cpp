@@ -56,15 +56,21 @@ status serve_sizes(live_scan& scan, wire::copy_answer& answer) {
 status serve_runs(live_scan& scan, wire::copy_answer& answer) {
   std::vector<storage::run> runs;
   std::string records;
-  int steps = 0;
-  for (; steps < k_steps_per_answer && records.size() < k_piece_bytes; ++steps) {
-    if (!scan.next(k_piece_bytes - records.size())) break;
+  const auto take_step = [&] {
     runs.insert(runs.end(), scan.runs().begin(), scan.runs().end());
     for (const live_run& r : scan.runs())
       records += r.bytes.text();
     answer.compressed |= scan.file() != nullptr && scan.file()->info.compressed();
+  };
+  int steps = 0;
+  for (; steps < k_steps_per_answer && records.size() < k_piece_bytes; ++steps) {
+    if (!scan.next(k_piece_bytes - records.size())) break;
+    take_step();
   }
-  if (steps == 0 && !scan.outcome()) return scan.outcome();
+  // The next piece may come from another member, so this one needs the gaps that cross its end.
+  if (steps > 0) scan.stop();
+  if (scan.next(k_piece_bytes)) take_step();
+  if (!scan.outcome()) return scan.outcome();
   std::string rows;
   storage::encode_runs(rows, runs);
   std::string piece;
@@ -83,7 +89,7 @@ served_copy serve_copy(const store_context& store, scrubber& scrubs,
   status served = error{errc::unavailable, "another member is still catching up"};
   if (request.state != log_index{}) {
     served = serve_state(store.files, scrubs, request, answer);
-  } else if (request.end <= store.applied().next_position.value()) {
+  } else if (request.end <= store.applied().next_position.value() && !store.is_stale()) {
     live_scan scan = store.scan(request.from, request.end);
     served = request.sizes ? serve_sizes(scan, answer) : serve_runs(scan, answer);
     answer.next = scan.position();
@@ -95,6 +101,7 @@ served_copy serve_copy(const store_context& store, scrubber& scrubs,
   answer.applied = std::max(store.files.content().whole_at, store.applied().entry.index);
   answer.origin = byte_origin(*store.streams);
   answer.local_from = store.files.content().local_from;
+  answer.round = store.files.content().round;
   return out;
 }
 
@@ -110,6 +117,14 @@ result<std::vector<live_run>> runs_in(const wire::copy_request& request,
     return k_bad_piece;
   std::vector<live_run> runs;
   for (const storage::run& r : rows) {
+    if (r.is_gap()) {
+      if (r.position < position || r.gap_span - 1 > r.position ||
+          r.first_position() >= answer.next || r.previous > r.first_position() || r.count == 0 ||
+          (r.size | r.cut) != 0 || r.stream == storage::k_event_stream)
+        return k_bad_piece;
+      runs.push_back({r, {}});
+      continue;
+    }
     const std::size_t at = answer.piece.size() - piece.rest().size();
     const bool fits = r.position >= position && r.position < answer.next &&
                       (r.previous <= r.position || r.stream == storage::k_event_stream) &&

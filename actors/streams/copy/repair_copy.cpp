@@ -1,11 +1,32 @@
 #include "actors/streams/copy/repair_copy.hpp"
 
+#include "actors/state/compaction_table.hpp"
+#include "actors/state/stream_state.hpp"
+
 namespace cairn::actors {
 
+void repair_copy::look() {
+  if (is_running() || !store_.writable) return;
+  if (renewal_ && renewal_->next >= renewal_->end) {
+    files_.apply({.round = renewal_->round});
+    renewal_.reset();
+  }
+  store_.streams->with_state([this](const stream_state& state, const auto&) {
+    if (store_.peers.empty() || !store_.streams->is_stale(state)) {
+      renewal_.reset();
+    } else if (!renewal_) {
+      renewal_ =
+          renewal{state.compaction().finished_round(), 0, state.applied().next_position.value()};
+    }
+  });
+}
+
 std::shared_ptr<storage::run_file> repair_copy::next_table() const {
-  if (store_.peers.empty() || !scrubber_.has_found_damage()) return nullptr;
+  if (store_.peers.empty() || (!renewal_ && !scrubber_.has_found_damage())) return nullptr;
   const auto found = std::ranges::find_if(files_.tables(), [this](const auto& table) {
-    return !scrubber_.health(*table) && store_.now_ns() >= failures_[*table].retry_ns;
+    const bool is_stale =
+        renewal_ && table->begin <= renewal_->next && renewal_->next < table->info.end;
+    return (is_stale || !scrubber_.health(*table)) && store_.now_ns() >= failures_[*table].retry_ns;
   });
   return found == files_.tables().end() ? nullptr : *found;
 }
@@ -27,6 +48,7 @@ status repair_copy::outlook(const storage::run_file& table) const {
 
 status repair_copy::take(const wire::copy_answer& answer) {
   const auto table = table_.lock();
+  if (renewal_ && answer.round < renewal_->round) return k_older_round;
   auto runs = take_runs(answer, table.get());
   if (!runs) return runs.error();
   // Members that lacked a good copy of an earlier record may have one of the next.
@@ -37,7 +59,7 @@ status repair_copy::take(const wire::copy_answer& answer) {
     // A member that is behind sends records that this node may have erased.
     r.range = store_.streams->with_state(
         [&r](const stream_state& state, const auto&) { return liveness(state).of(r); });
-    if (!r.range) continue;
+    if (!r.range.needs_row()) continue;
     cut_to(r.range, r, r.bytes);
     writer_->add(r, r.bytes.text());
   }
@@ -48,6 +70,8 @@ status repair_copy::take(const wire::copy_answer& answer) {
   if (!made) return made.error();
   whole_at_ = std::max(whole_at_, store_.applied().entry.index);
   files_.apply({.removed = {table}, .added = {*made}, .whole_at = whole_at_});
+  if (renewal_ && table->begin <= renewal_->next)
+    renewal_->next = std::max(renewal_->next, answer.next);
   store_.tell(stream_event::kind::repaired,
               fmt::format("repaired positions {} to {}", table->begin, answer.next));
   stop();
@@ -57,8 +81,9 @@ status repair_copy::take(const wire::copy_answer& answer) {
 void repair_copy::failed(const error& why, bool was_silent) {
   constexpr std::uint64_t k_pause_ns = 30'000'000'000;
   const auto table = table_.lock();
-  failures_[*table] = was_silent ? failure{errc::unavailable, store_.now_ns() + k_retry_ns}
-                                 : failure{errc::corruption, store_.now_ns() + k_pause_ns};
+  const bool may_pass = was_silent || renewal_ || why.code == k_older_round.code;
+  failures_[*table] = may_pass ? failure{errc::unavailable, store_.now_ns() + k_retry_ns}
+                               : failure{errc::corruption, store_.now_ns() + k_pause_ns};
   store_.tell(stream_event::kind::trouble,
               fmt::format("cannot repair {}: {}", table->path, why.detail));
 }

@@ -13,7 +13,7 @@ result<storage::run_file_info> write_rest(file_set& files, const storage::run_fi
                                           std::uint64_t begin) {
   CAIRN_CHECK(!table.info.cleaned, "the log does not have the records of {}", table.path);
   std::vector<storage::run> runs;
-  if (auto read = table.scan(begin, 0, SIZE_MAX, false, runs); !read) return read.error();
+  if (auto read = table.scan_rows(begin, SIZE_MAX, runs); !read) return read.error();
   storage::run_file_info info{.number = files.new_number(), .begin = begin, .end = table.info.end};
   storage::block_writer to(files.disk().env(), files.disk().path(info.name()));
   if (auto written = storage::write_run_file(to, runs, info); !written) return written.error();
@@ -109,9 +109,9 @@ status room_copy::take(const wire::copy_answer& answer) {
   if (!runs) return runs.error();
   std::uint64_t next = answer.next;
   for (const live_run& r : *runs) {
-    if (writer_->size_bytes() + sizeof(storage::run) + r.size > pass_.room_bytes) next = r.position;
-    if (next == r.position) break;
-    writer_->add(r, r.bytes.text());
+    if (writer_->size_bytes() + sizeof(storage::run) + r.size > pass_.room_bytes && !r.is_gap())
+      next = std::min(next, r.position);
+    if (r.first_position() < next) writer_->add(r, r.bytes.text());
   }
   if (next == answer.next && next < info.end) {
     ask(next);

@@ -34,6 +34,7 @@ void file_set::resume(const stored_checkpoint& found) {
   CAIRN_CHECK(manifest_.last_number == 0, "the set is in use already");
   manifest_ = found.content;
   saved_ = found.state->applied();
+  if (readers_ != nullptr) readers_->set_files_round(manifest_.round);
   if (readers_ != nullptr) readers_->set_saved(saved_);
 }
 
@@ -54,6 +55,8 @@ result<manifest> file_set::after(const file_edit& edit) const {
   next.whole_at = edit.forgets_whole_at ? log_index{} : std::max(next.whole_at, edit.whole_at);
   next.local_from = std::max(next.local_from, edit.local_from);
   next.copied_origin = edit.copied_origin.value_or(next.copied_origin);
+  next.round = edit.round.value_or(next.round);
+  next.copied_round = edit.copied_round.value_or(next.copied_round);
   next.erased = edit.erased.value_or(next.erased);
   next.all_erased = edit.all_erased.value_or(next.all_erased);
   if (std::string fault = fault_of(next, edit.saved.value_or(saved_)); !fault.empty())
@@ -74,6 +77,7 @@ void file_set::apply(const file_edit& edit) {
     if (std::ranges::count(edit.added, *file) + std::ranges::count(manifest_.copied, *file) == 0)
       static_cast<void>(disk_.env().remove((*file)->path));
   }
+  if (readers_ != nullptr) readers_->set_files_round(manifest_.round);
   if (!edit.saved && edit.removed.empty() && edit.added.empty()) return;
   old_tables_.insert(old_tables_.end(), edit.removed.begin(), edit.removed.end());
   ++changes_.tables;

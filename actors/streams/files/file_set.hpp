@@ -30,6 +30,8 @@ struct file_edit {
   std::optional<std::uint64_t> copied_origin{};
   std::optional<erased_point> erased{};
   std::optional<cluster_erasure> all_erased{};
+  std::optional<std::uint64_t> round{};
+  std::optional<std::uint64_t> copied_round{};
 };
 
 struct stored_checkpoint {

@@ -14,12 +14,15 @@ const std::string k_manifest_name = "manifest";
 constexpr std::uint64_t k_streams_version = 1;
 /// Only written for compressed files and packs, so that older programs can read all others.
 constexpr std::uint64_t k_compressed_version = 2;
+/// Likewise only after a round, or for gap rows.
+constexpr std::uint64_t k_gaps_version = 3;
 
 template <class Info, class Use>
 void with_fields(Info& i, std::uint64_t version, Use use) {
   use(i.number, i.cleaned, i.begin, i.end, i.file_bytes, i.directory_at, i.log_bytes, i.run_bytes,
       i.void_bytes, i.first_ms, i.last_ms);
   if (version >= k_compressed_version) use(i.compressed_bytes, i.run_count);
+  if (version >= k_gaps_version) use(i.gap_span);
 }
 
 /// Rows of one kind mostly have neighbouring numbers, so a bit for each fits the processor's cache.
@@ -92,7 +95,7 @@ result<manifest> stream_files::read_manifest() const {
   if (!bytes) return bytes.error();
   varint_reader from(bytes->text());
   const std::uint64_t version = from.number();
-  if (version != k_streams_version && version != k_compressed_version)
+  if (version < k_streams_version || version > k_gaps_version)
     return error{errc::unsupported, path(k_manifest_name) + ": another version of Cairn wrote it"};
   manifest found;
   found.last_number = from.number();
@@ -112,17 +115,21 @@ result<manifest> stream_files::read_manifest() const {
     from.numbers(erased.index, erased.position, erased.time_ms, found.all_erased.erased_to,
                  found.all_erased.lags_at, found.all_erased.lags_since_ms);
   if (!from.empty()) found.local_from = from.number();
+  if (version >= k_gaps_version) from.numbers(found.round, found.copied_round);
   if (!from.ok()) return error{errc::corruption, path(k_manifest_name) + ": malformed"};
   return found;
 }
 
 status stream_files::write_manifest(const manifest& content) const {
   std::string bytes;
-  const auto is_compressed = [](const auto& file) { return file->info.compressed(); };
-  const bool compressed = std::ranges::any_of(content.tables, is_compressed) ||
-                          std::ranges::any_of(content.copied, is_compressed);
-  const std::uint64_t version =
-      compressed || content.local_from != 0 ? k_compressed_version : k_streams_version;
+  std::uint64_t version = content.local_from != 0 ? k_compressed_version : k_streams_version;
+  if ((content.round | content.copied_round) != 0) version = k_gaps_version;
+  for (const run_files* list : {&content.tables, &content.copied}) {
+    for (const auto& file : *list) {
+      if (file->info.compressed()) version = std::max(version, k_compressed_version);
+      if (file->info.gap_span != 0) version = k_gaps_version;
+    }
+  }
   put_numbers(bytes, version, content.last_number, content.states.size());
   for (const state_file_info& state : content.states)
     put_numbers(bytes, state.number, state.bytes, state.index.value());
@@ -135,7 +142,8 @@ status stream_files::write_manifest(const manifest& content) const {
   put_numbers(bytes, content.erased.index.value(), content.erased.position.value(),
               content.erased.time_ms, content.all_erased.erased_to.value(),
               content.all_erased.lags_at.value(), content.all_erased.lags_since_ms);
-  if (content.local_from != 0) put_numbers(bytes, content.local_from);
+  if (content.local_from != 0 || version >= k_gaps_version) put_numbers(bytes, content.local_from);
+  if (version >= k_gaps_version) put_numbers(bytes, content.round, content.copied_round);
   std::string block;
   storage::put_block(block, bytes);
   return storage::replace_with_copy(

@@ -16,23 +16,32 @@ live_scan::live_scan(const applied_streams& streams, pack_reader& packs, const v
 bool live_scan::next(std::uint64_t bytes_max) {
   rows_.clear();
   runs_.clear();
-  if (!outcome_ || next_ >= end_) return false;
-  std::uint64_t end = end_;
-  outcome_ = find_rows(end);
+  const bool leaves_file = owes_gaps_ && next_ >= std::min(end_, file_->info.end);
+  if (!outcome_ || (next_ >= end_ && !leaves_file)) return false;
+  std::uint64_t end = leaves_file ? UINT64_MAX : end_;
+  outcome_ = leaves_file ? find_open_gaps() : find_rows(end);
   if (outcome_) choose_live(bytes_max, end);
   if (outcome_ && bytes_max != 0 && !runs_.empty()) outcome_ = read_bytes(end);
   if (packs_ != nullptr) packs_->used(file_, outcome_);
   if (!outcome_) return false;
   CAIRN_CHECK(end > next_, "a scan does not get past position {}", next_);
-  next_ = end;
+  if (!leaves_file) next_ = end;
   std::erase_if(rows_, [end](const storage::run& r) { return r.position >= end; });
   for (const storage::run& r : rows_)
-    totals_.stored_bytes += r.size;
+    totals_.stored_bytes += r.stored_bytes();
   for (live_run& r : runs_) {
     live_totals::part& sum = r.spared ? totals_.spared : totals_.unspared;
     sum.bytes += bytes_in(r, r.range);
     ++sum.runs;
-    if (bytes_max != 0) cut_to(r.range, r, r.bytes);
+    if (bytes_max == 0) continue;
+    const std::uint64_t removed_before = r.removed_bytes;
+    if (r.range && may_have_dead_ && may_have_dead_(r)) {
+      cut_to(r.range, r, r.bytes, is_dead_);
+    } else {
+      cut_to(r.range, r, r.bytes);
+    }
+    if (r.range && r.removed_bytes != removed_before) ++totals_.thinned_runs;
+    r.range.is_gap = r.is_gap();
   }
   return true;
 }
@@ -43,54 +52,86 @@ status live_scan::finish(std::uint64_t bytes_max) {
   return outcome_;
 }
 
+status live_scan::find_open_gaps() {
+  std::vector<storage::run> some;
+  for (std::uint64_t at = next_; packs_ != nullptr || at - next_ < file_->info.gap_span;
+       some.clear()) {
+    if (auto found = file_->scan_rows(at, k_look_rows, some); !found) return found;
+    for (const storage::run& r : some) {
+      if (r.is_gap() && r.first_position() < next_) rows_.push_back(r);
+    }
+    if (some.size() < k_look_rows) break;
+    at = some.back().end_position();
+  }
+  owes_gaps_ = false;
+  return {};
+}
+
 status live_scan::find_rows(std::uint64_t& end) {
   const auto tables = streams_.tables();
   const storage::run_table* table = file_.get();
   if (packs_ == nullptr && next_ < tables->local_from) {
     end = std::min(end, tables->local_from);
     file_ = nullptr;
+    owes_gaps_ = false;
     return {};
   }
-  if (packs_ == nullptr) {
+  if (owes_gaps_) {  // a file that has replaced this one may have merged its gaps differently
+    end = std::min(end, file_->info.end);
+  } else if (packs_ == nullptr) {
     const std::size_t i = tables->find(next_);
     if (i + 1 < tables->size()) end = std::min(end, (*tables)[i + 1].begin);
     table = &(*tables)[i];
     file_ = tables->cleaned(i);
   }
-  status found = table->scan(next_, 0, k_look_rows, false, rows_);
-  if (rows_.size() == k_look_rows) end = std::min(end, rows_.back().position + rows_.back().count);
-  return found;
+  if (auto found = table->scan_rows(next_, k_look_rows, rows_); !found || rows_.empty())
+    return found;
+  const storage::run& last = rows_.back();
+  const bool has_more = rows_.size() == k_look_rows;
+  if (has_more) end = std::min(end, last.is_gap() ? last.position : last.end_position());
+  owes_gaps_ = packs_ != nullptr ? has_more || std::ranges::any_of(rows_, &storage::run::is_gap)
+                                 : file_ && file_->info.gap_span > 1;
+  return {};
 }
 
 void live_scan::choose_live(std::uint64_t bytes_max, std::uint64_t& end) {
   streams_.with_state([&](const stream_state& state, const auto&) {
     const liveness live(state);
+    const bool is_stale = streams_.is_stale(state);
     std::uint64_t bytes = 0;
     for (const storage::run& r : rows_) {
       if (bytes_max != 0 && bytes >= bytes_max) end = std::min(end, r.position);
       if (r.position >= end) break;
-      const live_range range = live.of(r);
-      if (!range || (wanted_ && !wanted_(r))) continue;
+      live_range range = live.of(r);
+      if (is_stale) range.purged_below = 0;  // the files may still have the deleted values
+      if (!range.needs_row() || (wanted_ && !wanted_(r))) continue;
       runs_.push_back({r, range, state.topics().spared_from(r.stream).has_value()});
       totals_.can_expire = totals_.can_expire || live.can_expire(r);
-      bytes += r.size;
+      if (range) bytes += r.size;
     }
   });
 }
 
 status live_scan::read_bytes(std::uint64_t& end) {
   CAIRN_CHECK(file_ || log_ != nullptr, "this scan cannot read the log");
-  const std::vector<storage::run> wanted(runs_.begin(), runs_.end());
+  std::vector<storage::run> wanted;
+  wanted.reserve(runs_.size());
+  for (const live_run& r : runs_) {
+    if (r.range) wanted.push_back(r);
+  }
+  if (wanted.empty()) return {};
   std::vector<shared_bytes> bytes;
   status read = file_ ? file_->read(wanted, false, bytes) : log_->read_runs(wanted, false, bytes);
   // The next step meets the damage again. A bucket would cost a second timeout.
   if (!read && (bytes.empty() || packs_ != nullptr)) return read;
   CAIRN_CHECK(read.ok() == (bytes.size() == wanted.size()), "a read has left out a run");
   if (!read) end = wanted[bytes.size()].position;
-  runs_.resize(bytes.size());
-  for (std::size_t i = 0; i < bytes.size(); ++i) {
-    if (file_ && file_->info.compressed()) runs_[i].checksum = checksum32(bytes[i].span());
-    runs_[i].bytes = std::move(bytes[i]);
+  std::erase_if(runs_, [end](const live_run& r) { return r.position >= end; });
+  auto found = bytes.begin();
+  for (live_run& r : runs_) {
+    if (!r.range) continue;
+    r.bytes = std::move(*found++);
+    if (file_ && file_->info.compressed()) r.checksum = checksum32(r.bytes.span());
   }
   return {};
 }

@@ -25,6 +25,7 @@ struct live_totals {
   part spared{};
   part unspared{};
   std::uint64_t stored_bytes = 0;  ///< with the dead records
+  std::uint64_t thinned_runs = 0;  ///< lost purged or replaced records, in steps with bytes
   bool can_expire = false;         ///< see liveness
 
   [[nodiscard]] std::uint64_t live_bytes() const { return spared.bytes + unspared.bytes; }
@@ -35,6 +36,10 @@ struct live_totals {
 ///
 /// Invariant: it has yielded, in order and once, each run below position() that is still live.
 /// Entries may be applied and files replaced between steps, so some may have died since.
+///
+/// Gap rows count as live. After the last runs that it takes from a file, one more step may yield
+/// the gap rows that begin below position() and reach it. So a finished scan has covered each
+/// offset whose position is in its range. Those rows are out of order, and may come again.
 class live_scan {
 public:
   /// This node's positions [from, end), without those below run_tables::local_from. `log` is needed
@@ -48,6 +53,17 @@ public:
 
   /// Other runs count as dead, and are not read. It is asked in order, under the state's lock.
   void keep_only(std::function<bool(const storage::run&)> wanted) { wanted_ = std::move(wanted); }
+  /// Steps with bytes also remove the records that are `dead`, from the runs that `may_have` some.
+  /// Both are asked in order, without a lock.
+  void remove_if(std::function<bool(const storage::run&)> may_have, record_test dead) {
+    may_have_dead_ = std::move(may_have);
+    is_dead_ = std::move(dead);
+  }
+  /// Ends the range at position(), and forgets a failure there. A step with gap rows may be left.
+  void stop() {
+    end_ = next_;
+    outcome_ = {};
+  }
   /// Takes some runs of one table, with about `bytes_max` of their bytes (0: without bytes). They
   /// may all be dead. False: the scan has ended or failed.
   [[nodiscard]] bool next(std::uint64_t bytes_max = 0);
@@ -66,6 +82,7 @@ public:
   [[nodiscard]] const storage::run_file* file() const { return file_.get(); }
 
 private:
+  [[nodiscard]] status find_open_gaps();
   // Each may lower `end`, the end of the step.
   [[nodiscard]] status find_rows(std::uint64_t& end);
   void choose_live(std::uint64_t bytes_max, std::uint64_t& end);
@@ -78,6 +95,9 @@ private:
   std::uint64_t next_;
   std::uint64_t end_;
   std::function<bool(const storage::run&)> wanted_;
+  std::function<bool(const storage::run&)> may_have_dead_;
+  record_test is_dead_;
+  bool owes_gaps_ = false;  // file_ may have gap rows that begin below next_ and reach it
   std::vector<storage::run> rows_;
   std::vector<live_run> runs_;
   live_totals totals_;

@@ -20,6 +20,11 @@ rewriter::rewriter(std::uint64_t token, std::uint64_t begin)
 void rewriter::add(const storage::run& r, std::string_view bytes) {
   CAIRN_CHECK(r.position >= info_.end, "the run at position {} is out of order", r.position);
   CAIRN_CHECK(r.size == bytes.size(), "the run at position {} has other bytes", r.position);
+  if (joins_gap(r)) return;
+  if (r.is_gap()) {
+    open_gaps_.emplace(r.stream, r);
+    return;
+  }
   storage::run& stored = runs_.emplace_back(r);
   if (compressor_) {
     stored.at = compressor_->add(bytes);
@@ -30,6 +35,48 @@ void rewriter::add(const storage::run& r, std::string_view bytes) {
   }
   info_.end = r.position + r.count;
   record_bytes_ += bytes.size();
+}
+
+// If not, the stream has no open gap afterwards.
+bool rewriter::joins_gap(const storage::run& r) {
+  const auto open = open_gaps_.find(r.stream);
+  if (open == open_gaps_.end()) return false;
+  storage::run& gap = open->second;
+  if (r.end_offset() <= gap.end_offset()) return true;
+  if (!r.is_gap() || r.offset > gap.end_offset()) {
+    runs_.push_back(gap);
+    open_gaps_.erase(open);
+    return false;
+  }
+  const storage::run front = std::exchange(gap, r);
+  if (r.offset <= front.offset) return true;
+  gap.offset = front.offset;
+  gap.count = r.end_offset() - front.offset;
+  gap.previous = front.previous;
+  gap.bytes_before = front.bytes_before;
+  gap.removed_bytes = r.end_bytes() - front.bytes_before;
+  gap.gap_span = r.position - front.first_position() + 1;
+  return true;
+}
+
+void rewriter::place_gaps() {
+  for (const auto& [stream, gap] : std::exchange(open_gaps_, {}))
+    runs_.push_back(gap);
+  const auto count = static_cast<std::size_t>(std::ranges::count_if(runs_, &storage::run::is_gap));
+  if (count == 0) return;
+  std::ranges::sort(runs_, {}, &storage::run::position);
+  std::uint64_t at = 0;
+  for (storage::run& r : runs_) {
+    CAIRN_CHECK(r.first_position() < info_.end, "the gap at {} is after its file", r.position);
+    if (r.is_gap()) r.at = at;  // it codes shortest, and does not split a read
+    at = r.at + r.size;
+  }
+  const std::string padding(count, '\0');  // see run::stored_bytes()
+  if (compressor_) {
+    static_cast<void>(compressor_->add(padding));
+  } else {
+    to_.add_bytes(padding);
+  }
 }
 
 status rewriter::add(live_scan& scan, std::uint64_t step_bytes) {
@@ -43,6 +90,7 @@ status rewriter::add(live_scan& scan, std::uint64_t step_bytes) {
 void rewriter::end_records(std::uint64_t end) {
   CAIRN_CHECK(end >= info_.end, "a run ends after position {}, where its file does", end);
   info_.end = end;
+  place_gaps();
   if (!compressor_) return;
   compressor_->flush();
   info_.compressed_bytes = to_.size_bytes();
@@ -57,7 +105,7 @@ result<std::shared_ptr<storage::run_file>> rewriter::finish(std::uint64_t end) {
 
 std::string rewriter::finish(v1::PackRow& row) {
   CAIRN_CHECK(row.token() == info_.number && row.begin() == info_.begin, "this is another pack");
-  if (runs_.empty()) return {};
+  if (row_count() == 0) return {};
   end_records(row.end());
   to_.add_bytes(storage::encode_table(runs_, to_.size_bytes(), info_));
   row.set_file_bytes(info_.file_bytes);

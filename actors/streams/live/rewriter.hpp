@@ -6,11 +6,14 @@
 #include "actors/streams/live/live_scan.hpp"
 #include "storage/runs/compressed_records.hpp"
 
+#include <map>
+
 namespace cairn::actors {
 
 /// Owner: one thread. An unfinished file is removed. Without runs, there is none.
 ///
-/// Invariant: the runs lie within the file's positions, in order and without overlap.
+/// Invariant: the runs lie within the file's positions, in order and without overlap. Gap rows
+/// reach into those positions. Those of a stream are merged if no run is between them.
 class rewriter {
 public:
   /// A cleaned segment. `compress` needs proto::k_cluster_version_history.
@@ -19,17 +22,19 @@ public:
   /// A pack. It is built in memory, because the disk may be full.
   rewriter(std::uint64_t token, std::uint64_t begin);
 
+  /// Takes rows in the order of a live_scan, or of several that follow each other. Drops those that
+  /// the stream's last gap row covers.
   void add(const storage::run& r, std::string_view bytes);
   /// Adds the rest of a scan, and returns its outcome.
   [[nodiscard]] status add(live_scan& scan, std::uint64_t step_bytes = k_mib_bytes);
   /// Including the memory for its runs.
   [[nodiscard]] std::uint64_t size_bytes() const {
     return to_.size_bytes() + (compressor_ ? compressor_->unwritten_bytes() : 0) +
-           runs_.size() * sizeof(storage::run);
+           row_count() * sizeof(storage::run);
   }
   /// The same without compression.
   [[nodiscard]] std::uint64_t plain_bytes() const {
-    return record_bytes_ + runs_.size() * sizeof(storage::run);
+    return record_bytes_ + row_count() * sizeof(storage::run);
   }
 
   /// Ends a segment at position `end`. Durable on return. disk_full, io_error.
@@ -38,13 +43,17 @@ public:
   [[nodiscard]] std::string finish(v1::PackRow& row);
 
 private:
+  [[nodiscard]] std::size_t row_count() const { return runs_.size() + open_gaps_.size(); }
+  [[nodiscard]] bool joins_gap(const storage::run& r);
+  void place_gaps();
   void end_records(std::uint64_t end);
 
   const stream_files* files_ = nullptr;  // null: a pack
   storage::run_file_info info_;          // `end` follows the last run
   storage::block_writer to_;
   std::optional<storage::record_compressor> compressor_;  // writes to to_
-  std::vector<storage::run> runs_;
+  std::vector<storage::run> runs_;  // the gap rows are out of order until place_gaps()
+  std::map<std::uint64_t, storage::run> open_gaps_;  // by stream, if its last row is one
   std::uint64_t record_bytes_ = 0;
 };
 

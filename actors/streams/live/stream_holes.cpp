@@ -1,6 +1,8 @@
 #include "actors/streams/live/stream_holes.hpp"
 
 #include "actors/state/stream_state.hpp"
+#include "actors/streams/files/file_set.hpp"
+#include "actors/streams/live/rewriter.hpp"
 
 namespace cairn::actors {
 namespace {
@@ -13,6 +15,18 @@ std::uint64_t first_offset(const stream_state& state, const stream_state::stream
                                                              : std::max(floor.offset, found);
 }
 
+// Ends a gap row with its stream's last run. False: nothing is left of it.
+bool end_with_stream(const stream_state& state, storage::run& gap) {
+  const auto* const s = state.find(gap.stream);
+  if (s == nullptr || s->next_offset <= gap.offset) return false;
+  gap.gap_span = s->last_position - gap.first_position() + 1;
+  gap.position = s->last_position;
+  gap.count = s->next_offset - gap.offset;
+  gap.removed_bytes = s->total_bytes - gap.bytes_before;
+  gap.time_ms = static_cast<std::uint64_t>(s->last_append_ms);
+  return true;
+}
+
 }  // namespace
 
 void hole_search::add(const stream_state& state, const storage::run& r, bool readable) {
@@ -22,7 +36,7 @@ void hole_search::add(const stream_state& state, const storage::run& r, bool rea
       r.previous < begin_ ? r.offset + r.cut : first_offset(state, *s, r.offset);
   std::uint64_t& next = next_.try_emplace(s->id, first).first->second;
   if (r.offset + r.cut > next) holes_[s->name] = r.offset + r.cut;
-  next = r.offset + r.count;
+  next = std::max(next, r.end_offset());
   if (!readable) holes_[s->name] = next;
 }
 
@@ -53,13 +67,40 @@ result<std::map<std::string, std::uint64_t>> find_holes(const applied_streams& s
   live_scan scan(streams, 0, end);
   while (scan.next()) {
     streams.with_state([&](const stream_state& state, const auto&) {
-      for (const storage::run& r : scan.runs())
-        search.add(state, r, scan.file() != nullptr || r.position >= in_log_from.value());
+      for (const live_run& r : scan.runs())
+        search.add(state, r,
+                   !r.range || scan.file() != nullptr || r.position >= in_log_from.value());
     });
   }
   if (!scan.outcome()) return scan.outcome().error();
   return streams.with_state(
       [&](const stream_state& state, const auto&) { return search.finish(state, end); });
+}
+
+status shorten_gaps(file_set& files, const stream_state& state) {
+  const std::uint64_t end = state.applied().next_position.value();
+  for (const auto& table : run_files(files.tables())) {
+    const storage::run_file_info& info = table->info;
+    if (info.end + info.gap_span <= end + 1) continue;
+    std::vector<storage::run> rows;
+    if (auto found = table->scan_rows(0, SIZE_MAX, rows); !found) return found;
+    if (rows.empty() || rows.back().position < end) continue;
+    for (storage::run& r : rows) {
+      if (r.position >= end && !end_with_stream(state, r)) r.count = 0;
+    }
+    std::erase_if(rows, [&](const auto& r) { return r.count == 0 || r.position < info.begin; });
+    // A gap row must come before the run that it now ends with.
+    std::ranges::sort(rows, {}, [](const auto& r) { return std::pair(r.position, r.size); });
+    std::vector<shared_bytes> bytes;
+    if (auto read = table->read(rows, false, bytes); !read) return read;
+    rewriter to(files.disk(), files.new_number(), info.begin, info.compressed());
+    for (std::size_t i = 0; i < rows.size(); ++i)
+      to.add(rows[i], bytes[i].text());
+    const auto made = to.finish(info.end);
+    if (!made) return made.error();
+    files.apply({.removed = {table}, .added = {*made}});
+  }
+  return files.commit();
 }
 
 }  // namespace cairn::actors

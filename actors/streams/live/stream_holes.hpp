@@ -10,6 +10,8 @@
 
 namespace cairn::actors {
 
+class file_set;
+
 /// Follows the live runs of all streams, in the order of their positions. Records that die
 /// meanwhile may look like holes. Pure. Owner: one thread.
 class hole_search {
@@ -34,5 +36,10 @@ private:
 /// @pre no entry is applied meanwhile.
 [[nodiscard]] result<std::map<std::string, std::uint64_t>> find_holes(
     const applied_streams& streams, record_offset in_log_from);
+
+/// For a stopped node whose log will go another way after `state`. A copied gap row may reach
+/// further, and would hide the new records. Rewrites such files; durable on return. Errors of
+/// run_file and rewriter.
+[[nodiscard]] status shorten_gaps(file_set& files, const stream_state& state);
 
 }  // namespace cairn::actors

@@ -1,5 +1,6 @@
 #include "actors/streams/upkeep/loss_acceptor.hpp"
 
+#include "actors/streams/live/stream_holes.hpp"
 #include "actors/streams/stored_entry.hpp"
 #include "proto/lost_records.hpp"
 #include "storage/log/verify.hpp"
@@ -168,7 +169,14 @@ result<bool> loss_acceptor::keep_compressed(const storage::run_file& table,
 
 bool loss_acceptor::keep(storage::run r, byte_span found, rewriter* to) {
   const live_range live = liveness(*state_).of(r);
-  if (!live || r.position < files_.content().local_from) return false;
+  if (!live.needs_row() || r.position < files_.content().local_from) return false;
+  if (live.is_gap) {
+    shared_bytes none;
+    cut_to(live, r, none);
+    r.checksum = 0;
+    if (to != nullptr) to->add(r, {});
+    return false;
+  }
   if (found.size() == r.size && checksum32(found) == r.checksum) {
     if (to != nullptr) to->add(r, as_text(found));
     return false;
@@ -183,6 +191,7 @@ bool loss_acceptor::keep(storage::run r, byte_span found, rewriter* to) {
   } else if (s != nullptr) {
     const std::string bytes = proto::lost_records(r.count - r.cut);
     // The run ends at the same byte of its stream, so it expires when it would have.
+    r.size += std::exchange(r.removed_bytes, 0);
     r.bytes_before += r.size - std::min<std::uint64_t>(r.size, bytes.size());
     r.size = bytes.size();
     r.checksum = checksum32(as_byte_span(bytes));
@@ -204,6 +213,7 @@ status loss_acceptor::accept(const shared_bytes& configuration) {
     if (auto replaced = replace_table(i); !replaced) return replaced;
   }
   if (!log_damaged_) return {};
+  if (auto shortened = shorten_gaps(files_, *state_); !shortened) return shortened;
   if (auto written = write_checkpoint(); !written) return written;
   const applied_point at = state_->applied();
   return log_.restart({.lowest = at.next_position,

@@ -59,6 +59,10 @@ struct store_context {
   }
   [[nodiscard]] std::uint64_t now_ns() const { return env.monotonic_ns(); }
   [[nodiscard]] applied_point applied() const { return streams->summary().applied; }
+  [[nodiscard]] bool is_stale() const {
+    return streams->with_state(
+        [this](const auto& state, const auto&) { return streams->is_stale(state); });
+  }
   [[nodiscard]] live_scan scan(std::uint64_t from, std::uint64_t end) const {
     return {*streams, from, end, log.get()};
   }
