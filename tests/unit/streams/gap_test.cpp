@@ -1,6 +1,8 @@
 // The stored form of gaps, on members that cut and merge their files differently.
+#include "actors/state/compaction_table.hpp"
 #include "actors/state/stream_state.hpp"
 #include "actors/streams/live/stream_holes.hpp"
+#include "actors/streams/upkeep/loss_acceptor.hpp"
 #include "storage/runs/table_mending.hpp"
 #include "storage/sim/sim_random.hpp"
 #include "tests/unit/streams/stored_streams.hpp"
@@ -226,6 +228,90 @@ TEST_CASE("gaps: those from a member that was ahead hide no record after a recov
   const std::uint64_t offset = m.next[1]++;
   m.write(append_of(numbered(offset, 1), "s1"));
   CHECK(m.read_from(1, 0) == std::set{offset});
+}
+
+TEST_CASE("gaps: accepting a loss gives up the damaged run, and keeps the gaps") {
+  gapped_member m(1, 40);
+  m.compact([](const run& r, std::uint64_t, const auto&) { return r.stream != 2; });
+  m.env.flip_bit(m.files.tables()[0]->path, 1, 1);
+  m.store.reset();
+  m.log.reset();
+  actors::loss_acceptor all(m.env, "/log", 0);
+  const auto loss = all.assess();
+  REQUIRE(loss.ok());
+  CHECK((loss->records.size() == 1 && loss->records.contains("s2")));
+  REQUIRE(all.accept(shared_bytes::from("members")).ok());
+  REQUIRE(m.open().ok());
+  CHECK(actors::find_holes(*m.log->streams(), {})->empty());
+  CHECK(m.read_from(1, 0).empty());
+}
+
+/// Has 100 versions of one key, and has not worked on the round that has begun.
+struct member_in_round : stored_streams {
+  member_in_round() {
+    write_control();
+    settings_change change;
+    change[number_of_setting(&stream_settings::compact)] = 1;
+    write({.stream = "kept", .what = proto::op::create{change, 1'048'576}});
+    const std::string value(500, 'v');
+    for (int i = 0; i < 100; ++i) {
+      proto::batch_encoder batch;
+      batch.append({as_byte_span(value), as_byte_span(std::string_view("k")), {}, {}, {}});
+      write(append_of(batch.finish().payload.text(), "kept"));
+    }
+    env.advance_ms(5000);
+    const auto begin = log->streams()->with_state([&](const auto& state, const auto&) {
+      return state.compaction().begin_command({env.now_ms(), env.now_ms()}, true);
+    });
+    write({.what = proto::op::compaction{begin.value_or("")}});
+    store->set_peers({raft::node_id(2)});
+  }
+
+  void finish_round() {
+    write({.what = proto::op::compaction{actors::compaction_table::finish_command(1)}});
+  }
+  void check_compacted() const {
+    CHECK(log->streams()->files_round() == 1);
+    CHECK(store->counts().unready.empty());
+    const actors::read_outcome got = read(0);
+    REQUIRE(got.code == errc::none);
+    CHECK(got.as<records_reply>().first_offset() == record_offset(99));
+  }
+};
+
+TEST_CASE("gaps: a node that has missed a round serves nothing until it has new files") {
+  member_in_round leader;
+  leader.work();
+  leader.finish_round();
+  member_in_round s;
+  s.finish_round();
+  s.work(5);
+  CHECK(s.store->counts().unready.find("missed a compaction") != std::string::npos);
+  CHECK(s.read(0).code == errc::unavailable);
+  s.work(40, &leader);
+  REQUIRE(s.open().ok());
+  s.check_compacted();
+
+  REQUIRE(leader.store->save().ok());
+  stored_streams fresh;
+  fresh.store->catch_up(offer_of(leader));
+  fresh.work(20, &leader);
+  CHECK((fresh.copied && fresh.log->streams()->files_round() == 1));
+}
+
+TEST_CASE("gaps: a repair waits until the sender has passed this node's round") {
+  member_in_round s;
+  s.work();
+  const auto tables = s.log->streams()->tables();
+  const record_offset position = s.read(0).as<records_reply>().frames.at(0).position;
+  s.env.flip_bit(tables->files.at(tables->find(position.value()))->path, 100, 1);
+  REQUIRE(s.store->repair(position).code() == errc::would_block);
+  member_in_round peer;
+  s.work(1, &peer);
+  CHECK(s.store->repair(position).code() == errc::unavailable);
+  peer.work();
+  s.work(10, &peer);
+  s.check_compacted();
 }
 
 }  // namespace cairn::testing::gap_test
