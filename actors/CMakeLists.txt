@@ -21,7 +21,11 @@ cairn_library(streams
     state/subscription_backup.cpp
     state/subscription_rows.cpp
     state/subscription_table.cpp
+    state/compaction_table.cpp
     state/topic_table.cpp
+    state/transaction_ranges.cpp
+    state/transaction_rules.cpp
+    state/transaction_table.cpp
     streams/copy/catch_up_copy.cpp
     streams/copy/copy_receiver.cpp
     streams/copy/copy_sender.cpp
@@ -37,7 +41,7 @@ cairn_library(streams
     streams/read/consumer_lists.cpp
     streams/read/consumer_search.cpp
     streams/read/kafka_lists.cpp
-    streams/read/last_search.cpp
+    streams/read/last_search.cpp streams/read/list_search.cpp
     streams/read/pack_search.cpp
     streams/read/redrive_search.cpp
     streams/read/run_search.cpp

@@ -24,7 +24,8 @@ namespace cairn::proto {
 ///   for (record_view record; walk.next(record);) use(walk.offset(), record);
 ///   if (!walk.ok()) return walk.failure();
 ///
-/// Invariant: it passes over no record silently. One that is missing or malformed ends the walk.
+/// Invariant: each offset of a frame is a record or a skip. Anything else ends the walk. Offsets
+/// between frames are gaps, which the read has proved: see records_reply.
 class record_walk {
 public:
   /// A place between two records of a frame.
@@ -47,14 +48,20 @@ public:
   /// event leaves `record` unchanged. False at the end, and from the first failure on.
   template <class Record>
   [[nodiscard]] bool next(Record& record) {
-    if (next_ == end_) {
-      if (!enter_frame()) return false;
-      if (is_event()) return true;
+    for (;;) {
+      while (next_ == end_) {
+        if (!enter_frame()) return false;
+        if (is_event()) return true;
+      }
+      offset_ = next_;
+      const bool found = reader_.next(record);
+      const record_offset passed = frame_->base_offset.plus(reader_.position());
+      if (found ? passed > end_ : !reader_.ok() || passed != end_) return fail();
+      next_ = passed;
+      if (!found) continue;
+      offset_ = record_offset(passed.value() - 1);
+      return true;
     }
-    offset_ = next_;
-    if (!reader_.next(record)) return fail();
-    next_ = next_.next();
-    return true;
   }
 
   // Of the record that next() has just read, or has found malformed.
@@ -66,6 +73,7 @@ public:
 
   /// Where a reader of the stream continues, if it has used all records so far.
   [[nodiscard]] record_offset next_offset() const { return next_; }
+  /// No offset is left. If it is false, next() may still find only a gap.
   [[nodiscard]] bool at_end() const { return next_ == end_ && frames_.empty(); }
   [[nodiscard]] bool ok() const { return ok_; }
   /// corruption. @pre `!ok()`
@@ -110,10 +118,14 @@ private:
       frames_ = frames_.subspan(1);
       if (of_one_stream_ && end_of(*frame_) <= next_) continue;
       const record_offset first = frame_->base_offset;
-      if (!of_one_stream_) offset_ = next_ = first;
+      if (!of_one_stream_ || next_ < first) offset_ = next_ = first;
       end_ = end_of(*frame_);
       reader_ = batch_reader(frame_->payload.span());
-      return next_ == first || (next_ > first && reader_.skip(next_.since(first))) || fail();
+      if (next_ == first) return true;
+      if (!reader_.skip(next_.since(first)) || reader_.position() > frame_->record_count)
+        return fail();
+      next_ = first.plus(reader_.position());
+      return true;
     }
     return false;
   }
@@ -134,5 +146,11 @@ private:
   bool of_one_stream_ = false;
   bool ok_ = true;
 };
+
+/// Where a reader of a stream's page continues, if it has used all records that the walk has given.
+[[nodiscard]] inline record_offset place_after(const record_walk& walk, const records_reply& page) {
+  return walk.ok() && walk.at_end() ? std::max(walk.next_offset(), page.searched_to)
+                                    : walk.next_offset();
+}
 
 }  // namespace cairn::proto

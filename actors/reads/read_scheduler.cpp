@@ -106,6 +106,10 @@ void read_scheduler::take(request_id id, read_outcome outcome) {
               outcome.id_unknown) &&
              !read.confirmed) {
     out_.questions.emplace_back(id, ask_leader{});
+  } else if (code == errc::none && read.request.as<records_query>() != nullptr &&
+             ends_early(read.request, outcome.as<records_reply>()) &&
+             ++read.gap_steps < k_gap_steps_max) {
+    pass_gap(id, outcome.as<records_reply>());
   } else if (code == errc::none && read.wait_until_ns != 0 &&
              is_at_end(read.request, outcome.reply)) {
     wait(id, outcome);
@@ -114,10 +118,24 @@ void read_scheduler::take(request_id id, read_outcome outcome) {
   }
 }
 
+void read_scheduler::pass_gap(request_id id, const records_reply& seen) {
+  CAIRN_CHECK(seen.searched_to > seen.start, "a read is stuck at offset {}", seen.start.value());
+  open_read& read = reads_.at(id);
+  auto& query = std::get<records_query>(read.request.what);
+  read.start = read.start.value_or(seen.start);
+  query.stream_id = seen.stream_id;
+  query.page.start = seen.searched_to;
+  // The limit is a hint, and a low one would make each step short.
+  if (query.page.max_records < k_look_rows) query.page.max_records = 4 * query.page.max_records + 1;
+  queue_.push_back(id);
+}
+
 void read_scheduler::finish(request_id id, read_outcome outcome) {
   const auto read = reads_.extract(id);
   CAIRN_CHECK(!read.empty(), "read {} is answered twice", id);
   timers_.erase({read.mapped().timer_ns, id});
+  if (auto* const page = std::get_if<records_reply>(&outcome.reply))
+    page->start = read.mapped().start.value_or(page->start);
   out_.answers.emplace_back(id, std::move(outcome));
 }
 
@@ -232,6 +250,9 @@ void read_scheduler::wait(request_id id, const read_outcome& seen) {
   }
   open_read& read = reads_.at(id);
   resume_after(read.request, seen.reply);
+  if (const auto* const query = read.request.as<records_query>();
+      query != nullptr && std::holds_alternative<record_offset>(query->page.start))
+    read.start = read.start.value_or(seen.as<records_reply>().start);
   changes_from_ = waiting_.empty() ? seen.applied_to : std::min(changes_from_, seen.applied_to);
   waiting_.emplace(read.wait_until_ns, id);
   for (const std::size_t stream : awaited_by(read.request))

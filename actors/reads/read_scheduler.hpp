@@ -11,6 +11,7 @@
 //   - they are in the bucket: a `pack_read`, which takes none of the turns at the disk;
 //   - damage: a `repair_step`, and then it starts again;
 //   - not there: `ask_leader` and start again, because this node may be behind;
+//   - only a gap: it goes on behind it, after the other reads have had their turn;
 //   - no record yet: it waits for a change of its streams, or for the end of its `wait`.
 //
 // Invariants: each read is answered exactly once, unless it is cancelled. Until then it is in one
@@ -67,6 +68,8 @@ public:
   static constexpr std::uint64_t k_work_bytes_max = 2 * k_mib_bytes;
   /// A read gives up after this many repairs, or this many losses of its segment in a row.
   static constexpr std::uint32_t k_retries_max = 8;
+  /// After this many attempts that found only a gap, the answer is an empty page that advances.
+  static constexpr std::uint32_t k_gap_steps_max = 256;
 
   /// `admission` and `observer` must outlive this.
   read_scheduler(std::shared_ptr<const applied_streams> streams,
@@ -109,11 +112,14 @@ private:
     bool confirmed = false;           // the leader has been asked
     std::uint32_t losses = 0;         // of its segment
     std::uint32_t repairs = 0;
+    std::uint32_t gap_steps = 0;
+    std::optional<record_offset> start{};  // of its reply, once `request` has moved over a gap
     record_offset damaged_at{};
     std::optional<repair_result> frames{};  // the first step's result, during the second
   };
 
   void take(request_id id, read_outcome outcome);
+  void pass_gap(request_id id, const records_reply& seen);
   void go_to_disk(request_id id, read_outcome outcome);
   /// Frees the read's turn at the disk, and returns what it had found before.
   read_outcome leave_disk(request_id id);

@@ -33,15 +33,22 @@ inline std::vector<std::size_t> awaited_by(const read_request& request) {
   return streams;
 }
 
+/// The page has no record, but there is more to search.
+inline bool ends_early(const read_request& request, const records_reply& page) {
+  const auto* const query = request.as<records_query>();
+  const bool uncommitted = query != nullptr && query->uncommitted;
+  return page.frames.empty() && page.searched_to < (uncommitted ? page.bounds.next : page.stable);
+}
+
 /// The reply has nothing that ends a wait. @pre the read has succeeded, and may wait.
 inline bool is_at_end(const read_request& request, const read_reply& reply) {
   if (const auto* const set = std::get_if<set_reply>(&reply)) return set->ready.empty();
   if (const auto* const found = std::get_if<consumers_reply>(&reply))
     return found->consumers->work().ready() == 0 && !found->consumers->work().has_advance();
   const auto& page = reply_as<records_reply>(reply);
-  if (!page.frames.empty()) return false;
+  if (!page.frames.empty() || ends_early(request, page)) return false;
   const auto* const query = request.as<records_query>();
-  if (query == nullptr) return page.searched_to >= page.bounds.next;
+  if (query == nullptr) return true;
   return !(query->durable && page.closed) && !(query->waits_for_stream && page.stream_id != 0);
 }
 

@@ -12,6 +12,7 @@ std::string_view to_string(errc code) {
     case errc::already_exists: return "already-exists";
     case errc::offset_not_written: return "offset-not-written";
     case errc::offset_trimmed: return "offset-trimmed";
+    case errc::offset_removed: return "offset-removed";
     case errc::expected_offset_missed: return "expected-offset-missed";
     case errc::unsupported: return "unsupported";
     case errc::stream_closed: return "stream-closed";
@@ -33,6 +34,8 @@ std::string_view to_string(errc code) {
     case errc::sequence_gap: return "sequence-gap";
     case errc::producer_fenced: return "producer-fenced";
     case errc::sequence_too_old: return "sequence-too-old";
+    case errc::transaction_not_open: return "transaction-not-open";
+    case errc::transaction_unknown: return "transaction-unknown";
     case errc::unauthenticated: return "unauthenticated";
     case errc::forbidden: return "forbidden";
     case errc::timeout: return "timeout";

@@ -17,6 +17,7 @@ enum class errc : std::uint8_t {
   already_exists = 4,           ///< exists with other settings
   offset_not_written = 5,       ///< at or beyond the end: wait, or read lower
   offset_trimmed = 6,           ///< below the lowest kept: start at `earliest`
+  offset_removed = 9,           ///< in a gap: go on at the failure's lowest offset
   expected_offset_missed = 7,   ///< conditional append: wrong offset; nothing was stored
   unsupported = 8,              ///< this node does not implement the request
   stream_closed = 50,           ///< the stream takes no more records
@@ -42,6 +43,9 @@ enum class errc : std::uint8_t {
   sequence_gap = 22,      ///< an append of the producer is missing before this one: send it first
   producer_fenced = 23,   ///< the producer has a newer epoch: stop
   sequence_too_old = 24,  ///< stored, but the offset is forgotten: send the next
+  // Only for the batches of a Kafka transaction.
+  transaction_not_open = 25,  ///< the stream is not in an open transaction: add it first
+  transaction_unknown = 26,   ///< the id is forgotten, or has another producer: initialise again
   // Only between a client and the node that it is connected to.
   unauthenticated = 60,  ///< no valid token or certificate
   forbidden = 61,        ///< the subject lacks a permission

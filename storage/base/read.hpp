@@ -7,6 +7,7 @@
 #include "storage/base/stream.hpp"
 #include "storage/base/topic.hpp"
 
+#include <algorithm>
 #include <chrono>
 #include <functional>
 #include <memory>
@@ -19,6 +20,7 @@ namespace cairn {
 struct start_earliest {
   bool operator==(const start_earliest&) const = default;
 };
+/// Counts offsets, back from the end of what the query may read.
 struct start_before_end {
   std::uint64_t records = 0;
   bool operator==(const start_before_end&) const = default;
@@ -44,10 +46,10 @@ struct read_page {
   bool operator==(const read_page&) const = default;
 };
 
-/// Consecutive records of one stream. Record i of the payload has offset `base_offset + i`.
+/// Consecutive offsets of one stream. The payload may skip some: use proto::record_walk.
 struct record_frame {
   record_offset base_offset;
-  std::uint32_t record_count = 0;  ///< 0: the payload is a command that deleted or trimmed
+  std::uint32_t record_count = 0;  ///< of offsets; 0: the payload is a deletion or a trim
   unix_ms timestamp_ms = 0;        ///< of all of its records
   term_id term;
   log_index index;
@@ -56,15 +58,25 @@ struct record_frame {
   std::string stream{};      ///< only with log_query and last_query
 };
 
-/// A page of a stream, or of the log.
+/// A page of a stream, or of the log. Invariants: an offset of a stream in [start, searched_to)
+/// that has no record here is a gap. Each frame has a record at `start` or at its base, whichever
+/// is later.
 struct records_reply {
   record_offset start{};  ///< the query's start, as an offset
   std::vector<record_frame> frames{};
   log_range bounds{};           ///< at the time of the read
   std::uint64_t stream_id = 0;  ///< see stream_info; 0: no such stream, or the log
-  record_offset searched_to{};  ///< of the log: where the next read starts
+  record_offset searched_to{};  ///< where the next read starts, if all frames are used
   bool closed = false;          ///< `bounds.next` is final
   bool uses_bucket = false;     ///< of a stream: the frames are from the bucket
+  record_offset stable{};  ///< committed reads end here: at the first open record, or `bounds.next`
+  record_offset compact_to{};  ///< of a stream: below it, a later read may have fewer records
+
+  /// Where a reader stands before it uses a frame: at the first record, or at the end of the
+  /// search.
+  [[nodiscard]] record_offset first_offset() const {
+    return std::max(start, frames.empty() ? searched_to : frames[0].base_offset);
+  }
 };
 
 /// Records of one stream.
@@ -77,14 +89,16 @@ struct records_query {
   read_page page{};
   bool may_be_missing = false;    ///< a stream that does not exist counts as empty
   bool waits_for_stream = false;  ///< the wait ends when the stream exists, even without a record
-  bool needs_record = false;      ///< a start at the end fails with offset_not_written
+  bool needs_record = false;      ///< at the start; else offset_not_written or offset_removed
   /// By the rules of Durable Streams: the wait ends when the stream is closed, and a deleted stream
   /// that still has forks fails with stream_deleted.
   bool durable = false;
+  bool uncommitted = false;  ///< also read from the stable offset on; never aborted records
   bool operator==(const records_query&) const = default;
 };
 
-/// The records of all streams with a prefix, in commit order. Offsets are positions.
+/// The records of all streams with a prefix, in commit order, up to the first one in an open
+/// transaction. Offsets are positions.
 struct log_query {
   using reply = records_reply;
   std::string prefix{};
@@ -94,17 +108,17 @@ struct log_query {
 
 struct last_reply {
   std::vector<record_frame> frames{};  ///< of one record each; may be none though streams are left
-  record_offset position{};            ///< the query's, or the end of the log
+  record_offset position{};            ///< the query's, or where a log_query would end
   std::string resume_after{};          ///< empty: no streams are left
 };
 
-/// The last record before a position, of each stream with a prefix, by name. If that record is
-/// gone, the stream's oldest live one stands in.
+/// The last committed record before a position, of each stream with a prefix, by name. If that
+/// record is gone, the stream's oldest live one stands in.
 struct last_query {
   using reply = last_reply;
   std::string prefix{};
   std::string after{};                      ///< a stream name
-  std::optional<record_offset> position{};  ///< nothing: the end of the log
+  std::optional<record_offset> position{};  ///< nothing: where a log_query would end
   std::uint32_t max_records = 100;          ///< at least 1
   std::uint64_t max_bytes = 1024 * 1024;    ///< a hint, as in read_page
   bool operator==(const last_query&) const = default;
@@ -120,9 +134,10 @@ struct stream_place {
 
 struct set_reply {
   /// The numbers of the places that are not at the end of their stream on this node. A read of that
-  /// stream tells more: it has records there, or is gone, or this node is behind.
+  /// stream tells more: it has records or a gap there, or is gone, or this node is behind.
   std::vector<std::size_t> ready{};
-  std::vector<log_range> ends{};  ///< of each place's stream. Its lowest offset may be higher
+  std::vector<log_range> ends{};        ///< of each place's stream. Its lowest offset may be higher
+  std::vector<record_offset> stable{};  ///< likewise
 };
 
 /// Which streams of a set have something to read. Reads no records.
@@ -131,6 +146,7 @@ struct set_query {
   static constexpr std::size_t k_places_max = 65536;  ///< more fail with too_large
   std::vector<stream_place> places{};
   std::chrono::milliseconds wait{0};  ///< for any of them, if none is ready yet
+  bool uncommitted = false;  ///< else all from the stable offset to the next one counts as the end
   bool operator==(const set_query&) const = default;
 };
 
@@ -244,7 +260,7 @@ struct read_request {
   std::variant<records_query, log_query, stream_query, list_query, cursors_query, defaults_query,
                saved_streams_query, saved_runs_query, set_query, subscriptions_query, pending_query,
                work_query, backlog_query, log_cursors_query, stream_cursors_query, topics_query,
-               groups_query, pause_query, last_query, redrive_query>
+               groups_query, pause_query, last_query, redrive_query, transactions_query>
       what{};
   bool linearizable = false;  ///< learn the end from the leader first
   unix_ms now_ms = 0;         ///< the log's time, for lags. The node sets it if wants_time()
@@ -257,7 +273,8 @@ struct read_request {
   }
   [[nodiscard]] bool wants_time() const {
     return as<subscriptions_query>() != nullptr || as<log_cursors_query>() != nullptr ||
-           as<stream_cursors_query>() != nullptr || as<groups_query>() != nullptr;
+           as<stream_cursors_query>() != nullptr || as<groups_query>() != nullptr ||
+           as<transactions_query>() != nullptr;
   }
   /// Null: it asks for no records.
   [[nodiscard]] read_page* page() {
@@ -269,9 +286,9 @@ struct read_request {
 };
 
 /// The reply to a read_request: the type that its query names.
-using read_reply =
-    std::variant<empty_reply, records_reply, last_reply, set_reply, stream_reply, list_reply,
-                 cursors_reply, backup_reply, consumers_reply, topics_reply, groups_reply>;
+using read_reply = std::variant<empty_reply, records_reply, last_reply, set_reply, stream_reply,
+                                list_reply, cursors_reply, backup_reply, consumers_reply,
+                                topics_reply, groups_reply, transactions_reply>;
 
 /// @pre `any` is the read_reply to a query that names `Reply`.
 template <class Reply, class Any>

@@ -16,13 +16,17 @@ namespace {
 class last_search : run_search {
 public:
   last_search(const read_source& source, const last_query& query, read_outcome& out)
-      : run_search(source.disk, out), log_(source.log), query_(query) {}
+      : run_search(source.disk, out), streams_(source.streams), log_(source.log), query_(query) {}
 
-  status answer(const applied_streams& streams) {
-    streams.with_state([this](const stream_state& state, const auto& tables) {
-      tables_ = tables;
-      choose_streams(state);
-    });
+  status answer() {
+    const bool is_stale =
+        streams_.with_state([this](const stream_state& state, const auto& tables) {
+          tables_ = tables;
+          choose_streams(state);
+          return streams_.is_stale(state);
+        });
+    const auto has_gaps = [](const wanted_record& one) { return one.stream.may_have_gaps; };
+    if (is_stale && std::ranges::any_of(wanted_, has_gaps)) return stale_files();
     if (reply_.position > out_.applied_to)
       return error{errc::offset_not_written, "its position is beyond the end of the log"};
     if (auto found = by_table(&last_search::scan_runs); !found) return found;
@@ -42,6 +46,7 @@ private:
     storage::run run{};  ///< until it is found, only its position is set
     std::uint64_t offset = 0;
     shared_bytes bytes{};  ///< of the run
+    bool is_read = false;
   };
   /// The records that one table has, by position.
   struct table_part {
@@ -53,7 +58,7 @@ private:
 
   void choose_streams(const stream_state& state) {
     out_.applied_to = state.applied().next_position;
-    reply_.position = query_.position.value_or(out_.applied_to);
+    reply_.position = query_.position.value_or(stable_position(state, query_.prefix));
     const table_view tables(*tables_);
     const std::uint64_t packs_end = tables.begin_of(tables.pack_count());
     std::size_t seen = 0;
@@ -86,8 +91,9 @@ private:
     const table_view tables(*tables_);
     std::vector<wanted_record*> sorted;
     sorted.reserve(wanted_.size());
-    for (wanted_record& one : wanted_)
-      sorted.push_back(&one);
+    for (wanted_record& one : wanted_) {
+      if (!one.is_read) sorted.push_back(&one);
+    }
     std::ranges::sort(sorted, {}, [](const wanted_record* one) { return one->run.position; });
     std::vector<table_part> parts;
     for (wanted_record* const one : sorted) {
@@ -133,23 +139,77 @@ private:
   /// Settles the run and the offset. False: the stream has no record to show.
   result<bool> find_record(wanted_record& one) {
     const stream_view& s = one.stream;
-    std::uint64_t end = s.info.bounds.next.value();
+    std::uint64_t end = s.info.stable_offset.value();
     if (const std::uint64_t position = reply_.position.value(); s.last_position >= position) {
       const auto first_later = find_first(s, {.position = position});
       if (!first_later) return first_later.error();
-      end = first_later->value();
-    } else if (one.run.stream == s.id) {
-      one.offset = end - 1;
+      end = std::min(end, first_later->value());
+    } else if (one.run.stream == s.id && one.run.end_offset() == end && !s.has_aborted) {
+      one.offset = end - 1;  // compaction keeps a stream's last record
       return static_cast<bool>(liveness::of(one.run, s.floor));
     }
     if (end == 0) return false;
+    if (s.may_have_gaps) return find_near_gaps(one, end);
     storage::run_floor from = s.floor;
     from.offset = std::max(from.offset, end - 1);
     if (const auto live = find_first(s, from); !live) return live.error();
-    if (runs_.empty()) return false;
+    if (runs_.empty() || runs_[0].is_gap()) return false;
     one.run = runs_[0];
     one.offset = liveness::of(one.run, from).first;
-    return true;
+    return one.offset < s.info.stable_offset.value();
+  }
+
+  /// Goes back from offset `end`, over aborted ranges, gap rows and runs with nothing to show. It
+  /// needs no stand-in for a record that compaction has removed: the log has the later one.
+  result<bool> find_near_gaps(wanted_record& one, std::uint64_t end) {
+    stream_view& s = one.stream;
+    for (bool is_first = true; end > 0; is_first = false) {
+      storage::run_floor from = s.floor;
+      from.offset = std::max(from.offset, end - 1);
+      const auto live = find_first(s, from);
+      if (!live) return live.error();
+      const std::uint64_t last = live->value();
+      if (*live >= s.info.stable_offset || (last >= end && !is_first)) return false;
+      if (auto known = learn_aborted(streams_, s, last, 1); !known) return known.error();
+      if (!aborted_.empty() && aborted_[0].first <= last) {
+        end = std::min(end, aborted_[0].first);
+        continue;
+      }
+      if (s.has_aborted) {  // the tables may be newer now
+        if (const auto again = find_first(s, from); !again) return again.error();
+      }
+      if (runs_.empty()) return false;
+      one.run = runs_[0];
+      if (auto read = read_last_record(one, last); !read) return read.error();
+      if (one.is_read) return true;
+      end = std::min(end - 1, runs_[0].offset);
+    }
+    return false;
+  }
+
+  /// Sets `is_read` if the run has a live record at or below offset `last`, or is malformed.
+  status read_last_record(wanted_record& one, std::uint64_t last) {
+    live_range range = liveness::of(one.run, one.stream.floor);
+    if (!range) return {};
+    range.purged_below = one.stream.info.purged_offset.value();
+    const table_view tables(*one.stream.tables);
+    out_.last_position = record_offset(one.run.position);
+    std::vector<shared_bytes> bytes;
+    if (auto read = tables.read(log_, tables.number_of(one.run.position), std::span(&one.run, 1),
+                                false, bytes);
+        !read)
+      return read;
+    cut_to(range, one.run, bytes[0]);
+    if (one.run.is_gap()) return {};
+    record_frame whole = frame_of(one.run);
+    whole.payload = one.bytes = std::move(bytes[0]);
+    proto::record_walk walk(whole, whole.base_offset);
+    for (byte_span record; walk.next(record) && walk.offset().value() <= last; one.is_read = true)
+      one.offset = walk.offset().value();
+    if (walk.ok()) return {};
+    one.offset = last;  // cut_records() reports it
+    one.is_read = true;
+    return {};
   }
 
   /// Keeps the streams that have a record, as far as their runs fit into the step.
@@ -212,6 +272,7 @@ private:
                                                lost.stream.info.name)};
   }
 
+  const applied_streams& streams_;
   const storage::log_reader& log_;
   const last_query& query_;
   last_reply& reply_ = out_.reply.emplace<last_reply>();
@@ -223,7 +284,7 @@ private:
 
 status answer_query(const read_source& source, const last_query& query, read_outcome& out) {
   CAIRN_CHECK(query.max_records > 0, "a list of no records would never advance");
-  return last_search(source, query, out).answer(source.streams);
+  return last_search(source, query, out).answer();
 }
 
 }  // namespace cairn::actors

@@ -32,7 +32,7 @@ void find_parts(const table_view& tables, const stream_view& s, const storage::r
   tables.in_parallel(parts.size(), [&](std::size_t i) {
     pack_part& part = parts[i];
     part.outcome = tables.find(part.table, s.id, from, count_max, false, part.runs);
-    std::erase_if(part.runs, [&](const run& r) { return r.position > s.last_position; });
+    std::erase_if(part.runs, [&](const run& r) { return r.first_position() > s.last_position; });
   });
 }
 
@@ -79,7 +79,7 @@ bool run_search::narrow_packs(const stream_view& s, const storage::run_floor& fr
   for (const pack_part& part : std::span(parts).subspan(1)) {
     if (!part.outcome || part.runs.empty()) continue;  // the read may not need this pack
     if (!from.keeps(part.runs[0]) || part.runs[0].offset <= from.offset) {
-      range.low = part.table;
+      range.raise(tables, part.table, part.runs[0]);
       break;
     }
     range.high = part.table;
@@ -124,27 +124,25 @@ status run_search::read_packs(const storage::log_reader& log, const stream_view&
   CAIRN_CHECK(chain.front() < tables.pack_count(), "table {} is not a pack", chain.front());
   if (auto may = enter(tables, chain.front()); !may) return may;
   auto& reply = reply_as<records_reply>(out_.reply);
-  std::uint64_t next = reply.start.value();
+  std::uint64_t next = reply.searched_to.value();
   std::vector<pack_part> parts = packs_of_page(tables, s, chain, next, page);
-  const std::size_t count_max = std::clamp<std::size_t>(
-      page.max_records, 1, std::min(k_look_rows, 64 * k_look_rows / parts.size()));
+  const std::size_t count_max = std::min(rows_wanted(page), 64 * k_look_rows / parts.size());
   find_parts(tables, s, {.offset = next}, count_max, parts);
   if (!parts[0].outcome) return parts[0].outcome;
 
   std::size_t used = 0;
   for (bool goes_on = true; goes_on && used < parts.size() && parts[used].outcome; ++used) {
-    std::vector<run>& runs = parts[used].runs;
-    const std::size_t count = take_runs(page, runs, next);
-    goes_on = count == runs.size() && count < count_max;
-    runs.resize(count);
+    const bool is_whole = parts[used].runs.size() < count_max;
+    goes_on = take_runs(page, parts[used].runs, next) && is_whole;
   }
+  reply.searched_to = record_offset(next);
   parts.resize(used);
   std::erase_if(parts, [](const pack_part& part) { return part.runs.empty(); });
   tables.in_parallel(parts.size(), [&](std::size_t i) {
     parts[i].outcome = tables.read(log, parts[i].table, parts[i].runs, false, parts[i].bytes);
   });
   for (pack_part& part : parts) {
-    add_frames(reply, part.runs, part.bytes);
+    add_frames(reply, part.runs, part.bytes, rules_);
     if (!part.outcome) return part.outcome;
   }
   return {};

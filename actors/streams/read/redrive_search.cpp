@@ -64,7 +64,7 @@ private:
       found_.set_from(cursor.offset.value());
     found_.set_to(found_.from());
     found_.set_stream_id(dead->id);
-    end_ = dead->next_offset;
+    end_ = state.stable_offset(*dead);
     return {};
   }
 
@@ -79,11 +79,13 @@ private:
       return error{got.code, got.detail};
     }
     bytes_ += payload_bytes(got.reply);
-    proto::record_walk walk(got.as<records_reply>().frames, record_offset(found_.to()));
+    const auto& page = got.as<records_reply>();
+    proto::record_walk walk(page.frames, record_offset(found_.to()));
     for (proto::record_view letter; records_ < query_.limit && walk.next(letter); ++records_) {
       if (auto taken = take_letter(letter_origin(letter), walk); !taken) return taken;
       found_.set_to(walk.next_offset().value());
     }
+    if (got.code == errc::none) found_.set_to(proto::place_after(walk, page).value());
     if (found_.to() > before) return {};
     return error{errc::internal, fmt::format("the dead letter at offset {} is malformed", before)};
   }
@@ -97,14 +99,16 @@ private:
     storage::run_floor from = s.floor;
     from.offset = std::max(from.offset, *origin.offset);
     // A letter has no stream id. A stream that is newer than the letter only has the same name.
-    const bool may_exist =
-        s.id != 0 && s.info.created_ms <= frame.timestamp_ms && from.offset == *origin.offset;
+    const bool may_exist = s.id != 0 && s.info.created_ms <= frame.timestamp_ms &&
+                           from.offset == *origin.offset &&
+                           from.offset < s.info.stable_offset.value();
     if (may_exist) {
       if (const auto first = find_first(s, from); !first) return first.error();
     }
     v1::ConsumerCommand::Redrive::Letter& letter = *found_.add_letters();
     letter.set_offset(at.offset().value());
-    if (!may_exist || runs_.empty() || runs_[0].offset > from.offset) return {};
+    if (!may_exist || runs_.empty() || runs_[0].is_gap() || runs_[0].offset > from.offset)
+      return {};
     const storage::run& r = runs_[0];
     if (s.info.created_ms == frame.timestamp_ms && r.position > frame.position.value()) return {};
     letter.set_position(r.position + from.offset - r.offset);
@@ -113,7 +117,7 @@ private:
     original.set_offset(from.offset);
     original.set_time_ms(r.time_ms);
     original.set_position(r.position);
-    original.set_last_byte(r.bytes_before + r.size - 1);
+    original.set_last_byte(r.end_bytes() - 1);
     return {};
   }
 

@@ -1,6 +1,9 @@
 #include "actors/streams/read/run_search.hpp"
 
+#include "actors/state/compaction_table.hpp"
 #include "actors/state/history_table.hpp"
+#include "actors/state/transaction_table.hpp"
+#include "proto/record_walk.hpp"
 
 namespace cairn::actors {
 
@@ -10,20 +13,36 @@ using storage::run_floor;
 stream_view view_of(const stream_state& state, const stream_state::stream& s,
                     std::shared_ptr<const run_tables> tables) {
   const run_floor floor = state.floor_of(s);
-  return {{s.name,
-           {record_offset(floor.offset), record_offset(s.next_offset)},
-           s.total_bytes,
-           s.created_ms,
-           s.last_append_ms,
-           s.settings(),
-           s.durable ? durable_info(*s.durable) : durable_info{},
-           s.id},
-          s.id,
-          s.total_bytes,
-          s.last_position,
-          floor,
-          std::move(tables),
-          state.history().head().may_have_holes()};
+  stream_view view{{s.name,
+                    {record_offset(floor.offset), record_offset(s.next_offset)},
+                    s.total_bytes,
+                    s.created_ms,
+                    s.last_append_ms,
+                    s.settings(),
+                    s.durable ? durable_info(*s.durable) : durable_info{},
+                    s.id},
+                   s.id,
+                   s.total_bytes,
+                   s.last_position,
+                   floor,
+                   std::move(tables),
+                   state.history().head().may_have_holes()};
+  view.info.stable_offset = record_offset(state.stable_offset(s));
+  state.describe_compaction(s, view.info);
+  view.may_have_gaps = state.compaction().may_have_gaps(s.id);
+  view.has_aborted = view.may_have_gaps && state.transactions().aborted().next(s.id).has_value();
+  return view;
+}
+
+record_offset stable_position(const stream_state& state, std::string_view prefix) {
+  const auto open = state.transactions().first_open_under(prefix);
+  return open ? std::max(record_offset(*open), state.dead_below()) : state.applied().next_position;
+}
+
+error stale_files() {
+  return {errc::unavailable,
+          "this node's files have missed a compaction, and it is copying them again; read from "
+          "another node"};
 }
 
 error hole_at(std::uint64_t offset) {
@@ -46,10 +65,31 @@ record_frame frame_of(const run& r) {
           record_offset(r.position + r.cut)};
 }
 
-void add_frames(records_reply& to, std::span<const run> runs, std::span<shared_bytes> bytes) {
+bool start_at_record(record_frame& frame, record_offset from) {
+  proto::record_walk walk(frame, from);
+  // A malformed frame stays, and its reader reports it.
+  if (byte_span record; !walk.next(record)) return !walk.ok();
+  const std::uint64_t front = walk.offset().since(frame.base_offset);
+  if (front == 0 || walk.offset() == from || !proto::drop_front(frame.payload, front)) return true;
+  frame.base_offset = frame.base_offset.plus(front);
+  frame.position = frame.position.plus(front);
+  frame.record_count -= static_cast<std::uint32_t>(front);
+  return true;
+}
+
+void add_frames(records_reply& to, std::span<const run> runs, std::span<shared_bytes> bytes,
+                const page_rules& rules) {
   CAIRN_CHECK(bytes.size() <= runs.size(), "{} of {} runs were read", bytes.size(), runs.size());
-  for (std::size_t i = 0; i < bytes.size(); ++i)
-    to.frames.emplace_back(frame_of(runs[i])).payload = std::move(bytes[i]);
+  for (std::size_t i = 0; i < bytes.size(); ++i) {
+    record_frame& frame = to.frames.emplace_back(frame_of(runs[i]));
+    frame.payload = std::move(bytes[i]);
+    if (!rules.may_have_gaps && runs[i].removed_bytes == 0) continue;
+    run r = runs[i];
+    cut_to({r.offset + r.cut, r.end_offset(), false, rules.purged_below}, r, frame.payload);
+    if (r.is_gap() || !start_at_record(frame, to.start)) to.frames.pop_back();
+  }
+  if (bytes.size() < runs.size())
+    to.searched_to = std::max(to.start, frame_of(runs[bytes.size()]).base_offset);
 }
 
 status run_search::enter(const table_view& tables, std::size_t table, std::uint64_t time_ms) {
@@ -66,7 +106,7 @@ status run_search::find(const stream_view& s, std::size_t table, const run_floor
   out_.last_position = record_offset(tables.begin_of(table));
   if (auto may = enter(tables, table); !may) return may;
   const status found = tables.find(table, s.id, from, count_max, cached_only_, runs_);
-  std::erase_if(runs_, [&](const run& r) { return r.position > s.last_position; });
+  std::erase_if(runs_, [&](const run& r) { return r.first_position() > s.last_position; });
   return found;
 }
 
@@ -133,7 +173,11 @@ result<bool> run_search::narrow_own(const stream_view& s, const run_floor& from,
   if (auto found = find(s, middle, {}, 1); !found) return found.error();
   if (runs_.empty()) return false;
   const bool is_after = from.keeps(runs_[0]) && runs_[0].offset > from.offset;
-  (is_after ? range.high : range.low) = middle;
+  if (is_after) {
+    range.high = middle;
+  } else {
+    range.raise(table_view(*s.tables), middle, runs_[0]);
+  }
   return is_after;
 }
 
@@ -183,8 +227,12 @@ status run_search::find_lowest(stream_view& s) {
   if (!lowest) return lowest.error();
   s.info.bounds.lowest = *lowest;
   s.info.bytes = 0;
-  for (const run& r : runs_)
-    s.info.bytes = s.total_bytes - r.bytes_before - r.size + bytes_in(r, liveness::of(r, s.floor));
+  s.info.stable_offset = std::max(s.info.stable_offset, *lowest);
+  // A gap row from another node may reach beyond what this one has applied.
+  for (const run& r : runs_) {
+    const std::uint64_t below = r.end_bytes() - appended_in(r, liveness::of(r, s.floor));
+    s.info.bytes = s.total_bytes - std::min(s.total_bytes, below);
+  }
   return {};
 }
 
@@ -202,20 +250,57 @@ status run_search::estimate_lowest(stream_view& s) {
 bool run_search::take(const read_page& page, const run& r, std::uint64_t records) {
   if (records_ > 0 && (records_ >= page.max_records || bytes_ + r.size > page.max_bytes))
     return false;
-  records_ += records;
+  // Only its bytes tell how many records a run with gaps has left.
+  records_ += r.removed_bytes != 0 ? 1 : records;
   bytes_ += r.size;
   return true;
 }
 
-std::size_t run_search::take_runs(const read_page& page, std::span<const run> runs,
-                                  std::uint64_t& next) {
+status run_search::learn_aborted(const applied_streams& streams, stream_view& s, std::uint64_t from,
+                                 std::size_t count_max) {
+  aborted_.clear();
+  if (!s.has_aborted) return {};
+  return streams.with_state([&](const stream_state& state, const auto& tables) -> status {
+    if (state.find(s.id) == nullptr)
+      return error{errc::unavailable,
+                   fmt::format("stream '{}' was deleted during the read; try again", s.info.name)};
+    if (streams.is_stale(state)) return stale_files();
+    s.tables = tables;
+    const transaction_ranges& all = state.transactions().aborted();
+    auto span = all.next(s.id, from);
+    for (; span && aborted_.size() < count_max; span = all.next(s.id, span->end))
+      aborted_.push_back(*span);
+    if (span) read_end_ = std::min(read_end_, span->first);
+    return {};
+  });
+}
+
+std::uint64_t run_search::past_aborted(std::uint64_t offset) const {
+  for (auto span = std::ranges::upper_bound(aborted_, offset, {}, &offset_span::end);
+       span != aborted_.end() && span->first <= offset; ++span)
+    offset = span->end;
+  return std::min(offset, read_end_);
+}
+
+bool run_search::take_runs(const read_page& page, std::vector<run>& rows, std::uint64_t& next) {
+  const std::uint64_t rows_end = rows.empty() ? next : rows.back().end_offset();
   std::size_t count = 0;
-  for (const run& r : runs) {
-    if (r.offset + r.cut > next || !take(page, r, r.offset + r.count - next)) break;
-    next = r.offset + r.count;
-    ++count;
+  for (const run& r : rows) {
+    if (next == read_end_) break;
+    // Only a row that has the offset can pass it. That may be a later one, as gap rows overlap.
+    if (r.end_offset() <= next || r.offset + r.cut > next) continue;
+    if (!r.is_gap() && (r.end_offset() > read_end_ || !take(page, r, r.end_offset() - next))) break;
+    next = past_aborted(r.end_offset());
+    if (!r.is_gap()) rows[count++] = r;
   }
-  return count;
+  rows.resize(count);
+  return next >= rows_end && next < read_end_ && records_ < std::max(page.max_records, 1U);
+}
+
+std::size_t run_search::rows_wanted(const read_page& page) const {
+  const std::uint64_t records = page.max_records - records_;
+  return std::clamp<std::uint64_t>(rules_.may_have_gaps ? 2 * records + 1 : records, 1,
+                                   k_look_rows);
 }
 
 }  // namespace cairn::actors

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "actors/state/stream_state.hpp"
+#include "actors/state/transaction_ranges.hpp"
 #include "actors/streams/files/table_view.hpp"
 #include "actors/streams/read/stream_reader.hpp"
 
@@ -16,6 +17,8 @@ struct stream_view {
   storage::run_floor floor;
   std::shared_ptr<const run_tables> tables;
   bool may_have_holes = false;  ///< a rebuilt pack may lack live runs
+  bool may_have_gaps = false;
+  bool has_aborted = false;  ///< `tables` may still have aborted runs: see learn_aborted()
 };
 
 /// The tables that have a stream's first runs from some place on.
@@ -27,6 +30,8 @@ struct run_chain {
 
 /// The error for a live record that its pack lacks: unavailable.
 [[nodiscard]] error hole_at(std::uint64_t offset);
+/// The error of a node whose files may have records that the cluster has removed: unavailable.
+[[nodiscard]] error stale_files();
 
 [[nodiscard]] stream_view view_of(const stream_state& state, const stream_state::stream& s,
                                   std::shared_ptr<const run_tables> tables);
@@ -38,11 +43,17 @@ struct run_chain {
   });
 }
 
+/// Where a committed read of the log ends for this prefix.
+[[nodiscard]] record_offset stable_position(const stream_state& state, std::string_view prefix);
+
 /// The run's description for a reader, without its payload.
 [[nodiscard]] record_frame frame_of(const storage::run& r);
-/// Adds a frame for each of `bytes`, which are moved from. They belong to the first `runs`.
+/// Cuts off a frame's front if `from` is in a gap. False: it has no record from there on.
+[[nodiscard]] bool start_at_record(record_frame& frame, record_offset from);
+/// Adds a frame for each of `bytes` that has a record to show. They are moved from, and belong to
+/// the first `runs`. If runs are left over, the page's search ends before them.
 void add_frames(records_reply& to, std::span<const storage::run> runs,
-                std::span<shared_bytes> bytes);
+                std::span<shared_bytes> bytes, const page_rules& rules);
 
 /// What a read may wait for. Each includes those before it.
 enum class disk_use : std::uint8_t { nothing, tables, records, bucket };
@@ -62,7 +73,7 @@ public:
 protected:
   /// Fails if the table is in the bucket, and this read may not wait for that.
   status enter(const table_view& tables, std::size_t table, std::uint64_t time_ms = 0);
-  /// Replaces runs_ with the stream's runs in one table.
+  /// Replaces runs_ with the stream's rows in one table, with gap rows and aborted runs.
   status find(const stream_view& s, std::size_t table, const storage::run_floor& from,
               std::size_t count_max);
   /// Replaces runs_ with the first runs of one table from `position` and `time_ms` on.
@@ -85,10 +96,19 @@ protected:
 
   /// Counts a run against the limits. False: the reply is full without it.
   bool take(const read_page& page, const storage::run& r, std::uint64_t records);
-  /// Takes the first `runs` that follow offset `next` without a gap, and advances it.
-  std::size_t take_runs(const read_page& page, std::span<const storage::run> runs,
-                        std::uint64_t& next);
-  /// Adds frames to the records_reply (pack_search.cpp). @pre `chain` starts with a pack.
+  /// Copies the stream's first aborted ranges from offset `from` on, and lowers read_end_ to the
+  /// first that it leaves out. Also renews `s.tables`: a range is forgotten once no file has its
+  /// records, so both must be of the same moment. unavailable: the stream is gone.
+  status learn_aborted(const applied_streams& streams, stream_view& s, std::uint64_t from,
+                       std::size_t count_max);
+  /// The first offset from this one on that is not in aborted_; at most read_end_.
+  [[nodiscard]] std::uint64_t past_aborted(std::uint64_t offset) const;
+  /// Advances offset `next` over `rows`, and leaves in them the runs to read. False: the page is
+  /// full or at its end, or no row has offset `next`.
+  bool take_runs(const read_page& page, std::vector<storage::run>& rows, std::uint64_t& next);
+  /// How many rows fill the rest of the page, if each has one record, and gaps are between them.
+  [[nodiscard]] std::size_t rows_wanted(const read_page& page) const;
+  /// Continues the records_reply (pack_search.cpp). @pre `chain` starts with a pack.
   status read_packs(const storage::log_reader& log, const stream_view& s,
                     std::span<const std::size_t> chain, const read_page& page);
 
@@ -98,6 +118,9 @@ protected:
   std::vector<storage::run> runs_;
   std::uint64_t records_ = 0;  ///< taken so far
   std::uint64_t bytes_ = 0;    ///< likewise
+  page_rules rules_;
+  std::uint64_t read_end_ = UINT64_MAX;  ///< no page of a stream passes this offset
+  std::vector<offset_span> aborted_;     ///< rising
 
 private:
   /// The tables in which a search may still end. The stream has a run in `high`.
@@ -106,6 +129,12 @@ private:
     std::size_t high = 0;
     std::size_t probes = 4;
     std::size_t stride = SIZE_MAX;  // of the last probes
+
+    /// `first`, in `table`, is not after the place. A later row may name any run under a gap row as
+    /// its previous one.
+    void raise(const table_view& tables, std::size_t table, const storage::run& first) {
+      low = std::max(low, std::min(table, tables.number_of(first.first_position())));
+    }
   };
 
   /// Lowers `range.high` to the next pack that is readable and has the stream. False: there is
@@ -130,8 +159,10 @@ struct read_source {
   [[nodiscard]] read_outcome read(const read_request& request) const;
 };
 
-// Each waits for the disk, and sets the reply: last_search.cpp, redrive_search.cpp and
-// stream_backup.cpp.
+// Each sets the reply, and all but the first wait for the disk: list_search.cpp, last_search.cpp,
+// redrive_search.cpp and stream_backup.cpp.
+status answer_query(const read_source& source, const defaults_query& query, read_outcome& out);
+status answer_query(const read_source& source, const list_query& query, read_outcome& out);
 status answer_query(const read_source& source, const last_query& query, read_outcome& out);
 status answer_query(const read_source& source, const redrive_query& query, read_outcome& out);
 status answer_query(const read_source& source, const saved_streams_query& query, read_outcome& out);

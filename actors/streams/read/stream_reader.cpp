@@ -1,8 +1,11 @@
 #include "actors/streams/read/stream_reader.hpp"
 
+#include "actors/state/compaction_table.hpp"
+#include "actors/state/transaction_table.hpp"
 #include "actors/streams/read/consumer_search.hpp"
 #include "actors/streams/read/run_search.hpp"
 #include "proto/lost_records.hpp"
+#include "proto/record_walk.hpp"
 
 namespace cairn::actors {
 namespace {
@@ -12,7 +15,8 @@ using storage::run_floor;
 
 constexpr std::uint64_t k_search_bytes_max = 64 * k_mib_bytes;
 
-/// Adds a run to a read of the log, unless it is an event of a stream without the prefix.
+/// Adds a run to a read of the log, unless it has no record left, or is an event of a stream
+/// without the prefix.
 void add_log_frame(records_reply& reply, std::string_view prefix, run r, shared_bytes bytes,
                    run_label label) {
   if (r.stream == storage::k_event_stream) {
@@ -23,9 +27,11 @@ void add_log_frame(records_reply& reply, std::string_view prefix, run r, shared_
     label.stream = event[0].stream;
   }
   cut_to(label.wanted, r, bytes);
+  if (r.is_gap()) return;
   record_frame& frame = reply.frames.emplace_back(frame_of(r));
   frame.payload = std::move(bytes);
   frame.stream = std::move(label.stream);
+  if (label.may_have_gaps && !start_at_record(frame, frame.base_offset)) reply.frames.pop_back();
 }
 
 /// Ends a page before the first lost records, or fails it if it starts with them.
@@ -35,8 +41,8 @@ void stop_at_loss(records_reply& reply, read_outcome& out) {
       frames, [](const record_frame& frame) { return proto::is_lost(frame.payload.text()); });
   if (lost == frames.end()) return;
   const bool of_log = !lost->stream.empty();
-  if (of_log) reply.searched_to = lost->position;
-  if (lost == frames.begin()) {
+  reply.searched_to = of_log ? lost->position : std::max(reply.start, lost->base_offset);
+  if (lost == frames.begin() && (of_log || reply.searched_to == reply.start)) {
     const std::uint64_t first = (of_log ? lost->position : lost->base_offset).value();
     const std::uint64_t end = first + lost->record_count;
     out.code = errc::corruption;
@@ -46,6 +52,18 @@ void stop_at_loss(records_reply& reply, read_outcome& out) {
         of_log ? "position" : "offset", first, end - 1, end);
   }
   frames.erase(lost, frames.end());
+}
+
+/// The last step of a read that has found frames, or has not failed.
+void finish_page(records_reply& reply, bool needs_record, read_outcome& out) {
+  stop_at_loss(reply, out);
+  if (!needs_record || reply.first_offset() == reply.start) return;
+  out.code = errc::offset_removed;
+  out.bounds.lowest = reply.first_offset();
+  out.detail = fmt::format(
+      "offset {} was removed by compaction or by an aborted transaction; continue at offset {}",
+      reply.start.value(), out.bounds.lowest.value());
+  reply.frames.clear();
 }
 
 /// The fields of the queries that name one stream.
@@ -61,6 +79,8 @@ struct wanted_stream {
 
 struct opened_stream : stream_view {
   std::vector<cursor_info> cursors;  ///< the wanted ones
+  std::uint64_t compact_to = 0;
+  bool is_stale = false;  ///< see stale_files()
 };
 
 /// Fills `s` if the name exists, even if it then fails.
@@ -71,6 +91,10 @@ status open_stream(const applied_streams& streams, wanted_stream wanted, opened_
     out.applied_to = state.applied().next_position;
     if (const auto* const found = state.find(wanted.name)) {
       static_cast<stream_view&>(s) = view_of(state, *found, tables);
+      if (s.may_have_gaps) {
+        s.compact_to = state.compaction().of(s.id).compact_to;
+        s.is_stale = streams.is_stale(state);
+      }
       if (wanted.cursor != nullptr) s.cursors = state.cursors(*found, *wanted.cursor);
       if (const auto id = wanted.generation;
           id != 0 && id < s.id && !state.inherits(*found, id, wanted.generation_record))
@@ -105,8 +129,8 @@ status open_stream(const applied_streams& streams, wanted_stream wanted, opened_
   return {};
 }
 
-/// Reads one page of a stream, or of the log. Invariant: the frames of a stream leave no gap after
-/// the reply's start, also if the read then fails.
+/// Reads one page of a stream, or of the log. Invariant: `searched_to` passes an offset of a stream
+/// only with a run, a gap row or an aborted range that has it, also if the read then fails.
 class page_search : run_search {
 public:
   page_search(const read_source& source, read_outcome& out)
@@ -124,27 +148,41 @@ public:
     reply_.stream_id = s.id;
     reply_.bounds = s.info.bounds;
     reply_.closed = s.info.durable.closed;
+    reply_.stable = s.info.stable_offset;
+    reply_.compact_to = record_offset(s.compact_to);
+    rules_ = {s.may_have_gaps, query.needs_record, s.info.purged_offset.value()};
+    uncommitted_ = query.uncommitted;
     if (!opened) return opened;
     if (s.id == 0) {
-      if (const auto* at = std::get_if<record_offset>(&query.page.start)) reply_.start = *at;
+      if (const auto* at = std::get_if<record_offset>(&query.page.start))
+        reply_.start = reply_.searched_to = *at;
       return {};
     }
+    if (s.is_stale) return stale_files();
     if (auto found = find_start(query, s); !found) return found;
     if (reply_.start < reply_.bounds.lowest) {
       return error{errc::offset_trimmed,
                    fmt::format("offset {} is below the lowest offset {}", reply_.start.value(),
                                reply_.bounds.lowest.value())};
     }
-    if (reply_.start == reply_.bounds.next) return {};
-    const auto chain = locate(s, {.offset = reply_.start.value()});
+    reply_.searched_to = reply_.start;
+    read_end_ = readable_end().value();
+    if (reply_.start.value() >= read_end_) return {};
+    if (auto known =
+            learn_aborted(source_.streams, s, reply_.start.value(), rows_wanted(query.page));
+        !known)
+      return known;
+    reply_.searched_to = record_offset(past_aborted(reply_.start.value()));
+    if (reply_.searched_to.value() == read_end_) return {};
+    const auto chain = locate(s, {.offset = reply_.searched_to.value()});
     if (!chain) return chain.error();
     const std::vector<std::size_t>& tables = chain->tables;
     reply_.uses_bucket = !tables.empty() && tables.front() < table_view(*s.tables).pack_count();
     const status read = reply_.uses_bucket ? read_packs(source_.log, s, tables, query.page)
                                            : read_own(s, tables, query.page);
-    CAIRN_CHECK(reply_.frames.empty() || reply_.frames[0].base_offset <= reply_.start,
-                "a page skips offset {}", reply_.start.value());
-    if (!read || !reply_.frames.empty()) return read;
+    CAIRN_CHECK(reply_.frames.empty() || proto::end_of(reply_.frames.back()) <= reply_.searched_to,
+                "a page has records beyond its end at offset {}", reply_.searched_to.value());
+    if (!read || reply_.searched_to > reply_.start) return read;
     if (!chain->beyond) return chain->beyond;
     if (s.may_have_holes) return hole_at(reply_.start.value());
     // The records were removed by a cleaner that had applied later entries: this node's, or that of
@@ -157,10 +195,14 @@ public:
   status answer(const log_query& query) {
     const auto held = source_.streams.with_state([&](const stream_state& state, const auto& now) {
       reply_.bounds = {state.dead_below(), state.applied().next_position};
+      reply_.stable = stable_position(state, query.prefix);
+      round_ = state.compaction().finished_round();
+      is_stale_ = source_.streams.is_stale(state);
       return now;
     });
     const table_view tables(*held);
-    const record_offset end = out_.applied_to = reply_.bounds.next;
+    out_.applied_to = reply_.bounds.next;
+    const record_offset end = reply_.stable;
     if (auto found = set_start(query.page.start, "position", false); !found) return found;
     record_offset& next = reply_.searched_to = std::max(reply_.start, reply_.bounds.lowest);
     for (std::uint64_t searched = 0, rows = 0;
@@ -175,17 +217,24 @@ public:
       rows += runs_.size();
       for (const run& r : runs_)
         searched += r.size + sizeof(run);
-      const record_offset table_end(tables.end_of(table, end.value()));
+      const record_offset table_end(std::min(tables.end_of(table, end.value()), end.value()));
       const record_offset from =
           std::exchange(next, runs_.size() < k_look_rows
                                   ? table_end
                                   : record_offset(runs_.back().position + runs_.back().count));
       if (auto read = read_matching(query, tables, table, from.value()); !read) return read;
+      if (is_outdated_) return is_stale_ ? status(stale_files()) : status();
     }
     return {};
   }
 
 private:
+  /// Call it once the lowest offset is known, because the stable one is never below that.
+  record_offset readable_end() {
+    reply_.stable = std::max(reply_.stable, reply_.bounds.lowest);
+    return uncommitted_ ? reply_.bounds.next : reply_.stable;
+  }
+
   status find_start(const records_query& query, opened_stream& s) {
     if (s.floor != run_floor{.offset = s.floor.offset}) {
       if (auto found = estimate_lowest(s); !found) return found;
@@ -213,11 +262,17 @@ private:
 
   status set_start(const read_start& asked, std::string_view unit, bool needs_record) {
     const auto [lowest, next] = reply_.bounds;
+    const record_offset end = readable_end();
     record_offset& start = reply_.start = lowest;
     if (const auto* offset = std::get_if<record_offset>(&asked)) start = *offset;
     if (const auto* before = std::get_if<start_before_end>(&asked))
-      start = record_offset(next.value() - std::min(before->records, next.since(lowest)));
-    if (start < next || (start == next && !needs_record)) return {};
+      start = record_offset(end.value() - std::min(before->records, end.since(lowest)));
+    if (needs_record ? start < end : start <= next) return {};
+    if (start < next) {
+      return error{errc::offset_not_written,
+                   fmt::format("offset {} cannot be read until the transaction at offset {} ends",
+                               start.value(), end.value())};
+    }
     return error{errc::offset_not_written, fmt::format("{} {} is not written yet; the end is {}",
                                                        unit, start.value(), next.value())};
   }
@@ -237,25 +292,30 @@ private:
 
   status read_own(const stream_view& s, std::span<const std::size_t> chain, const read_page& page) {
     const table_view tables(*s.tables);
-    std::uint64_t next = reply_.start.value();
-    for (const std::size_t table : chain) {
-      const std::size_t wanted =
-          std::clamp<std::uint64_t>(page.max_records - records_, 1, k_look_rows);
+    std::uint64_t next = reply_.searched_to.value();
+    std::size_t rows = 0;  // of the current table
+    for (bool goes_on = true; goes_on && !chain.empty() && rows < k_look_rows;) {
+      const std::size_t table = chain.front();
+      const std::size_t wanted = rows_wanted(page);
       if (auto found = find(s, table, {.offset = next}, wanted); !found) return found;
-      const std::size_t count = take_runs(page, runs_, next);
-      std::vector<shared_bytes> bytes;
-      const auto chosen = std::span(runs_).first(count);
-      const status read = fetch(tables, table, chosen, bytes);
-      add_frames(reply_, chosen, bytes);
-      if (!read) {
-        out_.last_position = record_offset(runs_[bytes.size()].position);
-        if (read.code() == errc::would_block && reply_.frames.empty()) {
-          out_.unread = std::make_shared<unread_runs>(
-              unread_runs{{tables.cleaned(table), {chosen.begin(), chosen.end()}}});
-        }
-        return read;
+      rows += runs_.size();
+      if (runs_.size() < wanted) {
+        chain = chain.subspan(1);
+        rows = 0;
       }
-      if (count < runs_.size() || count == wanted || records_ >= page.max_records) break;
+      goes_on = take_runs(page, runs_, next);
+      reply_.searched_to = record_offset(next);
+      std::vector<shared_bytes> bytes;
+      const status read = fetch(tables, table, runs_, bytes);
+      add_frames(reply_, runs_, bytes, rules_);
+      if (read) continue;
+      out_.last_position = record_offset(runs_[bytes.size()].position);
+      if (read.code() == errc::would_block && reply_.frames.empty()) {
+        reply_.searched_to = record_offset(next);  // add_records() lowers it if runs stay unread
+        out_.unread = std::make_shared<unread_runs>(
+            unread_runs{.read = {tables.cleaned(table), runs_}, .rules = rules_});
+      }
+      return read;
     }
     return {};
   }
@@ -272,17 +332,20 @@ private:
         live_range wanted = liveness(state).of(r);
         wanted.first = std::max(wanted.first, r.offset + std::max(from, r.position) - r.position);
         if (!wanted) continue;
-        if (!take(query.page, r, wanted.end - wanted.first)) {
-          reply_.searched_to = record_offset(r.position);
+        const bool has_gaps = s != nullptr && state.compaction().may_have_gaps(s->id);
+        // The state forgets what a finished round has removed, but `tables` may still have it.
+        is_outdated_ = has_gaps && (is_stale_ || state.compaction().finished_round() != round_);
+        if (is_outdated_ || !take(query.page, r, wanted.end - wanted.first)) {
+          reply_.searched_to = record_offset(std::max(r.position, from));
           break;
         }
         chosen.push_back(r);
-        labels.push_back({s == nullptr ? "" : s->name, wanted});
+        labels.push_back({s == nullptr ? "" : s->name, wanted, has_gaps || r.removed_bytes != 0});
       }
     });
     std::vector<shared_bytes> bytes;
     // Only its bytes tell whether an event matches. Reading those in front belongs to the search,
-    // so that what is left to a segment always yields a frame.
+    // so that what is left to a segment yields a frame, unless it is purged.
     const auto records = std::ranges::find_if(
         chosen, [](const run& r) { return r.stream != storage::k_event_stream; });
     status read = tables.read(source_.log, table, {chosen.begin(), records}, cached_only_, bytes);
@@ -290,7 +353,7 @@ private:
     if (has_events) read = fetch(tables, table, {records, chosen.end()}, bytes);
     for (std::size_t i = 0; i < bytes.size(); ++i)
       add_log_frame(reply_, query.prefix, chosen[i], bytes[i], std::move(labels[i]));
-    if (reply_.frames.empty()) records_ = bytes_ = 0;  // all were events of other streams
+    if (reply_.frames.empty()) records_ = bytes_ = 0;  // none had anything to show
     if (read) return read;
     out_.last_position = record_offset(chosen[bytes.size()].position);
     if (has_events && read.code() == errc::would_block && reply_.frames.empty()) {
@@ -305,6 +368,11 @@ private:
 
   const read_source& source_;
   records_reply& reply_ = out_.reply.emplace<records_reply>();
+  bool uncommitted_ = false;
+  // For the log: the finished round and the files when it took the tables.
+  std::uint64_t round_ = 0;
+  bool is_stale_ = false;
+  bool is_outdated_ = false;  // the next run needs newer tables
 };
 
 status answer_query(const read_source& source, const stream_query& query, read_outcome& out) {
@@ -346,68 +414,16 @@ status answer_query(const read_source& source, const set_query& query, read_outc
       if (s != nullptr)
         bounds = {record_offset(state.floor_of(*s).offset), record_offset(s->next_offset)};
       const bool replaced = place.stream_id != 0 && (s == nullptr || s->id != place.stream_id);
-      if (replaced || place.offset != bounds.next) reply.ready.push_back(i);
+      reply.stable.emplace_back(s == nullptr ? std::uint64_t{0} : state.stable_offset(*s));
+      const record_offset readable = query.uncommitted ? bounds.next : reply.stable.back();
+      if (replaced || place.offset < readable || place.offset > bounds.next)
+        reply.ready.push_back(i);
     }
     return i < query.places.size();
   };
   while (source.streams.with_state(look)) {
   }
   return {};
-}
-
-status answer_query(const read_source& source, const defaults_query& query, read_outcome& out) {
-  auto& reply = out.reply.emplace<list_reply>();
-  source.streams.with_state([&](const stream_state& state, const auto&) {
-    for (const auto& [prefix, settings] : state.defaults()) {
-      if (!prefix.starts_with(query.prefix)) continue;
-      reply.streams.emplace_back().name = prefix;
-      reply.streams.back().settings = settings;
-    }
-  });
-  return {};
-}
-
-/// The group that a name belongs to in a list; empty: none.
-std::string_view group_in_list(const list_query& query, std::string_view name) {
-  const bool groups = query.grouped && name.starts_with(query.prefix);
-  return groups ? name.substr(0, name.find('/', query.prefix.size()) + 1) : std::string_view();
-}
-
-status answer_query(const read_source& source, const list_query& query, read_outcome& out) {
-  auto& reply = out.reply.emplace<list_reply>();
-  run_search lowest(source.disk, out);
-  // Stream names never contain 0x01 or 0x7f.
-  const std::string_view passed = group_in_list(query, query.after);
-  std::string from =
-      std::max(query.prefix, passed.empty() ? query.after + '\x01' : std::string(passed) + '\x7f');
-  std::string last;
-  for (;;) {
-    std::vector<stream_view> views;
-    source.streams.with_state([&](const stream_state& state, const auto& tables) {
-      for (auto it = state.streams().lower_bound(std::string_view(from));
-           it != state.streams().end(); ++it) {
-        if (!(*it)->name.starts_with(query.prefix) || views.size() == 32) break;
-        views.push_back(view_of(state, **it, tables));
-      }
-    });
-    if (views.empty()) return {};
-    for (stream_view& s : views) {
-      if (s.info.name < from) continue;
-      from = s.info.name + '\x01';
-      if (query.shown && !(*query.shown)(s.info.name)) continue;
-      if (reply.streams.size() + reply.groups.size() >= query.max_names) {
-        reply.resume_after = std::move(last);
-        return {};
-      }
-      if (const auto group = group_in_list(query, s.info.name); !group.empty()) {
-        last = reply.groups.emplace_back(group);
-        from = last + '\x7f';
-        continue;
-      }
-      if (auto found = lowest.estimate_lowest(s); !found) return found;
-      last = reply.streams.emplace_back(std::move(s.info)).name;
-    }
-  }
 }
 
 template <class Query, class... Kinds>
@@ -444,9 +460,12 @@ read_outcome read_source::read(const read_request& request) const {
     };
     const status done = std::visit(ask, request.what);
     if (auto* const page = std::get_if<records_reply>(&out.reply)) {
-      stop_at_loss(*page, out);
-      if (out.lost || !page->frames.empty()) return out;
       out.bounds = page->bounds;
+      if (done || !page->frames.empty()) {
+        const auto* const of_stream = request.as<records_query>();
+        finish_page(*page, of_stream != nullptr && of_stream->needs_record, out);
+        return out;
+      }
     }
     if (done) return out;
     CAIRN_CHECK(!out.unread || done.code() == errc::would_block, "a failed read has left runs");
@@ -491,14 +510,14 @@ void add_records(read_outcome& outcome, segment_records records) {
   outcome.detail = std::move(records.detail);
   auto& reply = reply_as<records_reply>(outcome.reply);
   if (unread->labels.empty()) {
-    add_frames(reply, runs, records.bytes);
+    add_frames(reply, runs, records.bytes, unread->rules);
   } else {
     CAIRN_CHECK(unread->labels.size() == runs.size(), "each run of the log needs a label");
     for (std::size_t i = 0; i < count; ++i)
       add_log_frame(reply, unread->prefix, runs[i], std::move(records.bytes[i]), unread->labels[i]);
     if (count < runs.size()) reply.searched_to = record_offset(runs[count].position);
   }
-  stop_at_loss(reply, outcome);
+  if (count > 0) finish_page(reply, unread->rules.needs_record, outcome);
 }
 
 std::uint64_t payload_bytes(const read_reply& reply) {

@@ -35,6 +35,14 @@ struct segment_records {
 struct run_label {
   std::string stream;
   live_range wanted;
+  bool may_have_gaps = false;
+};
+
+/// What can be decided about a stream's page only with the bytes of its runs.
+struct page_rules {
+  bool may_have_gaps = false;
+  bool needs_record = false;
+  std::uint64_t purged_below = 0;  ///< tombstones below this offset are hidden
 };
 
 /// What a search has found, until the records arrive.
@@ -42,6 +50,7 @@ struct unread_runs {
   segment_read read;
   std::vector<run_label> labels{};  ///< of each run, in a read of the log
   std::string prefix{};             ///< likewise
+  page_rules rules{};               ///< in a read of a stream
 };
 
 struct read_outcome {
@@ -49,7 +58,7 @@ struct read_outcome {
   std::string detail{};
   /// After a failure it may be of another type. A records_reply then has what was known so far.
   read_reply reply{};
-  log_range bounds{};             ///< with offset_trimmed and offset_not_written
+  log_range bounds{};             ///< with offset_trimmed, offset_removed and offset_not_written
   record_offset applied_to{};     ///< the end of the log that the read has seen
   record_offset last_position{};  ///< the last position examined; near the cause of a failure
   std::shared_ptr<const unread_runs> unread{};  ///< with would_block, if only records are missing
@@ -78,10 +87,11 @@ public:
       : streams_(std::move(streams)), log_(std::move(log)) {}
 
   /// Answers from this node's state; `wait` and `linearizable` are handled by the caller. May
-  /// return fewer records than there are, for example those before damage. Errors: not_found
-  /// (stream or cursor), subscription_not_found, stream_deleted, offset_not_written (beyond the
-  /// end), offset_trimmed, corruption, io_error, overloaded; would_block if `cached_only` and it
-  /// would need the disk or take long, and always if it would need the bucket.
+  /// return fewer records than there are, for example those before damage, or none in a long gap.
+  /// Errors: not_found (stream or cursor), subscription_not_found, stream_deleted,
+  /// offset_not_written (beyond the end), offset_trimmed, offset_removed, unavailable, corruption,
+  /// io_error, overloaded; would_block if `cached_only` and it would need the disk or take long,
+  /// and always if it would need the bucket.
   [[nodiscard]] read_outcome read(const read_request& request, bool cached_only) const;
   /// Like read(), but it also waits for the bucket. unavailable: that has failed.
   [[nodiscard]] read_outcome read_history(const read_request& request) const;

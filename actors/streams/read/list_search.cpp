@@ -1,0 +1,64 @@
+// Lists streams, and the defaults for new ones.
+#include "actors/streams/read/run_search.hpp"
+
+namespace cairn::actors {
+namespace {
+
+/// The group that a name belongs to in a list; empty: none.
+std::string_view group_in_list(const list_query& query, std::string_view name) {
+  const bool groups = query.grouped && name.starts_with(query.prefix);
+  return groups ? name.substr(0, name.find('/', query.prefix.size()) + 1) : std::string_view();
+}
+
+}  // namespace
+
+status answer_query(const read_source& source, const list_query& query, read_outcome& out) {
+  auto& reply = out.reply.emplace<list_reply>();
+  run_search lowest(source.disk, out);
+  // Stream names never contain 0x01 or 0x7f.
+  const std::string_view passed = group_in_list(query, query.after);
+  std::string from =
+      std::max(query.prefix, passed.empty() ? query.after + '\x01' : std::string(passed) + '\x7f');
+  std::string last;
+  for (;;) {
+    std::vector<stream_view> views;
+    source.streams.with_state([&](const stream_state& state, const auto& tables) {
+      for (auto it = state.streams().lower_bound(std::string_view(from));
+           it != state.streams().end(); ++it) {
+        if (!(*it)->name.starts_with(query.prefix) || views.size() == 32) break;
+        views.push_back(view_of(state, **it, tables));
+      }
+    });
+    if (views.empty()) return {};
+    for (stream_view& s : views) {
+      if (s.info.name < from) continue;
+      from = s.info.name + '\x01';
+      if (query.shown && !(*query.shown)(s.info.name)) continue;
+      if (reply.streams.size() + reply.groups.size() >= query.max_names) {
+        reply.resume_after = std::move(last);
+        return {};
+      }
+      if (const auto group = group_in_list(query, s.info.name); !group.empty()) {
+        last = reply.groups.emplace_back(group);
+        from = last + '\x7f';
+        continue;
+      }
+      if (auto found = lowest.estimate_lowest(s); !found) return found;
+      last = reply.streams.emplace_back(std::move(s.info)).name;
+    }
+  }
+}
+
+status answer_query(const read_source& source, const defaults_query& query, read_outcome& out) {
+  auto& reply = out.reply.emplace<list_reply>();
+  source.streams.with_state([&](const stream_state& state, const auto&) {
+    for (const auto& [prefix, settings] : state.defaults()) {
+      if (!prefix.starts_with(query.prefix)) continue;
+      reply.streams.emplace_back().name = prefix;
+      reply.streams.back().settings = settings;
+    }
+  });
+  return {};
+}
+
+}  // namespace cairn::actors
