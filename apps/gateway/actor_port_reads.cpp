@@ -86,7 +86,8 @@ void actor_port::finish_read(request_id id, actors::read_outcome outcome) {
   if (code == errc::none) return read.mapped()(std::move(outcome.reply));
   auto failure = make_failure(code, std::move(outcome.detail));
   if (code == errc::unavailable) failure.leader = backend_.leader();
-  if (code == errc::offset_not_written || code == errc::offset_trimmed)
+  if (code == errc::offset_not_written || code == errc::offset_trimmed ||
+      code == errc::offset_removed)
     failure.bounds = outcome.bounds;
   read.mapped()(std::move(failure));
 }

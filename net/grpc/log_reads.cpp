@@ -70,6 +70,7 @@ struct log_page_reader {
     proto::record_walk walk(reply.frames);
     for (byte_span record; !walk.at_end();) {
       const bool found = walk.next(record);
+      if (!found && walk.ok()) break;  // only a gap was left
       pages.advance(walk.position());
       if (count++ == wanted.max_records) return {};
       fields.clear();

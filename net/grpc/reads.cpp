@@ -80,8 +80,10 @@ struct page_reader {
         return {};
       }
       pages.advance(walk.next_offset());
-      if (++count >= wanted.max_records || out.size() >= bytes_max) return {};
+      if (++count >= wanted.max_records || out.size() >= bytes_max) break;
     }
+    // Without frames, the follower has moved by itself, or keeps a start time.
+    if (!reply.frames.empty()) pages.advance(proto::place_after(walk, reply));
     return walk.ok() ? status() : damaged();
   }
 

@@ -111,6 +111,7 @@ status_code code_of(errc code) {
       return status_code::deadline_exceeded;
     case offset_not_written:
     case offset_trimmed:
+    case offset_removed:
     case stream_deleted:
       return status_code::out_of_range;
     case expected_offset_missed:
@@ -129,6 +130,8 @@ status_code code_of(errc code) {
     case sequence_gap:
     case producer_fenced:
     case sequence_too_old:
+    case transaction_not_open:
+    case transaction_unknown:
       return status_code::failed_precondition;
     case unsupported:
       return status_code::unimplemented;

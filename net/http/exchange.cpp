@@ -87,7 +87,7 @@ void exchange::write_head(int answer_status, std::string_view content_type,
   if (!stream.empty() && answer_status != 401 && answer_status != 403) {
     if (const auto next = service().node.next_offset(stream)) {
       out += "Cairn-Next-Offset: ";
-      append_number(out, next->value());
+      append_number(out, parameters.readable_end.value_or(*next).value());
       out += "\r\n";
     }
   }

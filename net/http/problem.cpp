@@ -87,6 +87,7 @@ int status_of(errc code) {
     case errc::offset_not_written:
       return 404;
     case errc::offset_trimmed:
+    case errc::offset_removed:
     case errc::stream_deleted:
       return 410;
     case errc::expected_offset_missed:
@@ -107,6 +108,8 @@ int status_of(errc code) {
     case errc::sequence_gap:
     case errc::producer_fenced:
     case errc::sequence_too_old:
+    case errc::transaction_not_open:
+    case errc::transaction_unknown:
       return 409;
     case errc::corruption:
     case errc::io_error:

@@ -66,6 +66,7 @@ status format_log(record_text& to, read_format format, const records_reply& repl
   proto::record_walk walk(reply.frames);
   for (proto::record_view record; !walk.at_end();) {
     const bool found = walk.next(record);
+    if (!found && walk.ok()) break;  // only a gap was left
     const record_frame& frame = walk.frame();
     const record_offset position = to.searched_to = walk.position();
     if (to.ends.size() >= records_max || to.text.size() >= bytes_max) return {};
@@ -106,10 +107,16 @@ status format_reply(record_text& to, read_format format, const records_reply& re
   to.first = reply.start;
   proto::record_walk walk(reply.frames, reply.start);
   for (proto::record_view record; walk.next(record);) {
+    if (walk.offset() != to.first.plus(to.ends.size())) {  // true from the first gap on
+      while (to.positions.size() < to.ends.size())
+        to.positions.push_back(to.first.plus(to.positions.size()));
+      to.positions.push_back(walk.offset());
+    }
     append_record(to, format, formatter, reply.stream_id, walk.offset(), walk.frame().timestamp_ms,
                   record);
     if (to.ends.size() >= records_max || to.text.size() >= bytes_max) break;
   }
+  to.searched_to = proto::place_after(walk, reply);
   if (!to.ends.empty()) return {};
   return error{errc::corruption,
                fmt::format("record {} is missing from its frame", to.first.value())};
@@ -118,14 +125,19 @@ status format_reply(record_text& to, read_format format, const records_reply& re
 }  // namespace
 
 std::size_t record_text::number_of(record_offset offset) const {
-  if (positions.empty()) return offset < first ? ends.size() : offset.since(first);
+  if (offset < first) return ends.size();
+  if (positions.empty()) return offset.since(first);
   return static_cast<std::size_t>(std::ranges::lower_bound(positions, offset) - positions.begin());
 }
 
+record_offset record_text::exact(record_offset offset) const {
+  return positions.empty() ? offset : positions.at(number_of(offset));
+}
+
 record_offset record_text::after(record_offset offset) const {
-  if (positions.empty()) return offset.next();
-  const std::size_t next = number_of(offset) + 1;  // `offset` may be in the gap before its record
-  return next == positions.size() ? searched_to : positions.at(next);
+  const std::size_t next = number_of(offset) + 1;
+  if (next == ends.size()) return searched_to;
+  return positions.empty() ? offset.next() : positions.at(next);
 }
 
 std::string_view record_text::of(record_offset offset) const {
@@ -166,13 +178,17 @@ record_cache::text_ptr record_cache::find(std::uint64_t stream_id, read_format f
   const auto after = by_first_.upper_bound({stream_id, format, offset});
   if (stream_id == 0 || after == by_first_.begin()) return nullptr;
   const auto& [name, found] = *std::prev(after);
-  if (name != std::tie(stream_id, format, found->first) || !found->has(offset)) return nullptr;
+  if (name != std::tie(stream_id, format, found->first) || !found->has(offset) ||
+      found->exact(offset) != offset)
+    return nullptr;
   return found->shared_from_this();
 }
 
 result<record_cache::text_ptr> record_cache::add(read_format format, const records_reply& reply,
                                                  std::uint64_t records_max, steady_time now) {
-  if (auto known = find(reply.stream_id, format, reply.start)) return known;
+  // Two texts with the same offsets must have the same records.
+  const std::uint64_t shared_id = reply.start < reply.compact_to ? 0 : reply.stream_id;
+  if (auto known = find(shared_id, format, reply.first_offset())) return known;
   auto made = std::make_shared<entry>();
   if (auto done = format_reply(*made, format, reply, records_max); !done) return done.error();
   size_bytes_ += made->size_bytes();
@@ -180,7 +196,7 @@ result<record_cache::text_ptr> record_cache::add(read_format format, const recor
     evict(*by_age_.front());
   made->cache = this;
   made->added = now;
-  made->by_first = by_first_.emplace(key{reply.stream_id, format, reply.start}, made.get());
+  made->by_first = by_first_.emplace(key{shared_id, format, reply.start}, made.get());
   made->by_age = by_age_.insert(by_age_.end(), made.get());
   return text_ptr(std::move(made));
 }

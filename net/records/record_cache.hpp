@@ -25,19 +25,21 @@ enum class read_format : std::uint8_t {
   proglog,  ///< the response to GET /
 };
 
-/// Consecutive records in one format.
+/// All records from offset `first` to `searched_to`, in one format.
 struct record_text {
   record_offset first;
   std::vector<std::size_t> ends;  ///< where each record ends in `text`
   std::string text;
   std::string content_type;  ///< of the first record, for read_format::bytes
 
-  // Only for reads of the whole log. Offsets are then positions, and have gaps. Last records are in
-  // name order, so they can be found only by their number.
+  // The offset of each record; empty if there is no gap before the last. In the whole log, offsets
+  // are positions. Last records are in name order, so they can be found only by their number.
   std::vector<record_offset> positions;
   record_offset searched_to;
 
-  /// The offset of the next record. @pre has(offset)
+  /// An offset in a gap stands for the record after it. This is that one's. @pre has(offset)
+  [[nodiscard]] record_offset exact(record_offset offset) const;
+  /// Where a reader goes on after that record. @pre has(offset)
   [[nodiscard]] record_offset after(record_offset offset) const;
   /// False for all offsets after eviction.
   [[nodiscard]] bool has(record_offset offset) const { return number_of(offset) < ends.size(); }
@@ -64,9 +66,10 @@ public:
   record_cache& operator=(const record_cache&) = delete;
 
   /// A text that has the record at `offset`, or null. Texts of the whole log (id 0) are not shared.
+  /// A text may outlive its records: do not ask below records_reply::compact_to.
   [[nodiscard]] text_ptr find(std::uint64_t stream_id, read_format format, record_offset offset);
 
-  /// A text that has the record at `reply.start`. If there is none, formats between one and
+  /// A text that has the reply's first record. If there is none, formats between one and
   /// `records_max` records of the reply, and evicts the oldest texts. corruption: a frame is
   /// malformed. @pre the reply has frames.
   [[nodiscard]] result<text_ptr> add(read_format format, const records_reply& reply,

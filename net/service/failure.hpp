@@ -32,7 +32,7 @@ struct denial {
 struct failure {
   errc code = errc::internal;
   std::string detail{};
-  std::optional<log_range> bounds{};
+  std::optional<log_range> bounds{};            ///< with offset_removed: of what follows the gap
   std::string leader{};                         ///< node id; empty if unknown or irrelevant
   std::uint32_t retry_after_ms = 0;             ///< 0: no hint
   std::optional<std::uint64_t> expected_seq{};  ///< the producer's expected sequence number
@@ -71,7 +71,9 @@ struct failure {
     if (denied) tell("action", denied->action);
     if (denied && denied->prefix) tell("prefix", *denied->prefix);
     if (!stream.empty()) tell("stream", stream);
-    if (bounds) tell("lowest_offset", bounds->lowest.value());
+    if (bounds)
+      tell(code == errc::offset_removed ? "resume_offset" : "lowest_offset",
+           bounds->lowest.value());
     if (bounds) tell("next_offset", bounds->next.value());
     if (next_offset) tell("next_offset", next_offset->value());
     if (!leader.empty()) tell("leader", leader);

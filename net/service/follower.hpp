@@ -36,14 +36,17 @@ public:
 
   void advance(record_offset to) { question_.page()->start = next_ = to; }
 
-  /// The offset of the next record; in the whole log, its position.
+  /// Where it goes on: an offset, or a position in the whole log. A page with frames moves it to
+  /// its first record.
   [[nodiscard]] record_offset next() const { return next_; }
   /// After the first page: next(), or a start time that no record has reached yet.
   [[nodiscard]] const read_start& start() { return question_.page()->start; }
-  /// The end as of the latest page. Never below next().
+  /// The end of the committed records, as of the latest page. Never below next().
   [[nodiscard]] record_offset end() const { return std::max(end_, next_); }
   /// 0: no page has come yet, the stream does not exist, or this is the whole log.
   [[nodiscard]] std::uint64_t stream_id() const { return stream_id_; }
+  /// Compaction may have removed the record at next(), so another reader's copy will not do.
+  [[nodiscard]] bool may_be_removed() const { return next_ < compact_to_; }
   /// The offset of the pending or failed read, unless that starts at a time, a cursor or an end.
   [[nodiscard]] std::optional<record_offset> asked_at() {
     const auto* const offset = std::get_if<record_offset>(&question_.page()->start);
@@ -54,11 +57,12 @@ private:
   void take(const records_reply& reply) {
     question_.linearizable = false;
     stream_id_ = reply.stream_id;
-    end_ = reply.bounds.next;
+    end_ = reply.stable;
+    compact_to_ = reply.compact_to;
     if (auto* const query = std::get_if<records_query>(&question_.what)) {
       query->stream_id = reply.stream_id;
       query->needs_record = query->waits_for_stream = false;
-      next_ = reply.start;
+      next_ = reply.first_offset();
     } else {
       next_ = reply.frames.empty() ? reply.searched_to : reply.frames[0].position;
     }
@@ -72,6 +76,7 @@ private:
   read_request question_;
   record_offset next_;
   record_offset end_;
+  record_offset compact_to_{UINT64_MAX};  // unknown before the first page
   std::uint64_t stream_id_ = 0;
 };
 

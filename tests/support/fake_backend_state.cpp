@@ -74,7 +74,8 @@ outcome<record_offset> fake_backend::state::start_of(const records_query& reques
 
 outcome<read_reply> fake_backend::state::read(const read_request& asked) const {
   if (read_failure) return *read_failure;
-  const stream_info only{std::string(k_fake_log), bounds, 0, k_first_timestamp_ms, 0, {}, {}, 1};
+  stream_info only{std::string(k_fake_log), bounds, 0, k_first_timestamp_ms, 0, {}, {}, 1};
+  only.stable_offset = bounds.next;
   if (asked.as<list_query>() != nullptr) return read_reply(list_reply{.streams = {only}});
   records_query request;
   if (const auto* records = asked.as<records_query>()) request = *records;
@@ -87,6 +88,8 @@ outcome<read_reply> fake_backend::state::read(const read_request& asked) const {
   const auto start = start_of(request);
   if (const auto* failed = std::get_if<failure>(&start)) return *failed;
   records_reply reply{std::get<record_offset>(start), {}, bounds, only.stream_id};
+  reply.searched_to = reply.start;
+  reply.stable = bounds.next;
   std::uint64_t bytes = 0;
   std::uint64_t records = 0;
   for (const record_frame& frame : frames) {
@@ -96,6 +99,7 @@ outcome<read_reply> fake_backend::state::read(const read_request& asked) const {
       break;
     }
     reply.frames.push_back(frame);
+    reply.searched_to = frame.base_offset.plus(frame.record_count);
     bytes += frame.payload.size();
     records += frame.record_count;
   }

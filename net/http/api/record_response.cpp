@@ -62,6 +62,9 @@ void record_response::on_reply(const outcome<records_reply>& got, record_offset 
   if (const auto* failed = std::get_if<failure>(&got)) return on_failure(*failed);
   const auto& reply = std::get<records_reply>(got);
   if (sent_bytes_ > 0 && pages_.next() != asked_at) return x_.break_off();  // it was removed
+  // Clients page until they reach Cairn-Next-Offset, and would spin at an open transaction.
+  x_.parameters.readable_end =
+      reply.stable < reply.bounds.next ? std::optional(pages_.end()) : std::nullopt;
   if (x_.parameters.to_the_end && !page_end_) page_end_ = pages_.end();
   if (!reply.frames.empty()) {
     auto text =
@@ -130,9 +133,11 @@ bool record_response::has_next() {
     } else {
       text_ = std::move(measured_.back());
       measured_.pop_back();
+      if (text_->has(pages_.next())) pages_.advance(text_->exact(pages_.next()));
     }
   }
   if (text_ && text_->has(pages_.next())) return true;
+  if (pages_.may_be_removed()) return false;
   auto found = x_.context().records.find(pages_.stream_id(), x_.parameters.format, pages_.next());
   if (!found) return false;
   text_ = std::move(found);
@@ -190,7 +195,7 @@ void record_response::resume(exchange&) {
       const std::string lines =
           of_log() ? fmt::format("Cairn-Next-Position: {}\r\nCairn-End-Position: {}\r\n",
                                  pages_.next().value(), pages_.end().value())
-                   : stream_id_line(pages_.stream_id());
+                   : stream_id_line(pages_.stream_id()) + resume_line(pages_.next());
       return x_.answer(200, content_type(), piece, lines + link_line());
     }
     x_.put(piece);
@@ -202,6 +207,11 @@ void record_response::resume(exchange&) {
   text_.reset();
   if (evicted) return x_.wait_for_cache();
   ask(shape_ == shape::events ? x_.service().limits.event_comment : std::chrono::milliseconds(0));
+}
+
+std::string record_response::resume_line(record_offset at) const {
+  if (shape_ != shape::page || x_.parameters.format != read_format::ndjson || of_log()) return {};
+  return fmt::format("Cairn-Resume-Offset: {}\r\n", at.value());
 }
 
 std::string record_response::link_line() const {
@@ -231,6 +241,7 @@ void record_response::begin_body() {
   std::string lines = link_line();
   linked_ = !lines.empty();
   lines += stream_id_line(pages_.stream_id());
+  if (page_end_) lines += resume_line(*page_end_);
   if (shape_ == shape::events) lines += "Cache-Control: no-store\r\n";
   x_.begin_stream(200, content_type(), lines, length);
 }

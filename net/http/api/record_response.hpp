@@ -64,6 +64,7 @@ private:
   [[nodiscard]] bool complete() const;
   [[nodiscard]] std::string_view content_type() const;
   [[nodiscard]] std::string link_line() const;
+  [[nodiscard]] std::string resume_line(record_offset at) const;
 
   exchange& x_;
   const shape shape_;

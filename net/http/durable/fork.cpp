@@ -66,6 +66,7 @@ std::optional<failure> fork_copy::take(const records_reply& reply) {
   for (const record_frame& frame : reply.frames) {
     // A sub-offset stays within one append, and therefore within one frame.
     if (complete() || next_.value() > point_.offset) break;
+    // It has no gaps: a stream with a content type takes neither compaction nor transactions.
     proto::record_walk walk(frame, next_);
     const record_offset before = next_;
     for (proto::record_view record; !complete() && walk.next(record); next_ = walk.next_offset())

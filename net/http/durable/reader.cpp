@@ -8,7 +8,6 @@
 #include "net/http/durable/fields.hpp"
 #include "net/records/durable_body.hpp"
 #include "net/service/follower.hpp"
-#include "proto/record_walk.hpp"
 #include "storage/base/text.hpp"
 
 #include <fmt/format.h>
@@ -40,7 +39,8 @@ private:
   [[nodiscard]] record_offset next() const { return pages_->next(); }
   void find_readable_end();
   void ask();
-  void on_records(const records_reply& reply);
+  void on_records(const records_reply& reply, record_offset asked_at);
+  void send_piece();
   void fail(failure what);
   void begin_page(record_offset end);
   void begin_batch(std::string& piece);
@@ -68,13 +68,16 @@ private:
   durable_info info_;
   proto::value_kind kind_ = proto::value_kind::json;
   read_format format_ = read_format::bytes;
-  record_offset end_;  // of the stream, as the node last reported it
+  record_offset end_;  // of the committed records, as the node last reported it
+  // Set if compaction may change a page. It rises when records are gone from every node.
+  std::optional<std::uint64_t> removals_;
 
   record_offset batch_start_;
   record_offset batch_end_;
   std::optional<follower> pages_;  // once the stream is known; at batch_end_ between batches
   std::size_t sent_bytes_ = 0;     // of the next record
   bool in_batch_ = false;          // the start of the batch has been sent
+  bool has_record_ = false;        // so has one of its records
   record_cache::text_ptr text_;
   event_data_writer event_;
 };
@@ -115,14 +118,16 @@ void durable_reader::start() {
 
 void durable_reader::on_described(const stream_reply& reply) {
   const stream_info& stream = reply.info;
-  const auto found = from_ ? from_->find_in(stream) : stream.bounds.next;
+  const auto found = from_ ? from_->find_in(stream) : stream.stable_offset;
   if (const auto* failed = std::get_if<failure>(&found)) return fail(*failed);
   batch_start_ = batch_end_ = std::get<record_offset>(found);
   pages_.emplace(x_, read_request{records_query{.stream = x_.stream,
                                                 .stream_id = stream.stream_id,
                                                 .page = {batch_start_},
                                                 .durable = true}});
-  end_ = stream.bounds.next;
+  end_ = std::max(stream.stable_offset, batch_start_);
+  if (stream.settings.compact != 0 || stream.compacted_offset.value() != 0)
+    removals_ = stream.compacted_offset.value() + stream.purged_offset.value();
   stream_id_ = stream.stream_id;
   info_ = stream.durable;
   if (info_.content_type.empty()) {  // its records may have any type, so each becomes an object
@@ -143,7 +148,7 @@ void durable_reader::on_described(const stream_reply& reply) {
   }
   renew();
   if (mode_ == mode::events) {
-    next() == end_ ? on_records({.bounds = stream.bounds, .closed = info_.closed}) : ask();
+    next() == end_ ? on_records({.closed = info_.closed, .stable = end_}, next()) : ask();
   } else if (mode_ == mode::long_poll && next() == end_ && !x_.service().draining) {
     x_.waits = true;
     ask();
@@ -161,8 +166,8 @@ void durable_reader::find_readable_end() {
   pages_->ask(k_read_limit_max, k_read_step_bytes, {}, [this](const outcome<records_reply>& got) {
     const auto* const reply = std::get_if<records_reply>(&got);
     if (reply == nullptr && next() == batch_start_) return fail(std::get<failure>(got));
-    if (reply != nullptr && reply->uses_bucket && !reply->frames.empty()) {
-      pages_->advance(proto::end_of(reply->frames.back()));
+    if (reply != nullptr && reply->uses_bucket && reply->searched_to > reply->start) {
+      pages_->advance(reply->searched_to);
       if (next() < end_) return find_readable_end();
     }
     const record_offset end = reply == nullptr ? next() : end_;
@@ -177,23 +182,30 @@ void durable_reader::ask() {
   // A reader that waits keeps the stream alive.
   if (const auto ttl_s = info_.expiry.ttl_s)
     wait = std::min(wait, std::chrono::milliseconds(std::max<std::uint64_t>(*ttl_s, 1) * 500));
-  pages_->ask(k_read_limit_max, k_read_step_bytes, wait, [this](const outcome<records_reply>& got) {
-    if (const auto* failed = std::get_if<failure>(&got)) return fail(*failed);
-    on_records(std::get<records_reply>(got));
-  });
+  // The rest may be a gap, and the read would wait behind it.
+  if (next() < end_) wait = {};
+  pages_->ask(k_read_limit_max, k_read_step_bytes, wait,
+              [this, at = next()](const outcome<records_reply>& got) {
+                if (const auto* failed = std::get_if<failure>(&got)) return fail(*failed);
+                on_records(std::get<records_reply>(got), at);
+              });
 }
 
-void durable_reader::on_records(const records_reply& reply) {
+void durable_reader::on_records(const records_reply& reply, record_offset asked_at) {
   renew();
-  record_offset last = next();
+  if (sent_bytes_ > 0 && next() != asked_at) return x_.break_off();  // it was removed
+  const record_offset last = std::max(next(), reply.searched_to);
   if (!reply.frames.empty()) {
     auto text = x_.context().records.add(format_, reply, k_batch_records_max, x_.service().now);
     if (!text) return fail({text.code(), text.error().detail});
     text_ = *std::move(text);
-    last = proto::end_of(reply.frames.back());
   }
   if (next() < batch_end_) return resume(x_);
-  end_ = reply.bounds.next;
+  if (asked_at < batch_end_) {  // the batch ends with a gap
+    pages_->advance(batch_end_);
+    return send_piece();
+  }
+  end_ = std::max(reply.stable, next());
   info_.closed = reply.closed;
   if (mode_ != mode::events) return begin_page(last);
   if (x_.status == 0) {  // only now, so that a failure of the first read gets its status
@@ -227,7 +239,8 @@ void durable_reader::begin_page(record_offset end) {
 
 std::string durable_reader::etag() const {
   // A 304 response cannot remove Stream-Up-To-Date, so the tag depends on it.
-  return fmt::format(R"("{}:{}:{}{}")", stream_id_, batch_start_.value(), batch_end_.value(),
+  return fmt::format(R"("{}:{}:{}{}{}")", stream_id_, batch_start_.value(), batch_end_.value(),
+                     removals_ ? fmt::format(":r{}", *removals_) : std::string(),
                      is_final()          ? ":c"
                      : batch_end_ < end_ ? ":m"
                                          : "");
@@ -241,7 +254,8 @@ std::string durable_reader::page_lines() const {
   if (!from_ || (polls && batch_start_ == batch_end_)) return lines + "Cache-Control: no-store\r\n";
   // Limit caching: "-1" may soon mean another stream, and a catch-up read must not get an outdated
   // end.
-  const bool lasts = from_->generation == stream_id_ && (polls || batch_end_ < end_ || is_final());
+  const bool lasts =
+      !removals_ && from_->generation == stream_id_ && (polls || batch_end_ < end_ || is_final());
   return lines + fmt::format("ETag: {}\r\nCache-Control: {}, {}\r\n", etag(),
                              x_.service().config.keeper ? "private" : "public",
                              lasts ? "max-age=60, stale-while-revalidate=300" : "no-cache");
@@ -249,7 +263,6 @@ std::string durable_reader::page_lines() const {
 
 // Sends one piece, or asks the node for the records that it needs.
 void durable_reader::resume(exchange&) {
-  worker_context& context = x_.context();
   if (next() == batch_end_) {
     text_.reset();
     const bool old = x_.service().now - x_.started >= x_.service().limits.event_stream_age;
@@ -257,10 +270,16 @@ void durable_reader::resume(exchange&) {
   }
   if (!text_ || !text_->has(next())) {
     const bool evicted = text_ && text_->ends.empty();
-    text_ = context.records.find(stream_id_, format_, next());
+    // A stream with a content type is never compacted.
+    const bool shares = format_ == read_format::bytes || !pages_->may_be_removed();
+    text_ = shares ? x_.context().records.find(stream_id_, format_, next()) : nullptr;
     if (!text_) return evicted ? x_.wait_for_cache() : ask();
   }
-  std::string& piece = context.scratch;
+  send_piece();
+}
+
+void durable_reader::send_piece() {
+  std::string& piece = x_.context().scratch;
   piece.clear();
   if (!in_batch_) begin_batch(piece);
   fill(piece);
@@ -276,6 +295,7 @@ void durable_reader::resume(exchange&) {
 
 void durable_reader::begin_batch(std::string& piece) {
   in_batch_ = true;
+  has_record_ = false;
   if (mode_ == mode::events) event_.begin(piece, kind_ == proto::value_kind::bytes);
   if (is_json()) add(piece, "[");
 }
@@ -287,12 +307,12 @@ void durable_reader::fill(std::string& piece) {
   while (piece.size() < bytes_max && next() < batch_end_ && text_->has(next())) {
     std::string_view record = text_->of(next());
     if (format_ == read_format::json) record.remove_prefix(1);  // the comma
-    if (is_json() && sent_bytes_ == 0 && next() > batch_start_) add(piece, ",");
+    if (is_json() && sent_bytes_ == 0 && std::exchange(has_record_, true)) add(piece, ",");
     add(piece, record.substr(sent_bytes_, k_step_bytes));
     sent_bytes_ += k_step_bytes;
     if (sent_bytes_ < record.size()) continue;
     sent_bytes_ = 0;
-    pages_->advance(text_->after(next()));
+    pages_->advance(std::min(text_->after(next()), batch_end_));
   }
 }
 
