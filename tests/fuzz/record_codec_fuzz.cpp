@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <string_view>
+#include <vector>
 
 extern "C" int record_codec_fuzz(const std::uint8_t* data, std::size_t size) {
   using namespace cairn;
@@ -17,7 +18,9 @@ extern "C" int record_codec_fuzz(const std::uint8_t* data, std::size_t size) {
   proto::batch_reader reader({reinterpret_cast<const std::byte*>(data), size});
   proto::record_view record;
   int count = 0;
+  std::vector<std::uint64_t> places;
   while (reader.next(record)) {
+    places.push_back(reader.position() - 1);
     if (parses) {
       const auto& one = expected.records(count);
       CAIRN_CHECK(as_text(record.value) == one.value(), "value of record {}", count);
@@ -38,18 +41,24 @@ extern "C" int record_codec_fuzz(const std::uint8_t* data, std::size_t size) {
               parses);
   if (parses) CAIRN_CHECK(count == expected.records_size(), "{} records", count);
 
-  // The frame claims one record more than can be read, so the walk must fail exactly there.
-  const auto good = static_cast<std::uint32_t>(count);
+  // The frame claims one offset more than can be read, so the walk must fail after the last record.
+  if (reader.position() >= UINT32_MAX) return 0;
+  const auto good = static_cast<std::uint32_t>(reader.position());
   const auto bytes =
       shared_bytes::copy_of(byte_span(reinterpret_cast<const std::byte*>(data), size));
   const record_frame frame{record_offset(7), good + 1, 0, {}, {}, bytes, record_offset(107)};
-  record_offset next = frame.base_offset.plus(size % frame.record_count);
-  proto::record_walk walk(frame, next);
-  for (auto before = walk.here(); walk.next(record); before = walk.here(), next = next.next()) {
-    CAIRN_CHECK(walk.offset() == next && walk.position() == next.plus(100), "at {}", next.value());
-    const auto sliced = proto::count_records(walk.slice(before, walk.here()).payload.span());
-    CAIRN_CHECK(sliced.ok() && *sliced == 1, "the slice at {}", next.value());
+  const std::uint64_t from = size % frame.record_count;
+  proto::record_walk walk(frame, frame.base_offset.plus(from));
+  for (const std::uint64_t place : places) {
+    if (place < from) continue;
+    const auto before = walk.here();
+    const record_offset next = frame.base_offset.plus(place);
+    CAIRN_CHECK(walk.next(record) && walk.offset() == next && walk.position() == next.plus(100),
+                "at {}", place);
+    const record_frame part = walk.slice(before, walk.here());
+    const auto sliced = proto::count_records(part.payload.span());
+    CAIRN_CHECK(sliced.ok() && *sliced == part.record_count, "the slice at {}", place);
   }
-  CAIRN_CHECK(!walk.ok() && next == frame.base_offset.plus(good), "ends at {}", next.value());
+  CAIRN_CHECK(!walk.next(record) && !walk.ok(), "goes on at {}", walk.offset().value());
   return 0;
 }

@@ -2,6 +2,7 @@
 cairn_script_test(admin_test.py TIMEOUT 600)
 cairn_script_test(backup_test.py TIMEOUT 600)
 cairn_script_test(failover_test.py TIMEOUT 600 SANITIZE)
+cairn_script_test(gap_readers_test.py TIMEOUT 600)
 cairn_script_test(groups_test.py TIMEOUT 600)
 cairn_script_test(lost_permissions_test.py TIMEOUT 600 SANITIZE)
 cairn_script_test(permissions_test.py TIMEOUT 600)

@@ -1,6 +1,8 @@
 // The service and the output budget, without a protocol.
 #include "net/loop/unsent_output.hpp"
+#include "net/records/record_cache.hpp"
 #include "net/service/follower.hpp"
+#include "proto/record_codec.hpp"
 #include "tests/support/fake_backend.hpp"
 
 #include <doctest/doctest.h>
@@ -71,6 +73,26 @@ TEST_CASE("request: a failure of the node names the stream, and says when to ret
     facts += fmt::format("{}={} ", name, value);
   });
   CHECK(facts == "stream=default retry_after_ms=1000 ");
+}
+
+TEST_CASE("record_cache: a stalled reader's text does not bring a compacted record back") {
+  proto::batch_encoder batch;
+  for (const std::string_view value : {"a", "b", "c", "d"})
+    batch.append(as_byte_span(value), proto::value_kind::text);
+  records_reply page{.stream_id = 1, .searched_to = record_offset(6)};
+  page.frames.push_back({{}, 4, 0, {}, {}, batch.finish().payload});
+  net::record_cache cache(k_mib_bytes);
+  const auto text_of_page = [&] { return *cache.add(net::read_format::bytes, page, 10, {}); };
+  const auto stalled = text_of_page();
+  CHECK((text_of_page() == stalled));
+  const auto is_odd = [](std::uint64_t i, const proto::record_view&) { return i % 2 == 1; };
+  REQUIRE(proto::remove_records(page.frames[0].payload, is_odd).ok());
+  page.compact_to = page.searched_to;
+  const auto fresh = text_of_page();
+  CHECK(fresh->text == "ac");
+  CHECK(fresh->after(record_offset(0)).value() == 2);
+  CHECK(fresh->after(record_offset(2)).value() == 6);
+  CHECK(!fresh->has(record_offset(3)));
 }
 
 TEST_CASE("follower: later pages continue at its place, and ask the leader no more") {

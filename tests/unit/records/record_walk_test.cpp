@@ -1,5 +1,6 @@
 #include "proto/record_walk.hpp"
 
+#include <bitset>
 #include <doctest/doctest.h>
 #include <rapidcheck.h>
 
@@ -52,6 +53,21 @@ TEST_CASE("record_walk: numbers the records from any start, however frames divid
   CHECK(good);
 }
 
+TEST_CASE("record_walk: passes gaps inside and between frames, from any start") {
+  for (std::uint32_t kept = 0; kept < 32; ++kept) {  // a bit for each record of the first frame
+    std::vector<record_frame> frames{labelled_frame(0, 20, 5), labelled_frame(7, 30, 1)};
+    const auto is_removed = [&](std::uint64_t i, const record_view&) {
+      return (kept >> i & 1U) == 0;
+    };
+    REQUIRE(remove_records(frames[0].payload, is_removed).ok());
+    for (std::uint32_t from = 0; from < 8; ++from) {
+      record_walk walk(frames, record_offset(from));
+      CHECK(count_labelled(walk) == std::bitset<5>(kept >> from).count() + 1);
+      CHECK(place_after(walk, {.searched_to = record_offset(9)}).value() == 9);
+    }
+  }
+}
+
 TEST_CASE("record_walk: slices keep their numbers and share the payload") {
   const record_frame whole = labelled_frame(10, 50, 6);
   record_walk walk(whole, record_offset(12));
@@ -83,8 +99,10 @@ TEST_CASE("record_walk: in the log, offsets may jump and an event is one step") 
 
 TEST_CASE("record_walk: ends for good at a record that it cannot read") {
   std::vector<record_frame> frames{labelled_frame(0, 0, 3), labelled_frame(3, 3, 1)};
-  SUBCASE("a gap") {
-    frames[0] = labelled_frame(0, 0, 2);
+  SUBCASE("a skip beyond its frame") {
+    std::string payload(labelled_frame(0, 0, 2).payload.text());
+    put_skip(payload, 2);
+    frames[0].payload = shared_bytes::from(std::move(payload));
   }
   SUBCASE("too few records") {
     frames[0].payload = labelled_frame(0, 0, 2).payload;
