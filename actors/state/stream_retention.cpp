@@ -70,10 +70,13 @@ storage::run_floor stream_state::floor_of(const stream& s) const {
   const std::uint64_t position =
       topics_->spared_from(s.id).value_or(applied_.first_position.value());
   if (!s.limited) return {.position = position};
-  const stream_settings& keep = s.limited->settings;
+  const stream_settings& keep = s.settings();
   const storage::run_floor& floor = s.limited->floor;
+  const floor_steps::lag* const lag = keep.retention_bytes == 0 ? nullptr : steps_.find(s.id);
+  const std::uint64_t bytes =
+      lag != nullptr ? lag->kept_bytes : all_but(s.total_bytes, keep.retention_bytes);
   return {.offset = std::max(floor.offset, all_but(s.next_offset, keep.retention_records)),
-          .bytes = std::max(floor.bytes, all_but(s.total_bytes, keep.retention_bytes)),
+          .bytes = std::max(floor.bytes, bytes),
           .time_ms = std::max(floor.time_ms, oldest_kept_ms(keep.retention_ms)),
           .position = position};
 }
@@ -85,7 +88,7 @@ storage::run_floor stream_state::floor_of_events() const {
 }
 
 void stream_state::watch_age(const stream& s) {
-  const auto age_ms = static_cast<unix_ms>(s.limited ? s.limited->settings.retention_ms : 0);
+  const auto age_ms = static_cast<unix_ms>(s.settings().retention_ms);
   if (age_ms == 0 || s.next_offset == 0) return;
   std::size_t i = k_time_pauses_ms.size() - 1;
   while (i > 0 && age_ms < 10 * k_time_pauses_ms[i])
@@ -93,7 +96,15 @@ void stream_state::watch_age(const stream& s) {
   last_expiry_ms_[i] = std::max(last_expiry_ms_[i], s.last_append_ms + age_ms);
 }
 
+void stream_state::watch_size(const stream& s, std::uint64_t total_bytes) {
+  const std::uint64_t limit = s.limited->settings.retention_bytes;
+  if (all_but(total_bytes, limit) == 0 || rules_ < proto::k_cluster_version_gaps) return;
+  if (has_topic_row(s))
+    steps_.raise(s.id, all_but(s.total_bytes, limit), total_bytes - limit, applied_.timestamp_ms);
+}
+
 bool stream_state::wants_time(unix_ms log_ms) const {
+  if (steps_.is_due(log_ms)) return log_ms - control_ms_ >= k_time_pauses_ms[0];
   for (std::size_t i = 0; i < k_time_pauses_ms.size(); ++i) {
     // The ages of this class are below ten pauses of the next.
     const bool expired_ahead = ahead_since_ms_ != 0 && i + 1 < k_time_pauses_ms.size() &&

@@ -1,4 +1,5 @@
 // Applies the commands about Kafka topics, and passes the others on. See docs/formats/kafka.md.
+#include "actors/state/compaction_table.hpp"
 #include "actors/state/stream_state.hpp"
 #include "actors/state/topic_table.hpp"
 
@@ -20,6 +21,20 @@ v1::KafkaCommand kafka_command(std::string_view body) {
 append_outcome refused_topic(errc code, std::string_view stream, std::string_view why) {
   return {.code = code,
           .detail = fmt::format("topic '{}' {}", proto::topic_of_stream(stream), why)};
+}
+
+/// A topic opts in when it gets the policy, not when it is sent the policy that it has.
+stream_settings with_policy_of(const v1::TopicRow& row, const topic_info& now, bool creates, stream_settings settings) {
+  if (!creates) {  // a change names all settings, but a new topic keeps its prefix's defaults
+    for (const stream_setting& one : proto::k_compaction_times)
+      settings.*one.value = k_usual_settings.*one.value;
+  }
+  if (proto::has_policy(&row, "compact")) {
+    if (!proto::has_policy(now.row.get(), "compact")) settings.compact = 1;
+  } else if (!creates || !proto::stored_setting(&row, proto::k_cleanup_policy).empty()) {
+    settings.compact = 0;
+  }
+  return proto::with_times_of(&row, settings);
 }
 
 }  // namespace
@@ -53,6 +68,26 @@ topic_info stream_state::topic_of(const stream& first) const {
   topic_info topic{first.name, first.id, 1, first.settings(), topics_->find(first.id)};
   if (topic.row) topic.partitions = topic.row->partitions();
   return topic;
+}
+
+void stream_state::describe_compaction(const stream& s, stream_info& to) const {
+  const compaction_offsets offsets = compaction_->of(s.id);
+  to.compacted_offset = record_offset(offsets.compacted_offset);
+  to.purged_offset = record_offset(offsets.purged_offset);
+  to.awaits_compact = s.settings().compact == 0 && proto::has_policy(topics_->row_of(*this, s.name).get(), "compact");
+}
+
+bool stream_state::has_topic_row(const stream& s) const {
+  if (topics_->all().empty()) return false;
+  const std::string_view name = first_partition_of(s.name);
+  const stream* const first = name.size() == s.name.size() ? &s : find(name);
+  return first != nullptr && topics_->all().contains(first->id);
+}
+
+std::uint64_t stream_state::index_times(const stream& s, byte_span records, std::uint64_t offset,
+                                        unix_ms log_ms) {
+  if (rules_ < proto::k_cluster_version_gaps) return 0;
+  return times_.add(s.id, offset, records, log_ms, offset == 0 && has_topic_row(s));
 }
 
 std::vector<stream_state::stream*> stream_state::partitions_of(const stream& first) const {
@@ -131,6 +166,8 @@ append_outcome stream_state::put_topic(const v1::KafkaCommand_Topic& to, bool cr
   row.set_revision(row.revision() + 1);
   stream_settings settings = changed_by(proto::settings_of(to), now.settings);
   if (row.partitions() > 1) settings.expire_ms = 0;  // it can only be from the prefix's defaults
+  if (rules_ >= proto::k_cluster_version_gaps) settings = with_policy_of(row, now, creates, settings);
+  if (auto refused = refuse_settings(first, settings)) return *std::move(refused);
   for (std::uint32_t i = 0; i < row.partitions(); ++i) {
     const std::string name = partition_stream(to.stream(), i);
     if (stream* const s = lookup(name)) {
@@ -141,6 +178,8 @@ append_outcome stream_state::put_topic(const v1::KafkaCommand_Topic& to, bool cr
     }
   }
   topics_->put(*this, find(to.stream())->id, std::move(row));
+  for (const stream* const s : partitions_of(*find(to.stream())))
+    compaction_->follow(s->id);
   if (!creates) ++removals_;
   return {};
 }

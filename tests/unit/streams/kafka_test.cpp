@@ -1,13 +1,14 @@
 // Topics, committed offsets and batch sequences. checked_state reloads after every write.
 #include "actors/state/group_table.hpp"
 #include "actors/state/topic_table.hpp"
+#include "proto/record_codec.hpp"
 #include "tests/unit/streams/checked_state.hpp"
 
 namespace cairn::testing {
 namespace {
 
 struct kafka_state : checked_state {
-  kafka_state() {
+  explicit kafka_state(std::uint32_t version = proto::k_cluster_version_kafka) {
     apply({log_index(1),
            term,
            raft::entry_kind::control,
@@ -15,7 +16,7 @@ struct kafka_state : checked_state {
            0,
            {},
            now_ms,
-           actors::encode_control({{}, 0, proto::k_cluster_version_kafka})});
+           actors::encode_control({{}, 0, version})});
   }
 
   append_outcome send(const v1::KafkaCommand& c) {
@@ -95,6 +96,78 @@ struct kafka_state : checked_state {
 
   v1::KafkaAnswer answer;
 };
+
+TEST_CASE("topics: runs carry the highest producer time so far, from cluster version 9") {
+  using times = std::vector<std::optional<std::int64_t>>;
+  const auto put = [](kafka_state& to, std::string_view stream, const times& all) {
+    proto::batch_encoder records;
+    for (const auto time_ms : all)
+      records.append({as_byte_span(stream), {}, {}, proto::value_kind::text, {}, time_ms});
+    const auto batch = records.finish();
+    REQUIRE(to(append_of(batch.payload.text(), stream, batch.record_count)).code == errc::none);
+    return static_cast<unix_ms>(to.runs.back().producer_ms);
+  };
+  kafka_state old;
+  CHECK(put(old, "t", {5}) == 0);
+
+  kafka_state s(proto::k_cluster_version_gaps);
+  CHECK(put(s, "t", {std::nullopt}) == 0);
+  CHECK(put(s, "t", {-7}) == 1);
+  CHECK(put(s, "t", {5, 300, 20}) == 300);
+  CHECK(put(s, "t", {40}) == 300);
+  CHECK(put(s, "t", {std::nullopt}) == s.now_ms);
+  const std::uint64_t id = s.loaded->find("t")->id;
+  CHECK(s.loaded->times().find(id)->first_offset == 1);
+  REQUIRE(s({"t", proto::op::remove{}}).code == errc::none);
+  CHECK(s.loaded->times().find(id) == nullptr);
+  REQUIRE(s.create("t", 2) == errc::none);
+  CHECK(put(s, "t~1", {std::nullopt}) == s.now_ms);
+}
+
+/// Gives "t" a `retention_bytes` of 10, and appends 30 bytes to `stream`. Returns its floor.
+std::uint64_t overfill_topic(kafka_state& s, std::string_view stream) {
+  REQUIRE(s({"t", proto::op::configure{{0, 10}}}).code == errc::none);
+  for (int i = 0; i < 3; ++i)
+    REQUIRE(s(append_of("0123456789", stream)).code == errc::none);
+  return s.loaded->floor_of(*s.loaded->find(stream)).bytes;
+}
+
+TEST_CASE("topics: the floor by bytes follows in steps, and keeps what was named for one step") {
+  constexpr unix_ms k_step_ms = actors::floor_steps::k_step_ms;
+  kafka_state s(proto::k_cluster_version_gaps);
+  REQUIRE(s.create("t", 2) == errc::none);
+  const std::uint64_t id = s.loaded->find("t~1")->id;
+  const auto floor_after = [&](unix_ms pause_ms) {
+    s.tick(s.now_ms += pause_ms);
+    return s.loaded->floor_of(*s.loaded->find(id)).bytes;
+  };
+  CHECK(overfill_topic(s, "t~1") == 0);
+  CHECK(s.loaded->steps().find(id)->named_bytes == 10);
+  CHECK_FALSE(s.loaded->wants_time(s.now_ms + k_step_ms - 1));
+  CHECK(s.loaded->wants_time(s.now_ms + k_step_ms));
+  CHECK(floor_after(k_step_ms - 1) == 0);
+  CHECK(floor_after(10 * k_step_ms) == 10);
+  CHECK(floor_after(k_step_ms - 1) == 10);
+  CHECK(floor_after(1) == 20);
+  CHECK_FALSE(s.loaded->wants_time(s.now_ms + k_step_ms));
+
+  CHECK(overfill_topic(s, "t~1") == 20);
+  REQUIRE(s({"t", proto::op::configure{{0, 5}}}).code == errc::none);
+  CHECK(floor_after(0) == 55);
+  CHECK(overfill_topic(s, "t~1") == 55);
+  REQUIRE(s.remove("t", 2) == errc::none);
+  CHECK(s.loaded->steps().find(id) == nullptr);
+}
+
+TEST_CASE("topics: the floor by bytes is exact in other streams, and below cluster version 9") {
+  kafka_state old;
+  REQUIRE(old.create("t", 1) == errc::none);
+  CHECK(overfill_topic(old, "t") == 20);
+  kafka_state s(proto::k_cluster_version_gaps);
+  REQUIRE(s.create("other", 1) == errc::none);
+  REQUIRE(s({"t", proto::op::create{}}).code == errc::none);
+  CHECK(overfill_topic(s, "t") == 20);
+}
 
 TEST_CASE("topics: all partitions have the same settings, also those that are added") {
   kafka_state s;
