@@ -1,10 +1,12 @@
 // Saves and restores the state as rows. See docs/formats/streams.md.
+#include "actors/state/compaction_table.hpp"
 #include "actors/state/group_table.hpp"
 #include "actors/state/history_table.hpp"
 #include "actors/state/log_cursor_table.hpp"
 #include "actors/state/stream_state.hpp"
 #include "actors/state/subscription_table.hpp"
 #include "actors/state/topic_table.hpp"
+#include "actors/state/transaction_table.hpp"
 #include "proto/cairn/v1/state.pb.h"
 
 #include <fmt/format.h>
@@ -13,13 +15,13 @@ namespace cairn::actors {
 namespace {
 
 void put_settings(std::string& to, const stream_settings& settings) {
-  for (const stream_setting& setting : k_stream_settings)
+  for (const stream_setting& setting : k_first_settings)
     put_numbers(to, settings.*setting.value);
 }
 
 stream_settings take_settings(varint_reader& from) {
   stream_settings settings;
-  for (const stream_setting& setting : k_stream_settings)
+  for (const stream_setting& setting : k_first_settings)
     settings.*setting.value = std::min(from.number(), k_setting_max);
   return settings;
 }
@@ -36,9 +38,10 @@ void put_stream(std::string& to, const stream_state::stream& s) {
 }  // namespace
 
 auto stream_state::tables() {
-  return std::to_array<state_table*>({&identities_, log_cursors_.get(), topics_.get(),
-                                      groups_.get(), history_.get(), &settings_, &stream_owners_,
-                                      &cursor_owners_, &defaults_owners_, subscriptions_.get()});
+  return std::to_array<state_table*>(
+      {&identities_, log_cursors_.get(), topics_.get(), groups_.get(), transactions_.get(),
+       history_.get(), &settings_, &times_, &steps_, &stream_owners_, &cursor_owners_,
+       &defaults_owners_, compaction_.get(), subscriptions_.get()});
 }
 
 void stream_state::put_head(state_rows& to) const {
@@ -49,11 +52,19 @@ void stream_state::put_head(state_rows& to) const {
               settled_ms_, control_ms_, ahead_since_ms_, last_expiry_ms_[0], last_expiry_ms_[1],
               last_expiry_ms_[2], event_bytes_);
   put_numbers(value, term_start_ms_);
+  v1::LaterDefaultsRow later;
   for (const auto& [prefix, settings] : defaults_) {
     put_text(value, prefix);
     put_settings(value, settings);
+    if (!has_later_settings(settings)) continue;
+    v1::LaterDefaultsRow::Prefix& saved = *later.add_prefixes();
+    saved.set_prefix(prefix);
+    for (const stream_setting& one : k_later_settings)
+      saved.add_settings(settings.*one.value);
   }
   to.add(row_kind::log, 0, value);
+  if (rules_ >= proto::k_cluster_version_gaps || !later.prefixes().empty())
+    to.add(row_subkind::later_defaults, 0, later.SerializeAsString());
   if (rules_ >= proto::k_cluster_version_safeguards) {
     v1::RulesRow row;
     row.set_cluster_version(static_cast<std::uint32_t>(rules_));
@@ -158,9 +169,7 @@ void stream_state::restore_stream(std::uint64_t id, varint_reader& from) {
       std::max(s->created_ms, s->last_append_ms) > unix_ms{k_setting_max})
     return from.fail();
   if (from.empty()) return;
-  s->limited = std::make_unique<stream::limits>();
-  s->limited->settings = take_settings(from);
-  may_limit_records_ |= s->limited->settings.max_record_bytes != 0;
+  keep_settings(*s, take_settings(from));
   from.numbers(s->limited->floor.offset, s->limited->floor.bytes, s->limited->floor.time_ms);
   if (!from.empty()) restore_durable(*s, from);
   queue_expiry(*s, expiry_of(*s));
@@ -186,6 +195,13 @@ status stream_state::restore_other(std::uint64_t number, varint_reader& from) {
     for (const auto& stretch : jumps.stretches())
       ahead_before_.emplace_back(stretch.since_ms(), stretch.until_ms());
     leapt_to_ms_ = jumps.leapt_to_ms();
+  } else if (subkind == row_subkind::later_defaults) {
+    v1::LaterDefaultsRow later;
+    if (!later.ParseFromString(body)) from.fail();
+    for (const auto& saved : later.prefixes()) {
+      if (const auto known = defaults_.find(saved.prefix()); known != defaults_.end())
+        known->second = with_later_settings(known->second, saved.settings());
+    }
   } else if (std::ranges::none_of(tables(), [&](state_table* table) {
                return table->restore(subkind, number >> k_row_subkind_bits, body, from);
              })) {
@@ -226,6 +242,8 @@ status stream_state::restore(std::uint64_t key, std::string_view value) {
 }
 
 void stream_state::finish_restore() {
+  compaction_->finish_restore(
+      [this](auto id, const auto& all) { keep_settings(*by_id_.at(id), all); });
   applied_.dead_below = topics_->dead_below(applied_.first_position);
   for (const auto& [key, known] : cursors_) {
     stream* const s = lookup(key.first);
@@ -236,8 +254,9 @@ void stream_state::finish_restore() {
   }
   identities_.use_rules(rules_);
   identities_.finish_restore();
-  subscriptions_->finish_restore(*this);
   finish_restore_groups();
+  transactions_->finish_restore();
+  subscriptions_->finish_restore(*this);
 }
 
 }  // namespace cairn::actors

@@ -6,7 +6,8 @@ cairn_library(kafka_formats
 # Only cairnd links with this.
 cairn_library(net_kafka
   SRCS connection.cpp exchange.cpp server.cpp
+    api/absent.cpp api/log_dirs.cpp api/time_search.cpp
     api/cluster.cpp api/configs.cpp api/fetch.cpp api/group_admin.cpp api/list_offsets.cpp
     api/login.cpp api/membership.cpp api/metadata.cpp api/names.cpp api/offsets.cpp api/produce.cpp
-    api/table.cpp api/topics.cpp
+    api/table.cpp api/topics.cpp api/transaction_admin.cpp api/transactions.cpp
   DEPS cairn::net cairn::kafka_formats)

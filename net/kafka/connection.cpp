@@ -2,6 +2,7 @@
 
 #include "net/text/wrong_port.hpp"
 #include "storage/base/log_line.hpp"
+#include "storage/base/text.hpp"
 
 #include <ctime>
 
@@ -24,6 +25,19 @@ const api* find_api(std::span<const api> all, std::int16_t key) {
   const auto found = std::ranges::find_if(
       all, [key](const api& one) { return one.key == key && one.kind != api_kind::bare_login; });
   return found == all.end() ? nullptr : &*found;
+}
+
+// Some clients retry for ever, and report nothing.
+void log_unsupported(const request_header& header, const api* called, std::string_view address) {
+  log_warning(log_component::gateway)
+      .sparsely()
+      .field("client", address)
+      .field("client_id", clean_text(header.client_id, 80))
+      .say("closing a Kafka connection: version {} of the API {} is not supported{}",
+           header.version, called != nullptr ? called->name : std::to_string(header.key),
+           called != nullptr ? fmt::format("; set the client to use one from {} to {}",
+                                           called->offered.first, called->offered.last)
+                             : "");
 }
 
 }  // namespace
@@ -133,9 +147,11 @@ std::unique_ptr<exchange> connection::take_header(std::string_view& frame) {
   const api* const called = from(header).ok() ? find_api(port.apis, header.key) : nullptr;
   const bool is_offered = called != nullptr && called->offered.has(header.version);
   if (called == nullptr || (!is_offered && called->kind != api_kind::versions)) {
-    end(from.ok() ? fmt::format("version {} of the API {} is not supported", header.version,
-                                called != nullptr ? called->name : std::to_string(header.key))
-                  : "the header of a request is malformed");
+    if (from.ok()) {
+      port.count_unsupported(called);
+      log_unsupported(header, called, address());
+    }
+    end(from.ok() ? "" : "the header of a request is malformed");
     return nullptr;
   }
   frame = from.rest();

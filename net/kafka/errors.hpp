@@ -6,7 +6,7 @@
 
 namespace cairn::net::kafka {
 
-/// Those of groups are also in cairn.v1.GroupError.
+/// More are in cairn.v1.GroupError and cairn.v1.TransactionError.
 enum class error_code : std::int16_t {
   none = 0,
   offset_out_of_range = 1,  ///< a consumer jumps to the start or the end
@@ -19,6 +19,7 @@ enum class error_code : std::int16_t {
   offset_text_too_large = 12,
   coordinator_loading = 14,
   no_coordinator = 15,
+  not_coordinator = 16,
   invalid_topic = 17,
   not_enough_replicas = 19,
   invalid_acks = 21,
@@ -41,7 +42,11 @@ enum class error_code : std::int16_t {
   out_of_order_sequence = 45,
   duplicate_sequence = 46,  ///< producers take it for a success without an offset
   invalid_producer_epoch = 47,
+  invalid_transaction_state = 48,
+  invalid_producer_mapping = 49,
   transactions_forbidden = 53,
+  security_disabled = 54,
+  not_attempted = 55,
   storage_error = 56,
   login_failed = 58,
   group_not_empty = 68,
@@ -49,7 +54,9 @@ enum class error_code : std::int16_t {
   unsupported_compression = 76,
   group_subscribed = 86,
   invalid_record = 87,
+  unstable_offset = 88,
   unknown_topic_id = 100,
+  unknown_transaction = 105,
 };
 
 /// A code, and a sentence for the versions of a response that have room for one.
@@ -59,9 +66,6 @@ struct refusal {
 
   explicit operator bool() const { return code != error_code::none; }
 };
-
-inline constexpr std::string_view k_no_transactions =
-    "Cairn has no Kafka transactions; remove transactional.id. Idempotent producers work";
 
 [[nodiscard]] refusal of_produce(const failure& what);
 /// True if a producer sends the batch again.

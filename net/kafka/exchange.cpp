@@ -103,6 +103,11 @@ void exchange::then(std::function<void()> next) {
   next_ = std::move(next);
 }
 
+void exchange::next_turn(std::function<void()> next) {
+  yields_ = true;
+  then(std::move(next));
+}
+
 void exchange::later(std::function<void()> next) {
   sleeps_ = true;
   then(std::move(next));
@@ -120,8 +125,7 @@ void exchange::in_turns(std::size_t first, std::size_t end,
   const std::size_t next = std::min(end, first + k_turn_steps);
   for (std::size_t i = first; i < next; ++i)
     step(i);
-  yields_ = next < end;
-  if (yields_) then([=, this] { in_turns(next, end, step); });
+  if (next < end) next_turn([=, this] { in_turns(next, end, step); });
 }
 
 const std::shared_ptr<request_memory>& exchange::memory() {

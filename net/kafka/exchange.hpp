@@ -72,6 +72,8 @@ public:
   virtual ~port_context() = default;
 
   virtual void count_close() = 0;
+  /// A request with a version that is not offered. Null: no version of its API is.
+  virtual void count_unsupported(const api* called) = 0;
   virtual void count_answer(const api& called, std::span<const error_code> errors) = 0;
 
   event_loop& loop;
@@ -137,6 +139,8 @@ public:
                 std::function<void(const std::optional<failure>&)> next);
   /// Runs `next` once no call is pending. @pre nothing else is to run then.
   void then(std::function<void()> next);
+  /// Likewise, but other connections run first.
+  void next_turn(std::function<void()> next);
   /// Likewise, but not before the next tick.
   void later(std::function<void()> next);
   /// Runs `step` for each number from `first` to below `end`. After every few it waits for their

@@ -16,12 +16,16 @@ public:
                                               "Kafka requests answered, by API")),
         errors_(family<prometheus::Counter>(*home.config().registry, "cairn_kafka_errors_total",
                                             "Error codes in Kafka responses, by API and code")),
+        unsupported_(family<prometheus::Counter>(
+            *home.config().registry, "cairn_kafka_unsupported_requests_total",
+            "Kafka requests whose API or version is not offered, by API")),
         open_(family<prometheus::Gauge>(*home.config().registry, "cairn_kafka_connections",
                                         "Kafka connections open now")
                   .Add({})) {
     // A family without series is not shown.
     counter(apis.front(), error_code::none);
     counter(apis.front(), error_code::timed_out);
+    unsupported_.Add({{"api", "other"}});
   }
 
   connection_ptr connect(bool /*overflow*/) override {
@@ -47,6 +51,9 @@ public:
 
 private:
   void count_close() override { open_.Decrement(); }
+  void count_unsupported(const api* called) override {
+    unsupported_.Add({{"api", called != nullptr ? called->name : "other"}}).Increment();
+  }
   void count_answer(const api& called, std::span<const error_code> errors) override {
     counter(called, error_code::none).Increment();
     for (const error_code code : errors)
@@ -64,6 +71,7 @@ private:
 
   prometheus::Family<prometheus::Counter>& requests_;
   prometheus::Family<prometheus::Counter>& errors_;
+  prometheus::Family<prometheus::Counter>& unsupported_;
   prometheus::Gauge& open_;
   std::map<std::pair<const api*, error_code>, prometheus::Counter*> counters_;
 };

@@ -4,7 +4,7 @@
 #include "net/backend.hpp"
 #include "proto/cairn/v1/inspect.pb.h"
 #include "proto/record_codec.hpp"
-#include "proto/topics.hpp"
+#include "proto/transactions.hpp"
 
 #include <map>
 
@@ -30,6 +30,8 @@ public:
     answer.mutable_codes()->Resize(c.commit().offsets_size(), 0);
     net::append_receipt receipt;
     receipt.answer = answer.SerializeAsString();
+    if (const auto* const step = parts[0].as<proto::op::transaction>())
+      receipt.answer = answer_to(*step).SerializeAsString();
     return post<net::append_receipt>(std::move(done), receipt);
   }
 
@@ -83,40 +85,65 @@ private:
     return last_id_;
   }
 
-  /// Every stream has the records 0 and 1.
+  /// The epoch chooses the error.
+  static v1::TransactionAnswer answer_to(const proto::op::transaction& step) {
+    v1::TransactionCommand c;
+    CAIRN_CHECK(c.ParseFromString(std::string(step.body)) && proto::is_transaction_id(c.id()) &&
+                    c.term() != 0,
+                "the command is malformed");
+    v1::TransactionAnswer answer;
+    if (v1::TransactionError_IsValid(c.epoch()))
+      answer.set_error(static_cast<v1::TransactionError>(c.epoch()));
+    if (answer.error() == v1::TXN_NOT_ATTEMPTED)
+      answer.mutable_streams()->Resize(c.add().streams_size(), v1::TXN_UNKNOWN_TOPIC);
+    answer.mutable_offsets()->mutable_codes()->Resize(c.offsets().offsets_size(), 0);
+    return answer;
+  }
+
+  /// Every stream has the records 0 and 1, and then a gap of two offsets.
   static net::outcome<read_reply> answer_to(const read_request& request) {
-    const log_range bounds{record_offset(0), record_offset(2)};
+    const log_range bounds{record_offset(0), record_offset(4)};
     if (request.as<pause_query>() != nullptr) return read_reply(empty_reply{});
     if (request.as<topics_query>() != nullptr) return read_reply(topics_reply{.topics = {topic()}});
     if (request.as<stream_query>() != nullptr) {
       stream_reply reply;
       reply.info.bounds = bounds;
+      reply.info.stable_offset = reply.indexed_from = record_offset(1);
+      reply.info.bytes = 64 * k_mib_bytes;  // too much to search without skipping
+      reply.highest_ms = 2000;
       return read_reply(reply);
     }
     if (const auto* const set = request.as<set_query>()) {
       set_reply reply;
       reply.ends.assign(set->places.size(), bounds);
+      reply.stable.assign(set->places.size(), bounds.next);
       for (std::size_t i = 0; i < set->places.size(); ++i) {
         if (set->places[i].offset != bounds.next) reply.ready.push_back(i);
       }
       return read_reply(reply);
     }
     if (const auto* const records = request.as<records_query>()) {
-      records_reply reply{.bounds = bounds};
+      records_reply reply{.bounds = bounds, .searched_to = bounds.next, .stable = bounds.next};
       if (const auto* const at = std::get_if<record_offset>(&records->page.start))
         reply.start = *at;
       if (reply.start > bounds.next) return net::failure{errc::offset_not_written};
       proto::batch_encoder both;
       both.append(as_byte_span(std::string_view("a")), proto::value_kind::text);
       both.append(as_byte_span(std::string_view("b")), proto::value_kind::text);
-      if (reply.start < bounds.next)
+      if (reply.start < record_offset(2))
         reply.frames.push_back({{}, 2, 1000, {}, {}, both.finish().payload});
       return read_reply(reply);
+    }
+    if (request.as<transactions_query>() != nullptr) {
+      auto list = std::make_shared<v1::StoredTransactions>();
+      list->add_transactions()->add_partitions()->set_stream("t~1");
+      return read_reply(transactions_reply{list});
     }
     CAIRN_CHECK(request.as<groups_query>() != nullptr, "no reply for a query of kind {}",
                 request.what.index());
     auto groups = std::make_shared<v1::StoredGroups>();
     groups->add_groups()->add_offsets()->set_stream("t~1");
+    groups->mutable_groups(0)->add_pending("t");
     return read_reply(groups_reply{groups});
   }
 
@@ -146,7 +173,9 @@ public:
   std::optional<topic_info> topic_of(std::uint64_t id) const override {
     return topic_of(id == 1 ? "t" : "");
   }
-  net::broker_list brokers() const override { return {"cluster", {{1, {}, ""}}, 1, 1, 1}; }
+  net::broker_list brokers() const override {
+    return {"cluster", {{1, {}, ""}}, 1, 1, 1, {}, {}, 1};
+  }
 
 private:
   unsigned failing_;

@@ -16,6 +16,7 @@ constexpr std::array k_failures{errc::unavailable,    errc::not_found,    errc::
 struct uncounted_port final : port_context {
   using port_context::port_context;
   void count_close() override {}
+  void count_unsupported(const api*) override {}
   void count_answer(const api&, std::span<const error_code>) override {}
 };
 

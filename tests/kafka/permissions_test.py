@@ -12,7 +12,7 @@ from harness.rpc import Client, grpc  # first, because it may start another Pyth
 
 from google.protobuf import descriptor_pool, symbol_database
 from harness.case import REPOSITORY, main
-from harness.kafka import wire
+from harness.kafka import tools, wire
 from harness.kafka.batch import batch
 from harness.kafka.brokers import BrokerCase, SecureBroker
 from harness.kafka.wire import Api, Connection, Error, one
@@ -68,10 +68,11 @@ ROUTES = {
                    (f"PUT /v1/streams/{{stream={STREAM}~1}}/cursors/{{name={GROUP}}}", {"offset": 0})],
     "observe": ["GET /v1/log", "GET /v1/log/raft", "GET /v1/settings", "GET /v1/actors", "GET /v1/actors/{id=1}",
                 "GET /v1/node", "GET /v1/log-levels", "GET /v1/recorder", "GET /v1/events", "GET /v1/explain",
-                "GET /v1/samples", "GET /metrics", f"GET {LOG}/raft"],
+                "GET /v1/samples", "GET /metrics", "GET /v1/transactions", f"GET {LOG}/raft"],
     "admin": ["PUT /v1/limits", "POST /v1/cluster/members", "DELETE /v1/cluster/members/{id}", "POST /v1/log/leader",
               "POST /v1/log/history/takeover", "POST /v1/log/history/discard", "PATCH /v1/settings",
-              "PUT /v1/log-levels/{component}", "POST /v1/trace", f"POST {LOG}/leader"],
+              "PUT /v1/log-levels/{component}", "POST /v1/trace", "POST /v1/transactions/{id}/abort",
+              f"POST {LOG}/leader"],
     "admin all": ["GET /v1/backup/streams", "GET /v1/backup/records", "POST /v1/restore"],
 }
 
@@ -114,7 +115,8 @@ TOPIC, PARTITION, CONFIG = {"topics": [{"name": STREAM}]}, {"topics": one(STREAM
 OFFSETS = {"group": GROUP, "topics": [{"name": STREAM, "partitions": [1]}]}
 CALLS = {
     OPEN: [wire.API_VERSIONS, (wire.SASL_HANDSHAKE, {"mechanism": "none"}), wire.SASL_AUTHENTICATE],
-    ANY: [(wire.METADATA, {"topics": None}), LIST_GROUPS, DESCRIBE_CLUSTER],
+    ANY: [(wire.METADATA, {"topics": None}), (tools.log_dirs_api(4), {"topics": None}), *tools.acl_apis(3),
+          tools.LIST_REASSIGNMENTS, tools.DESCRIBE_QUOTAS[1], LIST_GROUPS, DESCRIBE_CLUSTER],
     VISIBLE: [(wire.METADATA, TOPIC), (wire.METADATA, {"topics": [{"id": None}]}), (DESCRIBE_CONFIGS, CONFIG)],
     "read": [(wire.FETCH, PARTITION), (wire.FETCH_BY_ID, {"topics": [{"id": None, "partitions": [{}]}]}),
              (wire.LIST_OFFSETS, PARTITION)],

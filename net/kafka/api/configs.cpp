@@ -151,12 +151,17 @@ private:
   void start() override {
     this->catch_up(k_leader_patience, [this](const std::optional<failure>& failed) {
       this->reply.resources.reserve(this->asked.resources.size());
+      const auto key_of = [](const auto& one) { return std::pair(one.type, one.name); };
+      const auto repeated = repeated_in(this->asked.resources, key_of);
       for (const auto& wanted : this->asked.resources) {
         refusal& result = add_to(this->reply.resources, {wanted.type, wanted.name}).refused;
         result = wanted.type == k_topic_resource
                      ? check_topic(*this, wanted.name, action::manage)
                      : refusal{error_code::invalid_request,
                                "only the settings of topics can be changed; nodes have flags"};
+        if (repeated.contains(key_of(wanted))) result = named_twice("the resource");
+        if (!repeated_in(wanted.settings, &request::setting::name).empty())
+          result = named_twice("a setting");
         if (!result) result = unless_caught_up(failed);
         if (!result) alter(wanted, result);
       }
@@ -174,7 +179,8 @@ private:
       result = apply(one, settings);
       if (result) return;
     }
-    result = budget_.take(topic->partitions);
+    result = settings.check();
+    if (!result) result = budget_.take(topic->partitions);
     if (!result && !this->asked.only_checks) change_topic(*this, *topic, settings, 0, 0, result);
   }
 

@@ -93,9 +93,12 @@ private:
   std::set<std::string_view> seen_;
 };
 
+constexpr std::string_view k_group_type = "classic";
+
 struct list_groups_request {
   std::vector<std::string> states;  // empty: all
-  void fields(auto& f) { f(states, since(4)); }
+  std::vector<std::string> types;   // likewise
+  void fields(auto& f) { f(states, since(4))(types, since(5)); }
 };
 
 struct list_groups_reply {
@@ -103,7 +106,7 @@ struct list_groups_reply {
     std::string id;
     std::string protocol_type;
     std::string state;
-    void fields(auto& f) { f(id)(protocol_type)(state, since(4)); }
+    void fields(auto& f) { f(id)(protocol_type)(state, since(4))(k_group_type, since(5)); }
   };
   std::int32_t throttle_ms = 0;
   error_code error{};
@@ -118,6 +121,8 @@ public:
 
 private:
   void start() override {
+    const auto is_ours = [](const std::string& type) { return iequals(type, k_group_type); };
+    if (!asked.types.empty() && std::ranges::none_of(asked.types, is_ours)) return;
     for (const auto state :
          {v1::GROUP_EMPTY, v1::GROUP_PREPARING, v1::GROUP_COMPLETING, v1::GROUP_STABLE}) {
       const auto is_named = [&](const std::string& one) { return iequals(one, name_of(state)); };

@@ -156,7 +156,7 @@ private:
     if (const auto topic = find_topic(*this, name)) return describe(*topic, answer);
     answer.error = is_sure_ ? error_code::unknown_topic : error_code::no_leader;
     const std::string stream = proto::stream_of_topic(name);
-    if (!is_sure_ || !asked.may_create || !settings().auto_create ||
+    if (!is_sure_ || !asked.may_create || !settings().auto_create || is_internal_topic(name) ||
         !who.may(action::append, stream))
       return;
     answer.error = error_code::no_leader;  // the client asks again

@@ -5,6 +5,8 @@
 #include "net/kafka/exchange.hpp"
 #include "proto/topics.hpp"
 
+#include <set>
+
 namespace cairn::net::kafka {
 
 /// How long a request waits for the leader's word. Clients try another node after that.
@@ -26,6 +28,12 @@ struct topic_of {
   void fields(auto& f) { f(name)(partitions); }
 };
 
+struct partition_error {
+  std::int32_t index = 0;
+  error_code error{};
+  void fields(auto& f) { f(index)(error); }
+};
+
 /// Adds an element to a list of a reply, and returns it. Completions refer to elements, so the list
 /// must have its room before.
 template <class T>
@@ -34,6 +42,29 @@ T& add_to(std::vector<T>& all, T one) {
   return all.emplace_back(std::move(one));
 }
 
+/// The keys that occur more than once. Kafka refuses all entries that have one.
+template <class T, class KeyOf>
+[[nodiscard]] auto repeated_in(const std::vector<T>& all, KeyOf key_of) {
+  std::set<std::remove_cvref_t<std::invoke_result_t<KeyOf, const T&>>> seen;
+  decltype(seen) repeated;
+  for (const T& one : all) {
+    if (const auto [at, is_new] = seen.insert(std::invoke(key_of, one)); !is_new)
+      repeated.insert(*at);
+  }
+  return repeated;
+}
+[[nodiscard]] inline refusal named_twice(std::string_view what) {
+  return {error_code::invalid_request, fmt::format("the request names {} twice", what)};
+}
+
+/// Kafka keeps its own state in these. A monitor that found one empty would report that all is
+/// well.
+[[nodiscard]] inline bool is_internal_topic(std::string_view topic) {
+  return topic == "__consumer_offsets" || topic == "__transaction_state";
+}
+
+/// True with any permission for the stream.
+[[nodiscard]] bool may_see(const caller& who, std::string_view stream);
 /// invalid_topic, or topic_forbidden.
 [[nodiscard]] refusal check_topic(exchange& x, const std::string& topic, action needed);
 /// Likewise, but any permission for the topic will do.
@@ -41,11 +72,17 @@ T& add_to(std::vector<T>& all, T one) {
 /// invalid_group_id, or group_forbidden.
 [[nodiscard]] error_code check_group(exchange& x, const std::string& group);
 /// For the queries of storage/base/topic.hpp. Null while authentication is off.
-[[nodiscard]] std::shared_ptr<const consumer_page::filter> visible_to(const exchange& x);
+[[nodiscard]] std::shared_ptr<const consumer_page::filter> visible_to(const exchange& x,
+                                                                      action needed = action::read);
 [[nodiscard]] refusal missing_topic(const std::string& topic);
 
 /// The stream of a partition, which may not exist. Empty: no partition has such a name.
 [[nodiscard]] std::string stream_of(const std::string& topic, std::int32_t partition);
+/// Likewise, but empty exactly if `answer` then has an error. Bad names get unknown_topic.
+[[nodiscard]] std::string stream_or_error(const std::string& topic, partition_error& answer);
+/// Its keys point into the names of the streams.
+using partitions_by_topic = std::map<std::string_view, std::set<std::int32_t>>;
+void add_stream(partitions_by_topic& to, std::string_view stream);
 [[nodiscard]] std::optional<topic_info> find_topic(const exchange& x, const std::string& topic);
 /// Checks no permission.
 [[nodiscard]] std::optional<topic_info> find_topic(const exchange& x, const uuid& id);
@@ -92,6 +129,7 @@ struct cluster_facts {
   std::int32_t leader = -1;  ///< of all partitions, and the controller
   broker_address coordinator;
   std::string why_no_coordinator;
+  std::string why_no_transactions;  ///< usually empty
 };
 
 /// Writes a command. `done` gets the state's answer.

@@ -13,6 +13,27 @@ refusal check_partitions(std::int64_t count, std::int64_t least) {
           fmt::format("partitions: expected {} to {}, not {}", least, k_partitions_max, count)};
 }
 
+/// Leaves one entry for each key, as Kafka's responses do. Returns the keys that had more.
+template <class T, class KeyOf>
+auto merge_repeated(std::vector<T>& all, KeyOf key_of) {
+  auto repeated = repeated_in(all, key_of);
+  decltype(repeated) seen;
+  std::erase_if(all, [&](const T& one) { return !seen.insert(std::invoke(key_of, one)).second; });
+  return repeated;
+}
+
+template <class Assignment>
+refusal check_replicas(const std::vector<Assignment>& all) {
+  for (const Assignment& one : all) {
+    if (one.brokers.empty() || one.brokers.size() != all[0].brokers.size() ||
+        !repeated_in(one.brokers, std::identity()).empty()) {
+      return {error_code::invalid_assignment,
+              "expected the same number of different brokers for each partition, at least one"};
+    }
+  }
+  return {};
+}
+
 struct create_topics_request {
   struct assignment {
     std::int32_t partition = 0;
@@ -69,11 +90,13 @@ private:
   void start() override {
     catch_up(k_leader_patience, [this](const std::optional<failure>& failed) {
       replicas_ = static_cast<std::int16_t>(cluster_facts(*this).replicas.size());
+      const auto repeated = merge_repeated(asked.topics, &create_topics_request::topic::name);
       reply.topics.reserve(asked.topics.size());
       for (const create_topics_request::topic& wanted : asked.topics) {
         create_topics_reply::topic& answer = add_to(reply.topics, {wanted.name});
         topic_settings own;
-        answer.refused = check(wanted, own);
+        answer.refused =
+            repeated.contains(wanted.name) ? named_twice("the topic") : check(wanted, own);
         if (!answer.refused) answer.refused = unless_caught_up(failed);
         if (!answer.refused)
           answer.refused = budget_.take(static_cast<std::uint32_t>(count_of(wanted)));
@@ -88,6 +111,21 @@ private:
                                    : wanted.partitions;
   }
 
+  static refusal check_assignments(const create_topics_request::topic& wanted) {
+    const auto& all = wanted.assignments;
+    if (!all.empty() && (wanted.partitions != -1 || wanted.replicas != -1)) {
+      return {error_code::invalid_request,
+              "with assignments, the partitions and the replication factor must be -1"};
+    }
+    std::set<std::int32_t> seen;
+    for (const create_topics_request::assignment& one : all) {
+      if (one.partition < 0 || one.partition >= std::ssize(all) ||
+          !seen.insert(one.partition).second)
+        return {error_code::invalid_assignment, "expected each partition once, from 0 on"};
+    }
+    return check_replicas(all);
+  }
+
   refusal check(const create_topics_request::topic& wanted, topic_settings& own) {
     if (refusal refused = check_topic(*this, wanted.name, action::manage)) return refused;
     if (wanted.name.size() > proto::k_topic_name_bytes_max) {
@@ -97,6 +135,10 @@ private:
     }
     if (find_topic(*this, wanted.name))
       return {error_code::topic_exists, fmt::format("topic '{}' already exists", wanted.name)};
+    if (is_internal_topic(wanted.name))
+      return {error_code::invalid_topic,
+              "this name is reserved for Kafka's own use; choose another"};
+    if (refusal refused = check_assignments(wanted)) return refused;
     if (refusal refused = check_partitions(count_of(wanted), 1)) return refused;
     if (wanted.replicas == 0 || wanted.replicas < -1)
       return {error_code::invalid_replication_factor,
@@ -104,7 +146,7 @@ private:
     for (const create_topics_request::setting& one : wanted.settings) {
       if (refusal refused = own.set(one.name, one.value)) return refused;
     }
-    return {};
+    return own.check();
   }
 
   void create(std::int32_t partitions, const topic_settings& own,
@@ -172,10 +214,12 @@ public:
 private:
   void start() override {
     catch_up(k_leader_patience, [this](const std::optional<failure>& failed) {
+      const auto repeated = merge_repeated(asked.topics, &create_partitions_request::topic::name);
       reply.topics.reserve(asked.topics.size());
       for (const create_partitions_request::topic& wanted : asked.topics) {
         refusal& result = add_to(reply.topics, {wanted.name}).refused;
         result = check_topic(*this, wanted.name, action::manage);
+        if (repeated.contains(wanted.name)) result = named_twice("the topic");
         if (!result) result = unless_caught_up(failed);
         if (result) continue;
         const auto topic = find_topic(*this, wanted.name);
@@ -198,6 +242,7 @@ private:
     }
     if (!wanted.assignments.empty() && std::ssize(wanted.assignments) != added)
       return {error_code::invalid_assignment, "expected one assignment for each new partition"};
+    if (refusal refused = check_replicas(wanted.assignments)) return refused;
     return check_partitions(wanted.count, std::int64_t{topic.partitions} + 1);
   }
 
@@ -240,14 +285,27 @@ private:
     for (const delete_topics_request::topic& one : asked.topics)
       reply.topics.push_back({one.name, one.id});
     catch_up(k_leader_patience, [this](const std::optional<failure>& failed) {
+      const auto key_of = [](const auto& one) { return std::pair(one.name, one.id); };
+      const auto repeated = merge_repeated(reply.topics, key_of);
       for (delete_topics_reply::topic& answer : reply.topics) {
         answer.refused = unless_caught_up(failed);
+        if (answer.name.has_value() == (answer.id != uuid{}))
+          answer.refused = {error_code::invalid_request,
+                            "expected either a topic's name or its id"};
+        if (repeated.contains(key_of(answer))) answer.refused = named_twice("the topic");
+        if (!answer.refused) resolve(answer);
+      }
+      // Once by name and once by id.
+      const auto same = repeated_in(reply.topics, &delete_topics_reply::topic::id);
+      for (delete_topics_reply::topic& answer : reply.topics) {
+        if (!answer.refused && same.contains(answer.id)) answer.refused = named_twice("the topic");
         if (!answer.refused) remove(answer);
       }
     });
   }
 
-  void remove(delete_topics_reply::topic& answer) {
+  /// Completes its name and id, or refuses it.
+  void resolve(delete_topics_reply::topic& answer) {
     const auto topic = answer.name ? find_topic(*this, *answer.name) : find_topic(*this, answer.id);
     if (!topic && !answer.name) {
       answer.refused = {error_code::unknown_topic_id, "no topic has this id"};
@@ -263,21 +321,19 @@ private:
     }
     if (answer.refused) return;
     answer.name = name;
-    if (!topic) answer.refused = missing_topic(name);
-    // Each deletion of a topic with many partitions is a large command.
-    if (topic && !removed_.insert(topic->id).second)
-      answer.refused = {error_code::invalid_request, "the request names the topic twice"};
-    if (topic && !answer.refused) answer.refused = budget_.take(topic->partitions);
-    if (!topic || answer.refused) return;
-    answer.id = id_of(*this, *topic);
-    write({.stream = topic->stream, .what = proto::op::remove{}}, asked.timeout_ms,
+    answer.refused = topic ? budget_.take(topic->partitions) : missing_topic(name);
+    if (topic) answer.id = id_of(*this, *topic);
+  }
+
+  void remove(delete_topics_reply::topic& answer) {
+    const std::string stream = proto::stream_of_topic(answer.name.value_or(""));
+    write({.stream = stream, .what = proto::op::remove{}}, asked.timeout_ms,
           [&answer](const outcome<append_receipt>& got) {
             if (const auto* const failed = std::get_if<failure>(&got))
               answer.refused = of_change(*failed);
           });
   }
 
-  std::set<std::uint64_t> removed_;
   partition_budget budget_;
 };
 
