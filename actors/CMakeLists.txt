@@ -2,12 +2,14 @@
 cairn_library(streams
   SRCS
     state/first_release_rules.cpp
+    state/floor_steps.cpp
     state/group_table.cpp
     state/history_table.cpp
     state/identity_table.cpp
     state/kafka_backup.cpp
     state/log_cursor_table.cpp
     state/producer_fences.cpp
+    state/producer_times.cpp
     state/range_table.cpp
     state/row_owners.cpp
     state/settings_table.cpp
@@ -35,6 +37,8 @@ cairn_library(streams
     streams/files/pack_reader.cpp
     streams/files/stream_files.cpp
     streams/files/table_view.cpp
+    streams/live/dead_search.cpp
+    streams/live/key_set.cpp
     streams/live/live_scan.cpp
     streams/live/liveness.cpp
     streams/live/stream_holes.cpp
@@ -49,14 +53,17 @@ cairn_library(streams
     streams/read/stream_list.cpp
     streams/read/stream_reader.cpp
     streams/read/work_search.cpp
+    streams/round_driver.cpp
     streams/stream_store.cpp
     streams/upkeep/checkpointer.cpp
     streams/upkeep/cleaner.cpp
+    streams/upkeep/compactor.cpp
     streams/upkeep/live_meter.cpp
     streams/upkeep/loss_acceptor.cpp
     streams/upkeep/pack_follower.cpp
     streams/upkeep/planner.cpp
     streams/upkeep/rewrite_choice.cpp
+    streams/upkeep/round_ledger.cpp
     streams/upkeep/scrubber.cpp
   PLANTED state/identity_batches.cpp state/stream_commands.cpp state/stream_groups.cpp
     state/stream_state.cpp state/subscription.cpp state/subscription_leases.cpp
@@ -77,6 +84,7 @@ cairn_library(replica
     history/loss_search.cpp
     history/owned_bucket.cpp
     history/pack_check.cpp
+    history/pack_compactor.cpp
     history/pack_sweep.cpp
     history/upload_survey.cpp
     reads/read_scheduler.cpp

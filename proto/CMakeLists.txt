@@ -31,14 +31,16 @@ function(cairn_protos target)
   target_link_libraries(cairn_${target} PUBLIC protobuf::libprotobuf)
 endfunction()
 
-cairn_protos(proto_generated proto/cairn/v1/cluster proto/cairn/v1/consumer proto/cairn/v1/history
+cairn_protos(proto_generated proto/cairn/v1/compaction
+  proto/cairn/v1/cluster proto/cairn/v1/consumer proto/cairn/v1/history
   proto/cairn/v1/inspect proto/cairn/v1/kafka proto/cairn/v1/kafka_backup proto/cairn/v1/peer
-  proto/cairn/v1/record proto/cairn/v1/state proto/cairn/v1/subscription proto/log/v1/log)
+  proto/cairn/v1/record proto/cairn/v1/state proto/cairn/v1/subscription
+  proto/cairn/v1/transaction proto/log/v1/log)
 cairn_protos(api_generated proto/cairn/v1/api proto/cairn/v1/consumers_api
   grpc/health/v1/health grpc/reflection/v1/reflection grpc/reflection/v1alpha/reflection)
 target_link_libraries(cairn_api_generated PUBLIC cairn::proto_generated)
 
 cairn_library(proto
   SRCS backup_page.cpp cluster_context.cpp cluster_requests.cpp command.cpp record_codec.cpp
-    settings_codec.cpp subscriptions.cpp topics.cpp
+    settings_codec.cpp subscriptions.cpp topic_policy.cpp topics.cpp
   DEPS cairn::base cairn::proto_generated)

@@ -1,6 +1,7 @@
 #include "proto/command.hpp"
 
 #include "proto/cairn/v1/kafka.pb.h"
+#include "proto/cairn/v1/transaction.pb.h"
 #include "proto/cluster_version.hpp"
 #include "proto/first_release_append.hpp"
 #include "proto/record_codec.hpp"
@@ -27,7 +28,8 @@ constexpr unsigned k_has_acks = 256;
 constexpr unsigned k_is_batch = 512;
 constexpr unsigned k_continues = 1024;
 constexpr unsigned k_spares_groups = 2048;
-constexpr unsigned k_flags_end = 4096;
+constexpr unsigned k_has_transaction = 4096;
+constexpr unsigned k_flags_end = 8192;
 
 constexpr std::uint64_t k_append_kind = operation(op::append{}).index();
 constexpr std::uint64_t k_restore_kind = operation(op::restore{}).index();
@@ -102,6 +104,10 @@ constexpr std::array k_command_kinds{
          .is_upkeep = true,
          .version = k_cluster_version_settings,
          .feature = "changing cluster settings"}),
+    kind_row<op::compaction, &op::compaction::body>(
+        {.is_upkeep = true, .version = k_cluster_version_gaps, .feature = "compaction"}),
+    kind_row<op::transaction, &op::transaction::body>(
+        {.has_subject = true, .version = k_cluster_version_gaps, .feature = "a transaction"}),
 };
 
 constexpr bool has_each_kind_in_order() {
@@ -131,6 +137,7 @@ void put_command(std::string& to, const command& c, bool more, std::uint64_t bod
                   (producer ? k_has_producer : 0) | (c.durable ? k_has_durable : 0) |
                   (c.subject != 0 ? k_has_subject : 0) | (c.spares_groups ? k_spares_groups : 0) |
                   (c.forgets_refusal ? k_forgets_refusal : 0) | (c.acks.empty() ? 0 : k_has_acks) |
+                  (c.transaction.empty() ? 0 : k_has_transaction) |
                   (producer && c.identity->batch ? k_is_batch : 0) |
                   (producer && c.identity->continues ? k_continues : 0));
   put_text(to, c.stream);
@@ -143,11 +150,19 @@ void put_command(std::string& to, const command& c, bool more, std::uint64_t bod
   if (c.durable) put_durable_write(to, *c.durable);
   if (c.subject != 0) put_fixed(to, c.subject);
   if (!c.acks.empty()) put_text(to, c.acks);
+  if (!c.transaction.empty()) {
+    put_text(to, c.transaction);
+    put_fixed(to, c.producer_id);
+  }
   if (has_body(c.what.index())) return put_numbers(to, c.body().count, c.body().records.size());
   const auto [text, number, settings] = k_command_kinds[c.what.index()].arguments_of(c.what);
   put_text(to, text);
   put_numbers(to, number);
-  for (const auto& value : settings)
+  const auto is_named = [](const auto& value) { return value.has_value(); };
+  const bool has_later =
+      std::ranges::any_of(std::span(settings).last(k_later_settings.size()), is_named);
+  for (const auto& value :
+       std::span(settings).first(has_later ? settings.size() : k_first_settings.size()))
     put_numbers(to, value ? *value + 1 : 0);
 }
 
@@ -183,6 +198,13 @@ bool take_command(varint_reader& from, command& c, bool& more) {
     c.acks = header.text();
     if (c.acks.empty() || kind != k_append_kind || c.durable) return false;
   }
+  if ((flags & k_has_transaction) != 0) {
+    c.transaction = header.text();
+    c.producer_id = header.fixed<std::int64_t>();
+    if (c.transaction.empty() || kind != k_append_kind ||
+        (flags & (k_is_batch | k_has_acks)) != k_is_batch)
+      return false;
+  }
   if (has_body(kind)) {
     const auto count = static_cast<std::uint32_t>(header.number());
     const byte_span body = as_byte_span(from.bytes(header.number()));
@@ -194,7 +216,9 @@ bool take_command(varint_reader& from, command& c, bool& more) {
     arguments given;
     std::get<std::string_view>(given) = header.text();
     std::get<std::uint64_t>(given) = header.number();
-    for (auto& value : std::get<settings_change>(given)) {
+    for (std::size_t i = 0; i < k_stream_settings.size(); ++i) {
+      if (i == k_first_settings.size() && header.empty()) break;
+      auto& value = std::get<settings_change>(given)[i];
       if (const std::uint64_t number = header.number(); number != 0) value = number - 1;
       if (value > k_setting_max) return false;
     }
@@ -213,8 +237,14 @@ const command_traits& command::traits() const {
   return k_command_kinds[what.index()].traits;
 }
 
-// Of Kafka's commands, only the one that can shorten a retention. The others may be large.
+// Of Kafka's commands, only those that can shorten a retention or end a transaction. The others may
+// be large.
 bool command::is_upkeep() const {
+  if (const auto* const call = as<op::transaction>()) {
+    v1::TransactionCommand parsed;
+    return parsed.ParseFromString(std::string(call->body)) && !parsed.has_add() &&
+           !parsed.has_offsets();
+  }
   const auto* const kafka = as<op::kafka>();
   if (kafka == nullptr) return traits().is_upkeep;
   v1::KafkaCommand inner;
@@ -259,7 +289,8 @@ append_item encode_write(std::span<const command> parts) {
   constexpr std::size_t k_header_bytes = 88;  // enough for an append, without its stream's name
   std::size_t size = 0;
   for (const command& part : parts)
-    size += k_header_bytes + part.stream.size() + part.body().records.size();
+    size +=
+        k_header_bytes + part.stream.size() + part.transaction.size() + part.body().records.size();
   std::string bytes;
   bytes.reserve(size);
   append_item item;

@@ -108,13 +108,22 @@ struct history {
 struct patch_settings {
   std::string_view body{};  ///< proto::encode_patch()
 };
+/// Begins or ends a round of compaction. From k_cluster_version_gaps.
+struct compaction {
+  std::string_view body{};  ///< cairn.v1.CompactionCommand
+};
+/// About a Kafka transaction. From k_cluster_version_gaps.
+struct transaction {
+  std::string_view body{};  ///< cairn.v1.TransactionCommand
+};
 }  // namespace op
 
 /// The index is the kind's number on disk. Each kind has a row in the table in command.cpp.
-using operation = std::variant<op::append, op::create, op::configure, op::remove, op::expire,
-                               op::trim, op::set_cursor, op::remove_cursor, op::set_defaults,
-                               op::set_streams_max, op::renew, op::restore, op::consumer, op::kafka,
-                               op::remove_topic, op::history, op::patch_settings>;
+using operation =
+    std::variant<op::append, op::create, op::configure, op::remove, op::expire, op::trim,
+                 op::set_cursor, op::remove_cursor, op::set_defaults, op::set_streams_max,
+                 op::renew, op::restore, op::consumer, op::kafka, op::remove_topic, op::history,
+                 op::patch_settings, op::compaction, op::transaction>;
 
 /// How a node treats all commands of one kind.
 struct command_traits {
@@ -165,6 +174,10 @@ struct command {
   /// Refused with `forbidden` if a Kafka group has committed its cursor(). From
   /// k_cluster_version_daily_use.
   bool spares_groups = false;
+  /// Not empty: the append belongs to the open transaction of this id, and `producer_id` has sent
+  /// it. Only with the identity of a batch, and from k_cluster_version_gaps.
+  std::string_view transaction{};
+  std::int64_t producer_id = 0;
 
   template <class Op>
   [[nodiscard]] bool is() const {

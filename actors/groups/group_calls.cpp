@@ -197,10 +197,14 @@ v1::GroupError group::heartbeat(const v1::GroupCall& call) {
 }
 
 v1::GroupError group::check_commit(const v1::GroupCall& call) {
-  if (call.generation() < 0 && members_.empty()) return v1::GROUP_OK;
+  const bool transactional = call.check_commit().transactional();
+  // A producer from before KIP-447 names no member. Its epoch fences it instead.
+  const bool is_unnamed = transactional && call.member().empty() && !call.has_instance();
+  if (call.generation() < 0 && (members_.empty() || is_unnamed)) return v1::GROUP_OK;
   if (const auto error = judge(call)) return error;
   renew(members_.at(call.member()));
-  return state_ == v1::GROUP_COMPLETING ? v1::GROUP_REBALANCING : v1::GROUP_OK;
+  // GROUP_REBALANCING is fatal for Java's producer.
+  return state_ == v1::GROUP_COMPLETING && !transactional ? v1::GROUP_REBALANCING : v1::GROUP_OK;
 }
 
 void group::leave(call_id id, const v1::GroupCall::Leave& leave) {

@@ -119,6 +119,10 @@ void replica::watch_expiry() {
     submit({.stream = stream, .what = proto::op::expire{static_cast<std::uint64_t>(due_ms)}});
   for (const std::string& body : streams_->take_expired_groups(time))
     submit({.what = proto::op::kafka{body}});
+  for (const std::string& body : streams_->take_expired_transactions(time))
+    submit({.what = proto::op::transaction{body}});
+  for (const std::string& body : streams_->take_round_commands(time, now_ns))
+    submit({.what = proto::op::compaction{body}});
 }
 
 // Workers could not renew their leases during an election or a pause, so leases get that time

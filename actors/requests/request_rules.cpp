@@ -2,7 +2,9 @@
 
 #include "actors/state/stream_state.hpp"
 #include "actors/streams/applied_streams.hpp"
+#include "proto/backup_page.hpp"
 #include "proto/cluster_version.hpp"
+#include "proto/record_codec.hpp"
 #include "proto/settings_codec.hpp"
 #include "proto/subscriptions.hpp"
 #include "proto/topics.hpp"
@@ -32,6 +34,13 @@ append_item encode_with_partitions(std::span<const proto::command> parts,
       .stream = c.stream,
       .what = proto::op::remove_topic{as_byte_span(removals), topic->partitions}};
   return proto::encode_write({&all, 1});
+}
+
+settings_change* settings_in(proto::operation& what) {
+  if (auto* const create = std::get_if<proto::op::create>(&what)) return &create->settings;
+  if (auto* const change = std::get_if<proto::op::configure>(&what)) return &change->settings;
+  auto* const defaults = std::get_if<proto::op::set_defaults>(&what);
+  return defaults != nullptr ? &defaults->settings : nullptr;
 }
 
 }  // namespace
@@ -67,6 +76,7 @@ result<append_item> request_rules::prepare_write(std::span<proto::command> parts
   }
   if (const status spared = spare_groups_here(c, streams); !spared) return spared.error();
   if (streams == nullptr) return append_item{};
+  if (const status known = check_compaction(c); !known) return known.error();
   if (const status known = check_features(c); !known) return known.error();
   if (const status fits = check_flags(c, *streams); !fits) return fits.error();
   return encode_with_partitions(parts, *streams);
@@ -106,11 +116,28 @@ status request_rules::check_features(const proto::command& c) {
         return require(proto::k_cluster_version_daily_use, feature);
     }
   }
-  // Two fields of an append came with later kinds of commands.
+  // Some fields of an append came with later kinds of commands.
   proto::command_traits needs = c.traits();
   if (!c.acks.empty()) needs = proto::command{.what = proto::op::consumer{}}.traits();
   if (c.identity && c.identity->batch) needs = proto::command{.what = proto::op::kafka{}}.traits();
+  if (!c.transaction.empty()) needs = proto::command{.what = proto::op::transaction{}}.traits();
   return require(needs.version, needs.feature);
+}
+
+status request_rules::check_compaction(proto::command& c) {
+  if (const auto* const restore = c.as<proto::op::restore>();
+      restore != nullptr && proto::is_later_page(restore->page))
+    return require(proto::k_cluster_version_gaps, "restoring gaps or settings of compaction");
+  if (settings_change* const change = settings_in(c.what)) {
+    if (has_later_settings(changed_by(*change, {})))
+      return require(proto::k_cluster_version_gaps, "compaction");
+    // A client may send back the settings that it was shown. Older members cannot read these.
+    const auto later = std::span(*change).last(k_later_settings.size());
+    const auto is_named = [](const auto& value) { return value.has_value(); };
+    if (std::ranges::any_of(later, is_named) && !has_version(proto::k_cluster_version_gaps))
+      std::fill(later.begin(), later.end(), std::nullopt);
+  }
+  return {};
 }
 
 status request_rules::check_flags(const proto::command& c, const applied_streams& streams) const {

@@ -24,7 +24,7 @@ const v1::CommitRow* group_table::commit_of(std::uint64_t cursor) const {
 void group_table::count_in(const group& g) {
   bytes_ += counted_bytes_of(g);
   shares_.add(g.row.owner(), counted_bytes_of(g));
-  if (g.is_empty()) idle_.emplace(g.row.used_ms(), g.number);
+  if (g.is_empty() && g.pending.empty()) idle_.emplace(g.row.used_ms(), g.number);
 }
 
 void group_table::count_out(const group& g) {
@@ -95,6 +95,15 @@ void group_table::set_commit(const group& of, std::uint64_t cursor, std::uint64_
   changed_commits_.insert(cursor);
 }
 
+void group_table::count_pending(const std::string& id, std::uint64_t stream_id,
+                                std::size_t text_bytes, bool in) {
+  group& g = groups_.at(id);
+  count_out(g);
+  g.text_bytes = in ? g.text_bytes + text_bytes : g.text_bytes - text_bytes;
+  if ((in ? ++g.pending[stream_id] : --g.pending.at(stream_id)) == 0) g.pending.erase(stream_id);
+  count_in(g);
+}
+
 void group_table::cursor_moved(std::uint64_t cursor, unix_ms now_ms) {
   if (const v1::CommitRow* const commit = commit_of(cursor))
     change(commit->group(), [&](group& g) { g.row.set_used_ms(now_ms); });
@@ -111,7 +120,8 @@ void group_table::cursor_removed(std::uint64_t cursor) {
 }
 
 void group_table::remove(const group& of) {
-  CAIRN_CHECK(of.cursors.empty(), "group {} is removed before its cursors", of.number);
+  CAIRN_CHECK(of.cursors.empty() && of.pending.empty(), "group {} is removed before its offsets",
+              of.number);
   count_out(of);
   changed_groups_.insert(of.number);
   by_number_.erase(of.number);

@@ -21,8 +21,10 @@ public:
     std::uint64_t number = 0;  ///< the position of the command that created it
     v1::GroupRow row;
     std::set<std::uint64_t> cursors{};  ///< the rows of its commits
-    std::uint64_t text_bytes = 0;       ///< of these
+    std::uint64_t text_bytes = 0;       ///< of these, and of pending offsets
     std::uint64_t generation_bytes = 0;
+    /// By stream id: how many open transactions have an offset for it. Never 0.
+    std::map<std::uint64_t, std::uint32_t> pending{};
 
     [[nodiscard]] bool is_empty() const { return row.generation().members().empty(); }
   };
@@ -41,10 +43,14 @@ public:
   void set_generation(const group& of, const v1::Generation& generation);
   void set_commit(const group& of, std::uint64_t cursor, std::uint64_t stream_id,
                   const std::string& text);
+  /// Counts an offset of an open transaction in or out. It keeps the group, and room for its text.
+  /// @pre the group exists.
+  void count_pending(const std::string& id, std::uint64_t stream_id, std::size_t text_bytes,
+                     bool in);
   /// These two do nothing for a cursor that is no commit.
   void cursor_moved(std::uint64_t cursor, unix_ms now_ms);
   void cursor_removed(std::uint64_t cursor);
-  /// @pre its cursors have been removed.
+  /// @pre its cursors have been removed, and nothing is pending.
   void remove(const group& of);
 
   /// For the leader: commands that remove groups which have been idle for k_group_idle_ms. Returns
@@ -73,7 +79,7 @@ private:
   shared_limit shares_{"bytes of consumer groups"};
 
   // Not part of the replicated state.
-  std::set<std::pair<unix_ms, std::uint64_t>> idle_;  // (used_ms, number) of the empty groups
+  std::set<std::pair<unix_ms, std::uint64_t>> idle_;  // (used_ms, number) of the unused groups
   unix_ms looked_ms_ = 0;
   std::set<std::uint64_t> changed_groups_;
   std::set<std::uint64_t> changed_commits_;

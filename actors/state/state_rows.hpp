@@ -35,6 +35,15 @@ enum class row_subkind : std::uint8_t {
   pack = 18,
   trash = 19,
   settings = 20,
+  rounds = 21,
+  compaction = 22,
+  later_defaults = 23,
+  transaction = 24,
+  transaction_part = 25,
+  open_range = 26,
+  aborted_range = 27,
+  producer_times = 28,
+  floor_step = 29,
 };
 inline constexpr unsigned k_row_subkind_bits = 8;
 

@@ -1,9 +1,11 @@
 // Applies the commands that are not appends.
+#include "actors/state/compaction_table.hpp"
 #include "actors/state/group_table.hpp"
 #include "actors/state/history_table.hpp"
 #include "actors/state/stream_state.hpp"
 #include "actors/state/subscription_table.hpp"
 #include "actors/state/topic_table.hpp"
+#include "actors/state/transaction_table.hpp"
 #include "storage/base/planted_bug.hpp"
 
 #include <fmt/format.h>
@@ -43,6 +45,8 @@ stream_settings stream_state::defaults_for(std::string_view name) const {
 }
 
 append_outcome stream_state::set_defaults(const proto::command& c) {
+  const stream_settings settings = changed_by(c.settings(), {});
+  if (auto refused = refuse_settings(nullptr, settings)) return *std::move(refused);
   const std::uint64_t row =
       checksum64(as_byte_span(c.stream)) >> (k_row_kind_bits + k_row_subkind_bits);
   ++revisions_;
@@ -61,7 +65,6 @@ append_outcome stream_state::set_defaults(const proto::command& c) {
       return *std::move(refused);
     defaults_owners_.set(row, c.subject);
   }
-  const stream_settings settings = changed_by(c.settings(), {});
   defaults_.emplace(c.stream, settings);
   may_limit_records_ |= settings.max_record_bytes != 0;
   return {};
@@ -71,11 +74,18 @@ append_outcome stream_state::manage(const proto::command& c, const context& at) 
   if (c.is<op::restore>()) return import_page(at);
   if (const auto* consumer = c.as<op::consumer>()) return apply_consumer(consumer->body, at);
   if (const auto* kafka = c.as<op::kafka>()) return apply_kafka(kafka->body, at);
+  if (const auto* call = c.as<op::transaction>()) return apply_transaction(call->body, at);
   if (c.is<op::remove_topic>()) return remove_topic(c, at);
   if (const auto* history = c.as<op::history>()) {
     const stream* const first = lookup(k_default_stream);
     return history_->apply(history->body, {at.entry.index, at.entry.base_offset,
                                            at.entry.timestamp_ms, first->total_bytes, rules_});
+  }
+  if (const auto* about = c.as<op::compaction>()) {
+    const std::uint64_t round_before = compaction_->round();
+    append_outcome outcome = compaction_->apply(about->body);
+    if (compaction_->round() != round_before) ++removals_;
+    return outcome;
   }
   if (const auto* patch = c.as<op::patch_settings>()) return settings_.apply(patch->body);
   if (const auto* limit = c.as<op::set_streams_max>()) {
@@ -90,7 +100,9 @@ append_outcome stream_state::manage(const proto::command& c, const context& at) 
   if (!c.is<op::create>())
     return {.code = errc::not_found, .detail = fmt::format("stream '{}' does not exist", c.stream)};
   if (auto refused = refuse_streams(1, by_id_.size())) return *std::move(refused);
-  create(c.stream, changed_by(c.settings(), defaults_for(c.stream)), c.subject);
+  const stream_settings settings = changed_by(c.settings(), defaults_for(c.stream));
+  if (auto refused = refuse_settings(nullptr, settings)) return *std::move(refused);
+  create(c.stream, settings, c.subject);
   return {};
 }
 
@@ -110,6 +122,8 @@ append_outcome stream_state::manage_stream(stream& s, const proto::command& c, c
     if (asks_for(*wanted, defaults_for(s.name), s.settings()) ||
         asks_for(*wanted, {}, s.settings()))
       return {.replayed = true};
+    if (auto refused = refuse_settings(&s, changed_by(wanted->settings, {})))
+      return *std::move(refused);
     return {.code = errc::already_exists,
             .detail = fmt::format("stream '{}' already exists with other settings", s.name)};
   }
@@ -118,17 +132,15 @@ append_outcome stream_state::manage_stream(stream& s, const proto::command& c, c
     touch(s);
     return {};
   }
-  if (const auto* change = c.as<op::configure>()) {
-    if (changed_by(change->settings, s.settings()) == s.settings()) return {};
-    for (stream* const partition : partitions_of(s))
-      configure(*partition, changed_by(change->settings, partition->settings()));
-  } else if (const auto* trim = c.as<op::trim>()) {
+  if (const auto* change = c.as<op::configure>()) return change_settings(s, change->settings);
+  if (const auto* trim = c.as<op::trim>()) {
     if (trim->before_offset > s.next_offset) return beyond_end(s, trim->before_offset);
     // This abandons its restore, as deleting does for other streams.
     if (s.importing && s.name == k_default_stream) remove_import_mark(s);
     if (trim->before_offset <= floor_of(s).offset) return {.replayed = true};
     if (!s.limited) s.limited = std::make_unique<stream::limits>();
     s.limited->floor.offset = trim->before_offset;
+    compaction_->follow(s.id);
     subscriptions_->removed(s.name, s.id, trim->before_offset, false, at.out.changed);
     touch(s);
     add_event(s, at);
@@ -152,12 +164,49 @@ void stream_state::add_event(const stream& s, const context& at) {
   event_bytes_ += at.bytes.size();
 }
 
+std::optional<append_outcome> stream_state::refuse_settings(const stream* s,
+                                                            const stream_settings& settings) {
+  std::string why(fault_of(settings));
+  if (settings.compact != 0 && s != nullptr && s->durable)
+    why = fmt::format("compact: stream '{}' has a content type, so it cannot have gaps", s->name);
+  if (why.empty()) return std::nullopt;
+  return append_outcome{.code = errc::invalid_argument, .detail = std::move(why)};
+}
+
+append_outcome stream_state::change_settings(stream& s, const settings_change& change) {
+  const stream_settings before = s.settings();
+  const topic_table::row_ptr topic = topics_->find(s.id);
+  // A topic from before compaction has its times only in its row.
+  const bool opts_in = changed_by(change, before).compact > before.compact;
+  const auto changed = [&](const stream_settings& now) {
+    return changed_by(change, opts_in ? proto::with_times_of(topic.get(), now) : now);
+  };
+  if (auto refused = refuse_settings(&s, changed(before))) return *std::move(refused);
+  if (v1::TopicRow row = topic ? *topic : v1::TopicRow();
+      topic && (proto::drop_overruled(row, change, before) || opts_in)) {
+    row.set_revision(row.revision() + 1);
+    topics_->put(*this, s.id, std::move(row));
+  }
+  if (changed(before) == before) return {};
+  for (stream* const partition : partitions_of(s))
+    configure(*partition, changed(partition->settings()));
+  ++removals_;
+  return {};
+}
+
+void stream_state::keep_settings(stream& s, const stream_settings& settings) {
+  if (!s.limited) s.limited = std::make_unique<stream::limits>();
+  s.limited->settings = shared_settings_.share(settings);
+  may_limit_records_ |= settings.max_record_bytes != 0;
+}
+
 void stream_state::configure(stream& s, const stream_settings& settings) {
   if (settings == s.settings()) return;
   if (!s.limited) s.limited = std::make_unique<stream::limits>();
+  if (settings.retention_bytes != s.settings().retention_bytes) steps_.remove(s.id);
   s.limited->floor = floor_of(s);  // a longer retention must not revive records
-  s.limited->settings = settings;
-  may_limit_records_ |= settings.max_record_bytes != 0;
+  keep_settings(s, settings);
+  compaction_->follow(s.id);
   queue_expiry(s, expiry_of(s));
   watch_age(s);
   touch(s);
@@ -165,6 +214,9 @@ void stream_state::configure(stream& s, const stream_settings& settings) {
 
 void stream_state::remove(stream& s, const context& at) {
   const std::uint64_t id = s.id;
+  const bool held_readers = transactions_->first_open_position(id).has_value();
+  transactions_->stream_removed(id);
+  if (held_readers) subscriptions_->released(s.name, at.out.changed);
   subscriptions_->removed(s.name, id, s.next_offset, true, at.out.changed);
   for (auto it = cursors_.lower_bound({id, {}}); it != cursors_.end() && it->first.first == id;
        it = cursors_.erase(it)) {
@@ -173,6 +225,9 @@ void stream_state::remove(stream& s, const context& at) {
     groups_->cursor_removed(it->second.row);
   }
   topics_->remove(id);
+  times_.remove(id);
+  steps_.remove(id);
+  compaction_->remove(id);
   if (s.durable) remove_durable(s);
   if (!held_.contains(id)) stream_owners_.set(id, k_no_subject);
   queue_expiry(s, 0);
@@ -218,15 +273,20 @@ append_outcome stream_state::set_cursor(stream& s, const op::set_cursor& to,
 }
 
 std::optional<append_outcome> stream_state::refuse_cursor(const stream& s, subject_id who) const {
-  if (s.cursor_count >= k_stream_cursors_max || cursors_.size() >= k_cursors_max) {
+  // Open transactions have reserved some, because their commit must not fail.
+  const std::uint64_t here = s.cursor_count + transactions_->reserved_cursors(s.id, k_no_subject);
+  const std::uint64_t total = cursors_.size() + transactions_->reserved_cursors(0, k_no_subject);
+  const std::uint64_t own_here = transactions_->reserved_cursors(s.id, who);
+  const std::uint64_t own = transactions_->reserved_cursors(0, who);
+  if (here >= k_stream_cursors_max || total >= k_cursors_max) {
     return append_outcome{
         .code = errc::limit_reached,
         .detail = fmt::format("too many cursors: the limit is {} per stream and {} in total",
                               k_stream_cursors_max, k_cursors_max)};
   }
-  if (auto refused = over_share(cursor_owners_.shares(), who, 1, cursors_.size(), k_cursors_max))
+  if (auto refused = over_share(cursor_owners_.shares(), who, 1 + own, total - own, k_cursors_max))
     return refused;
-  return over_share(stream_cursor_shares_, subject_in(s.id, who), 1, s.cursor_count,
+  return over_share(stream_cursor_shares_, subject_in(s.id, who), 1 + own_here, here - own_here,
                     k_stream_cursors_max);
 }
 

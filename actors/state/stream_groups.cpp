@@ -1,6 +1,9 @@
-// Applies the commands about Kafka's consumer groups. See docs/formats/kafka.md.
+// Applies the commands about Kafka's consumer groups, and passes the end of a transaction on to
+// groups and readers. See docs/formats/kafka.md.
 #include "actors/state/group_table.hpp"
 #include "actors/state/stream_state.hpp"
+#include "actors/state/subscription_table.hpp"
+#include "actors/state/transaction_rules.hpp"
 #include "storage/base/planted_bug.hpp"
 
 namespace cairn::actors {
@@ -14,10 +17,11 @@ append_outcome answer_with(v1::GroupError error, v1::KafkaAnswer& answer) {
 // A higher generation than the stored one has no assignments yet, so its members own what they
 // owned before. The coordinator has checked them, which counts only in its own term.
 v1::GroupError judge_commit(const v1::KafkaCommand::Commit& c, const group_table::group* known,
-                            term_id term) {
+                            term_id term, bool in_transaction) {
   if (!proto::is_group_id(c.group())) return v1::GROUP_INVALID_ID;
   if (c.only_removes()) return known == nullptr ? v1::GROUP_NOT_FOUND : v1::GROUP_OK;
   if (known == nullptr || planted(73)) return v1::GROUP_OK;
+  if (in_transaction && c.generation() < 0 && c.member().empty()) return v1::GROUP_OK;
   if (c.generation() < 0) return known->is_empty() ? v1::GROUP_OK : v1::GROUP_UNKNOWN_MEMBER;
   const v1::Generation& stored = known->row.generation();
   if (c.generation() > stored.number())
@@ -62,17 +66,18 @@ append_outcome stream_state::store_group(const v1::KafkaCommand_Store& c, const 
 }
 
 append_outcome stream_state::commit_offsets(const v1::KafkaCommand_Commit& c, const context& at,
-                                            v1::KafkaAnswer& answer) {
-  if (const auto error = judge_commit(c, groups_->find(c.group()), at.entry.term);
+                                            v1::KafkaAnswer& answer, std::string_view transaction) {
+  const auto* const open = transactions_->find(transaction);
+  if (const auto error = judge_commit(c, groups_->find(c.group()), at.entry.term, open != nullptr);
       error != v1::GROUP_OK)
     return answer_with(error, answer);
   const std::string name = proto::cursor_of_group(c.group());
-  const subject_id who = write_[0].subject;
+  const subject_id who = open != nullptr ? open->row.owner() : write_[0].subject;
   const auto commit = [&](const v1::KafkaCommand::Commit::Offset& to) {
     stream* const s = lookup(to.stream());
     if (s == nullptr) return errc::not_found;
     if (s->importing) return errc::unavailable;
-    if (to.offset() < 0 || c.only_removes()) {
+    if (open == nullptr && (to.offset() < 0 || c.only_removes())) {
       static_cast<void>(remove_cursor(*s, name));  // it may have none
       return errc::none;
     }
@@ -80,13 +85,25 @@ append_outcome stream_state::commit_offsets(const v1::KafkaCommand_Commit& c, co
     const auto found = cursors_.find({s->id, name});
     const bool exists = found != cursors_.end();
     const v1::CommitRow* const before = exists ? groups_->commit_of(found->second.row) : nullptr;
-    const std::size_t kept = std::min(to.text().size(), before ? before->text().size() : 0);
-    if ((!exists && refuse_cursor(*s, who)) ||
+    const auto* const pending = open != nullptr ? open->find(s->id, c.group()) : nullptr;
+    // A pending text needs room next to the committed one.
+    const std::size_t kept =
+        std::min(to.text().size(), before && !open ? before->text().size() : 0);
+    if ((!exists && pending == nullptr && refuse_cursor(*s, who)) ||
         groups_->refuse(c.group(), who, to.text().size() - kept))
       return errc::limit_reached;
-    const auto offset = record_offset(static_cast<std::uint64_t>(to.offset()));
-    groups_->set_commit(groups_->use(c.group(), who, at.position, at.entry.timestamp_ms),
-                        put_cursor(*s, name, offset, who), s->id, to.text());
+    v1::TransactionPartRow offset;
+    offset.set_stream_id(s->id);
+    offset.set_group(c.group());
+    offset.set_offset(to.offset());
+    offset.set_text(to.text());
+    offset.set_reserves_cursor(!exists);
+    if (open == nullptr) {
+      put_offset(*s, offset, who, at);
+    } else {
+      groups_->use(c.group(), who, at.position, at.entry.timestamp_ms);
+      transactions_->put_part(*open, std::move(offset));
+    }
     return errc::none;
   };
   for (const auto& to : c.offsets())
@@ -94,11 +111,41 @@ append_outcome stream_state::commit_offsets(const v1::KafkaCommand_Commit& c, co
   return {};
 }
 
+void stream_state::put_offset(stream& s, const v1::TransactionPartRow& to, subject_id who,
+                              const context& at) {
+  const std::string name = proto::cursor_of_group(to.group());
+  if (to.offset() < 0) return static_cast<void>(remove_cursor(s, name));  // it may have none
+  const auto offset = record_offset(static_cast<std::uint64_t>(to.offset()));
+  groups_->set_commit(groups_->use(to.group(), who, at.position, at.entry.timestamp_ms),
+                      put_cursor(s, name, offset, who), s.id, to.text());
+}
+
+append_outcome stream_state::apply_transaction(std::string_view body, const context& at) {
+  if (rules_ < proto::k_cluster_version_gaps)
+    return {.code = errc::unavailable, .detail = "the cluster version is still rising; try again"};
+  const v1::TransactionCommand c = transaction_command(body);
+  transaction_result done = apply_transaction_rules(*this, c, at.position, write_[0].subject);
+  if (c.has_offsets() && done.answer.error() == v1::TXN_OK)
+    done.outcome = commit_offsets(c.offsets(), at, *done.answer.mutable_offsets(), c.id());
+  for (const v1::TransactionPartRow& part : done.settled) {
+    stream* const s = lookup(part.stream_id());
+    if (s == nullptr) continue;
+    if (!part.group().empty() && c.end().commits()) put_offset(*s, part, done.owner, at);
+    if (!part.has_first_position()) continue;
+    if (!c.end().commits()) ++removals_;
+    at.out.changed.push_back(std::hash<std::string_view>{}(s->name));
+    subscriptions_->released(s->name, at.out.changed);
+  }
+  done.outcome.answer = done.answer.SerializeAsString();
+  return std::move(done.outcome);
+}
+
 append_outcome stream_state::remove_group(const v1::KafkaCommand_RemoveGroup& c,
                                           v1::KafkaAnswer& answer) {
   const group_table::group* const known = groups_->find(c.group());
   if (known == nullptr) return answer_with(v1::GROUP_NOT_FOUND, answer);
-  if (!known->is_empty()) return answer_with(v1::GROUP_NOT_EMPTY, answer);
+  if (!known->is_empty() || !known->pending.empty())
+    return answer_with(v1::GROUP_NOT_EMPTY, answer);
   if (c.has_used_ms() && c.used_ms() != known->row.used_ms()) return {.replayed = true};
   const std::string name = proto::cursor_of_group(c.group());
   while (!known->cursors.empty()) {

@@ -1,5 +1,6 @@
 // Tells the leader what a write would do for a full disk. Changes nothing.
 #include "actors/state/stream_state.hpp"
+#include "actors/state/transaction_rules.hpp"
 
 namespace cairn::actors {
 namespace {
@@ -29,6 +30,9 @@ bool stream_state::tightens_much(const stream& s, const settings_change& change)
     keep.*k_stream_settings[i].value = change[i].value_or(0);
   // Settings with an `expire_ms` are refused for this stream.
   if (keep.expire_ms != 0 && s.name == k_default_stream) return false;
+  if (keep.compact > s.settings().compact && !s.durable && s.total_bytes >= k_much_bytes &&
+      fault_of(changed_by(change, s.settings())).empty())
+    return true;
   const auto all_but_newest = [](std::uint64_t total, std::uint64_t kept) {
     return kept == 0 ? 0 : total - std::min(total, kept);
   };
@@ -46,9 +50,11 @@ room_use stream_state::use_of(const proto::command& c) const {
   namespace op = proto::op;
   if (const auto* const consumer = c.as<op::consumer>()) return use_of_consumer(consumer->body);
   if (const auto* const kafka = c.as<op::kafka>()) return use_of_kafka(kafka->body);
+  if (const auto* const call = c.as<op::transaction>())
+    return use_of_transaction(*transactions_, call->body);
   if (!c.is_upkeep()) return room_use::ordinary;
   if (const auto* const patch = c.as<op::patch_settings>()) return settings_.use_of(patch->body);
-  if (c.is<op::history>()) return room_use::frees;
+  if (c.is<op::history>() || c.is<op::compaction>()) return room_use::frees;
   const stream* const s = find(c.stream);
   if (c.is<op::renew>()) {
     const bool has_ttl = s != nullptr && s->durable && s->durable->expiry.ttl_s;
@@ -72,6 +78,7 @@ room_use stream_state::use_of(const proto::command& c) const {
 std::optional<append_outcome> stream_state::receipt_of(
     std::span<const proto::command> write) const {
   if (!write[0].is<proto::op::append>() || write[0].durable) return std::nullopt;
+  if (!write[0].transaction.empty() && refuse_in_transaction(*this, write[0])) return std::nullopt;
   auto known = judge_identity(write);
   return known && known->code == errc::none && known->replayed ? known : std::nullopt;
 }

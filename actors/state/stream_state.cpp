@@ -1,12 +1,15 @@
 // Applies entries and their appends.
 #include "actors/state/stream_state.hpp"
 
+#include "actors/state/compaction_table.hpp"
 #include "actors/state/group_table.hpp"
 #include "actors/state/history_table.hpp"
 #include "actors/state/log_cursor_table.hpp"
 #include "actors/state/subscription_table.hpp"
 #include "actors/state/topic_table.hpp"
+#include "actors/state/transaction_rules.hpp"
 #include "proto/first_release_append.hpp"
+#include "proto/record_codec.hpp"
 #include "storage/base/planted_bug.hpp"
 
 #include <fmt/format.h>
@@ -16,6 +19,35 @@ namespace {
 
 constexpr std::size_t k_cached_streams = 1024;  // so few stay in the processor's cache
 constexpr std::size_t k_prefetched = 64;
+
+bool lacks_a_key(byte_span records) {
+  proto::batch_reader reader(records);
+  for (proto::record_view record; reader.next(record);) {
+    if (!record.key) return true;
+  }
+  return false;
+}
+
+/// Why a stream with these settings does not take the records; nothing if it does.
+std::optional<append_outcome> refuse_records(const stream_settings& settings,
+                                             const proto::command& part) {
+  const byte_span records = part.body().records;
+  const std::uint64_t limit = settings.max_record_bytes;
+  if (limit != 0 && records.size() > limit && proto::largest_record_bytes(records) > limit) {
+    return append_outcome{.code = errc::too_large,
+                          .detail = fmt::format("stream '{}' accepts records of at most {} bytes",
+                                                part.stream, limit)};
+  }
+  if (settings.compact == 0 || (!part.durable && !lacks_a_key(records))) return std::nullopt;
+  return append_outcome{
+      .code = errc::invalid_argument,
+      .detail = part.durable
+                    ? fmt::format("stream '{}' cannot have a content type: the defaults of its "
+                                  "prefix set compact",
+                                  part.stream)
+                    : fmt::format("stream '{}' has the setting compact, so each record needs a key",
+                                  part.stream)};
+}
 
 }  // namespace
 
@@ -31,7 +63,9 @@ stream_state::stream_state(const identity_limits& limits)
       log_cursors_(std::make_unique<log_cursor_table>()),
       topics_(std::make_unique<topic_table>()),
       groups_(std::make_unique<group_table>()),
-      history_(std::make_unique<history_table>()) {
+      transactions_(std::make_unique<transaction_table>(*this, *groups_)),
+      history_(std::make_unique<history_table>()),
+      compaction_(std::make_unique<compaction_table>(*this, *topics_, *transactions_)) {
   create(k_default_stream, {});
 }
 
@@ -58,6 +92,11 @@ std::size_t stream_state::prefetch(byte_span writes) {
   for (const std::size_t hash : std::span(hashes).first(count))
     by_name_.prefetch(hash);
   return writes.size();
+}
+
+std::uint64_t stream_state::stable_offset(const stream& s) const {
+  const auto open = transactions_->open_ranges().next(s.id);
+  return open ? std::max(open->first, floor_of(s).offset) : s.next_offset;
 }
 
 void stream_state::touch(stream& s) {
@@ -115,6 +154,7 @@ status stream_state::apply(const raft::entry& e, applied_entry& out) {
   applied_ = {e.position(), e.next_offset(), e.timestamp_ms, applied_.first_position,
               applied_.dead_below};
   identities_.forget_old(e.timestamp_ms, leapt_to_ms_);
+  steps_.advance(e.timestamp_ms);
   if (e.kind == raft::entry_kind::control) {
     const auto control = decode_control(e);
     if (!control) return unreadable();
@@ -164,7 +204,7 @@ std::optional<append_outcome> stream_state::judge_identity(
   return identities_.judge(write, oldest_id);
 }
 
-// Identity first, then the leases, then existence, then the condition.
+// The transaction first, then the identity, then the leases, then existence, then the condition.
 append_outcome stream_state::append(const context& at) {
   if (!write_[0].acks.empty()) last_error_entry_ = at.entry.index;
   targets_.clear();
@@ -181,6 +221,9 @@ append_outcome stream_state::append(const context& at) {
       targets_.push_back(lookup(part.stream));
   }
   if (write_[0].durable) return write_durable(at);
+  if (!write_[0].transaction.empty()) {
+    if (auto refused = refuse_in_transaction(*this, write_[0])) return *std::move(refused);
+  }
   const bool migrated = write_[0].identity && proto::is_first_release_append(at.bytes);
   if (auto known = migrated ? std::nullopt : judge_identity(write_))
     return first_release_receipt(write_, *known).value_or(*known);
@@ -249,15 +292,16 @@ append_outcome stream_state::check_append() {
               .offset = next,
               .part = i};
     }
-    const std::uint64_t limit =
-        (s == nullptr ? defaults_for(part.stream) : s->settings()).max_record_bytes;
-    if (limit != 0 && part.body().records.size() > limit &&
-        proto::largest_record_bytes(part.body().records) > limit) {
-      return {.code = errc::too_large,
-              .detail = fmt::format("stream '{}' accepts records of at most {} bytes", part.stream,
-                                    limit),
-              .part = i};
+    if (s != nullptr && !s->limited) continue;
+    if (auto refused =
+            refuse_records(s == nullptr ? defaults_for(part.stream) : s->settings(), part)) {
+      refused->part = i;
+      return *std::move(refused);
     }
+  }
+  if (const stream* const s = targets_[0]; s != nullptr && !write_[0].transaction.empty()) {
+    if (auto why = transactions_->refuse_batch(write_[0].transaction, s->id, s->next_offset))
+      return {.code = errc::overloaded, .detail = *std::move(why)};
   }
   if (auto refused = refuse_streams(created, by_id_.size())) return *std::move(refused);
   if (std::ranges::any_of(write_, &proto::command::stripped)) {
@@ -294,6 +338,17 @@ void stream_state::store(stream& s, const proto::command& part, std::uint64_t po
   storage::run* last = at.out.runs.empty() ? nullptr : &at.out.runs.back();
   // A joined run includes this write's header, and would keep the error texts of its acks.
   if (!part.acks.empty() && rules_ >= proto::k_cluster_version_settings) last = nullptr;
+  // An abort removes whole runs, so a batch of a transaction joins neither of its neighbours.
+  if (!part.transaction.empty() && part.identity) {
+    const std::uint32_t count = part.body().count;
+    transactions_->wrote(
+        part.transaction, s.id, {s.next_offset, s.next_offset + count}, position,
+        static_cast<std::int32_t>(proto::sequence_after(part.identity->seq, count - 1)));
+    last = nullptr;
+  } else if (last != nullptr && last->stream == s.id &&
+             transactions_->open_ranges().contains(s.id, last->offset)) {
+    last = nullptr;
+  }
   if (last != nullptr && last->stream == s.id && last->position + last->count == position) {
     last->count += part.body().count;
     last->size = static_cast<std::uint64_t>(part.body().records.data() - at.entry.payload.data()) +
@@ -308,10 +363,13 @@ void stream_state::store(stream& s, const proto::command& part, std::uint64_t po
     at.out.changed.push_back(std::hash<std::string_view>{}(s.name));
   }
   subscriptions_->stored(s.name, position, part.body().count, at.out.changed);
+  last->producer_ms = index_times(s, part.body().records, s.next_offset, at.entry.timestamp_ms);
+  if (s.limited) watch_size(s, last->end_bytes());
   s.next_offset += part.body().count;
   s.total_bytes = last->bytes_before + last->size;
   s.last_append_ms = at.entry.timestamp_ms;
   if (s.limited) at.out.may_expire = true;
+  if (s.settings().compact != 0) compaction_->stored(s.id, part.body().records.size());
   watch_age(s);
   touch(s);
 }

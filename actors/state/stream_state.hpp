@@ -7,10 +7,13 @@
 #pragma once
 
 #include "actors/state/expiry_time.hpp"
+#include "actors/state/floor_steps.hpp"
 #include "actors/state/identity_table.hpp"
 #include "actors/state/log_control.hpp"
 #include "actors/state/name_index.hpp"
+#include "actors/state/producer_times.hpp"
 #include "actors/state/room_use.hpp"
+#include "actors/state/settings_pool.hpp"
 #include "actors/state/settings_table.hpp"
 #include "proto/backup_page.hpp"
 #include "storage/base/result.hpp"
@@ -25,15 +28,18 @@ class KafkaCommand_Commit;
 class KafkaCommand_RemoveGroup;
 class KafkaCommand_Store;
 class KafkaCommand_Topic;
+class TransactionPartRow;
 }  // namespace cairn::v1
 
 namespace cairn::actors {
 
+class compaction_table;
 class group_table;
 class history_table;
 class log_cursor_table;
 class subscription_table;
 class topic_table;
+class transaction_table;
 
 /// The result of applying one entry.
 struct applied_entry {
@@ -61,9 +67,9 @@ public:
   struct stream {
     /// Settings and floor of a stream. Most streams have none.
     struct limits {
-      stream_settings settings;
-      storage::run_floor floor;  ///< from trims, and from earlier settings
-      unix_ms queued_ms = 0;     ///< its place in expiring_ or postponed_
+      std::shared_ptr<const stream_settings> settings;  ///< null: the usual ones
+      storage::run_floor floor;                         ///< from trims, and from earlier settings
+      unix_ms queued_ms = 0;                            ///< its place in expiring_ or postponed_
     };
 
     /// Extra state of streams created through the Durable Streams protocol.
@@ -88,8 +94,8 @@ public:
     bool changed = false;
     bool importing = false;  ///< it has a proto::k_restore_mark, and refuses appends
 
-    [[nodiscard]] stream_settings settings() const {
-      return limited ? limited->settings : stream_settings{};
+    [[nodiscard]] const stream_settings& settings() const {
+      return limited && limited->settings ? *limited->settings : k_usual_settings;
     }
   };
 
@@ -146,9 +152,21 @@ public:
   [[nodiscard]] const topic_table& topics() const { return *topics_; }
   /// The topic whose partition 0 is this stream.
   [[nodiscard]] topic_info topic_of(const stream& first) const;
+  [[nodiscard]] const producer_times& times() const { return times_; }
+  [[nodiscard]] const floor_steps& steps() const { return steps_; }
   [[nodiscard]] const group_table& groups() const { return *groups_; }
   /// Only for group_table::take_expired().
   [[nodiscard]] group_table& groups() { return *groups_; }
+  [[nodiscard]] const transaction_table& transactions() const { return *transactions_; }
+  /// Only for its rules, and for transaction_table::take_expired().
+  [[nodiscard]] transaction_table& transactions() { return *transactions_; }
+  /// Its lowest open offset, else its next one; at least floor_of(s).offset. Never falls.
+  [[nodiscard]] std::uint64_t stable_offset(const stream& s) const;
+  [[nodiscard]] const compaction_table& compaction() const { return *compaction_; }
+  /// Only for compaction_table::set_round_ranges().
+  [[nodiscard]] compaction_table& compaction() { return *compaction_; }
+  /// Fills in `compacted_offset`, `purged_offset` and `awaits_compact`.
+  void describe_compaction(const stream& s, stream_info& to) const;
   [[nodiscard]] const history_table& history() const { return *history_; }
   [[nodiscard]] const set_values& set_settings() const { return settings_.values(); }
   [[nodiscard]] const identity_table& identities() const { return identities_; }
@@ -249,6 +267,11 @@ private:
   [[nodiscard]] static subject_id subject_in(std::uint64_t stream_id, subject_id who);
   void own_cursor(std::uint64_t stream_id, std::uint64_t row, subject_id who);
   [[nodiscard]] append_outcome remove_cursor(stream& s, std::string_view name);
+  [[nodiscard]] append_outcome change_settings(stream& s, const settings_change& change);
+  /// Why a stream cannot have these settings; nothing if it can. `s` is null for a new one.
+  [[nodiscard]] static std::optional<append_outcome> refuse_settings(
+      const stream* s, const stream_settings& settings);
+  void keep_settings(stream& s, const stream_settings& settings);
   void configure(stream& s, const stream_settings& settings);
   void remove(stream& s, const context& at);
   /// Returns the number of its row.
@@ -265,6 +288,11 @@ private:
   // stream_topics.cpp
   [[nodiscard]] append_outcome apply_kafka(std::string_view body, const context& at);
   [[nodiscard]] room_use use_of_kafka(std::string_view body) const;
+  /// True if a Kafka client has created or changed its topic.
+  [[nodiscard]] bool has_topic_row(const stream& s) const;
+  /// Returns storage::run::producer_ms for a batch that is stored at `offset`.
+  [[nodiscard]] std::uint64_t index_times(const stream& s, byte_span records, std::uint64_t offset,
+                                          unix_ms log_ms);
   /// In the order of their numbers, starting with `first`.
   [[nodiscard]] std::vector<stream*> partitions_of(const stream& first) const;
   /// Why a command about one stream would break up its topic; nothing if it would not.
@@ -279,8 +307,13 @@ private:
   // stream_groups.cpp
   [[nodiscard]] append_outcome store_group(const v1::KafkaCommand_Store& c, const context& at,
                                            v1::KafkaAnswer& answer);
+  /// With the id of an open transaction, the offsets are pending until it ends.
   [[nodiscard]] append_outcome commit_offsets(const v1::KafkaCommand_Commit& c, const context& at,
-                                              v1::KafkaAnswer& answer);
+                                              v1::KafkaAnswer& answer,
+                                              std::string_view transaction = {});
+  /// Cannot fail: commit_offsets() has checked the limits.
+  void put_offset(stream& s, const v1::TransactionPartRow& to, subject_id who, const context& at);
+  [[nodiscard]] append_outcome apply_transaction(std::string_view body, const context& at);
   [[nodiscard]] append_outcome remove_group(const v1::KafkaCommand_RemoveGroup& c,
                                             v1::KafkaAnswer& answer);
   void finish_restore_groups();
@@ -293,8 +326,8 @@ private:
   void remove_import_mark(stream& s);
 
   // stream_durable.cpp. The checks return nothing if the write is to be stored.
-  [[nodiscard]] static std::optional<append_outcome> check_native(const stream& s,
-                                                                  const proto::command& c);
+  [[nodiscard]] std::optional<append_outcome> check_native(const stream& s,
+                                                           const proto::command& c) const;
   [[nodiscard]] append_outcome missing_durable(std::string_view name) const;
   [[nodiscard]] append_outcome write_durable(const context& at);
   [[nodiscard]] std::optional<append_outcome> judge_creation() const;
@@ -319,6 +352,8 @@ private:
   void follow(const log_control& control);
   [[nodiscard]] std::uint64_t oldest_kept_ms(std::uint64_t age_ms) const;
   void watch_age(const stream& s);
+  /// Before an append raises its `total_bytes` to this value.
+  void watch_size(const stream& s, std::uint64_t total_bytes);
   /// By the timestamps in the log, or with `now` in settled time. 0: never.
   [[nodiscard]] unix_ms expiry_of(const stream& s, const expiry_time& now = {},
                                   unix_ms leads_since_ms = 0) const;
@@ -352,11 +387,15 @@ private:
   std::map<std::string, stream_settings, std::less<>> defaults_;
   identity_table identities_;
   settings_table settings_;
+  producer_times times_;
+  floor_steps steps_;
   std::unique_ptr<subscription_table> subscriptions_;               // not null
   std::unique_ptr<log_cursor_table> log_cursors_;                   // likewise
   std::unique_ptr<topic_table> topics_;                             // likewise
   std::unique_ptr<group_table> groups_;                             // likewise
+  std::unique_ptr<transaction_table> transactions_;                 // likewise
   std::unique_ptr<history_table> history_;                          // likewise
+  std::unique_ptr<compaction_table> compaction_;                    // likewise
   row_owners stream_owners_{row_subkind::stream_owner, "streams"};  // held names too
   row_owners cursor_owners_{row_subkind::cursor_owner, "cursors"};
   shared_limit stream_cursor_shares_{"cursors of this stream"};
@@ -385,6 +424,7 @@ private:
   std::set<std::pair<unix_ms, std::uint64_t>> postponed_;
   unix_ms looked_ms_ = 0;
   std::optional<std::uint64_t> uncorrected_id_;  // see correct_queues()
+  settings_pool shared_settings_;
   std::uint64_t removals_ = 0;
   log_index last_error_entry_;
   std::uint64_t revisions_ = 0;

@@ -2,11 +2,11 @@
 
 #include "actors/state/compaction_table.hpp"
 #include "actors/state/group_table.hpp"
-#include "actors/state/transaction_table.hpp"
 #include "actors/state/history_table.hpp"
 #include "actors/state/stream_state.hpp"
 #include "actors/state/subscription_table.hpp"
 #include "actors/state/topic_table.hpp"
+#include "actors/state/transaction_table.hpp"
 #include "storage/base/planted_bug.hpp"
 
 namespace cairn::actors {
@@ -56,6 +56,9 @@ status applied_streams::apply(const raft::entry& e, std::vector<append_outcome>&
   if (auto done = state_->apply(e, *last_); !done) return done;
   if (!may_limit_records_ && state_->may_limit_records()) may_limit_records_ = true;
   if (state_->set_settings() != settings_.set) renew_settings();
+  round_changes_.store(state_->compaction().round() + state_->compaction().finished_round() +
+                           state_->history().head().round(),
+                       std::memory_order_relaxed);
   outcomes.swap(last_->outcomes);
   tables_->recent.back()->add(last_->runs);
   for (const append_outcome& outcome : outcomes)
@@ -77,9 +80,9 @@ status applied_streams::apply(const raft::entry& e, std::vector<append_outcome>&
 }
 
 bool applied_streams::release_early(const raft::entry& e) {
-  if (may_spare(e)) return false;
   const auto control = e.kind == raft::entry_kind::control ? decode_control(e) : std::nullopt;
   const std::lock_guard lock(mutex_);
+  if (may_spare(e, *state_)) return false;
   if (control) released_ = std::max(released_.load(), state_->topics().dead_below(control->begin));
   return true;
 }
@@ -108,6 +111,12 @@ std::vector<std::string> applied_streams::take_expired_groups(const expiry_time&
 std::vector<std::string> applied_streams::take_expired_transactions(const expiry_time& now) {
   const std::lock_guard lock(mutex_);
   return state_->transactions().take_expired(now);
+}
+
+std::vector<std::string> applied_streams::take_round_commands(const expiry_time& now,
+                                                              std::uint64_t now_ns) {
+  const std::lock_guard lock(mutex_);
+  return rounds.take_commands(*state_, now, now_ns, settings_.values.erase_within_ms);
 }
 
 void applied_streams::note_read(std::string_view stream, unix_ms settled_ms) {
@@ -180,7 +189,9 @@ streams_summary applied_streams::summary() const {
           .last_error_entry = state_->last_error_entry(),
           .spares_topics = state_->topics().spares_any(),
           .had_subscriptions = state_->subscriptions().was_used(),
-          .settings = settings_.values};
+          .settings = settings_.values,
+          .round = state_->compaction().round(),
+          .unsaved_bytes = unsaved_.log_bytes};
 }
 
 std::optional<record_offset> applied_streams::next_offset(std::string_view stream) const {

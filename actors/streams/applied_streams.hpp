@@ -7,6 +7,7 @@
 #include "actors/state/state_rows.hpp"
 #include "actors/state/subscription_tasks.hpp"
 #include "actors/streams/fair_mutex.hpp"
+#include "actors/streams/round_driver.hpp"
 #include "proto/command.hpp"
 #include "storage/base/cluster_settings.hpp"
 #include "storage/base/read.hpp"
@@ -60,6 +61,8 @@ struct streams_summary {
   bool spares_topics = false;    ///< see topic_table
   bool had_subscriptions = false;
   cluster_settings settings{};
+  std::uint64_t round = 0;          ///< see compaction_table
+  std::uint64_t unsaved_bytes = 0;  ///< of the entries after the last checkpoint
 };
 
 /// Everything that has changed since the previous checkpoint.
@@ -102,6 +105,11 @@ public:
   [[nodiscard]] std::vector<std::string> take_expired_groups(const expiry_time& now);
   /// See transaction_table::take_expired().
   [[nodiscard]] std::vector<std::string> take_expired_transactions(const expiry_time& now);
+  /// See round_driver::take_commands().
+  [[nodiscard]] std::vector<std::string> take_round_commands(const expiry_time& now,
+                                                             std::uint64_t now_ns);
+  /// Changes when a round of compaction begins, has passed the packs, or finishes.
+  [[nodiscard]] std::uint64_t round_changes() const { return round_changes_; }
   void note_read(std::string_view stream, unix_ms settled_ms);
   [[nodiscard]] subscription_tasks find_tasks(unix_ms log_ms, const lease_grace& grace);
 
@@ -186,6 +194,8 @@ public:
   /// Replaces everything, unless this state is newer. `files` end where `state` does.
   [[nodiscard]] bool replace(std::unique_ptr<stream_state> state, run_files files);
 
+  round_driver rounds;
+
 private:
   void start_table(run_tables tables);
   void renew_settings();
@@ -194,6 +204,7 @@ private:
   const member_flags own_flags_;
   std::atomic<std::uint64_t> settings_changes_ = 0;
   std::atomic<std::uint64_t> files_round_ = 0;
+  std::atomic<std::uint64_t> round_changes_ = 0;
   std::atomic<bool> log_recycles_ = false;
   std::atomic<bool> checkpoint_due_ = false;
   std::atomic<bool> may_limit_records_ = false;  // see stream_state

@@ -156,7 +156,9 @@ inline constexpr std::string_view k_bucket_read_failed =
 
 struct stream_reply {
   stream_info info{};
-  bool uses_bucket = false;  ///< some of its records may be in the bucket
+  bool uses_bucket = false;      ///< some of its records may be in the bucket
+  record_offset indexed_from{};  ///< where its index of producers' times begins
+  unix_ms highest_ms = 0;        ///< in that index, also of removed records; 0: it has none
 };
 
 /// The description of one stream.
@@ -173,6 +175,9 @@ struct stream_query {
   /// Do not wait for the bucket: the lowest offset and the bytes may be estimates.
   bool estimate = false;
   bool hurries = false;  ///< a slow bucket gives estimates too; only for answers that mark them
+  // Both raise the lowest offset, and lower the bytes.
+  bool lasting = false;     ///< leave out what the next step of a topic's `retention_bytes` removes
+  unix_ms producer_ms = 0;  ///< leave out the runs before the first with this time in the index
   bool operator==(const stream_query&) const = default;
 };
 

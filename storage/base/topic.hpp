@@ -13,6 +13,7 @@ namespace cairn {
 
 namespace v1 {
 class StoredGroups;
+class StoredTransactions;
 class TopicRow;
 }  // namespace v1
 
@@ -94,6 +95,25 @@ struct groups_query {
   bool with_texts = true;         ///< of the offsets
   std::shared_ptr<answer_memory> memory{};  ///< overloaded if it refuses; null: not counted
   bool operator==(const groups_query&) const = default;
+};
+
+struct transactions_reply {
+  std::shared_ptr<const v1::StoredTransactions> list{};  ///< not null
+};
+
+/// Transactional ids, by id. `page.shown` is asked about each partition's stream, and about the
+/// proto::permission_of_transaction() of each id.
+struct transactions_query {
+  using reply = transactions_reply;
+  std::string id{};  ///< not empty: only this one, if it is known
+  /// Not empty: all open transactions with records in this stream, whatever `page` says. Each has
+  /// only this partition. not_found: there is no such stream.
+  std::string stream{};
+  bool only_open = false;   ///< and the oldest first
+  bool with_parts = false;  ///< partitions and groups
+  consumer_page page{};
+  std::shared_ptr<answer_memory> memory{};  ///< overloaded if it refuses; null: not counted
+  bool operator==(const transactions_query&) const = default;
 };
 
 }  // namespace cairn

@@ -1,6 +1,7 @@
 // Commands as they may come from a peer: a write that parses can be applied, and the resulting
 // state can be saved and loaded. Also rows and runs as they may come in a copy.
 #include "actors/state/stream_state.hpp"
+#include "actors/state/transaction_table.hpp"
 
 namespace stream_state_fuzzer {
 
@@ -25,6 +26,7 @@ extern "C" int stream_state_fuzz(const std::uint8_t* data, std::size_t size) {
   (void)restore_rows(hostile, as_text(rest));
 
   actors::stream_state state(k_limits);
+  state.transactions().set_limits({3, 8192, 4});
   actors::applied_entry out;
   if (size % 2 == 0) {  // the other inputs get the rules of the first cluster versions
     const auto rules = actors::encode_control({{}, 0, proto::k_cluster_version_max});
@@ -39,11 +41,17 @@ extern "C" int stream_state_fuzz(const std::uint8_t* data, std::size_t size) {
         item.record_count,     at.next_position, at.timestamp_ms + 1,    item.payload};
     CAIRN_CHECK(state.apply(e, out).ok() && out.outcomes.size() == 1,
                 "a valid write is not applied");
+    for (const storage::run& r : out.runs) {
+      const bool is_open = state.transactions().open_ranges().contains(r.stream, r.offset);
+      CAIRN_CHECK(is_open == !write[0].transaction.empty(), "a run is on the wrong side");
+    }
   }
   const auto saved = state.take_changes(true).blocks;
   actors::stream_state loaded(k_limits);
   CAIRN_CHECK(restore_rows(loaded, saved[0]) && loaded.take_changes(true).blocks == saved,
               "the state does not load");
+  CAIRN_CHECK(loaded.transactions().open_bytes() == state.transactions().open_bytes(),
+              "open transactions are miscounted");
   return 0;
 }
 

@@ -17,6 +17,7 @@ struct log_stretch {
   std::uint64_t from_ms = 0;  ///< without older records
   bool splits_run = false;    ///< `from` may be inside a run
   std::uint64_t seeks = 0;    ///< of the subscription that it is for
+  bool committed = false;     ///< it ends at the first selected record of an open transaction
 };
 
 [[nodiscard]] inline log_stretch unscanned_of(const subscription& s) {
@@ -98,5 +99,6 @@ status answer_query(consumer_search& search, const log_cursors_query& query);
 status answer_query(consumer_search& search, const stream_cursors_query& query);
 status answer_query(consumer_search& search, const topics_query& query);
 status answer_query(consumer_search& search, const groups_query& query);
+status answer_query(consumer_search& search, const transactions_query& query);
 
 }  // namespace cairn::actors

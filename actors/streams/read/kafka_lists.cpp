@@ -1,8 +1,11 @@
-// Lists Kafka topics, and describes consumer groups with their lag.
+// Lists Kafka topics, and describes transactions, and consumer groups with their lag.
 #include "actors/state/group_table.hpp"
 #include "actors/state/selected_streams.hpp"
 #include "actors/state/topic_table.hpp"
+#include "actors/state/transaction_table.hpp"
 #include "actors/streams/read/consumer_search.hpp"
+
+#include <charconv>
 
 namespace cairn::actors {
 namespace {
@@ -106,7 +109,7 @@ status add_offsets(consumer_search& search, const groups_query& query, answer_cl
   status found = search.with_state([&](const stream_state& state) -> status {
     std::vector<const stream_state::stream*> wanted;
     const group_table::group* const g = state.groups().find(about.id());
-    std::size_t rows = g == nullptr ? 0 : g->cursors.size();
+    std::size_t rows = g == nullptr ? 0 : g->cursors.size() + g->pending.size();
     if (query.streams) rows = query.streams->size();
     error slow{errc::would_block, "the group has many offsets"};
     if (search.must_be_quick() && rows * k_listed_row_bytes > k_quick_answer_bytes) return slow;
@@ -116,6 +119,11 @@ status add_offsets(consumer_search& search, const groups_query& query, answer_cl
     } else if (g != nullptr) {
       for (const std::uint64_t row : g->cursors)
         wanted.push_back(state.find(state.groups().commit_of(row)->stream_id()));
+      for (const auto& pending : g->pending) {
+        const auto cursor = state.all_cursors().find({pending.first, name});
+        if (cursor == state.all_cursors().end() || !g->cursors.contains(cursor->second.row))
+          wanted.push_back(state.find(pending.first));
+      }
     }
     std::erase_if(wanted, [&](const auto* s) {
       return s == nullptr || (query.page.shown && !(*query.page.shown)(s->name, false));
@@ -127,6 +135,11 @@ status add_offsets(consumer_search& search, const groups_query& query, answer_cl
       // Its cursors come last, and "no commit" would make a consumer start again.
       if (s->importing)
         return error{errc::unavailable, fmt::format("stream '{}' is being restored", s->name)};
+      if (g != nullptr && g->pending.contains(s->id)) {
+        if (auto claimed = claim.grow(k_listed_row_bytes + s->name.size()); !claimed)
+          return claimed;
+        about.add_pending(s->name);
+      }
       const auto cursor = state.all_cursors().find({s->id, name});
       if (cursor == state.all_cursors().end()) continue;
       v1::StoredGroup::Offset& one = *about.add_offsets();
@@ -197,7 +210,105 @@ status add_groups(consumer_search& search, const groups_query& query, answer_cla
   }
 }
 
+/// Builds the answer to a transactions_query.
+struct transaction_lister {
+  using transaction = transaction_table::transaction;
+
+  [[nodiscard]] bool shows(std::string_view name) const {
+    return !query.stream.empty() || !query.page.shown || (*query.page.shown)(name, false);
+  }
+
+  void add_part(const stream_state& state, const transaction_table::part& part,
+                v1::StoredTransaction& to) const {
+    if (part.row.stream_id() == 0 && shows(proto::permission_of_group(part.row.group())))
+      to.add_groups(part.row.group());
+    const auto* const s = part.row.group().empty() ? state.find(part.row.stream_id()) : nullptr;
+    if (s == nullptr || !shows(s->name)) return;
+    v1::StoredTransaction::Partition& one = *to.add_partitions();
+    one.set_stream(s->name);
+    if (!part.firsts.empty()) one.set_first_offset(part.firsts.front());
+    one.set_last_sequence(part.row.last_sequence());
+    one.set_last_ms(part.row.last_ms());
+  }
+
+  /// `only`: null, or the one part that is wanted.
+  void add(const stream_state& state, const transaction& t,
+           const transaction_table::part* only = nullptr) {
+    if (!listed || !shows(proto::permission_of_transaction(t.row.id()))) return;
+    const std::size_t parts = only == nullptr && query.with_parts ? t.parts.size() : 1;
+    listed = claim.grow(2 * t.row.id().size() + (1 + parts) * k_listed_row_bytes);
+    if (!listed) return;
+    v1::StoredTransaction& about = *list->add_transactions();
+    *about.mutable_row() = t.row;
+    about.set_age_ms(
+        search.age_ms(oldest_record{.time_ms = static_cast<std::uint64_t>(t.row.since_ms())}));
+    if (only != nullptr) return add_part(state, *only, about);
+    if (!query.with_parts) return;
+    for (const auto& part : t.parts)
+      add_part(state, *part.second, about);
+  }
+
+  /// Adds some of those after the key `after`. True: call it again.
+  bool add_page(const stream_state& state, const auto& index, auto& after) {
+    constexpr std::uint64_t k_page_bytes = 4 * k_mib_bytes;
+    auto it = index.upper_bound(after);
+    for (std::size_t i = 0; i < k_look_rows; ++i, ++it) {
+      if (it == index.end() || !listed) return false;
+      if (list->transactions_size() >= std::int64_t{query.page.limit} ||
+          claim.taken_bytes >= k_page_bytes) {
+        list->set_next(fmt::format("{}", after));
+        return false;
+      }
+      after = it->first;
+      add(state, *it->second);
+    }
+    return true;
+  }
+
+  /// True: call it again.
+  bool look(const stream_state& state) {
+    const transaction_table& table = state.transactions();
+    list->set_id_count(table.all().size());
+    list->set_open_count(table.open().size());
+    list->set_aborted_ranges(table.aborted().size());
+    if (!query.id.empty()) {
+      if (const auto* const t = table.find(query.id)) add(state, *t);
+    } else if (query.stream.empty()) {
+      return query.only_open ? add_page(state, table.open(), after_position)
+                             : add_page(state, table.all(), after_id);
+    } else if (const auto* const s = state.find(query.stream)) {
+      for (const transaction* const t : table.writers_of(s->name))
+        add(state, *t, t->find(s->id));
+    } else {
+      listed = error{errc::not_found, fmt::format("stream '{}' does not exist", query.stream)};
+    }
+    return false;
+  }
+
+  const consumer_search& search;
+  const transactions_query& query;
+  answer_claim claim{};
+  std::string after_id{};
+  std::uint64_t after_position = 0;  ///< nothing begins at 0, because an Init comes first
+  std::shared_ptr<v1::StoredTransactions> list = std::make_shared<v1::StoredTransactions>();
+  status listed{};
+};
+
 }  // namespace
+
+status answer_query(consumer_search& search, const transactions_query& query) {
+  if (search.must_be_quick()) return error{errc::would_block, "listing transactions may be slow"};
+  const std::string& after = query.page.after;
+  transaction_lister lister{search, query, {query.memory.get()}, after};
+  const char* const end = after.data() + after.size();
+  if (query.only_open && std::from_chars(after.data(), end, lister.after_position).ptr != end)
+    return error{errc::invalid_argument, "after: expected `next` of the previous page"};
+  while (search.with_state([&](const stream_state& state) { return lister.look(state); })) {
+  }
+  if (lister.listed) search.outcome().reply = transactions_reply{lister.list};
+  if (!lister.listed && query.memory) query.memory->shrink(lister.claim.taken_bytes);
+  return lister.listed;
+}
 
 // A read that needs the bucket or a repair starts again, and must not count twice.
 status answer_query(consumer_search& search, const groups_query& query) {

@@ -162,9 +162,9 @@ public:
     c.mutable_heartbeat();
     return error(send(c));
   }
-  int check_commit(const consumer& who) {
+  int check_commit(const consumer& who, bool transactional = false) {
     v1::GroupCall c = who.call();
-    c.mutable_check_commit();
+    c.mutable_check_commit()->set_transactional(transactional);
     return error(send(c));
   }
   call_id leave(const std::vector<consumer>& members) {

@@ -79,6 +79,8 @@ TEST_CASE("group: heartbeats and commits are judged in every state") {
   CHECK(rig.heartbeat(a) == 0);
   CHECK(rig.check_commit(a) == 0);
   CHECK(rig.check_commit(outsider) == 25);
+  CHECK(rig.check_commit(outsider, true) == 0);
+  CHECK(rig.check_commit({.name = "x", .id = "x"}, true) == 25);
 
   const auto second = rig.join(b);
   CHECK(rig.heartbeat(a) == 27);
@@ -90,6 +92,8 @@ TEST_CASE("group: heartbeats and commits are judged in every state") {
   rig.joined(b, second);
   CHECK(rig.heartbeat(a) == 0);
   CHECK(rig.check_commit(a) == 27);
+  CHECK(rig.check_commit(a, true) == 0);
+  CHECK(rig.check_commit(old, true) == 22);
   CHECK(rig.heartbeat(old) == 22);
   CHECK(rig.check_commit(old) == 22);
   CHECK(rig.error(rig.sync(old)) == 22);
@@ -207,6 +211,7 @@ TEST_CASE("static member: it returns without a rebalance, once its new id is sto
   CHECK(rig.heartbeat(a) == 0);
   CHECK(rig.heartbeat(old) == 82);
   CHECK(rig.check_commit(old) == 82);
+  CHECK(rig.check_commit(old, true) == 82);
   CHECK(rig.error(rig.join(old)) == 82);
   CHECK(rig.error(rig.sync(old)) == 82);
 }

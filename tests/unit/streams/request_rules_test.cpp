@@ -80,6 +80,10 @@ TEST_CASE("request rules: a feature is refused by name until the cluster has its
       {{.what = proto::op::patch_settings{patch}}, 7, "setting"},
       {{.what = proto::op::consumer{delay}}, 8, "the action delay"},
       {{.stream = "s", .acks = delay}, 8, "the action delay"},
+      {{.what = proto::op::transaction{}}, 9, "a transaction"},
+      {{.identity = proto::append_identity{.producer = true, .batch = true}, .transaction = "x"},
+       9,
+       "a transaction"},
   };
   for (const feature_case& one : cases) {
     CAPTURE(one.named);
