@@ -39,6 +39,7 @@ cairn_library(node KIND cold
     logging/node_log.cpp
     metrics/first_release_metrics.cpp
     metrics/group_metrics.cpp
+    metrics/transaction_metrics.cpp
     metrics/log_metrics.cpp
     metrics/metric_families.cpp
     metrics/node_log_metrics.cpp

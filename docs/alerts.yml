@@ -86,6 +86,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} finds no recent backup in its target"
           what_to_do: "Look for 'backup to' in the node's log, or run 'cairn backup TARGET' to see the error (docs/backup.md)."
+      - alert: CairnCompactionOverdue
+        expr: cairn_compaction_overdue == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Compaction waits for {{ $labels.peer }}, as {{ $labels.instance }} sees it; tombstones and aborted ranges pile up"
+          what_to_do: "Start or remove that member. If it runs, compaction.waits_for in GET /v1/log has the reason (docs/compaction.md)."
       - alert: CairnErasureLags
         expr: cairn_erasure_delay_seconds > cairn_erasure_deadline_seconds * 2 / 3
         for: 1m
@@ -126,6 +133,12 @@ groups:
         annotations:
           summary: "Records were removed before {{ $labels.subscription }} had finished them"
           what_to_do: "Unless a stream was trimmed or deleted on purpose, add workers or raise the retention."
+      - alert: CairnTransactionOpen
+        expr: max without (instance, pod) (cairn_kafka_oldest_transaction_seconds and on (job, instance) cairn_raft_leads == 1) > 900
+        labels: {severity: warning}
+        annotations:
+          summary: "A Kafka transaction has been open for over 15 minutes, and readers of its streams wait"
+          what_to_do: "Find it with 'cairn transactions'. Restart its producer, or abort it."
       - alert: CairnSubscriptionBlocked
         expr: max without (instance, pod) (cairn_subscription_blocked and on (job, instance) cairn_raft_leads == 1) > 0
         for: 1m

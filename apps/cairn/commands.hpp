@@ -26,6 +26,7 @@ void add_ready_command(CLI::App& app, const global_options& global, int& code);
 void add_cluster_command(CLI::App& app, const global_options& global, int& code);
 void add_settings_command(CLI::App& app, const global_options& global, int& code);
 void add_history_command(CLI::App& app, const global_options& global, int& code);
+void add_transactions_command(CLI::App& app, const global_options& global, int& code);
 void add_console_command(CLI::App& app, const global_options& global, int& code);
 void add_security_commands(CLI::App& app, const global_options& global, int& code);
 void add_verify_command(CLI::App& app, const global_options& global, int& code);

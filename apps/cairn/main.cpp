@@ -170,6 +170,7 @@ int main(int argc, char** argv) {
   add_cluster_command(app, global, code);
   add_settings_command(app, global, code);
   add_history_command(app, global, code);
+  add_transactions_command(app, global, code);
   add_console_command(app, global, code);
   add_security_commands(app, global, code);
   add_verify_command(app, global, code);

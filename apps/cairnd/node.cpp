@@ -249,6 +249,7 @@ actors::inspect_actor_config inspect_of(const running_node& node,
        .http = node.http,
        .started_ms = node.started_ms,
        .subscriptions = node.subscriptions.health,
+       .transactions = node.subscriptions.transactions,
        .flags = [&node] { return flags_to_compare(node.config, node.security.webhooks.get()); },
        .observers =
            [hub = node.hub.get()] {

@@ -61,7 +61,8 @@ result<document> ask_explain(asker& ask, const arguments& given) {
   if (!topic.empty() &&
       std::find(std::begin(k_topics), std::end(k_topics), topic) == std::end(k_topics)) {
     return invalid(
-        "unknown topic \"{}\": expected leader, election, replicas, writes, subscriptions or nodes",
+        "unknown topic \"{}\": expected leader, election, replicas, writes, subscriptions, "
+        "transactions or nodes",
         topic);
   }
   const auto seen = look(ask);
@@ -89,6 +90,7 @@ std::string title_of(std::string_view topic) {
   if (topic == k_topic_replicas) return "Replicas";
   if (topic == k_topic_writes) return "Writes";
   if (topic == k_topic_subscriptions) return "Subscriptions";
+  if (topic == k_topic_transactions) return "Transactions";
   return "Other problems";
 }
 
@@ -133,8 +135,8 @@ void add_explain_command(std::vector<command>& to) {
        "explains the state of the cluster and any problems",
        "Combines the answers of all nodes. TOPIC selects a part: leader (or why there is none), "
        "election (the cause of the latest one), replicas (which ones are behind, and why), writes "
-       "(which nodes refuse appends, and why), subscriptions (which ones need attention), nodes "
-       "(other problems).",
+       "(which nodes refuse appends, and why), subscriptions (which ones need attention), "
+       "transactions (the oldest open one), nodes (other problems).",
        {{"TOPIC", word_kind::topic}},
        {},
        ask_explain,

@@ -5,6 +5,7 @@
 #include "actors/state/topic_table.hpp"
 #include "actors/streams/read/stream_reader.hpp"
 #include "apps/metrics/subscription_creators.hpp"
+#include "apps/metrics/transaction_metrics.hpp"
 #include "proto/cairn/v1/consumer.pb.h"
 #include "storage/base/check.hpp"
 
@@ -62,10 +63,13 @@ void subscription_watch::start(node_registry& registry, node_metric_sources from
   keeper_ = std::move(keeper);
   registry.add_source([this](metric_families& to) { collect(to); });
   registry.add_source([this](metric_families& to) { groups_.collect(to); });
+  registry.add_source(
+      [this](metric_families& to) { add_transaction_metrics(transaction_health(from_), to); });
 }
 
 void subscription_watch::tick() {
   CAIRN_CHECK(from_.env != nullptr, "the watch was not started");
+  transactions->set(transaction_health(from_));
   const std::uint64_t begun_ns = from_.env->monotonic_ns();
   if (begun_ns < due_ns_) return;
   // One more search follows the deletion of the last subscription, to forget it.

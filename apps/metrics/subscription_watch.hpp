@@ -1,6 +1,7 @@
 // Watches the subscriptions for operators: their metrics, the input of `explain`, and an event when
 // one is blocked. Finding a lag may need the disk, so a background search does it, and scrapes and
 // questions read its latest result. The same search serves the metrics of consumer groups.
+// Transactions need no search.
 #pragma once
 
 #include "apps/metrics/doomed_jobs.hpp"
@@ -22,6 +23,9 @@ public:
   /// The result of the latest search. Thread-safe.
   const std::shared_ptr<latest<v1::SubscriptionHealth>> health =
       std::make_shared<latest<v1::SubscriptionHealth>>();
+  /// As of the latest tick. Thread-safe.
+  const std::shared_ptr<latest<v1::TransactionHealth>> transactions =
+      std::make_shared<latest<v1::TransactionHealth>>();
 
   /// Registers the metrics. Call it once, when the log is open. `keeper` may be null.
   void start(node_registry& registry, node_metric_sources from,

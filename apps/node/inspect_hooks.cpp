@@ -30,6 +30,9 @@ std::function<void(v1::NodeFacts&)> process_facts_hook(process_sources sources) 
     facts.set_open_files(static_cast<std::uint32_t>(process_open_files()));
     for (const auto& [name, value] : from.flags())
       (*facts.mutable_flags())[name] = value;
+    if (const auto now = from.transactions ? from.transactions->get() : nullptr;
+        now && now->open() > 0)
+      *facts.mutable_transactions() = *now;
     if (!from.subscriptions) return;
     if (const auto health = from.subscriptions->get(); health->count() > 0)
       *facts.mutable_subscriptions() = *health;

@@ -21,6 +21,7 @@ struct process_sources {
       http;  ///< where clients reach it; empty until the gateway listens
   unix_ms started_ms = 0;
   std::shared_ptr<const latest<v1::SubscriptionHealth>> subscriptions{};  ///< may be null
+  std::shared_ptr<const latest<v1::TransactionHealth>> transactions{};    ///< likewise
   std::function<std::map<std::string, std::string>()> flags;              ///< see NodeFacts
   std::function<std::uint32_t()> observers;  ///< number of linked consoles
 };

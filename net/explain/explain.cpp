@@ -247,6 +247,7 @@ std::vector<finding> explain(const situation& seen) {
   explain_replicas(seen, into);
   explain_writes(seen, into);
   explain_subscriptions(seen, into);
+  explain_transactions(seen, into);
   explain_nodes(seen, into);
   return into;
 }

@@ -58,12 +58,14 @@ inline constexpr std::string_view k_topic_replicas = "replicas";
 inline constexpr std::string_view k_topic_writes = "writes";
 inline constexpr std::string_view k_topic_nodes = "nodes";
 inline constexpr std::string_view k_topic_subscriptions = "subscriptions";
-inline constexpr std::string_view k_topics[] = {k_topic_leader,        k_topic_election,
-                                                k_topic_replicas,      k_topic_writes,
-                                                k_topic_subscriptions, k_topic_nodes};
+inline constexpr std::string_view k_topic_transactions = "transactions";
+inline constexpr std::string_view k_topics[] = {
+    k_topic_leader,        k_topic_election,     k_topic_replicas, k_topic_writes,
+    k_topic_subscriptions, k_topic_transactions, k_topic_nodes};
 
 /// In the order of k_topics. Each topic has at least one sentence, except `subscriptions` and
-/// `nodes` if nothing is wrong. A removed node has only one finding.
+/// `nodes` if nothing is wrong, and `transactions` if none is open. A removed node has only one
+/// finding.
 [[nodiscard]] std::vector<finding> explain(const situation& seen);
 
 /// The leader and the most serious problem, in one line. `findings` are those of explain().
@@ -87,6 +89,7 @@ void explain_election(const situation& seen, std::vector<finding>& into);
 void explain_replicas(const situation& seen, std::vector<finding>& into);
 void explain_writes(const situation& seen, std::vector<finding>& into);
 void explain_subscriptions(const situation& seen, std::vector<finding>& into);
+void explain_transactions(const situation& seen, std::vector<finding>& into);
 void explain_nodes(const situation& seen, std::vector<finding>& into);
 
 /// "n1", "n1 and n2", "n1, n2 and n3".

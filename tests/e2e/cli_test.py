@@ -18,7 +18,7 @@ from harness.node import Node, cairn, clean_environment
 from harness.workload import read_all, read_values
 
 COMMANDS = (("append",), ("read",), ("tail",), ("streams",), ("streams", "describe"), ("streams", "list"), ("ready",),
-            ("verify",), ("bench",), ("console",), ("log-level",), ("settings",), ("history",))
+            ("verify",), ("bench",), ("console",), ("log-level",), ("settings",), ("history",), ("transactions",))
 NO_BAR_BEFORE_S = 0.1  # progress_bar::update
 ESTABLISHED = "01"
 OK, FAILED, USAGE, UNREACHABLE, UNKNOWN, INTERRUPTED = 0, 1, 2, 3, 4, 130

@@ -78,6 +78,7 @@ REQUESTS = [
     (200, "POST /v1/subscriptions/{name}/redrive", '{"limit":1}', JSON),
     (200, "GET /v1/subscriptions"), (200, "GET /v1/subscriptions/{name}"), (204, "DELETE /v1/subscriptions/{name}"),
     (200, "GET /v1/groups?details=true&limit=9"),
+    (200, "GET /v1/transactions"), (404, "POST /v1/transactions/{id}/abort", "{}", JSON),
     (200, "GET /v1/streams/{stream}/cursors"), (200, "GET /v1/streams/{stream}/cursors/{name}"),
     (204, "DELETE /v1/streams/{stream}/cursors/{name}"),
     (200, "POST /v1/streams/{stream}/trim", '{"before_offset":1}', JSON),

@@ -1,5 +1,6 @@
 // What Kafka clients store: records, partitions and consumer groups.
 import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
 import fs from "node:fs";
 import { test } from "node:test";
 import { audit, click, kcat, launch, sees, startNode, until, withPage } from "./rig.mjs";
@@ -93,4 +94,36 @@ test("the console shows tombstones, headers, partitions and groups", () =>
     await page.getByLabel("Type orders to confirm").fill("orders");
     await click(page, "Delete 2 partitions and 6 records");
     await until(async () => (await node.ask("/v1/streams/orders~1")).status === 404);
+  }));
+
+test("the overview shows an open transaction, and aborts it", (t) =>
+  withPage(async (page) => {
+    // kcat commits when its input ends, and reads that in blocks.
+    const settings = ["transactional.id=pay/1", "transaction.timeout.ms=900000"].flatMap((one) => ["-X", one]);
+    const writer = spawn("/usr/bin/kcat", ["-b", node.kafka, "-P", "-t", "default", ...settings], {
+      env: {},
+      stdio: ["pipe", "ignore", "ignore"],
+    });
+    t.after(() => writer.kill("SIGKILL"));
+    writer.stdin.write("unpaid\n".repeat(2000));
+    await page.goto(`${node.url}/ui/`);
+    await sees(page, "h2", "1 open transaction");
+    await sees(page, "tr", /pay=2F1.*default/);
+    await click(page, "Abort pay=2F1");
+    await audit(page, "abort-transaction");
+    await click(page, "Discard its records");
+    await until(async () => (await node.ask("/v1/transactions")).open === 0);
+  }));
+
+test("the console turns compaction on, and reads back through a long gap", () =>
+  withPage(async (page) => {
+    kcat(node, ["-P", "-t", "prices", "-p", "0", "-K:"], `first:1\n${"often:2\n".repeat(20_000)}last:3\n`);
+    await page.goto(`${node.url}/ui/#/streams/prices?panel=settings`);
+    await page.getByLabel("Records with the same key").selectOption("true");
+    await page.getByLabel("Start to compact a record within").fill("1 s");
+    await click(page, "Save");
+    await sees(page, ".facts", "compacted below offset 20,002");
+    await page.reload();
+    await sees(page, ".records .row", "first");
+    assert.equal(await page.locator(".records .row[id]").count(), 3);
   }));

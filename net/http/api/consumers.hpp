@@ -1,4 +1,5 @@
-// The handlers of /v1/subscriptions, /v1/log/cursors, /v1/cursors and /v1/groups. See handlers.hpp.
+// The handlers of /v1/subscriptions, /v1/log/cursors, /v1/cursors, /v1/groups and
+// /v1/transactions. See handlers.hpp.
 #pragma once
 
 #include "net/http/api/handlers.hpp"
@@ -29,5 +30,9 @@ void run_list_stream_cursors(exchange& x, const request_head& head, std::string_
 
 std::optional<problem> check_groups(exchange& x, check_input& in);
 void run_describe_groups(exchange& x, const request_head& head, std::string_view body);
+
+std::optional<problem> check_abort_transaction(exchange& x, check_input& in);
+void run_list_transactions(exchange& x, const request_head& head, std::string_view body);
+void run_abort_transaction(exchange& x, const request_head& head, std::string_view body);
 
 }  // namespace cairn::net

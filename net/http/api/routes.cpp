@@ -71,6 +71,8 @@ constexpr auto k_routes = std::to_array<route>({
     {get, "/v1/cursors", subject, check_consumers, run_list_stream_cursors},
     {get, "/v1/groups", subject, check_groups, run_describe_groups},
     {get, "/v1/groups/{id}", subject, check_groups, run_describe_groups},
+    {get, "/v1/transactions", observe, check_consumers, run_list_transactions},
+    {post, "/v1/transactions/{id}/abort", admin, check_abort_transaction, run_abort_transaction},
 
     // Every client needs the members to find the cluster.
     {get, "/v1/cluster", subject, check_inspection, run_describe_cluster},

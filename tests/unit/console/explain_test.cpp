@@ -300,6 +300,25 @@ TEST_CASE_FIXTURE(explained,
   show("subscriptions");
 }
 
+TEST_CASE("explain: the oldest open transaction gets advice once it is old") {
+  situation seen = three_nodes();
+  auto& health = *node(seen, "n2").facts.mutable_transactions();
+  std::vector<finding> found;
+  explain_transactions(seen, found);
+  CHECK(found.empty());
+  health =
+      from_text<v1::TransactionHealth>(R"(open: 2 oldest: "x" age_ms: 850 timeout_ms: 180000)");
+  explain_transactions(seen, found);
+  health.set_age_ms(47'000);
+  explain_transactions(seen, found);
+  REQUIRE(found.size() == 2);
+  CHECK(found[0].how == weight::good);
+  CHECK(found[0].text ==
+        "The oldest open transaction, x, began 850 ms ago and has a timeout of 3 min.");
+  CHECK(found[1].how == weight::note);
+  CHECK(found[1].advice == "Restart its producer, or run 'cairn transactions abort x'.");
+}
+
 TEST_CASE("explain: empty answers are tolerated") {
   situation nothing;
   CHECK(!explain(nothing).empty());

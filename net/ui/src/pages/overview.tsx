@@ -9,6 +9,7 @@ import { EventList } from "./events";
 import { Bucket, logSentence, Strata } from "./log";
 import { JoinCommand, statusOf } from "./nodes";
 import { Plots } from "./plots";
+import { OpenTransactions } from "./transactions";
 
 const NUMBERS = ["No", "One", "Two", "Three", "Four", "Five", "Six", "Seven", "Eight", "Nine"];
 /** The node's advice is written for terminals too. Here a link follows it. */
@@ -18,7 +19,9 @@ const sentences = (findings: Finding[]) => told(findings.map((one) => `${one.tex
 function Verdict({ empty }: { empty: boolean }) {
   const { headline = "", leader, findings = [] } = explanation.value ?? {};
   const bad = findings.filter((one) => one.severity === "bad");
-  const notes = findings.filter((one) => one.topic === "nodes" || one.topic === "subscriptions");
+  const notes = findings.filter((one) =>
+    one.topic === "transactions" ? one.severity !== "good" : one.topic === "nodes" || one.topic === "subscriptions",
+  );
   const about = (topic: string) => findings.filter((one) => one.topic === topic);
   // One cause shows under several topics. The first says enough.
   const topic = (bad.find((one) => one.topic !== "election") ?? bad[0])?.topic;
@@ -137,6 +140,7 @@ export function Overview() {
         <Plots />
         <News />
       </div>
+      <OpenTransactions />
       {log.data && !empty && (
         <section>
           <p>
