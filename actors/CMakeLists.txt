@@ -23,11 +23,9 @@ cairn_library(streams
     state/subscription_backup.cpp
     state/subscription_rows.cpp
     state/subscription_table.cpp
-    state/compaction_table.cpp
     state/topic_table.cpp
     state/transaction_ranges.cpp
     state/transaction_rules.cpp
-    state/transaction_table.cpp
     streams/copy/catch_up_copy.cpp
     streams/copy/copy_receiver.cpp
     streams/copy/copy_sender.cpp
@@ -37,7 +35,6 @@ cairn_library(streams
     streams/files/pack_reader.cpp
     streams/files/stream_files.cpp
     streams/files/table_view.cpp
-    streams/live/dead_search.cpp
     streams/live/key_set.cpp
     streams/live/live_scan.cpp
     streams/live/liveness.cpp
@@ -67,7 +64,9 @@ cairn_library(streams
     streams/upkeep/scrubber.cpp
   PLANTED state/identity_batches.cpp state/stream_commands.cpp state/stream_groups.cpp
     state/stream_state.cpp state/subscription.cpp state/subscription_leases.cpp
+    state/compaction_table.cpp state/transaction_table.cpp
     streams/applied_streams.cpp
+    streams/live/dead_search.cpp
     streams/live/rewriter.cpp
     streams/upkeep/eraser.cpp
     streams/upkeep/erasure_ledger.cpp

@@ -2,6 +2,7 @@
 
 #include "actors/state/group_table.hpp"
 #include "actors/state/stream_state.hpp"
+#include "storage/base/planted_bug.hpp"
 
 namespace cairn::actors {
 namespace {
@@ -58,7 +59,7 @@ std::optional<std::uint64_t> transaction_table::first_open_position(std::uint64_
 }
 
 std::optional<std::uint64_t> transaction_table::first_open_under(std::string_view prefix) const {
-  if (first_positions_.empty()) return std::nullopt;
+  if (first_positions_.empty() || planted(91)) return std::nullopt;
   if (prefix.empty()) return *first_positions_.begin();
   const std::string_view start = topic_of_prefix(prefix).empty() ? prefix : topic_of_prefix(prefix);
   std::optional<std::uint64_t> lowest;

@@ -10,7 +10,9 @@ cairn_library(sim
     delivery_notes.cpp
     durable_log.cpp
     flag_book.cpp
+    gap_checker.cpp
     group_checker.cpp
+    keyed_clients.cpp
     lone_node.cpp
     model.cpp
     model_durable.cpp
@@ -18,8 +20,10 @@ cairn_library(sim
     network.cpp
     recovery_drill.cpp
     run.cpp
+    stream_fates.cpp
     swarm.cpp
     trace.cpp
+    transaction_book.cpp
     truth.cpp
     watched_bucket.cpp
     world.cpp

@@ -70,10 +70,11 @@ void delivery_checker::apply_write(const raft::entry& e, const std::vector<proto
   for (const proto::command& part : write) {
     if (applied_.outcomes.at(0).code == errc::none) notes_.take(part);
   }
+  const append_outcome& outcome = applied_.outcomes.at(0);
+  if (outcome.code == errc::none && !outcome.answer.empty())
+    answers_.emplace(e.index, outcome.answer);
   if (consumer == nullptr && !has_acks) return;
 
-  const append_outcome& outcome = applied_.outcomes.at(0);
-  if (outcome.code == errc::none) answers_.emplace(e.index, outcome.answer);
   if (has_acks && stored != (outcome.code == errc::none && !outcome.replayed)) {
     return violate(fmt::format("the appends of the ack at position {} are {}", position_,
                                stored ? "refused: " + outcome.detail : "stored, but must not be"));
@@ -169,18 +170,23 @@ void delivery_checker::redrive(account& a, const v1::ConsumerCommand::Redrive& c
   const delivery_notes::redriven due = notes_.redrive(a.key.name, c);
   std::uint64_t redriven = 0;
   std::uint64_t missing = 0;
+  std::uint64_t gaps = 0;  // a node may still have them, or a row may hold them already
   for (const delivery_notes::letter& letter : due.letters) {
     const model::stream& s = *model_.find(letter.stream);
     // An earlier subscription with this name may have selected other streams.
     if (!is_selected(a.settings, s.records.at(letter.offset).stream)) continue;
     if (letter.offset < s.lowest) {
       ++missing;
+    } else if (s.fates.is_dead(letter.offset)) {
+      ++gaps;
+      a.missed_some = true;
     } else if (a.open[letter.stream].emplace(letter.offset, open_record{}).second) {
       ++redriven;
     }
   }
   counts_.redriven += redriven;
-  if (told.redriven() == redriven && told.missing() == missing &&
+  if (told.redriven() >= redriven && told.missing() >= missing &&
+      told.redriven() + told.missing() <= redriven + missing + gaps &&
       told.next_offset() == due.next_offset)
     return;
   violate(fmt::format(
@@ -222,6 +228,10 @@ void delivery_checker::forget_removed(account& a) {
     const auto kept = records.lower_bound(model_.find(id)->lowest);
     a.missed_some |= kept != records.begin();
     records.erase(records.begin(), kept);
+    const stream_fates& fates = model_.find(id)->fates;
+    if (fates.empty()) continue;
+    a.missed_some |=
+        std::erase_if(records, [&](const auto& one) { return fates.is_dead(one.first); }) > 0;
   }
   std::erase_if(a.leases, [this](const auto& lease) {
     const std::uint64_t id = lease.second.stream;
@@ -248,11 +258,13 @@ void delivery_checker::check_rows(account& a) {
     for (const std::uint64_t number : s->ranges().of_stream(id)) {
       const actors::range& row = *s->ranges().find(number);
       ++rows;
-      for (auto offset = std::max(row.next, stream.lowest); offset < row.end; ++offset, ++next) {
+      for (auto offset = std::max(row.next, stream.lowest); offset < row.end; ++offset) {
+        if (stream.fates.is_dead(offset)) continue;
         if (next == records.end() || next->first > offset)
           return violate(a, id, offset, "is in a row, although it is finished or in another row");
         if (next->first < offset)
           return violate(a, id, next->first, "is unfinished, but in no row");
+        ++next;
       }
       if (const model_record& last = stream.records.at(row.end - 1);
           last.position >= position && last.time_ms >= a.from_ms)
@@ -323,6 +335,9 @@ void delivery_checker::saw_lease(const leased_records& got) {
                stream.records[offset] == model_record{got.stream, frame.base_offset.value() + i,
                                                       frame.position.value() + i, values[i],
                                                       frame.timestamp_ms};
+      if (right && !stream.fates.of(offset).is_committed())
+        violate(fmt::format("a worker got offset {} of {}, which is not committed", offset,
+                            got.stream));
       if (right && notes_.due_ms(got.stream_id, offset) > granted.mapped().due_by_ms)
         violate(fmt::format("a worker got offset {} of {} before it was due", offset, got.stream));
     }

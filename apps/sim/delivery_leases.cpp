@@ -59,6 +59,7 @@ void delivery_checker::grant(account& a, const v1::Grant& given, bool dying) {
   if (keeps_order && !dying && !records.empty() && records.begin()->first < first)
     violate(a, id, first, fmt::format("is leased before offset {}", records.begin()->first));
   for (std::uint64_t offset = std::max(first, stream->lowest); offset < end; ++offset) {
+    if (stream->fates.is_dead(offset)) continue;
     const auto found = records.find(offset);
     if (found == records.end()) return violate(a, id, offset, "is leased after it was finished");
     open_record& record = found->second;
@@ -112,8 +113,11 @@ void delivery_checker::end_lease(account& a, const v1::ConsumerCommand::Acknowle
   const proto::lease_id id = lease_of(ack);
   held_lease lease = a.leases.extract(id.lease).mapped();
   if (acks.expired()) {
-    if (ack.next_offset() > model_.find(lease.stream)->lowest)
-      violate(a, lease.stream, ack.next_offset() - 1, "counts as expired, but is retained");
+    const model::stream& s = *model_.find(lease.stream);
+    for (auto offset = std::max(s.lowest, lease.next); offset < ack.next_offset(); ++offset) {
+      if (!s.fates.is_dead(offset))
+        violate(a, lease.stream, offset, "counts as expired, but is retained");
+    }
     return;
   }
   if (lease.dying) return ack.action() == v1::Ack::DONE ? end_dying(a, lease) : void();

@@ -10,11 +10,13 @@ namespace cairn::sim {
 
 inline void add_records(std::vector<model_record>& to, const record_frame& frame,
                         const std::string& stream) {
-  std::uint64_t i = 0;
-  for (const std::uint64_t value : decode_records(frame.payload.span())) {
-    to.push_back({stream, frame.base_offset.value() + i, frame.position.value() + i, value,
+  proto::batch_reader reader(frame.payload.span());
+  for (proto::record_view record; reader.next(record);) {
+    const auto value = value_of(record);
+    if (!value) return;
+    const std::uint64_t i = reader.position() - 1;
+    to.push_back({stream, frame.base_offset.value() + i, frame.position.value() + i, *value,
                   frame.timestamp_ms});
-    ++i;
   }
 }
 

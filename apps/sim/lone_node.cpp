@@ -1,6 +1,7 @@
 #include "apps/sim/lone_node.hpp"
 
 #include "actors/state/stream_state.hpp"
+#include "actors/state/transaction_table.hpp"
 #include "apps/sim/bucket_advice.hpp"
 #include "apps/sim/scheduler.hpp"
 #include "proto/settings_codec.hpp"
@@ -72,6 +73,20 @@ errc lone_node::write(const append_item& item) {
   static_cast<void>(surely(store_->publisher().publish(e.index)));
   static_cast<void>(surely(store_->streams()->apply(e, outcomes)));
   return outcomes.at(0).code;
+}
+
+void lone_node::abort_transactions() {
+  std::vector<std::string> bodies;
+  store_->streams()->with_state([&](const actors::stream_state& state, const auto&) {
+    for (const auto& [position, t] : state.transactions().open()) {
+      v1::TransactionCommand c;
+      c.set_id(t->row.id());
+      c.mutable_abort();
+      bodies.push_back(c.SerializeAsString());
+    }
+  });
+  for (const std::string& body : bodies)
+    write(item_of({.what = proto::op::transaction{body}}));
 }
 
 record_offset lone_node::erase_everything() {

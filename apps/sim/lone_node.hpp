@@ -21,6 +21,8 @@ public:
   [[nodiscard]] std::uint64_t work(std::uint64_t now_ns);
   /// Returns the outcome.
   errc write(const append_item& item);
+  /// As their timeouts would.
+  void abort_transactions();
   /// Trims all streams, and sets a deadline. Returns the position at which all records were dead.
   record_offset erase_everything();
 

@@ -36,9 +36,11 @@ void model::apply(const raft::entry& e) {
   for (byte_span rest = e.payload.span(); e.record_count > 0 && proto::next_write(rest, write);) {
     if (write[0].is<proto::op::trim>()) {
       manage(write[0], e.timestamp_ms);
+    } else if (const auto* call = write[0].as<proto::op::transaction>()) {
+      transactions_.apply(call->body, e, position, ids_);
     } else if (std::ranges::count(k_durable_names, write[0].stream) > 0) {
       apply_durable(write[0], position, e.timestamp_ms);
-    } else if (write[0].is<proto::op::kafka>() ||
+    } else if (write[0].is<proto::op::kafka>() || !write[0].transaction.empty() ||
                std::ranges::count(k_topic_names, first_partition_of(write[0].stream)) > 0) {
       apply_kafka(write[0], position, e.timestamp_ms);
     } else if (write[0].is<proto::op::append>()) {
@@ -75,6 +77,10 @@ void model::append(const std::vector<proto::command>& write, std::uint64_t posit
     const std::uint64_t limit = streams_[dead->second].settings.max_record_bytes;
     if (limit != 0 && proto::largest_record_bytes(write[0].body().records) > limit) return;
   }
+  if (const stream* const s = find(std::string(write[0].stream)); s && s->settings.compact != 0) {
+    proto::record_view first;  // all records of our batches have a key, or none has
+    if (proto::batch_reader(write[0].body().records).next(first) && !first.key) return;
+  }
   const bool takes_key =
       rules_ < proto::k_cluster_version_safeguards ||
       std::ranges::any_of(write, [](const proto::command& part) { return part.body().count > 0; });
@@ -82,9 +88,13 @@ void model::append(const std::vector<proto::command>& write, std::uint64_t posit
   if (missed) return;
   if (who && who->producer) producers_[who->hash] = {who->epoch, who->seq};
   for (const proto::command& part : write) {
-    if (part.body().records.empty()) ++position;
+    if (part.body().records.empty()) {
+      ++position;
+      continue;
+    }
+    stream& s = open(part.stream, time_ms);
+    s.fates.add(s.records.size(), part.body().records, false);
     for (const std::uint64_t value : decode_records(part.body().records)) {
-      stream& s = open(part.stream, time_ms);
       s.records.push_back({std::string(part.stream), s.records.size(), position++, value, time_ms});
       if (part.stream != k_dead_stream) by_value_[value] = s.records.back();
       s.active_ms = time_ms;
@@ -96,6 +106,7 @@ void model::append(const std::vector<proto::command>& write, std::uint64_t posit
 void model::manage(const proto::command& c, unix_ms time_ms) {
   if (ids_.contains(std::string(c.stream)) == c.is<proto::op::create>()) return;
   stream& s = open(c.stream, time_ms);
+  s.configured = applied_;
   const settings_change change = c.settings();
   for (std::size_t i = 0; i < change.size(); ++i) {
     if (change[i]) s.settings.*k_stream_settings[i].value = *change[i];
@@ -113,7 +124,9 @@ void model::manage(const proto::command& c, unix_ms time_ms) {
 
 void model::expire(stream& s) const {
   const stream_settings& keep = s.settings;
-  const bool is_spared = s.compact_only && rules_ >= proto::k_cluster_version_settings;
+  const bool is_spared = s.cleanup_policy.empty() ? keep.compact != 0
+                                                  : s.cleanup_policy == "compact" &&
+                                                        rules_ >= proto::k_cluster_version_settings;
   for (; s.lowest < s.records.size(); ++s.lowest) {
     const model_record& oldest = s.records[s.lowest];
     const bool too_many =
@@ -127,6 +140,11 @@ void model::expire(stream& s) const {
 const model::stream* model::find(std::uint64_t id) const {
   const auto found = streams_.find(id);
   return found == streams_.end() ? nullptr : &found->second;
+}
+
+const model::stream* model::find(const std::string& name) const {
+  const auto found = ids_.find(name);
+  return found == ids_.end() ? nullptr : find(found->second);
 }
 
 const model_record* model::find_value(std::uint64_t value) const {

@@ -3,6 +3,8 @@
 #pragma once
 
 #include "actors/raft/types.hpp"
+#include "apps/sim/transaction_book.hpp"
+#include "proto/cluster_version.hpp"
 #include "proto/command.hpp"
 
 #include <array>
@@ -31,6 +33,8 @@ public:
     std::uint64_t lowest = 0;
     stream_settings settings;
     unix_ms active_ms = 0;
+    log_index configured;  ///< the last entry that may have changed the settings
+    stream_fates fates;
 
     // Only for k_durable_names.
     std::string name;
@@ -40,7 +44,7 @@ public:
 
     /// Only for topics: the epoch and next number of each producer.
     std::map<hash128, std::pair<std::uint64_t, std::uint64_t>> batch_producers;
-    bool compact_only = false;  ///< its cleanup.policy
+    std::string cleanup_policy;
   };
   struct topic {
     std::uint32_t partitions = 0;  ///< 0: it does not exist
@@ -54,13 +58,19 @@ public:
   [[nodiscard]] log_index applied() const { return applied_; }
   /// Also finds deleted streams. Null: no stream ever had this id.
   [[nodiscard]] const stream* find(std::uint64_t id) const;
+  /// Null: it does not exist now.
+  [[nodiscard]] const stream* find(const std::string& name) const;
+  /// For the rounds of compaction, which the model does not plan itself.
+  [[nodiscard]] stream_fates& fates_of(std::uint64_t id) { return streams_.at(id).fates; }
+  [[nodiscard]] const transaction_book& transactions() const { return transactions_; }
+  [[nodiscard]] bool has_gap_rules() const { return rules_ >= proto::k_cluster_version_gaps; }
   /// By id, with the deleted ones.
   [[nodiscard]] const std::map<std::uint64_t, stream>& streams() const { return streams_; }
   /// The ids of the existing streams, by name.
   [[nodiscard]] const std::map<std::string, std::uint64_t>& ids() const { return ids_; }
   /// Null: it was never stored.
   [[nodiscard]] const model_record* find_value(std::uint64_t value) const;
-  /// In the order of the log.
+  /// All from the lowest offsets on, even those that are gaps now. In the order of the log.
   [[nodiscard]] std::vector<model_record> live_records() const;
   /// True if a live record has one of the positions [begin, end).
   [[nodiscard]] bool has_live(std::uint64_t begin, std::uint64_t end) const;
@@ -93,6 +103,7 @@ private:
   std::map<std::uint64_t, model_record> by_value_;
   std::map<std::string, topic> topics_;
   std::map<std::uint64_t, model_record> topic_records_;  // by position
+  transaction_book transactions_;
   std::set<hash128> keys_;
   std::map<hash128, std::pair<std::uint64_t, std::uint64_t>> producers_;  // epoch, number
   std::uint64_t rules_ = 0;

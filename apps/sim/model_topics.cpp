@@ -27,9 +27,17 @@ void model::apply_kafka(const proto::command& c, std::uint64_t position, unix_ms
         to.row().partitions() < now.partitions)
       return;
     topics_[to.stream()] = {to.row().partitions(), now.revision + 1};
+    // A topic that had the policy under the old rules does not opt in by sending it again.
+    const std::string& policy = to.row().settings(0).value();
+    const stream& first = open(to.stream(), time_ms);
+    const bool compacts =
+        has_gap_rules() && policy.starts_with("compact") &&
+        (first.settings.compact != 0 || !first.cleanup_policy.starts_with("compact"));
     for (std::uint32_t i = 0; i < to.row().partitions(); ++i) {
       stream& s = open(partition_stream(to.stream(), i), time_ms);
-      s.compact_only = to.row().settings(0).value() == "compact";
+      s.cleanup_policy = policy;
+      s.settings.compact = compacts ? 1 : 0;
+      s.configured = applied_;
       expire(s);
     }
     return;
@@ -55,11 +63,13 @@ void model::append_batch(const proto::command& c, std::uint64_t position, unix_m
     const auto [epoch, seq] = known->second;
     follows = who.epoch == epoch ? who.seq == seq : who.epoch > epoch && who.seq == 0;
   }
-  if (!follows) return;
+  if (!follows || !transactions_.take(c, id->second, s.fates, s.records.size())) return;
+  s.fates.add(s.records.size(), c.body().records, !c.transaction.empty());
   produced_to_.emplace(id->first, who.hash);
   s.batch_producers[who.hash] = {who.epoch, (who.seq + c.body().count) & 0x7fff'ffffU};
   for (const std::uint64_t value : decode_records(c.body().records)) {
     s.records.push_back({id->first, s.records.size(), position, value, time_ms});
+    if (!c.transaction.empty()) by_value_[value] = s.records.back();
     topic_records_[position++] = s.records.back();
   }
   expire(s);

@@ -3,6 +3,7 @@
 
 #include "proto/record_codec.hpp"
 #include "storage/base/text.hpp"
+#include "storage/sim/sim_random.hpp"
 
 #include <cstdint>
 #include <optional>
@@ -17,6 +18,8 @@ inline constexpr std::string_view k_dead_stream = "dead";
 inline constexpr std::uint64_t k_pointer_value = 0;
 
 inline constexpr std::string_view k_due_header = "due";
+/// A tombstone has its number and filler here.
+inline constexpr std::string_view k_tombstone_header = "n";
 
 /// Empty: it has none.
 [[nodiscard]] inline std::string_view header_of(const proto::record_view& record,
@@ -47,20 +50,43 @@ inline constexpr std::string_view k_due_header = "due";
   return encoder.finish().payload;
 }
 
+/// Likewise, with one of `keys` keys each. Low keys are frequent, and a quarter are tombstones.
+[[nodiscard]] inline shared_bytes encode_keyed(const std::vector<std::uint64_t>& values,
+                                               std::size_t size_bytes, std::uint64_t keys) {
+  proto::batch_encoder encoder;
+  for (const std::uint64_t value : values) {
+    std::vector<std::byte> bytes(size_bytes, static_cast<std::byte>(value));
+    store_le(bytes.data(), value);
+    testing::sim_random random(value);
+    const std::uint64_t number = random.below(1 + random.below(keys));
+    const std::string key = number == 1 ? "" : std::to_string(number);
+    const proto::header_view header{k_tombstone_header, bytes};
+    proto::new_record record{bytes, as_byte_span(key), {}, proto::value_kind::bytes, {}};
+    if (random.one_in(4)) record = {{}, record.key, {&header, 1}, record.kind, {}, {}, true};
+    encoder.append(record);
+  }
+  return encoder.finish().payload;
+}
+
+/// Nothing: the simulator did not write this record.
+[[nodiscard]] inline std::optional<std::uint64_t> value_of(const proto::record_view& record) {
+  if (record.kind == proto::value_kind::json) return k_pointer_value;
+  const byte_span value =
+      record.value.empty() ? as_byte_span(header_of(record, k_tombstone_header)) : record.value;
+  if (value.size() < k_record_bytes_min ||
+      as_text(value).find_first_not_of(as_text(value)[0], 8) != std::string_view::npos)
+    return std::nullopt;
+  return load_le<std::uint64_t>(value.data());
+}
+
 /// The values in order, up to the first record that the simulator did not write.
 [[nodiscard]] inline std::vector<std::uint64_t> decode_records(byte_span bytes) {
   std::vector<std::uint64_t> values;
   proto::batch_reader reader(bytes);
   for (proto::record_view record; reader.next(record);) {
-    if (record.kind == proto::value_kind::json) {
-      values.push_back(k_pointer_value);
-      continue;
-    }
-    const byte_span value = record.value;
-    if (value.size() < k_record_bytes_min ||
-        as_text(value).find_first_not_of(as_text(value)[0], 8) != std::string_view::npos)
-      break;
-    values.push_back(load_le<std::uint64_t>(value.data()));
+    const auto value = value_of(record);
+    if (!value) break;
+    values.push_back(*value);
   }
   return values;
 }

@@ -31,6 +31,7 @@ std::string recovery_drill::run(watched_bucket& original, const model& records,
   for (const std::string& name : original.objects().names())
     static_cast<void>(bucket_->objects().open()->put(name, *original.objects().find(name)));
   const record_offset end = node_.store().range().next;
+  node_.abort_transactions();
   const auto is_well = [this] {
     const auto shown = node_.store().admission().uploads.get();
     const v1::HistoryRow head = head_of(node_.store());
@@ -63,7 +64,8 @@ std::string recovery_drill::check_records(const model& records, record_offset en
       if (at != found->end() && *at == record) {
         is_due = true;
         ++known;
-      } else if (is_due || record.offset >= s.lowest) {
+      } else if ((is_due || record.offset >= s.lowest) && !s.fates.is_dead(record.offset) &&
+                 s.fates.of(record.offset).decided <= end.value()) {
         return fmt::format("offset {} of {} is lost", record.offset, record.stream);
       }
     }

@@ -240,6 +240,16 @@ void draw_mistakes(swarm& s, testing::sim_random& random) {
   s.transfer_ms = d.between(500, 3000);
 }
 
+// Likewise.
+void draw_keys(swarm& s, testing::sim_random& random) {
+  if (!random.one_in(3)) return;
+  dice d(random);
+  s.keyed_ms = d.between(60, 400);
+  s.keys = d.between(1, random.coin() ? 6 : 60);
+  if (random.one_in(3)) s.key_table_bytes = 256;
+  s.transactors = d.between(0, 3);
+}
+
 }  // namespace
 
 swarm swarm::draw(testing::sim_random& random, std::uint64_t nodes) {
@@ -261,6 +271,7 @@ swarm swarm::draw(testing::sim_random& random, std::uint64_t nodes) {
   draw_history(s, random);
   draw_bucket(s, random);
   draw_mistakes(s, random);
+  draw_keys(s, random);
   return s;
 }
 
@@ -327,6 +338,10 @@ std::string swarm::text() const {
         "cooperative) session {} ms stall 1 in {}",
         topic_ms, without_kafka, batch_producers, kafka_think_ms, group_members,
         cooperative_members, session_ms, stall_one_in);
+  }
+  if (keyed_ms != 0) {
+    text += fmt::format("\nkeyed writes {} ms keys {} key table {} B transactors {}", keyed_ms,
+                        keys, key_table_bytes, transactors);
   }
   return text;
 }

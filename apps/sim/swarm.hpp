@@ -115,6 +115,11 @@ struct swarm {
   std::uint64_t stall_one_in =
       30;  ///< a member stalls at one of this many steps, and dies as often
 
+  std::uint64_t keyed_ms = 0;            ///< a write with keys; 0: there are no keyed_clients
+  std::uint64_t keys = 8;                ///< in each stream, at most
+  std::uint64_t key_table_bytes = 4096;  ///< for a round of compaction
+  std::uint64_t transactors = 0;
+
   bool small_windows = false;      ///< messages and windows of a few entries
   std::uint64_t append_bytes = 0;  ///< limit per message, with small_windows
   std::uint64_t segment_bytes = 16 * 1024;

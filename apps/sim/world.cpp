@@ -1,6 +1,7 @@
 #include "apps/sim/world.hpp"
 
 #include "apps/sim/history_checker.hpp"
+#include "apps/sim/keyed_clients.hpp"
 #include "apps/sim/recovery_drill.hpp"
 
 #include <algorithm>
@@ -35,6 +36,8 @@ world::world(std::uint64_t seed, const swarm& config)
   flips_max_ = config.member_ms == 0 ? (config.voters - 1) / 2 : 0;
   if (config.workers != 0) checker_ = std::make_unique<delivery_checker>(model_);
   if (config.topic_ms != 0) groups_ = std::make_unique<group_checker>();
+  if (config.topic_ms + config.keyed_ms != 0)
+    gaps_ = std::make_unique<gap_checker>(model_, config.clock_jump_ms + config.wrong_clocks == 0);
   if (config.upload_ms != 0) bucket_ = std::make_shared<watched_bucket>(random_.next());
 }
 
@@ -53,6 +56,7 @@ actors::log_store_config world::store_config(std::uint64_t index) const {
   config.history = {swarm_.compress_ms, flags.erase_within_ms,
                     strays ? bucket_->elsewhere() : bucket_, flags.history_after_ms,
                     swarm_.cache_bytes};
+  config.history.key_table_bytes = swarm_.key_table_bytes;
   return config;
 }
 
@@ -70,7 +74,7 @@ actors::replica_config world::replica_config(std::uint64_t index) const {
   config.version_assumed = proto::k_cluster_version_max;
   if (time_.now_ns() < swarm_.upgrade_at_ms * k_ns_per_ms)
     config.version_assumed = proto::k_cluster_version_history;
-  if (seed_ % 8 == 0 && !groups_ && swarm_.mishap == bucket_mishap::none &&
+  if (seed_ % 8 == 0 && !gaps_ && swarm_.mishap == bucket_mishap::none &&
       time_.now_ns() < k_ns_per_s)
     config.version_assumed = proto::k_cluster_version_restore;
   config.core.self = machines_[index]->node;
@@ -165,6 +169,7 @@ void world::plan_all() {
   announce_flags();
   plan(fault_kind::mishap, swarm_.mishap == bucket_mishap::none ? 0 : k_mishap_ms);
   tend_bucket();
+  start_keyed_clients();
 }
 
 run_report world::run() {
@@ -176,6 +181,7 @@ run_report world::run() {
   if (failure_.empty()) calm_down();
   if (failure_.empty()) end_mishap();
   if (failure_.empty()) wait_for_agreement();
+  if (failure_.empty()) wait_for_rounds();
   if (failure_.empty()) wait_for_erasure();
   if (failure_.empty()) wait_for_uploads();
   if (failure_.empty()) settle_kafka();
@@ -202,6 +208,7 @@ run_report world::run() {
   report.leaders = truth_.leader_count();
   report.restarts = restarts_;
   if (checker_) report.deliveries = checker_->counts();
+  if (gaps_) report.gaps = gaps_->counts();
   if (groups_) report.kafka = groups_->counts;
   for (const attempts& tried : attempts_) {
     const append_call& append = tried.parts[0].second;
@@ -344,6 +351,12 @@ std::string world::states() const {
       text += fmt::format("  bucket: {}\n", why);
     if (bucket_ && m->up() && s.as == raft::role::leader)
       text += fmt::format("  history: {}\n", head_of(*m->store).ShortDebugString());
+    if (gaps_ && m->up()) {
+      const actors::stream_store_counts counts = m->streams->counts();
+      for (const actors::round_wait& one : counts.compaction.waits)
+        text += fmt::format("  the round waits: node {} {}\n", one.node.value(), one.reason);
+      text += gaps_->text_of(*m->store);
+    }
     for (const auto& [node, peer] : s.peers) {
       text += fmt::format("  peer {}: match {} next {} state {} window {}\n", node.value(),
                           peer.match.value(), peer.next.value(), static_cast<int>(peer.state),
@@ -354,6 +367,7 @@ std::string world::states() const {
     text += fmt::format("member '{}' of {}: step {} generation {} owns '{}'\n", m.id, m.group,
                         static_cast<int>(m.next), m.generation, m.owned);
   }
+  if (gaps_) text += gaps_->text();
   if (!checker_) return text;
   for (const auto& [name, s] : checker_->subscriptions().all()) {
     text += fmt::format("{} rows {} behind {}\n", s->describe(0).ShortDebugString(),

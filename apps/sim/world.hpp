@@ -29,6 +29,8 @@
 
 namespace cairn::sim {
 
+class gap_checker;
+class keyed_clients;
 class lone_node;
 class recovery_drill;
 
@@ -56,6 +58,7 @@ struct run_report {
   std::uint64_t restarts = 0;
   delivery_counts deliveries;
   kafka_counts kafka;
+  gap_counts gaps;
   mishap_counts mishaps;
   std::string last_events;  ///< only after a violation
 };
@@ -185,6 +188,7 @@ private:
   void drive_soon(std::uint64_t index);
   void drive(std::uint64_t index);
   void carry_out(std::uint64_t index, actors::replica_effects& out);
+  void follow_members(std::uint64_t index);
   void send_messages(std::uint64_t index, const std::vector<raft::message>& messages);
   void send_appends(std::uint64_t index, actors::replica_effects& out);
   void deliver(const packet& p);
@@ -217,6 +221,8 @@ private:
                                                        std::optional<std::uint64_t> from);
   void read_everything(machine& m);
   void check_streams();
+  void start_keyed_clients();
+  void wait_for_rounds();
 
   // world_durable.cpp
   void use_durable_stream();
@@ -412,6 +418,8 @@ private:
   std::unique_ptr<group_checker> groups_;  // null in runs without Kafka clients
   std::vector<group_member> members_;
   std::vector<batch_producer> producers_;
+  std::unique_ptr<gap_checker> gaps_;     // null in runs without keys
+  std::unique_ptr<keyed_clients> keyed_;  // null in runs without them
   work_phase phase_ = work_phase::wild;
   record_offset acknowledged_;
   std::map<std::uint64_t, record_offset> deaths_;  // of values: the log's end when first seen dead

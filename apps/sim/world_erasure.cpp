@@ -57,8 +57,9 @@ void world::watch_deaths() {
     const record_offset end = written_.at({last, truth_.term_of(last)}).next_offset();
     std::vector<bool> is_news(last_value_ + 1, true);  // neither live nor known to be dead
     for (const auto& [id, s] : model_.streams()) {
-      for (const model_record& record : std::span(s.records).subspan(s.lowest))
-        is_news[record.value] = false;
+      for (const model_record& record : std::span(s.records).subspan(s.lowest)) {
+        if (!s.fates.is_dead(record.offset)) is_news[record.value] = false;
+      }
     }
     for (const auto& [value, position] : deaths_)
       is_news[value] = false;

@@ -76,9 +76,7 @@ void world::carry_out(std::uint64_t index, actors::replica_effects& out) {
     note(index, "leadership: role, term, leader", static_cast<std::uint64_t>(out.lead->as),
          out.lead->term.value(), out.lead->leader.value());
   }
-  if (out.lead || out.members_changed) update_seat(index);
-  if (out.lead || out.members_changed)
-    m.streams->set_members(m.node, m.replica->members().members());
+  if (out.lead || out.members_changed) follow_members(index);
   send_messages(index, out.messages);
   send_appends(index, out);
   if (out.persist) persist(index, std::move(out.persist));
@@ -124,6 +122,16 @@ void world::carry_out(std::uint64_t index, actors::replica_effects& out) {
                        n.kind == raft::notice_kind::history_differs;
     if (alarm) fail(index, fmt::format("notice about {}: {}", n.node.value(), n.detail));
   }
+}
+
+void world::follow_members(std::uint64_t index) {
+  machine& m = *machines_[index];
+  update_seat(index);
+  std::vector<raft::node_id> members = m.replica->members().members();
+  m.streams->set_members(m.node, members);
+  std::erase(members, m.node);
+  // A node that has missed a round renews its files from its peers.
+  if (gaps_ && !m.repair) m.streams->set_peers(members);
 }
 
 void world::send_messages(std::uint64_t index, const std::vector<raft::message>& messages) {
@@ -272,7 +280,7 @@ void world::start(std::uint64_t index) {
   m.gate = std::make_unique<write_gate>(std::move(rules), *m.replica, *m.store->streams());
   m.reads = std::make_unique<actors::read_scheduler>(m.store->streams(), m.store->reader(),
                                                      m.store->admission(), m.read_observer);
-  if (checker_) {  // every drive also drives the reads
+  if (checker_ || swarm_.keyed_ms != 0) {  // every drive also drives the reads
     m.consumers = std::make_unique<consumer_port>(*m.gate, *m.reads, time_,
                                                   [this, index] { drive_soon(index); });
   }

@@ -1,6 +1,7 @@
 // The clients' reads. Each node runs them with a read_scheduler, as a gateway port does. The page
 // cache, the time that the disk takes and the loss of a segment's actor are drawn at random.
 
+#include "apps/sim/keyed_clients.hpp"
 #include "apps/sim/world.hpp"
 
 #include <fmt/format.h>
@@ -163,6 +164,7 @@ void world::check_waiting_reads(std::uint64_t index) {
   // A copied state is visible before the replica knows of it.
   if (m.store->streams()->summary().applied.next_position > m.replica->range().next) return;
   if (m.consumers) check_sleeping_pulls(index);
+  if (keyed_) keyed_->check_waiting(m);
   for (const auto& [call, open] : calls_) {
     if (open.machine == index && m.reads->is_waiting(call) && !ready_streams(open).empty())
       return fail(index, fmt::format("read {} still waits, although its stream has changed", call));

@@ -1,5 +1,6 @@
 // Streams: their background work, their operators, and the comparison with the model.
 #include "apps/sim/direct_reads.hpp"
+#include "apps/sim/keyed_clients.hpp"
 #include "apps/sim/world.hpp"
 #include "proto/backup_page.hpp"
 
@@ -104,6 +105,7 @@ void world::follow_commits(std::uint64_t index) {
     flags_.apply(e);
     checker_ ? checker_->apply(e) : model_.apply(e);
     if (auto broken = groups_ ? groups_->apply(e) : ""; !broken.empty()) fail(index, broken);
+    if (auto broken = gaps_ ? gaps_->apply(e) : ""; !broken.empty()) fail(index, broken);
   }
   check_deliveries(index);
   if (machines_[index]->store->streams()->summary().applied.entry.index > truth_.committed())
@@ -176,9 +178,18 @@ void world::read_everything(machine& m) {
     histories_[stream].reads.push_back(*std::move(read));
   }
 
+  if (auto wrong = gaps_ ? gaps_->check_states(*m.store) : ""; !wrong.empty())
+    return fail(index, wrong);
   const auto records = read_log(*m.store, truth_.end());
   if (!records) return fail(index, records.error().detail);
-  if (const auto live = model_.live_records(); *records != live) {
+  std::vector<model_record> live = model_.live_records();
+  std::erase_if(live, [&](const model_record& one) {
+    const record_fate& fate = model_.find(one.stream)->fates.of(one.offset);
+    return fate.hidden != k_never ||
+           (fate.dead != k_never &&
+            !std::ranges::binary_search(*records, one.position, {}, &model_record::position));
+  });
+  if (*records != live) {
     return fail(index, fmt::format("the {} records of its log differ from the {} of the model",
                                    records->size(), live.size()));
   }
@@ -200,6 +211,30 @@ void world::check_streams() {
     if (rows != first)
       return fail(node.value() - 1, "its state differs from that of another member");
   }
+}
+
+void world::start_keyed_clients() {
+  if (swarm_.keyed_ms == 0) return;
+  keyed_ = std::make_unique<keyed_clients>(
+      random_.next(),
+      keyed_clients::surroundings{
+          swarm_, time_, model_, *gaps_, last_value_, faults_,
+          [this](std::function<void(machine&)> what) {
+            on_machine(random_.coin() ? leader_or_any() : any_machine(), 0, std::move(what));
+          },
+          [this](const machine& m, const std::string& why) { fail(m.node.value() - 1, why); }});
+}
+
+// The producers have left their transactions open. A ruined or small disk may hold up a round.
+void world::wait_for_rounds() {
+  if (!keyed_) return;
+  const bool sick =
+      std::ranges::any_of(machines_, [](const auto& m) { return m->flipped || m->capacity_bytes; });
+  const std::uint64_t quiet_ns = swarm_.fault_ms * k_ns_per_ms + consumer_port::k_write_ns;
+  run_until("waits for timeouts and rounds", [&] {
+    return time_.now_ns() > quiet_ns && !gaps_->has_open() && (sick || gaps_->is_compacted()) &&
+           calls_.empty() && converged();
+  });
 }
 
 }  // namespace cairn::sim

@@ -1,4 +1,5 @@
 // The operator of subscriptions, and the checks that need a node or the end of the faults.
+#include "actors/state/transaction_table.hpp"
 #include "apps/sim/records.hpp"
 #include "apps/sim/world.hpp"
 
@@ -40,6 +41,18 @@ void draw_start(auto& to, std::uint64_t end, unix_ms now_ms, testing::sim_random
   } else {
     to.set_from_time_ms(now_ms + 500 - static_cast<unix_ms>(random.below(3000)));
   }
+}
+
+/// It waits at the first open record that it selects.
+bool can_advance(const actors::subscription& s, const actors::stream_state& state) {
+  if (!s.is_behind()) return false;
+  std::optional<std::uint64_t> open;
+  if (!s.settings().has_stream()) {
+    open = state.transactions().first_open_under(s.settings().prefix());
+  } else if (const auto* const only = state.find(s.settings().stream())) {
+    open = state.transactions().first_open_position(only->id);
+  }
+  return s.position() < open.value_or(UINT64_MAX);
 }
 
 }  // namespace
@@ -137,9 +150,10 @@ void world::check_sleeping_pulls(std::uint64_t index) {
       if (s != nullptr && look.worker &&
           s->offer_for(*look.worker) != actors::subscription::offer::ready_ranges)
         return;  // a suspect holds this worker back
-      if (s == nullptr || (!s->settings().paused() &&
-                           (s->is_behind() || (!look.worker && !s->ranges().suspects().empty()) ||
-                            !s->ranges().in(v1::PendingRow::READY).empty())))
+      if (s == nullptr ||
+          (!s->settings().paused() &&
+           (can_advance(*s, state) || (!look.worker && !s->ranges().suspects().empty()) ||
+            !s->ranges().in(v1::PendingRow::READY).empty())))
         fail(index, fmt::format("a pull of {} sleeps, although it has changed", look.of.name));
     });
   }

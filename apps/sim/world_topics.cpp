@@ -37,6 +37,11 @@ void world::manage_topic() {
   v1::TopicRow::Setting& policy = *to.mutable_row()->add_settings();
   policy.set_name("cleanup.policy");
   policy.set_value(std::array{"compact", "compact", "delete", "compact,delete"}[random_.below(4)]);
+  if (keyed_) {
+    v1::TopicRow::Setting& due = *to.mutable_row()->add_settings();
+    due.set_name("segment.ms");
+    due.set_value("500");
+  }
   const std::string body = c.SerializeAsString();
   send_as_operator({.what = proto::op::kafka{body}, .subject = random_.below(3)});
 }
@@ -89,7 +94,7 @@ void world::produce(std::uint64_t id) {
     proto::append_identity who = p.who;
     who.seq = b.seq;
     who.continues = &b != &p.open.front();
-    const shared_bytes records = encode_records(b.values, k_record_bytes_min);
+    const shared_bytes records = encode_keyed(b.values, k_record_bytes_min, swarm_.keys);
     const proto::command c{
         .stream = p.stream,
         .what = proto::op::append{records.span(), static_cast<std::uint32_t>(b.values.size())},

@@ -197,7 +197,7 @@ void world::take_consumer_outcomes(std::uint64_t index, const append_outcomes& o
   for (const append_outcome& outcome : outcomes.items) {
     note(index, "answers a consumer command: code, entry", static_cast<std::uint64_t>(outcome.code),
          outcome.index.value());
-    checker_->saw_outcome(outcome);
+    if (checker_) checker_->saw_outcome(outcome);
     if (!machines_[index]->consumers->take(outcome))
       fail(index, "a consumer command was answered twice");
   }

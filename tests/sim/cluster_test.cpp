@@ -113,13 +113,29 @@ TEST_CASE("cluster: packs get lost, copies outlive their wait, and survivors are
   CHECK(counts_with(sim::bucket_mishap::recovery).recoveries > 0);
 }
 
+TEST_CASE("cluster: transactions end in every way, and readers pass the gaps of rounds") {
+  const sim::seed_result result = sim::run_seed(1, 0, [](sim::swarm& s) {
+    s = {};
+    s.clients = 1;
+    s.fault_ms = 60'000;
+    s.keyed_ms = s.think_ms = 200;
+    s.transactors = 3;
+  });
+  CHECK_MESSAGE(result.ok(), sim::failure_text(1, 0, result));
+  const sim::gap_counts& g = result.report.gaps;
+  const std::array counts{g.commits, g.aborts, g.timeouts, g.fenced,
+                          g.offsets, g.rounds, g.purges,   g.skipped};
+  CHECK_MESSAGE(std::ranges::min(counts) > 0, fmt::format("{}", fmt::join(counts, ", ")));
+}
+
 TEST_CASE("cluster: a seed that failed once does not fail again") {
   for (const std::uint64_t seed : seeds_that_failed()) {
     const sim::seed_result result = sim::run_seed(seed);
     CHECK_MESSAGE(result.ok(), sim::failure_text(seed, 0, result));
-    // Older seeds failed without Kafka clients, then also without workers or Durable Streams.
+    // Older seeds failed without keys, then also without Kafka, workers or Durable Streams.
     sim::swarm older = result.config;
-    for (std::uint64_t* const clients : {&older.topic_ms, &older.workers, &older.durable_ms}) {
+    for (std::uint64_t* const clients :
+         {&older.keyed_ms, &older.topic_ms, &older.workers, &older.durable_ms}) {
       if (std::exchange(*clients, 0) == 0) continue;
       const auto plain = sim::run_seed(seed, 0, [&older](sim::swarm& s) { s = older; });
       CHECK_MESSAGE(plain.ok(), sim::failure_text(seed, 0, plain));

@@ -39,7 +39,7 @@ void calm(sim::swarm& s) {
   s.rot_ms = s.manage_ms = s.durable_ms = s.workers = s.topic_ms = 0;
   s.small_disks = s.failed_copy_percent = s.whole_streams = s.compress_ms = s.erase_ms = 0;
   s.upload_ms = s.outage_ms = s.bucket_fault_one_in = 0;
-  s.segment_ms = s.flag_ms = s.upgrade_at_ms = 0;
+  s.segment_ms = s.flag_ms = s.upgrade_at_ms = s.keyed_ms = 0;
   s.mishap = sim::bucket_mishap::none;
   s.net = calm_swarm.net;
   s.disk_delay_us = calm_swarm.disk_delay_us;
@@ -356,6 +356,31 @@ TEST_CASE("planted bug 75: a new topic has the producers of a deleted one") {
 
 TEST_CASE("planted bug 76: the sequence numbers of batches do not wrap") {
   must_be_found(76, 20, kafka_clients);
+}
+
+void keys_and_transactions(sim::swarm& s) {
+  calm(s);
+  s.nodes = s.voters = 3;
+  s.clients = 1;
+  s.keyed_ms = 100;
+  s.keys = 10;
+  s.transactors = 2;
+}
+
+TEST_CASE("planted bug 90: a reader gets aborted records until a round removes them") {
+  must_be_found(90, 20, keys_and_transactions);
+}
+
+TEST_CASE("planted bug 91: a reader of the log passes an open transaction") {
+  must_be_found(91, 20, keys_and_transactions);
+}
+
+TEST_CASE("planted bug 92: compaction gives records the offsets of removed ones") {
+  must_be_found(92, 20, keys_and_transactions);
+}
+
+TEST_CASE("planted bug 93: an open record replaces a committed one") {
+  must_be_found(93, 20, keys_and_transactions);
 }
 
 }  // namespace cairn::testing

@@ -1,9 +1,21 @@
 #include "actors/streams/live/rewriter.hpp"
 
 #include "actors/state/history_table.hpp"
+#include "storage/base/checksum.hpp"
 #include "storage/base/planted_bug.hpp"
 
 namespace cairn::actors {
+namespace {
+
+// The planted bug: a skip at the front of a run is written at its end.
+void add_with_late_skip(rewriter& to, live_run r) {
+  std::string bytes(r.bytes.text());
+  if (bytes.starts_with('\x20')) bytes = bytes.substr(2) + bytes.substr(0, 2);
+  r.checksum = checksum32(as_byte_span(bytes));
+  to.add(r, bytes);
+}
+
+}  // namespace
 
 rewriter::rewriter(const stream_files& files, std::uint64_t number, std::uint64_t begin,
                    bool compress)
@@ -81,8 +93,10 @@ void rewriter::place_gaps() {
 
 status rewriter::add(live_scan& scan, std::uint64_t step_bytes) {
   while (scan.next(step_bytes)) {
-    for (std::size_t i = planted(65) && files_ != nullptr ? 1 : 0; i < scan.runs().size(); ++i)
-      add(scan.runs()[i], scan.runs()[i].bytes.text());
+    for (std::size_t i = planted(65) && files_ != nullptr ? 1 : 0; i < scan.runs().size(); ++i) {
+      const live_run& r = scan.runs()[i];
+      planted(92) ? add_with_late_skip(*this, r) : add(r, r.bytes.text());
+    }
   }
   return scan.outcome();
 }
