@@ -24,6 +24,7 @@ from harness.uploads import DirectoryTarget, MinioTarget, wait_history
 
 PATIENCE_S = 180
 ROUND = 15  # records of each protocol between two events
+KEYS = 5
 PAGES = ("/readyz?check=in-sync", "/metrics?node=NODE",
          "/metrics", "/v1/explain", "/v1/actors", "/v1/cluster", "/v1/streams", "/v1/subscriptions", "/v1/samples",
          "/v1/log/records?from=0&limit=20", "/v1/log/last", "/v1/log", "/v1/node", "/v1/settings")
@@ -31,6 +32,15 @@ PAGES = ("/readyz?check=in-sync", "/metrics?node=NODE",
 
 def value(number):
     return {"n": number, "filler": "x" * 2000}
+
+
+def change(number):
+    """The key and the value of a record for the compacted topic. None deletes."""
+    return f"k{number % KEYS}", None if number % 4 == 0 else f"v{number}"
+
+
+def is_aborted(number):
+    return number % 3 == 1
 
 
 class AllFeatures(Case):
@@ -59,6 +69,8 @@ class AllFeatures(Case):
         self.http = {node: node.http_address for node in self.nodes}
         self.kafka = Rdkafka(self, self.cluster.bootstrap)
         self.producer = confluent_kafka.Producer(self.kafka.config(enable_idempotence=True))
+        self.transactor = confluent_kafka.Producer(self.kafka.config(transactional_id="all", linger_ms=0,
+                                                                     transaction_timeout_ms=900_000))
         self.pool = self.enterContext(ThreadPoolExecutor(8))
         self.ending = threading.Event()
         self.addCleanup(self.ending.set)
@@ -95,6 +107,27 @@ class AllFeatures(Case):
         self.assertEqual(errors, [None])
         return True
 
+    def transact(self, _, number):
+        key, text = change(number)
+        self.transactor.begin_transaction()
+        self.transactor.produce("table", text, key)
+        self.transactor.flush(PATIENCE_S)
+        (self.transactor.abort_transaction if is_aborted(number) else self.transactor.commit_transaction)(PATIENCE_S)
+        return True
+
+    def assert_table(self, node):
+        """Each key is there once, with its last committed value."""
+        wanted = dict(change(number) for number in range(self.counts["table"]) if not is_aborted(number))
+        records = Streams(node).pages(path("table", "/records?limit=100"), "offset", 0)
+        self.assertCountEqual([(one["key"], None if one.get("tombstone") else one["value"]) for one in records],
+                              wanted.items())
+
+    def wait_compacted(self, node):
+        def about():
+            return Streams(node).get(path("table"))
+        wait_until(lambda: about()["compacted_offset"] == self.counts["table"], PATIENCE_S,
+                   lambda: f"{about()}; {self.cluster.said()}")
+
     def change_settings(self, node, number):
         """To values that keep everything, and back."""
         values = dict.fromkeys(("retention_ms", "erase_within_ms"), 86_400_000 if number // ROUND % 2 else None)
@@ -130,7 +163,7 @@ class AllFeatures(Case):
 
     def change_leaders_under_load(self):
         for name, step in (("http", self.append_http), ("grpc", self.append_grpc), ("kafka", self.append_kafka),
-                           ("pages", self.look), ("settings", self.change_settings)):
+                           ("table", self.transact), ("pages", self.look), ("settings", self.change_settings)):
             self.repeat(name, step)
         self.wait_round()
         follower = self.cluster.followers()[0]
@@ -172,6 +205,8 @@ class AllFeatures(Case):
                                            webhook={"url": self.receiver.url, "headers": {"X-Token": "t"}})
         Subscription(first, "work").create(stream="http", due_header="due", dead_letter="dead")
         self.kafka.create("kafka", 2)
+        self.kafka.create("table", 1, {"cleanup.policy": "compact", "max.compaction.lag.ms": "2000"})
+        self.transactor.init_transactions(PATIENCE_S)
         members = [self.kafka.member("group", ["kafka"]) for _ in range(2)]
         wait_shared(members, 1)
 
@@ -188,6 +223,8 @@ class AllFeatures(Case):
             wait_until(lambda node=node: Streams(node).get("/v1/log")["history"]["local_from"] > last, PATIENCE_S,
                        self.cluster.said)
             self.assertEqual(self.records_of(node), sent)
+            self.wait_compacted(node)
+            self.assert_table(node)
         work = Subscription(first, "work")
         work.ack(work.one())
         work.call("POST", "/seek", {"from_time": "2001-01-01T00:00:00Z"})
@@ -207,6 +244,8 @@ class AllFeatures(Case):
             done = cairn("-s", restored.url, "restore", self.backups, env=self.env)
             self.assertEqual(done.returncode, 0, done.stderr)
             self.assertEqual(self.records_of(restored), sent)
+            self.wait_compacted(restored)
+            self.assert_table(restored)
             self.assertEqual(restored.stop(), 0, restored.output())
 
 

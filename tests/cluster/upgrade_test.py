@@ -20,7 +20,7 @@ from harness.cluster import Cluster, Member, free_ports
 from harness.cluster_case import ClusterCase, main, wait_until
 from harness.http import Http, NotSent, Unknown
 from harness.kafka import wire
-from harness.kafka.batch import batch
+from harness.kafka.batch import Record, batch
 from harness.node import STEADY_LEADER, cairn
 from harness.streams import Streams, path
 from harness.subscriptions import Subscription
@@ -293,6 +293,49 @@ class Upgrades(ClusterCase):
             self.assertEqual(node.stop(), 0, node.output())
             verified = cairn("verify", node.directory, "--history-target", target.name, env=target.env)
             self.assertEqual(verified.returncode, 0, verified)
+
+    @long
+    def test_a_topic_with_the_policy_compact_stays_dense_until_it_opts_in(self):
+        if RELEASED < 5:
+            self.skipTest("the old programs have no Kafka port")
+        policy = {"cleanup.policy": "compact", "max.compaction.lag.ms": "1000"}
+        ports = {node: (node.host, free_ports(node.host, 1)[0]) for node in self.nodes}
+        first, sent = min(OLD, 8), {"old": [], "new": []}
+        for node in self.nodes:
+            node.held_at, node.args = first, [*STEADY_LEADER, "--kafka", "%s:%d" % ports[node]]
+
+        def produce(topic):
+            def is_stored():
+                with wire.Connection(ports[self.cluster.wait_leader()]) as kafka:
+                    kafka.create(topic, 1, policy)
+                    return kafka.produce(topic, records)[0] == wire.Error.NONE
+            number = len(sent[topic])
+            records = batch(Record(b"v%d" % number, b"key"), producer=1 << 62, epoch=0, sequence=number)
+            wait_until(is_stored, 60, self.cluster.said)
+            sent[topic].append(f"v{number}")
+
+        def wait_compacted(topic):
+            wait_until(lambda: (n1.ask(path(topic)) or {}).get("compacted_offset") == len(sent[topic]), 90,
+                       self.cluster.said)
+            self.assertEqual([Streams(node).values(topic) for node in self.nodes], [sent[topic][-1:]] * 3)
+
+        n1, n2, n3 = self.cluster.start()
+        produce("old")
+        for node, program in ((n1, "new"), (n1, "old"), (n1, "new"), (n2, "new"), (n3, "new")):
+            self.assertEqual(node.stop(), 0, node.output())
+            node.program = program
+            node.start()
+            self.wait_version(NEW if node is n3 else first)
+            produce("old")
+            if program == "new" and node is not n3:
+                Streams(node).call("PATCH", path("old"), {"compact": True}, 501)
+        produce("new")
+        produce("new")
+        wait_compacted("new")  # its round would have taken the older topic too
+        self.assertEqual([Streams(node).values("old") for node in self.nodes], [sent["old"]] * 3)
+        Streams(n2).call("PATCH", path("old"), {"compact": True, "compact_within_ms": 1000}, 200)
+        wait_compacted("old")
+        self.assert_nobody_crashed(self.nodes)
 
     def test_an_absent_member_holds_the_version(self):
         n1, n2, n3 = self.nodes

@@ -1,9 +1,12 @@
 #!/usr/bin/env python3
-"""soak_test.py [--minutes M] [--seed S]
+"""soak_test.py [--minutes M] [--seed S] [--bucket]
 
 Idempotent producers and a group of consumers (librdkafka) run while nodes are killed, paused and cut off. Every record
 must be stored once, in order, at the acknowledged offset. The group must see each partition in order without a gap,
 repeat nothing that it has committed, and never find a committed offset lowered.
+
+Transactions on a plain and a compacted topic run too (soak_transactions.py). Old records move to a directory, or with
+--bucket to MinIO.
 """
 
 import argparse
@@ -14,17 +17,19 @@ import time
 import unittest
 
 from soak_clients import PARTITIONS, PATIENCE_S, TOPIC, Consumer, Ledger, Producer, Watcher, prepare
+from soak_transactions import JOURNAL, Auditor, Transactor, check_table, prepare_transactions
 
 from harness.case import Case, choose_seed, main, wait_until
 from harness.cluster_case import CRASHES, say
 from harness.faults.network import Network
 from harness.kafka.brokers import BrokerCluster
 from harness.streams import Streams
+from harness.uploads import DirectoryTarget, MinioTarget, wait_history
 
 FIRST_FAULTS = ["kill leader", "pause leader", "cut leader", "replace consumer"]
 FAULTS = [*FIRST_FAULTS, "kill follower", "pause follower", "cut follower", "stop leader", "kill all"]
 SHORT_MINUTES = 0.1  # a longer run takes a random seed
-options = argparse.Namespace(minutes=SHORT_MINUTES, seed=None)
+options = argparse.Namespace(minutes=SHORT_MINUTES, seed=None, bucket=False)
 
 
 class Soak(Case):
@@ -33,18 +38,24 @@ class Soak(Case):
         seed = choose_seed(options.seed, soak=options.minutes > SHORT_MINUTES)
         say(f"  Kafka soak: seed {seed}, {options.minutes} minutes")
         self.rng, self.ledger, self.clients = random.Random(seed), Ledger(), []
+        target = MinioTarget(self) if options.bucket else DirectoryTarget(self.dir / "history")
         try:
+            if options.bucket:
+                raise unittest.SkipTest("they must reach MinIO on loopback")
             self.network = self.enterContext(Network(3))
         except unittest.SkipTest as reason:
             say(f"  Kafka soak: no node is cut off: {reason}")
             self.network = None
-        self.cluster = self.enterContext(BrokerCluster(self.dir, args=["--segment-bytes", "1MiB"],
-                                                       network=self.network)).start()
+        args = ["--segment-bytes", "1MiB", "--history-target", target.name, "--history-after-ms", "20s"]
+        self.cluster = self.enterContext(BrokerCluster(self.dir, args=args, network=self.network,
+                                                       environment=lambda _: target.env)).start()
         self.addresses = [node.kafka_address for node in self.cluster]
         prepare(self.cluster)
         self.producers = [self.begin(Producer, name, codec) for name, codec in (("a", "none"), ("b", "lz4"))]
         self.consumers = [self.begin(Consumer) for _ in range(2)]
         self.begin(Watcher)
+        prepare_transactions(self.cluster)
+        self.transactor, self.auditor = self.begin(Transactor), self.begin(Auditor)
 
     def begin(self, kind, *arguments):
         client = kind(self.addresses, self.ledger, random.Random(self.rng.random()), *arguments)
@@ -64,6 +75,8 @@ class Soak(Case):
         self.wait(lambda: all(self.ledger.committed[index] > mark for index, mark in enumerate(marks)) and
                   all(len(producer.receipts) > count for producer, count in zip(self.producers, counts, strict=True)),
                   f"progress {when}")
+        committed = self.transactor.committed
+        self.wait(lambda: min(self.auditor.counts) > committed, f"a transaction {when}")
 
     def inject(self, fault):
         action, whom = fault.split()
@@ -103,7 +116,9 @@ class Soak(Case):
                 done[fault] += 1
                 if fault != "replace consumer":  # else the next fault meets the rebalance
                     self.wait_progress(f"after '{fault}'")
-        self.finish(self.producers)
+                    check_table(self.cluster.wait_leader())
+        self.finish([*self.producers, self.transactor])
+        self.check_transactions()
         streams = self.check_streams()
         self.wait(lambda: self.ledger.committed == list(map(len, streams)), "the group has committed everything")
         self.finish(self.clients)
@@ -113,12 +128,26 @@ class Soak(Case):
             text = node.log.read_text(errors="replace")
             self.assertEqual([sign for sign in CRASHES if sign in text], [], node.log)
         say(f"  Kafka soak: CLEAN, {sum(map(len, streams))} records, {self.ledger.assignments} assignments, "
-            f"{self.ledger.looks} looks at the commits, faults {dict(done)}")
+            f"{self.ledger.looks} looks at the commits, {self.transactor.committed} transactions committed and "
+            f"{self.transactor.given_up} given up, faults {dict(done)}")
 
     def finish(self, clients):
         for client in clients:
             client.stopping.set()
         self.wait(lambda: not any(client.is_alive() for client in clients), "the clients end")
+
+    def check_transactions(self):
+        def is_compacted(node):
+            about = check_table(node)
+            return about and about["compacted_offset"] == about["next_offset"] and about["purged_offset"] > 0
+
+        journal = [f"n{number}" for number in range(self.transactor.committed)]
+        self.wait(lambda: self.auditor.counts == [len(journal)] * 2, "the auditor has read everything")
+        for node in self.cluster:
+            wait_history(node, local_from=bool)
+            self.wait(lambda node=node: is_compacted(node), "the table is compacted")
+            for name in (JOURNAL, f"{JOURNAL}~1"):
+                self.assertTrue(Streams(node, PATIENCE_S).values(name) == journal, f"{name} on {node.node_id}")
 
     def check_streams(self):
         """Reads every node over HTTP, and returns the values of each partition."""
@@ -142,6 +171,7 @@ if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--minutes", type=float, default=options.minutes)
     parser.add_argument("--seed", type=int)
+    parser.add_argument("--bucket", action="store_true")
     options, rest = parser.parse_known_args()
     sys.argv[1:] = rest
     main()
