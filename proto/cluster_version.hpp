@@ -22,7 +22,9 @@ inline constexpr std::uint32_t k_cluster_version_history = 6;
 inline constexpr std::uint32_t k_cluster_version_settings = 7;
 /// Seek, redrive, delays, whole topics and webhook headers; suspect records run alone.
 inline constexpr std::uint32_t k_cluster_version_daily_use = 8;
+/// Allows gaps in streams, compaction by key, and transactions.
+inline constexpr std::uint32_t k_cluster_version_gaps = 9;
 /// This program supports all versions up to this one.
-inline constexpr std::uint32_t k_cluster_version_max = 8;
+inline constexpr std::uint32_t k_cluster_version_max = 9;
 
 }  // namespace cairn::proto

@@ -36,6 +36,14 @@ append_item encode_with_partitions(std::span<const proto::command> parts,
   return proto::encode_write({&all, 1});
 }
 
+bool appends_tombstone(const proto::command& c) {
+  proto::batch_reader reader(c.is<proto::op::append>() ? c.body().records : byte_span());
+  for (proto::record_view record; reader.next(record);) {
+    if (record.tombstone) return true;
+  }
+  return false;
+}
+
 settings_change* settings_in(proto::operation& what) {
   if (auto* const create = std::get_if<proto::op::create>(&what)) return &create->settings;
   if (auto* const change = std::get_if<proto::op::configure>(&what)) return &change->settings;
@@ -78,6 +86,10 @@ result<append_item> request_rules::prepare_write(std::span<proto::command> parts
   if (streams == nullptr) return append_item{};
   if (const status known = check_compaction(c); !known) return known.error();
   if (const status known = check_features(c); !known) return known.error();
+  // Older members would show an empty value.
+  if ((parts.size() > 1 || c.body().count > 0) && !has_version(proto::k_cluster_version_kafka) &&
+      std::ranges::any_of(parts, appends_tombstone))
+    return require_version(version_, proto::k_cluster_version_kafka, "a tombstone").error();
   if (const status fits = check_flags(c, *streams); !fits) return fits.error();
   return encode_with_partitions(parts, *streams);
 }

@@ -84,7 +84,7 @@ append_outcome stream_state::manage(const proto::command& c, const context& at) 
   if (const auto* about = c.as<op::compaction>()) {
     const std::uint64_t round_before = compaction_->round();
     append_outcome outcome = compaction_->apply(about->body);
-    if (compaction_->round() != round_before) ++removals_;
+    if (compaction_->round() != round_before) ++revisions_;
     return outcome;
   }
   if (const auto* patch = c.as<op::patch_settings>()) return settings_.apply(patch->body);

@@ -39,11 +39,18 @@ std::string difference_from(const stream_state::stream& s, const proto::durable_
 
 }  // namespace
 
-std::optional<append_outcome> stream_state::check_native(const stream& s, const proto::command& c) {
+std::optional<append_outcome> stream_state::check_native(const stream& s,
+                                                         const proto::command& c) const {
   if (c.durable || c.body().count == 0) return std::nullopt;
   if (s.durable->closed) return already_closed(s);
   proto::batch_reader reader(c.body().records);
   for (proto::record_view record; reader.next(record);) {
+    if (record.tombstone && rules_ >= proto::k_cluster_version_gaps) {
+      return append_outcome{
+          .code = errc::invalid_argument,
+          .detail =
+              fmt::format("stream '{}' has a content type, so it takes no tombstone", s.name)};
+    }
     if (!has_type(s, content_type_of(record))) return wrong_type(s, content_type_of(record));
   }
   return std::nullopt;

@@ -97,7 +97,7 @@ void stream_state::watch_age(const stream& s) {
 }
 
 void stream_state::watch_size(const stream& s, std::uint64_t total_bytes) {
-  const std::uint64_t limit = s.limited->settings.retention_bytes;
+  const std::uint64_t limit = s.settings().retention_bytes;
   if (all_but(total_bytes, limit) == 0 || rules_ < proto::k_cluster_version_gaps) return;
   if (has_topic_row(s))
     steps_.raise(s.id, all_but(s.total_bytes, limit), total_bytes - limit, applied_.timestamp_ms);

@@ -182,7 +182,8 @@ public:
   [[nodiscard]] storage::run_floor floor_of_events() const;
   /// Increases when runs may have died for a reason other than their stream's retention.
   [[nodiscard]] std::uint64_t removals() const { return removals_; }
-  /// Increases when defaults change, a stream is closed, or a restore opens streams.
+  /// Increases when defaults change, a stream is closed, a restore opens streams, or a round
+  /// begins.
   [[nodiscard]] std::uint64_t revisions() const { return revisions_; }
 
   /// For the leader: true if a control entry with this log time may let records expire.

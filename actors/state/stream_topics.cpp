@@ -24,7 +24,8 @@ append_outcome refused_topic(errc code, std::string_view stream, std::string_vie
 }
 
 /// A topic opts in when it gets the policy, not when it is sent the policy that it has.
-stream_settings with_policy_of(const v1::TopicRow& row, const topic_info& now, bool creates, stream_settings settings) {
+stream_settings with_policy_of(const v1::TopicRow& row, const topic_info& now, bool creates,
+                               stream_settings settings) {
   if (!creates) {  // a change names all settings, but a new topic keeps its prefix's defaults
     for (const stream_setting& one : proto::k_compaction_times)
       settings.*one.value = k_usual_settings.*one.value;
@@ -74,7 +75,8 @@ void stream_state::describe_compaction(const stream& s, stream_info& to) const {
   const compaction_offsets offsets = compaction_->of(s.id);
   to.compacted_offset = record_offset(offsets.compacted_offset);
   to.purged_offset = record_offset(offsets.purged_offset);
-  to.awaits_compact = s.settings().compact == 0 && proto::has_policy(topics_->row_of(*this, s.name).get(), "compact");
+  to.awaits_compact = s.settings().compact == 0 &&
+                      proto::has_policy(topics_->row_of(*this, s.name).get(), "compact");
 }
 
 bool stream_state::has_topic_row(const stream& s) const {
@@ -166,7 +168,8 @@ append_outcome stream_state::put_topic(const v1::KafkaCommand_Topic& to, bool cr
   row.set_revision(row.revision() + 1);
   stream_settings settings = changed_by(proto::settings_of(to), now.settings);
   if (row.partitions() > 1) settings.expire_ms = 0;  // it can only be from the prefix's defaults
-  if (rules_ >= proto::k_cluster_version_gaps) settings = with_policy_of(row, now, creates, settings);
+  if (rules_ >= proto::k_cluster_version_gaps)
+    settings = with_policy_of(row, now, creates, settings);
   if (auto refused = refuse_settings(first, settings)) return *std::move(refused);
   for (std::uint32_t i = 0; i < row.partitions(); ++i) {
     const std::string name = partition_stream(to.stream(), i);

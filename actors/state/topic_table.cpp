@@ -10,9 +10,16 @@ bool has_partitions(const v1::TopicRow& row) {
   return row.partitions() >= 1 && row.partitions() <= k_partitions_max;
 }
 
+// An existing stream may be deleted first. If that one is spared, it holds the log already.
+bool may_be_created_spared(const stream_state& state, std::string_view name) {
+  if (name.empty() || state.defaults_for(name).compact == 0) return false;
+  const stream_state::stream* const s = state.find(name);
+  return s == nullptr || !state.topics().spared_from(s->id);
+}
+
 }  // namespace
 
-bool may_spare(const raft::entry& e) {
+bool may_spare(const raft::entry& e, const stream_state& state) {
   if (e.kind == raft::entry_kind::control) {
     const auto control = decode_control(e);
     return !control || control->rules != 0;
@@ -20,10 +27,15 @@ bool may_spare(const raft::entry& e) {
   std::vector<proto::command> write;
   for (byte_span rest = e.payload.span(); e.kind == raft::entry_kind::data && !rest.empty();) {
     if (!proto::next_write(rest, write) || write[0].is<proto::op::restore>()) return true;
+    if (changed_by(write[0].settings(), {}).compact != 0) return true;
+    for (const proto::command& part : write) {
+      if (may_be_created_spared(state, part.stream)) return true;
+    }
     const auto* const kafka = write[0].as<proto::op::kafka>();
     v1::KafkaCommand c;
     if (kafka != nullptr && c.ParseFromString(std::string(kafka->body)) &&
         (proto::is_compact_only(c.create_topic().row()) ||
+         may_be_created_spared(state, c.create_topic().stream()) ||
          proto::is_compact_only(c.change_topic().row())))
       return true;
   }
@@ -35,14 +47,29 @@ topic_table::row_ptr topic_table::find(std::uint64_t stream_id) const {
   return found == rows_.end() ? nullptr : found->second;
 }
 
+topic_table::row_ptr topic_table::row_of(const stream_state& state, std::string_view stream) const {
+  const auto* const first = rows_.empty() ? nullptr : state.find(first_partition_of(stream));
+  return first == nullptr ? nullptr : find(first->id);
+}
+
 std::uint32_t topic_table::partitions_of(std::uint64_t stream_id) const {
   const auto found = rows_.find(stream_id);
   return found == rows_.end() ? 1 : found->second->partitions();
 }
 
 std::optional<std::uint64_t> topic_table::spared_from(std::uint64_t stream_id) const {
-  const auto found = spared_.find(stream_id);
-  return found == spared_.end() ? std::nullopt : std::optional(found->second);
+  if (!spares_any()) return std::nullopt;
+  if (const auto found = spared_.find(stream_id); found != spared_.end()) return found->second;
+  const auto found = spared_streams_.find(stream_id);
+  return found == spared_streams_.end() ? std::nullopt : std::optional(found->second);
+}
+
+void topic_table::spare_stream(std::uint64_t stream_id, std::optional<std::uint64_t> from) {
+  if (const auto before = spared_streams_.extract(stream_id))
+    spared_floors_.erase(spared_floors_.find(before.mapped()));
+  if (!from) return;
+  spared_streams_.emplace(stream_id, *from);
+  spared_floors_.insert(*from);
 }
 
 record_offset topic_table::dead_below(record_offset first_position) const {
@@ -55,7 +82,7 @@ bool topic_table::add_spared(const v1::TopicRow& row) {
     spared_.emplace(one.stream_id(), one.from());
     spared_floors_.insert(one.from());
   }
-  return spared_.size() == spared_floors_.size();
+  return spared_.size() + spared_streams_.size() == spared_floors_.size();
 }
 
 void topic_table::spare_existing(const stream_state& state) {

@@ -14,7 +14,7 @@ namespace cairn::actors {
 class stream_state;
 
 /// False: applying this entry makes no stream spared.
-[[nodiscard]] bool may_spare(const raft::entry& e);
+[[nodiscard]] bool may_spare(const raft::entry& e, const stream_state& state);
 
 /// Invariant, kept by stream_state: all partitions of a topic exist, with the same settings. Pure.
 /// Owner: one thread at a time; rows are immutable, and may be shared with other threads.
@@ -26,12 +26,15 @@ public:
   [[nodiscard]] const by_stream_id& all() const { return rows_; }
   /// Null: the stream has no row.
   [[nodiscard]] row_ptr find(std::uint64_t stream_id) const;
+  /// The row of the topic that has this partition, or null.
+  [[nodiscard]] row_ptr row_of(const stream_state& state, std::string_view stream) const;
   [[nodiscard]] std::uint32_t partitions_of(std::uint64_t stream_id) const;
 
-  /// The cluster's retention spares the topics that are proto::is_compact_only(). Such a stream
-  /// keeps the first position that the log had when it became spared. Nothing: it is not spared.
+  /// The cluster's retention spares the topics that are proto::is_compact_only(), and the streams
+  /// of spare_stream(). Such a stream keeps the first position that the log had when it became
+  /// spared. Nothing: it is not spared.
   [[nodiscard]] std::optional<std::uint64_t> spared_from(std::uint64_t stream_id) const;
-  [[nodiscard]] bool spares_any() const { return !spared_.empty(); }
+  [[nodiscard]] bool spares_any() const { return !spared_floors_.empty(); }
   /// The lowest of `first_position` and all spared_from().
   [[nodiscard]] record_offset dead_below(record_offset first_position) const;
 
@@ -39,6 +42,8 @@ public:
   void put(const stream_state& state, std::uint64_t stream_id, v1::TopicRow row);
   /// For the start of k_cluster_version_settings: decides that for the existing topics.
   void spare_existing(const stream_state& state);
+  /// For compaction_table, which has the row that says so. Without `from`, it ends that.
+  void spare_stream(std::uint64_t stream_id, std::optional<std::uint64_t> from);
   void remove(std::uint64_t stream_id);
 
   void mark_all_changed() override;
@@ -51,8 +56,9 @@ private:
   bool add_spared(const v1::TopicRow& row);
 
   by_stream_id rows_;
-  std::map<std::uint64_t, std::uint64_t> spared_;  // what the rows say, by stream id
-  std::multiset<std::uint64_t> spared_floors_;     // its values
+  std::map<std::uint64_t, std::uint64_t> spared_;          // what the rows say, by stream id
+  std::map<std::uint64_t, std::uint64_t> spared_streams_;  // a stream in both has the same value
+  std::multiset<std::uint64_t> spared_floors_;             // the values of both
   std::set<std::uint64_t> changed_;
   row_sweep<std::uint64_t> sweep_;
 };

@@ -34,7 +34,7 @@ void check_settings(net::log_client& client, std::vector<finding>& into);
 void compare_flags(const std::map<std::string, boost::json::object>& facts, bool has_settings,
                    std::vector<finding>& into);
 
-/// Finds the topics that nothing shrinks: those with cleanup.policy=compact and without `delete`.
+/// Finds the topics with cleanup.policy=compact that have not opted in to compaction.
 class compact_topics {
 public:
   /// Pass the pages of a backup's list of streams. corruption.

@@ -5,6 +5,7 @@
 #include "apps/doctor/doctor.hpp"
 #include "net/explain/human.hpp"
 #include "net/outbound/url.hpp"
+#include "proto/topic_policy.hpp"
 #include "proto/topics.hpp"
 
 #include <algorithm>
@@ -90,7 +91,9 @@ status compact_topics::take(const proto::backup_page& page) {
   if (auto taken = kafka.take(page); !taken) return taken;
   for (const proto::saved_stream& s : page.streams) {
     const auto row = kafka.topics.find(s.id);
-    if (row != kafka.topics.end() && proto::is_compact_only(row->second)) bytes_[s.name] = 0;
+    if (row != kafka.topics.end() && s.settings.compact == 0 &&
+        proto::has_policy(&row->second, "compact"))
+      bytes_[s.name] = 0;
     const auto topic = bytes_.find(std::string(first_partition_of(s.name)));
     if (topic != bytes_.end()) topic->second += s.bytes;
   }
@@ -103,10 +106,13 @@ void compact_topics::report(bool spared, std::vector<finding>& into) const {
         {"compaction", weight::note,
          fmt::format("Topic '{}' has cleanup.policy=compact, but is not compacted. It holds {}.",
                      proto::topic_of_stream(stream), bytes_text(bytes)),
-         spared ? "The cluster's retention spares it, so it can fill the disks. If its old records "
-                  "may go, add 'delete' to its policy."
-                : "The nodes' retention deletes its records until the upgrade is finished. After "
-                  "that, it can fill the disks."});
+         spared
+             ? fmt::format("It is from before compaction, and stays whole. Without 'delete' in its "
+                           "policy, the cluster's retention spares it, so it can fill the disks. "
+                           "To compact it, PATCH the stream '{}' with {{\"compact\":true}}.",
+                           stream)
+             : "The nodes' retention deletes its records until the upgrade is finished. After "
+               "that, it can fill the disks."});
   }
 }
 

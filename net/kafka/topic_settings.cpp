@@ -2,6 +2,7 @@
 
 #include "net/kafka/batch.hpp"
 #include "net/text/scan.hpp"
+#include "proto/topic_policy.hpp"
 #include "storage/base/text.hpp"
 
 #include <charconv>
@@ -14,7 +15,7 @@ using setting_type = known_setting::type;
 
 constexpr std::size_t k_setting_bytes_max = 256;
 constexpr std::string_view k_never = "9223372036854775807";
-constexpr std::string_view k_policy = "cleanup.policy";
+constexpr std::string_view k_policy = proto::k_cleanup_policy;
 constexpr std::string_view k_time_type = "message.timestamp.type";
 
 // The usual values say what Cairn does, where it does something of the kind.
@@ -46,6 +47,8 @@ constexpr known_setting k_known[] = {
     {"min.compaction.lag.ms", "0"},
     {"min.insync.replicas", "1", setting_type::number, {}, 1},
     {"preallocate", "false", setting_type::boolean},
+    {"remote.log.copy.disable", "false", setting_type::boolean},
+    {"remote.log.delete.on.disable", "false", setting_type::boolean},
     {"remote.storage.enable", "false", setting_type::boolean},
     {"retention.bytes", "-1", setting_type::number, {}, -1},
     {"retention.ms", "-1", setting_type::number, {}, -1},
@@ -120,14 +123,6 @@ std::uint64_t stream_value_of(const mapped_setting& setting, const std::string* 
   return number < 0 ? 0 : std::clamp<std::uint64_t>(static_cast<std::uint64_t>(number), 1, most);
 }
 
-std::string_view stored_value(const topic_info& topic, std::string_view name) {
-  if (!topic.row) return {};
-  for (const v1::TopicRow::Setting& one : topic.row->settings()) {
-    if (one.name() == name) return one.value();
-  }
-  return {};
-}
-
 refusal unknown_setting(std::string_view name) {
   return {error_code::invalid_config,
           fmt::format("'{}' is not a setting of topics", clean_text(name, 80))};
@@ -151,6 +146,14 @@ topic_settings::topic_settings(const topic_info& topic) {
     values_[std::string(one.name)] = std::to_string(actual);
     if (actual == 0) values_.erase(std::string(one.name));
   }
+  for (const stream_setting& one : proto::k_compaction_times) {
+    const std::uint64_t actual = topic.settings.*one.value;
+    // The state removes a stored value when another protocol sets one.
+    if (actual != k_usual_settings.*one.value) values_.emplace(one.name, std::to_string(actual));
+  }
+  if (topic.settings.compact != 0 && !proto::has_policy(topic.row.get(), "compact"))
+    values_[std::string(k_policy)] = "compact";
+  if (topic.settings.compact != 0 && keeps_everything()) in_force_ = topic.settings;
 }
 
 const std::string* topic_settings::find(std::string_view name) const {
@@ -188,6 +191,16 @@ refusal topic_settings::change_list(const std::string& name, std::string_view va
   return set(name, fmt::format("{}", fmt::join(words, ",")));
 }
 
+refusal topic_settings::check() const {
+  const std::string* const least = find("min.compaction.lag.ms");
+  const std::string* const most = find("max.compaction.lag.ms");
+  if (least == nullptr || most == nullptr ||
+      number_in<std::int64_t>(*least) <= number_in<std::int64_t>(*most))
+    return {};
+  return {error_code::invalid_config,
+          "max.compaction.lag.ms: must be at least min.compaction.lag.ms"};
+}
+
 // Kafka applies retention only under this policy. Without it, users count on the latest record of
 // each key to stay.
 bool topic_settings::keeps_everything() const {
@@ -203,7 +216,8 @@ void topic_settings::write_to(v1::KafkaCommand::Topic& command, bool keeps_defau
   }
   for (const mapped_setting& one : k_mapped) {
     if (one.is_retention && keeps_everything()) {
-      (command.*one.set)(0);
+      const std::uint64_t value = stream_value_of(one, find(one.name));
+      (command.*one.set)(value == in_force_.*one.value ? value : 0);
     } else if (!keeps_defaults || find(one.name) != nullptr) {
       (command.*one.set)(stream_value_of(one, find(one.name)));
     }
@@ -211,11 +225,11 @@ void topic_settings::write_to(v1::KafkaCommand::Topic& command, bool keeps_defau
 }
 
 bool needs_keys(const topic_info& topic) {
-  return stored_value(topic, k_policy).find("compact") != std::string_view::npos;
+  return topic.settings.compact != 0 || proto::has_policy(topic.row.get(), "compact");
 }
 
 bool shows_log_time(const topic_info& topic) {
-  return stored_value(topic, k_time_type) == "LogAppendTime";
+  return proto::stored_setting(topic.row.get(), k_time_type) == "LogAppendTime";
 }
 
 }  // namespace cairn::net::kafka

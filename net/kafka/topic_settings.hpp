@@ -1,5 +1,5 @@
-// Kafka's settings of a topic. Three are settings of its streams, two change how records are taken
-// and shown, and the others are only kept and reported. Pure.
+// Kafka's settings of a topic. Three are limits of its streams, and one changes how records are
+// shown. The state reads those of proto/topic_policy.hpp. The others are only kept. Pure.
 #pragma once
 
 #include "net/kafka/errors.hpp"
@@ -35,6 +35,8 @@ public:
   [[nodiscard]] refusal set(const std::string& name, const std::optional<std::string>& value);
   /// Adds the words of `value` to a list, or takes them out.
   [[nodiscard]] refusal change_list(const std::string& name, std::string_view value, bool adds);
+  /// invalid_config: two settings contradict each other.
+  [[nodiscard]] refusal check() const;
   /// Null: it has the usual value.
   [[nodiscard]] const std::string* find(std::string_view name) const;
 
@@ -46,6 +48,8 @@ private:
   [[nodiscard]] bool keeps_everything() const;
 
   std::map<std::string, std::string, std::less<>> values_;
+  // Retention that another protocol gave a compacted stream outlasts changes of other settings.
+  stream_settings in_force_;
 };
 
 /// Cheap enough for each request.

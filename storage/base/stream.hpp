@@ -3,8 +3,10 @@
 
 #include "storage/base/append.hpp"
 
+#include <algorithm>
 #include <array>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -13,32 +15,73 @@ namespace cairn {
 /// The stream that always exists.
 inline constexpr std::string_view k_default_stream = "default";
 
-/// In every field, 0 means no limit.
+/// In the first five fields, 0 means no limit. The others need proto::k_cluster_version_gaps.
 struct stream_settings {
   std::uint64_t retention_ms = 0;
   std::uint64_t retention_bytes = 0;
   std::uint64_t retention_records = 0;
-  std::uint64_t expire_ms = 0;         ///< the stream is deleted after this time without an append
-  std::uint64_t max_record_bytes = 0;  ///< 0: the limit of the node that takes the append
+  std::uint64_t expire_ms = 0;          ///< the stream is deleted after this time without an append
+  std::uint64_t max_record_bytes = 0;   ///< 0: the limit of the node that takes the append
+  std::uint64_t compact = 0;            ///< 1: keep only the latest record of each key
+  std::uint64_t compact_lag_ms = 0;     ///< younger records take no part
+  std::uint64_t compact_within_ms = 0;  ///< a round starts by this age; 0: no such promise
+  std::uint64_t tombstone_ms = 86'400'000;  ///< the least time that a tombstone stays
 
   bool operator==(const stream_settings&) const = default;
 };
+
+inline constexpr stream_settings k_usual_settings{};
 
 struct stream_setting {
   std::string_view name;
   std::uint64_t stream_settings::*value;
 };
 
-/// Frozen: commands, checkpoints and backups store these five in this order, without a count.
-inline constexpr std::array<stream_setting, 5> k_stream_settings{{
+/// The order is on disk.
+inline constexpr std::array<stream_setting, 9> k_stream_settings{{
     {"retention_ms", &stream_settings::retention_ms},
     {"retention_bytes", &stream_settings::retention_bytes},
     {"retention_records", &stream_settings::retention_records},
     {"expire_ms", &stream_settings::expire_ms},
     {"max_record_bytes", &stream_settings::max_record_bytes},
+    {"compact", &stream_settings::compact},
+    {"compact_lag_ms", &stream_settings::compact_lag_ms},
+    {"compact_within_ms", &stream_settings::compact_within_ms},
+    {"tombstone_ms", &stream_settings::tombstone_ms},
 }};
-static_assert(k_stream_settings.size() == 5 && sizeof(stream_settings) == 5 * sizeof(std::uint64_t),
-              "a sixth would change three released formats: put new settings in Protobuf");
+static_assert(sizeof(stream_settings) == 9 * sizeof(std::uint64_t),
+              "another setting changes the formats of commands and backup pages");
+
+/// Frozen: commands, checkpoints and backups store these without a count, and the later ones apart.
+inline constexpr auto k_first_settings = std::span(k_stream_settings).first<5>();
+inline constexpr auto k_later_settings = std::span(k_stream_settings).subspan<5>();
+
+/// Its place in k_stream_settings.
+[[nodiscard]] constexpr std::size_t number_of_setting(std::uint64_t stream_settings::*value) {
+  std::size_t i = 0;
+  while (k_stream_settings.at(i).value != value)
+    ++i;
+  return i;
+}
+
+/// True if a setting after the first five differs from its default.
+[[nodiscard]] constexpr bool has_later_settings(const stream_settings& s) {
+  return (s.compact | s.compact_lag_ms | s.compact_within_ms) != 0 ||
+         s.tombstone_ms != k_usual_settings.tombstone_ms;
+}
+
+inline constexpr std::uint64_t k_compact_within_ms_min = 1000;
+
+/// Why no stream may have these settings. Empty: it may.
+[[nodiscard]] constexpr std::string_view fault_of(const stream_settings& s) {
+  if (s.compact > 1) return "compact: expected true or false";
+  if (s.compact_within_ms == 0) return {};
+  if (s.compact_within_ms < k_compact_within_ms_min)
+    return "compact_within_ms: must be 0, or at least 1000";
+  if (s.compact_within_ms < s.compact_lag_ms)
+    return "compact_within_ms: must be 0, or at least compact_lag_ms";
+  return {};
+}
 
 /// Exact in JSON, and safe to add to a timestamp.
 inline constexpr std::uint64_t k_setting_max = (std::uint64_t{1} << 53) - 1;
@@ -50,6 +93,15 @@ using settings_change = std::array<std::optional<std::uint64_t>, k_stream_settin
                                                 stream_settings settings) {
   for (std::size_t i = 0; i < change.size(); ++i) {
     if (change[i]) settings.*k_stream_settings[i].value = *change[i];
+  }
+  return settings;
+}
+
+/// `values` are in the order of k_later_settings, and may be fewer.
+[[nodiscard]] stream_settings with_later_settings(stream_settings settings, const auto& values) {
+  auto value = values.begin();
+  for (const stream_setting& one : k_later_settings) {
+    if (value != values.end()) settings.*one.value = std::min(*value++, k_setting_max);
   }
   return settings;
 }
@@ -66,6 +118,11 @@ struct stream_info {
   /// Its oldest records are in the bucket, which was not asked. `bounds.lowest` and `bytes` are
   /// estimates, and the true lowest offset is not below this one.
   bool estimated = false;
+  record_offset stable_offset{};     ///< the first of an open transaction, else `bounds.next`
+  record_offset compacted_offset{};  ///< below it, no node has two records with one key
+  record_offset purged_offset{};     ///< below it, tombstones are gone
+  /// Its topic had Kafka's policy `compact` before compaction existed, and has not opted in.
+  bool awaits_compact = false;
 };
 
 struct cursor_info {

@@ -131,6 +131,19 @@ def write_schedule(node, name):
     return [("GET", target, None, {}) for target in reads]
 
 
+def write_gaps(node, name):
+    """As write_all_commands(), for replaced records, a purged tombstone, and the settings of compaction."""
+    api = Streams(node)
+    settings = {"compact": True, "compact_within_ms": 1000, "tombstone_ms": 0}
+    api.call("PUT", "/v1/defaults", {"prefix": name, "settings": settings}, 200)
+    for keys in ("aa", "abc", "Ca"):
+        records = [{"key": key.lower(), **({"tombstone": True} if key.isupper() else {"value": 1})} for key in keys]
+        api.call("POST", "/v1/append", {"appends": [{"stream": name, "records": records}]}, 201)
+    wait_until(lambda: api.get(path(name))["purged_offset"] == 6, 60, "a purge")
+    node.wait_idle()
+    return [("GET", path(name, rest), None, {}) for rest in ("", "/records?from=0", "/records/5")]
+
+
 def write_webhook(node, name):
     """As write_all_commands(). The webhook is left paused, because a later run does not own its port."""
     hook = Subscription(node, name).create(stream=name, webhook={"url": node.receiver.url})
@@ -196,11 +209,12 @@ def write_archive(folder, *release):
     with node_in(folder) as node:
         leases, topics = {}, {}
         requests = write_and_restore(node.start(), "packed", leases, topics)
+        requests += write_gaps(node, "table-packed")
         move_to_bucket(node)
         node.stop()
         usual, node.args = node.args, [*node.args, "--compress-after-ms", "1", "--erase-within-ms", "1s"]
         api = Streams(node.start())
-        requests += write_and_restore(node, "cleaned", leases, topics)
+        requests += write_and_restore(node, "cleaned", leases, topics) + write_gaps(node, "table-cleaned")
         for _ in range(40):
             api.append("junk", "x" * 4000)
         api.call("DELETE", path("junk"), status=204)

@@ -1,5 +1,6 @@
 // Commands as they may come from a peer: a write that parses can be applied, and the resulting
 // state can be saved and loaded. Also rows and runs as they may come in a copy.
+#include "actors/state/compaction_table.hpp"
 #include "actors/state/stream_state.hpp"
 #include "actors/state/transaction_table.hpp"
 
@@ -27,6 +28,7 @@ extern "C" int stream_state_fuzz(const std::uint8_t* data, std::size_t size) {
 
   actors::stream_state state(k_limits);
   state.transactions().set_limits({3, 8192, 4});
+  state.compaction().set_round_ranges(2);
   actors::applied_entry out;
   if (size % 2 == 0) {  // the other inputs get the rules of the first cluster versions
     const auto rules = actors::encode_control({{}, 0, proto::k_cluster_version_max});

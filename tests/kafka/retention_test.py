@@ -35,7 +35,7 @@ class Spared(BackupCase):
         self.assertEqual({one["stream"]: [one["value"]] for one in self.api.log("se")}, KEPT)
 
     def test_the_only_record_of_a_key_stays_for_all_readers_and_after_a_restore(self):
-        self.broker()
+        self.broker("--max-cluster-version", "8")
         self.populate()
         self.expire_all()
         self.assert_kept()
@@ -43,13 +43,17 @@ class Spared(BackupCase):
         said = " ".join(cairn("doctor", env=self.env).stdout.decode().split())
         size = sum(self.api.get(path(name))["bytes"] for name in KEPT)
         self.assertRegex(said, rf"'settings'.*not compacted.* {size} ")
-        self.assertNotIn("sessions", said)
+        self.assertRegex(said, "'sessions'.*not compacted")
         self.cairn("backup", self.target, "--prefix", "se")
 
         self.broker()
         self.cairn("restore", self.target)
         self.expire_all()
         self.assert_kept()
+        self.assertFalse(self.api.get(path("settings"))["settings"]["compact"])
+        self.api.call("PATCH", path("sessions"), {"compact": True}, 200)
+        said = cairn("doctor", env=self.env).stdout.decode()
+        self.assertEqual(("'settings'" in said, "sessions" in said), (True, False))
         for policy in ("delete", "compact"):
             results(self.rd.admin.alter_configs([ConfigResource("topic", "settings", {"cleanup.policy": policy})]))
             self.assertEqual(self.api.log("se"), [])

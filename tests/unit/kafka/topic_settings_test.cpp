@@ -55,6 +55,18 @@ TEST_CASE("topic_settings: a change through another protocol wins") {
   CHECK(shown_setting(topic, "retention.ms") == "(usual)");
 }
 
+TEST_CASE("topic_settings: compaction that was set over HTTP is shown, and outlasts a change") {
+  const topic_info topic{.settings = {.retention_ms = 7, .compact = 1, .compact_lag_ms = 5000}};
+  CHECK(needs_keys(topic));
+  topic_settings settings(topic);
+  CHECK(shown_setting(topic_with(settings), "cleanup.policy") == "compact");
+  CHECK(shown_setting(topic_with(settings), "min.compaction.lag.ms") == "5000");
+  CHECK(topic_with(settings).settings.retention_ms == 7);
+  CHECK_FALSE(settings.check());
+  REQUIRE_FALSE(settings.set("max.compaction.lag.ms", "4999"));
+  CHECK(settings.check().code == error_code::invalid_config);
+}
+
 TEST_CASE("topic_settings: a new topic keeps its prefix's defaults, unless they are named") {
   topic_settings settings;
   REQUIRE_FALSE(settings.set("retention.bytes", "-1"));

@@ -6,7 +6,7 @@
 #include "proto/settings_codec.hpp"
 #include "proto/subscriptions.hpp"
 #include "proto/topics.hpp"
-#include "tests/support/writes.hpp"
+#include "tests/support/keyed_writes.hpp"
 
 #include <doctest/doctest.h>
 
@@ -80,6 +80,12 @@ TEST_CASE("request rules: a feature is refused by name until the cluster has its
       {{.what = proto::op::patch_settings{patch}}, 7, "setting"},
       {{.what = proto::op::consumer{delay}}, 8, "the action delay"},
       {{.stream = "s", .acks = delay}, 8, "the action delay"},
+      {{"s", proto::op::create{naming({.compact = 1})}}, 9, "compaction"},
+      {{"s", proto::op::configure{naming({.tombstone_ms = 0})}}, 9, "compaction"},
+      {{"s", proto::op::set_defaults{naming({.compact_lag_ms = 1})}}, 9, "compaction"},
+      {{.what = proto::op::restore{as_byte_span(std::string_view("\x02")), 1}},
+       9,
+       "restoring gaps"},
       {{.what = proto::op::transaction{}}, 9, "a transaction"},
       {{.identity = proto::append_identity{.producer = true, .batch = true}, .transaction = "x"},
        9,
@@ -171,6 +177,20 @@ TEST_CASE("request rules: a whole topic is read only when every member can") {
   CHECK(node.rules.check_read({last_query{.prefix = "t~"}}).code() == errc::unsupported);
   ++node.version;
   CHECK(node.rules.check_read({log_query{.prefix = "t~"}}).ok());
+}
+
+TEST_CASE("request rules: older members get no tombstone, and no setting that they cannot read") {
+  ruled_node node(proto::k_cluster_version_consumers);
+  errc code = errc::none;
+  const letter_writer writer([&](const proto::command& c) { code = node.prepare(c).code(); });
+  writer.put("aB");
+  CHECK(code == errc::unsupported);
+  ++node.version;
+  writer.put("aB");
+  CHECK(code == errc::none);
+  const settings_change shown{1, 2, 3, 4, 5, 0, 0, 0, 86'400'000};
+  CHECK(node.turns_into({"s", proto::op::configure{shown}},
+                        {"s", proto::op::configure{settings_change{1, 2, 3, 4, 5}}}));
 }
 
 TEST_CASE("request rules: appends do not keep asking for the version, which takes a lock") {
