@@ -1,12 +1,13 @@
 #include "proto/backup_page.hpp"
 
 #include "proto/command.hpp"
+#include "proto/record_codec.hpp"
 
 namespace cairn::proto {
 namespace {
 
 constexpr std::uint64_t k_page_version = 1;
-static_assert(k_stream_settings.size() == 5, "another setting needs a new version of the page");
+constexpr std::uint64_t k_later_page_version = 2;
 
 /// Reads numbers that are safe to add to each other.
 template <class... Numbers>
@@ -21,13 +22,13 @@ void take_bounded(varint_reader& from, Numbers&... to) {
 
 void put_named(std::string& to, std::string_view name, const stream_settings& settings) {
   put_text(to, name);
-  for (const stream_setting& setting : k_stream_settings)
+  for (const stream_setting& setting : k_first_settings)
     put_numbers(to, settings.*setting.value);
 }
 
 void take_named(varint_reader& from, std::string& name, stream_settings& settings) {
   name = from.text();
-  for (const stream_setting& setting : k_stream_settings)
+  for (const stream_setting& setting : k_first_settings)
     take_bounded(from, settings.*setting.value);
 }
 
@@ -60,17 +61,80 @@ void take_saved(varint_reader& from, saved_stream& s) {
   }
 }
 
+/// Passes on the numbers that version 2 adds at the end, in their order.
+template <class Page, class Pass>
+void pass_later(Page& page, Pass pass) {
+  for (const stream_setting& setting : k_later_settings) {
+    for (auto& one : page.defaults)
+      pass(one.second.*setting.value);
+    for (auto& s : page.streams)
+      pass(s.settings.*setting.value);
+  }
+  for (auto& r : page.runs)
+    pass(r.sparse);
+  pass(page.has_transactions);
+}
+
+void put_later(std::string& to, const backup_page& page) {
+  pass_later(page, [&to](auto number) { put_numbers(to, number); });
+  put_numbers(to, page.marks.size());
+  for (const compaction_mark& one : page.marks)
+    put_numbers(to, one.stream, one.compact_to, one.compacted_offset, one.purged_offset);
+  for (const auto* const ranges : {&page.open, &page.aborted}) {
+    put_numbers(to, ranges->size());
+    for (const saved_range& one : *ranges)
+      put_numbers(to, one.stream, one.first, one.end, one.position);
+  }
+}
+
+void take_later(varint_reader& from, backup_page& page) {
+  pass_later(page, [&from](auto& number) { take_bounded(from, number); });
+  for (std::uint64_t left = from.number(); left > 0 && from.ok(); --left) {
+    compaction_mark& one = page.marks.emplace_back();
+    take_bounded(from, one.stream, one.compact_to, one.compacted_offset, one.purged_offset);
+  }
+  for (auto* const ranges : {&page.open, &page.aborted}) {
+    for (std::uint64_t left = from.number(); left > 0 && from.ok(); --left) {
+      saved_range& one = ranges->emplace_back();
+      take_bounded(from, one.stream, one.first, one.end, one.position);
+      if (one.first >= one.end) from.fail();
+    }
+  }
+}
+
 }  // namespace
 
 std::uint64_t backup_page::positions() const {
   std::uint64_t count = 0;
   for (const saved_run& r : runs)
-    count += r.count;
+    count += r.positions();
   return std::max<std::uint64_t>(count, 1);
 }
 
+bool backup_page::is_later() const {
+  return has_transactions || !marks.empty() || !open.empty() || !aborted.empty() ||
+         std::ranges::any_of(runs, &saved_run::sparse) ||
+         std::ranges::any_of(streams, has_later_settings, &saved_stream::settings) ||
+         std::ranges::any_of(defaults,
+                             [](const auto& one) { return has_later_settings(one.second); });
+}
+
+bool is_later_page(byte_span bytes) {
+  return varint_reader(as_text(bytes)).number() == k_later_page_version;
+}
+
+record_spread spread_of(const saved_run& r) {
+  record_spread spread;
+  batch_reader reader(r.bytes.span());
+  for (byte_span record; reader.next(record) && reader.position() <= r.count;) {
+    spread.end = reader.position();
+    if (spread.count++ == 0) spread.first = spread.end - 1;
+  }
+  return spread;
+}
+
 std::size_t saved_bytes(const saved_stream& s) {
-  std::size_t size = 200 + s.name.size() + s.durable.content_type.size() + s.last_seq.size();
+  std::size_t size = 232 + s.name.size() + s.durable.content_type.size() + s.last_seq.size();
   for (const cursor_info& cursor : s.cursors)
     size += 12 + cursor.name.size();
   return size;
@@ -78,9 +142,10 @@ std::size_t saved_bytes(const saved_stream& s) {
 
 std::string encode_page(const backup_page& page) {
   std::string to;
-  put_numbers(to, k_page_version, page.step, page.begin, page.end, page.cleaned_to, page.time_ms,
-              page.next_id, page.last_stream_id, page.streams_max, page.defaults.size(),
-              page.streams.size(), page.runs.size());
+  const bool is_later = page.is_later();
+  put_numbers(to, is_later ? k_later_page_version : k_page_version, page.step, page.begin, page.end,
+              page.cleaned_to, page.time_ms, page.next_id, page.last_stream_id, page.streams_max,
+              page.defaults.size(), page.streams.size(), page.runs.size());
   for (const auto& [prefix, settings] : page.defaults)
     put_named(to, prefix, settings);
   for (const saved_stream& s : page.streams)
@@ -93,12 +158,14 @@ std::string encode_page(const backup_page& page) {
     put_numbers(to, r.stream, r.offset, r.count, r.position, r.time_ms);
     put_text(to, r.bytes.text());
   }
+  if (is_later) put_later(to, page);
   return to;
 }
 
 result<backup_page> decode_page(const shared_bytes& bytes) {
   varint_reader from(bytes.text());
-  if (from.number() > k_page_version)
+  const std::uint64_t version = from.number();
+  if (version > k_later_page_version)
     return error{errc::unsupported, "the page has a newer format; use a newer version of Cairn"};
   backup_page page;
   std::uint64_t defaults = 0;
@@ -120,7 +187,10 @@ result<backup_page> decode_page(const shared_bytes& bytes) {
     take_bounded(from, r.stream, r.offset, r.count, r.position, r.time_ms);
     const std::size_t size = from.text().size();
     r.bytes = bytes.slice(bytes.size() - from.rest().size() - size, size);
-    if (r.count > size) from.fail();
+  }
+  if (version == k_later_page_version) take_later(from, page);
+  for (const saved_run& r : page.runs) {
+    if (r.count > r.bytes.size() && !r.sparse) from.fail();
   }
   if (!from.ok() || !from.empty()) return error{errc::corruption, "malformed page of a backup"};
   return page;

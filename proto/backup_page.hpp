@@ -30,6 +30,26 @@ struct saved_run {
   std::uint64_t position = 0;
   unix_ms time_ms = 0;
   shared_bytes bytes;
+  bool sparse = false;  ///< its stream may have gaps; only then may `bytes` have skips or be empty
+
+  /// A gap has the position and time of the last run that it replaces. That may be after its page.
+  [[nodiscard]] bool is_gap() const { return count > 0 && bytes.empty(); }
+  [[nodiscard]] std::uint64_t positions() const { return is_gap() ? 1 : count; }
+};
+
+/// The offsets [first, end) of a transaction. Never empty.
+struct saved_range {
+  std::uint64_t stream = 0;
+  std::uint64_t first = 0;
+  std::uint64_t end = 0;
+  std::uint64_t position = 0;  ///< its records are not below this
+};
+
+struct compaction_mark {
+  std::uint64_t stream = 0;
+  std::uint64_t compact_to = 0;
+  std::uint64_t compacted_offset = 0;
+  std::uint64_t purged_offset = 0;
 };
 
 /// What a restore command does with its page. Each step can be repeated. The numbers are on disk.
@@ -56,15 +76,35 @@ struct backup_page {
   std::vector<std::pair<std::string, stream_settings>> defaults{};
   std::vector<saved_stream> streams{};
   std::vector<saved_run> runs{};
+  /// With streams: the cluster knows transactional ids. In a piece with runs: some may be open.
+  bool has_transactions = false;
+  /// Of its streams that may have gaps, or of those that lack records in its runs.
+  std::vector<compaction_mark> marks{};
+  // Of all streams, in the last page of a list. A restore makes gaps of both.
+  std::vector<saved_range> open{};
+  std::vector<saved_range> aborted{};
 
   /// How many positions it takes in the log as a restore command.
   [[nodiscard]] std::uint64_t positions() const;
+  /// True if it has something that came with k_cluster_version_gaps.
+  [[nodiscard]] bool is_later() const;
 };
 
 [[nodiscard]] std::string encode_page(const backup_page& page);
 /// The runs share `bytes`. Does not check names or records. corruption; unsupported: a newer
 /// format.
 [[nodiscard]] result<backup_page> decode_page(const shared_bytes& bytes);
+
+/// True if a page with is_later() starts like this.
+[[nodiscard]] bool is_later_page(byte_span bytes);
+
+/// Where the records of a run are, in offsets from its start. All 0 without records.
+struct record_spread {
+  std::uint64_t count = 0;
+  std::uint64_t first = 0;
+  std::uint64_t end = 0;
+};
+[[nodiscard]] record_spread spread_of(const saved_run& r);
 
 /// An upper bound of the encoded size.
 [[nodiscard]] std::size_t saved_bytes(const saved_stream& s);

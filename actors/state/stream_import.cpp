@@ -1,4 +1,5 @@
 // Applies restore commands. See docs/adr/0060-backups.md.
+#include "actors/state/compaction_table.hpp"
 #include "actors/state/group_table.hpp"
 #include "actors/state/kafka_backup.hpp"
 #include "actors/state/stream_ids.hpp"
@@ -60,6 +61,7 @@ append_outcome stream_state::import_page(const context& at) {
       if (defaults_.size() >= k_defaults_max && !defaults_.contains(prefix))
         return {.code = errc::limit_reached,
                 .detail = fmt::format("no room for the defaults of '{}'; remove some", prefix)};
+      if (auto refused = refuse_settings(nullptr, settings)) return *std::move(refused);
       defaults_.emplace(prefix, settings);
     }
     return {};
@@ -116,6 +118,9 @@ append_outcome stream_state::open_import(const proto::saved_stream& saved) {
   s->limited = s->next_offset == 0 ? nullptr : std::make_unique<stream::limits>();
   if (s->limited) s->limited->floor.offset = s->next_offset;
   s->importing = true;
+  // The cluster's retention must spare it from the first record on.
+  configure(*s, {.compact = saved.settings.compact != 0 && !s->durable ? 1U : 0U});
+  compaction_->follow(s->id);
   put_cursor(*s, mark, {});
   touch(*s);
   return {};
@@ -129,21 +134,29 @@ append_outcome stream_state::import_runs(const proto::backup_page& page, const c
       return {.code = errc::not_found,
               .detail = fmt::format("stream {} is not being restored", saved.stream)};
     stream& s = *found;
-    position += saved.count;
+    position += saved.positions();
     if (saved.offset + saved.count <= s.next_offset) continue;
     if (saved.offset != s.next_offset || saved.time_ms < s.last_append_ms)
       return cannot_restore(s.name, fmt::format("offset {} is out of order", saved.offset));
+    if (saved.sparse && s.durable) return cannot_restore(s.name, "it has a content type, and gaps");
     // Later appends must not be older.
     s.last_append_ms = std::min(saved.time_ms, at.entry.timestamp_ms);
-    storage::run& r = add_run(saved.bytes.span(), position - saved.count, at);
+    storage::run& r =
+        add_run(saved.is_gap() ? at.entry.payload.span().first(0) : saved.bytes.span(),
+                position - saved.positions(), at);
     at.out.may_expire = true;
     r.stream = s.id;
     r.count = saved.count;
     r.offset = std::exchange(s.next_offset, s.next_offset + r.count);
     r.previous = std::exchange(s.last_position, r.position);
-    r.bytes_before = std::exchange(s.total_bytes, s.total_bytes + r.size);
+    // A floor of 0 bytes keeps only runs that end above it, so a gap counts one.
+    r.gap_span = r.removed_bytes = saved.is_gap() ? 1 : 0;
+    r.bytes_before = s.total_bytes;
+    s.total_bytes = r.end_bytes();
     r.time_ms = static_cast<std::uint64_t>(s.last_append_ms);
-    subscriptions_->stored(s.name, r.position, r.count, at.out.changed);
+    r.producer_ms = index_times(s, saved.bytes.span(), r.offset, s.last_append_ms);
+    if (saved.sparse) compaction_->restored_gaps(s.id, saved.count - proto::spread_of(saved).end);
+    if (!saved.is_gap()) subscriptions_->stored(s.name, r.position, r.count, at.out.changed);
     at.out.changed.push_back(std::hash<std::string_view>{}(s.name));
     touch(s);
   }
@@ -159,6 +172,7 @@ append_outcome stream_state::finish_import(const proto::saved_stream& saved) {
     return cannot_restore(saved.name, "records are missing");
   if (saved.cursors.size() > k_stream_cursors_max)
     return cannot_restore(saved.name, "it has too many cursors", errc::limit_reached);
+  if (auto refused = refuse_settings(s, saved.settings)) return *std::move(refused);
   remove_import_mark(*s);
   for (const cursor_info& one : saved.cursors) {
     // A committed offset is there already, and may be beyond the end.
@@ -193,6 +207,7 @@ std::uint64_t stream_state::first_id_from(std::uint64_t from) const {
 void stream_state::remove_import_mark(stream& s) {
   const auto mark = cursors_.lower_bound({s.id, std::string(proto::k_restore_mark)});
   s.importing = false;
+  compaction_->follow(s.id);
   ++revisions_;
   if (mark == cursors_.end() || mark->first.first != s.id) return;
   changed_cursors_[mark->second.row] = nullptr;

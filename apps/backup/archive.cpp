@@ -14,6 +14,7 @@ namespace {
 
 constexpr std::uint64_t k_manifest_version = 1;
 constexpr std::uint64_t k_kafka_manifest_version = 2;
+constexpr std::uint64_t k_gaps_manifest_version = 3;
 constexpr const char* k_manifest_prefix = "backup-";
 
 std::string manifest_name(std::uint64_t number) {
@@ -72,6 +73,25 @@ result<shared_bytes> get_sealed(target& from, const std::string& name) {
                fmt::format("reads of {} return other bytes than it holds", from.describe(name))};
 }
 
+/// Removes the first `count` offsets from a batch with skips, and returns them.
+shared_bytes split_sparse(shared_bytes& bytes, std::uint64_t count) {
+  proto::batch_reader reader(bytes.span());
+  std::uint64_t passed = 0;
+  std::size_t size = 0;
+  for (byte_span record; reader.next(record) && reader.position() <= count;) {
+    passed = reader.position();
+    size = bytes.size() - reader.rest().size();
+  }
+  std::string front(bytes.text().substr(0, size));
+  if (size > 0) proto::put_skip(front, count - passed);
+  byte_span record;
+  // Malformed bytes stay, so that the restore refuses them.
+  if (proto::drop_front(bytes, count)) {
+    if (proto::batch_reader rest(bytes.span()); !rest.next(record) && rest.ok()) bytes = {};
+  }
+  return shared_bytes::from(std::move(front));
+}
+
 }  // namespace
 
 std::string piece::name() const {
@@ -108,14 +128,18 @@ void lost_events::add_to(proto::backup_page& page) const {
 
 proto::saved_run split_off(proto::saved_run& r, std::uint64_t count) {
   CAIRN_CHECK(count <= r.count, "a run of {} records has no {}", r.count, count);
-  proto::batch_reader rest(r.bytes.span());
-  const std::size_t left = count < r.count && rest.skip(count) ? rest.rest().size() : 0;
   proto::saved_run front = r;
   front.count = count;
-  front.bytes = r.bytes.slice(0, r.bytes.size() - left);
-  r.bytes = r.bytes.slice(front.bytes.size(), left);
+  if (!r.is_gap()) r.position += count;
+  if (r.sparse && count < r.count) {
+    front.bytes = split_sparse(r.bytes, count);
+  } else {
+    proto::batch_reader rest(r.bytes.span());
+    const std::size_t left = count < r.count && rest.skip(count) ? rest.rest().size() : 0;
+    front.bytes = r.bytes.slice(0, r.bytes.size() - left);
+    r.bytes = r.bytes.slice(front.bytes.size(), left);
+  }
   r.offset += count;
-  r.position += count;
   r.count -= count;
   return front;
 }
@@ -145,11 +169,12 @@ result<manifest> read_manifest(target& from, std::uint64_t number) {
   if (!bytes) return bytes.error();
   varint_reader in(bytes->text());
   const std::uint64_t version = in.number();
-  if (version != k_manifest_version && version != k_kafka_manifest_version)
+  if (version < k_manifest_version || version > k_gaps_manifest_version)
     return error{errc::unsupported,
                  fmt::format("backup {} needs a newer version of Cairn", number)};
   manifest m;
-  m.has_kafka = version == k_kafka_manifest_version;
+  m.has_gaps = version == k_gaps_manifest_version;
+  m.has_kafka = version >= k_kafka_manifest_version;
   m.cluster_id = in.text();
   m.prefix = in.text();
   in.numbers(m.number, m.position, m.log_ms, m.taken_ms, m.cleaned_to, m.stream_count,
@@ -191,7 +216,8 @@ status write_manifest(target& to, const manifest& m) {
   if (!objects) return objects.error();
   if (auto whole = check_present(m, *objects); !whole) return whole;
   std::string body;
-  put_numbers(body, m.has_kafka ? k_kafka_manifest_version : k_manifest_version);
+  const std::uint64_t dense_version = m.has_kafka ? k_kafka_manifest_version : k_manifest_version;
+  put_numbers(body, m.has_gaps ? k_gaps_manifest_version : dense_version);
   put_text(body, m.cluster_id);
   put_text(body, m.prefix);
   put_numbers(body, m.number, m.position, m.log_ms, m.taken_ms, m.cleaned_to, m.stream_count,

@@ -36,6 +36,7 @@ struct manifest {
   std::uint64_t record_count = 0;  ///< live records only
   std::uint64_t live_bytes = 0;
   bool has_kafka = false;  ///< it has topics or groups, so earlier releases must refuse it
+  bool has_gaps = false;   ///< likewise: one of its pages is_later()
   std::vector<piece> streams;
   std::vector<piece> records;  ///< by position, from 0 and without gaps
 
@@ -60,7 +61,8 @@ struct lost_events {
   }
 };
 
-/// Removes the first `count` records from the run, and returns them. @pre count <= r.count.
+/// Removes the first `count` offsets from the run, and returns them. A part without records is a
+/// gap. @pre count <= r.count.
 proto::saved_run split_off(proto::saved_run& r, std::uint64_t count);
 
 [[nodiscard]] std::uint64_t total_bytes(std::span<const piece> pieces);

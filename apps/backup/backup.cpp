@@ -1,8 +1,9 @@
 // A round lists the streams, copies the log up to the end of that list, and checks that no live
 // record is missing. If the cleaner was faster, the next round ends at a later position, where
-// those records are dead.
+// those records are dead, or have their successors.
 #include "apps/backup/backup.hpp"
 
+#include "apps/backup/gap_book.hpp"
 #include "proto/lost_records.hpp"
 
 #include <fmt/format.h>
@@ -27,8 +28,20 @@ error other_history() {
 bool is_same_run(const proto::saved_run& a, const proto::saved_run& b) {
   return a.stream == b.stream && a.time_ms == b.time_ms &&
          a.offset + a.count == b.offset + b.count && a.position + a.count == b.position + b.count &&
-         (proto::is_lost(a.bytes.text()) || proto::is_lost(b.bytes.text()) ||
-          a.bytes.text().ends_with(b.bytes.text()) || b.bytes.text().ends_with(a.bytes.text()));
+         (a.sparse || b.sparse || proto::is_lost(a.bytes.text()) ||
+          proto::is_lost(b.bytes.text()) || a.bytes.text().ends_with(b.bytes.text()) ||
+          b.bytes.text().ends_with(a.bytes.text()));
+}
+
+/// A gap of an earlier piece may cover a sparse run, so only other records in its place count.
+bool agrees_with(const proto::backup_page& page, const proto::saved_run& newest) {
+  const auto is_newest = [&](const auto& r) { return is_same_run(r, newest); };
+  const auto is_in_place = [&](const proto::saved_run& r) {
+    return !r.is_gap() && r.position < newest.position + newest.count &&
+           newest.position < r.position + r.count;
+  };
+  return std::ranges::any_of(page.runs, is_newest) ||
+         (newest.sparse && std::ranges::none_of(page.runs, is_in_place));
 }
 
 bool is_deletion(const proto::saved_run& r) {
@@ -58,11 +71,12 @@ public:
     status done = list();
     if (done) done = start(last, full);
     if (done) done = copy();
-    for (int round = 1; done && !is_complete(); ++round) {
+    for (int round = 1; lacks_deletions_ || (done && !is_complete()); ++round) {
       if (round == k_rounds_max)
         return error{errc::unavailable,
                      "records were removed faster than the backup could copy them; increase "
                      "--rate, or --backup-rate-bytes for a schedule"};
+      if (lacks_deletions_) start_over();
       done = list();
       if (done) done = copy();
     }
@@ -87,6 +101,7 @@ private:
     auto objects = to_.list("");
     if (!objects) return objects.error();
     const status known = read_pieces(to_, last, last.streams, [this](proto::backup_page& page) {
+      book_.inherit(page);
       for (const proto::saved_stream& s : page.streams) {
         // Without the bucket, the cluster may name a lower offset than it did then.
         trails_[s.id] = {s.bounds.lowest.value(), s.bounds.next.value(),
@@ -101,9 +116,10 @@ private:
         use_ == history_use::all &&
         total_bytes(last.records) > 2 * last.live_bytes + 32 * last.record_count + k_waste_bytes;
     if (full || wasteful || !known || !same || !check_present(last, *objects)) {
-      for (auto& [id, trail] : trails_)
-        trail = {};
+      start_over();
+      book_.start_over();
     } else {
+      made_.has_gaps = last.has_gaps;
       made_.records = last.records;
       made_.cleaned_to = last.cleaned_to;
     }
@@ -116,6 +132,34 @@ private:
     resume(*objects, full);
     const status resumed = check_history(std::span(made_.records).subspan(checked), made_.log_ms);
     return resumed && use_ == history_use::nothing ? skip_bucket() : resumed;
+  }
+
+  /// From here on, it is a full backup.
+  void start_over() {
+    for (auto& [id, trail] : trails_)
+      trail = {};
+    made_.records.clear();
+    made_.cleaned_to = 0;
+    skipped_.reset();
+    lacks_deletions_ = false;
+  }
+
+  status check_marks(std::span<const proto::compaction_mark> marks) {
+    for (const proto::compaction_mark& mark : marks) {
+      if (listed_.contains(mark.stream))
+        lacks_deletions_ |= book_.lacks_deletions(mark, trails_[mark.stream].to);
+    }
+    return lacks_deletions_ ? error{errc::unavailable, "tombstones were purged"} : status();
+  }
+
+  // Also for a full backup: a point before it uses the pieces of the previous one.
+  status settle_transactions() {
+    return cluster_.read_runs(made_.prefix, book_.take_ended().value_or(UINT64_MAX),
+                              std::max(copied_to(), last_position_),
+                              [this](proto::backup_page& page) {
+                                book_.decided(page);
+                                return pace_.pass(page);
+                              });
   }
 
   // The bucket may have positions after the last backup, but no live record in them: commands take
@@ -160,14 +204,14 @@ private:
     std::optional<proto::saved_run> newest;
     const auto find = [&](proto::backup_page& page) -> status {
       for (const proto::saved_run& r : page.runs) {
+        if (r.is_gap()) continue;
         if (r.time_ms > end_ms) return other_history();
         if (is_live(r)) newest = r;
       }
       return pace.pass(page);
     };
     const auto compare = [&](proto::backup_page& page) {
-      const auto is_newest = [&](const auto& r) { return is_same_run(r, *newest); };
-      return std::ranges::any_of(page.runs, is_newest) ? status() : other_history();
+      return agrees_with(page, *newest) ? status() : other_history();
     };
     for (auto p = pieces.rbegin(); p != pieces.rend(); ++p) {
       if (auto read = checks_.read_runs(made_.prefix, p->begin, p->end, find); !read) return read;
@@ -183,6 +227,10 @@ private:
       const auto found = piece::named(name, facts.size_bytes);
       if (!found || found->has_streams || found->begin != copied_to() || pace_.stop) continue;
       const auto take = [&](proto::backup_page& page) -> status {
+        if (page.has_transactions) return error{errc::not_found, "it may have aborted records"};
+        if (erases && std::ranges::any_of(book_.listed_marks(),
+                                          [](const auto& mark) { return mark.compact_to != 0; }))
+          return error{errc::not_found, "it may have replaced records"};
         if (erases && drop_dead(page)) return error{errc::not_found, "it has dead records"};
         follow(page);
         return {};
@@ -192,6 +240,7 @@ private:
   }
 
   void follow(const proto::backup_page& page) {
+    made_.has_gaps |= page.is_later();
     made_.cleaned_to = std::max(made_.cleaned_to, page.cleaned_to);
     for (const proto::saved_run& r : page.runs)
       trails_[r.stream].follow(r);
@@ -200,6 +249,7 @@ private:
   status list() {
     lists_.clear();
     listed_.clear();
+    book_.begin_list();
     made_.taken_ms = wall_clock_ms();
     bool was_empty = false;
     const auto take = [&](proto::backup_page& page) {
@@ -212,6 +262,8 @@ private:
         listed_[s.id] = s.bounds;
         trails_.try_emplace(s.id);
       }
+      book_.listed(page);
+      page.open.clear();
       lists_.push_back(shared_bytes::from(proto::encode_page(page)));
       return pace_.pass({});  // its only run has no records
     };
@@ -266,6 +318,8 @@ private:
   }
 
   status copy() {
+    if (auto settled = settle_transactions(); !settled) return settled;
+    if (auto whole = check_marks(book_.listed_marks()); !whole) return whole;
     std::future<result<piece>> writing;
     const auto await = [&]() -> status {
       if (!writing.valid()) return {};
@@ -279,14 +333,21 @@ private:
     const auto take = [&](proto::backup_page& page) -> status {
       if (auto passed = pace_.pass(page); !passed) return passed;
       choose_runs(page, next);
-      for (const proto::saved_run& r : page.runs) {
-        if (r.count > 0 && r.offset < trails_[r.stream].to) return other_history();
+      if (auto whole = check_marks(page.marks); !whole) return whole;
+      book_.copied(page);
+      for (proto::saved_run& r : page.runs) {
+        if (const std::uint64_t has = trails_[r.stream].to; r.count > 0 && r.offset < has) {
+          // Gaps overlap each other, and records that another node has not removed yet.
+          if (!r.sparse) return other_history();
+          if (r.offset + r.count <= has) continue;
+          split_off(r, has - r.offset);
+        }
         if (skipped_ && follows_gap(r))
           return error{errc::unavailable, "new records are in the bucket"};
         trails_[r.stream].follow(r);
+        next.runs.push_back(std::move(r));
       }
       made_.cleaned_to = std::max(made_.cleaned_to, page.cleaned_to);
-      std::ranges::move(page.runs, std::back_inserter(next.runs));
       next.end = page.end;
       next.cleaned_to = made_.cleaned_to;
       if (next.end < made_.position && pace_.bytes - begun_bytes < k_piece_bytes &&
@@ -294,6 +355,8 @@ private:
         return {};
       if (auto written = await(); !written) return written;
       begun_bytes = pace_.bytes;
+      next.has_transactions = book_.has_open_below(next.end);
+      made_.has_gaps |= next.is_later();
       writing =
           std::async(std::launch::async, [this, whole = std::exchange(next, {.begin = page.end})] {
             return write_piece(to_, made_, whole, false);
@@ -311,7 +374,8 @@ private:
       const stream_trail& has = trails_.at(row.first);
       const std::uint64_t lowest = std::max(row.second.lowest.value(), has.trimmed_to);
       const std::uint64_t next = std::max(row.second.next.value(), has.to);
-      return has.deleted || lowest == next || (has.from <= lowest && has.to == next);
+      return has.deleted || lowest == next ||
+             (has.from <= lowest && has.to == next && !book_.lacks_keys(row.first, row.second));
     });
   }
 
@@ -341,6 +405,8 @@ private:
         made_.record_count += s.bounds.next.since(s.bounds.lowest);
         made_.live_bytes += s.bytes;
       }
+      if (&list == &lists_.back()) book_.complete(page);
+      made_.has_gaps |= page.is_later();
       if (auto noted = note_kafka(page); !noted) return noted;
       const auto written = write_piece(to_, made_, page, true);
       if (!written) return written.error();
@@ -357,6 +423,8 @@ private:
   const history_use use_;
   std::optional<proto::backup_page> skipped_;  // see skip_bucket()
   taken_backup made_;
+  gap_book book_;
+  bool lacks_deletions_ = false;  // see gap_book; the copy has stopped
   saved_consumers consumers_;
   std::uint64_t last_position_ = 0;  // of the previous backup
   stream_trails trails_;
@@ -435,7 +503,7 @@ status pacer::pass(const proto::backup_page& page) {
   using namespace std::chrono;
   const std::uint64_t before = bytes;
   for (const proto::saved_run& r : page.runs) {
-    records += r.count;
+    records += r.sparse ? proto::spread_of(r).count : r.count;
     bytes += r.bytes.size();
   }
   if (on_progress) on_progress(*this);
@@ -456,7 +524,8 @@ std::optional<proto::command> event_of(const proto::saved_run& r) {
 
 void stream_trail::follow(const proto::saved_run& r) {
   if (r.count > 0) {
-    if (r.offset != to) from = r.offset;
+    if (r.sparse && r.offset + r.count <= to) return;
+    if (r.sparse ? r.offset > to : r.offset != to) from = r.offset;
     to = r.offset + r.count;
     last_ms = r.time_ms;
   } else if (const auto event = event_of(r)) {

@@ -53,7 +53,7 @@ struct pacer {
 
 /// The state of a stream, derived from the runs seen so far.
 struct stream_trail {
-  /// [from, to) is the newest range of offsets without a gap.
+  /// [from, to) is the newest range of offsets that all have a record or a stored gap.
   std::uint64_t from = 0;
   std::uint64_t to = 0;
   std::uint64_t trimmed_to = 0;

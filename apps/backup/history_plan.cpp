@@ -33,8 +33,8 @@ bool is_gone(errc code) {
   return code == errc::not_found || code == errc::corruption;
 }
 
-/// Invariant: the runs that `floors_` keep, and the `gaps_` before them, have each offset of the
-/// plan once, in order. One thread.
+/// Invariant: the runs that `floors_` keep, and the `holes_` before them, have each offset of the
+/// plan, in order. Only gap rows repeat offsets. One thread.
 class packed_records {
 public:
   packed_records(target& from, bool accept_gaps) : from_(from), accept_gaps_(accept_gaps) {}
@@ -63,6 +63,10 @@ public:
     }
     for (auto& [id, s] : streams) {
       floors_[id].offset = s.bounds.lowest.value();
+      const auto mark = to.plan.compact_to.find(id);
+      const bool is_sparse = mark != to.plan.compact_to.end();
+      if (is_sparse) sparse_.insert(id);
+      if (s.settings.compact != 0 || (is_sparse && mark->second != 0)) to.compacted.insert(s.name);
       if (s.bounds.lowest == s.bounds.next && s.name != k_default_stream) to.empty.insert(s.name);
       // New records must not get offsets that belong to the fork's source.
       if (s.bounds.next.value() < s.durable.fork.offset) s.durable.fork = {};
@@ -113,7 +117,7 @@ private:
       file_.emplace(*env_, from_.describe(name), facts->info,
                     std::make_shared<object_tail>(first, *bytes), facts->shift);
       const bool has_damage = first == 0 && !file_->verify();
-      status found = file_->scan(0, 0, SIZE_MAX, false, runs_);
+      status found = file_->scan_rows(0, SIZE_MAX, runs_);
       if ((found && !has_damage) || previous.text() == bytes->text()) return found;
       previous = *bytes;
     }
@@ -135,7 +139,7 @@ private:
       if (found == to.plan.streams.end()) continue;
       follow(r, found->second, to.shortened);
       source.log_ms = std::max(source.log_ms, found->second.last_append_ms);
-      if (is_wanted(r)) source.live_bytes += r.size;
+      if (is_wanted(r)) source.live_bytes += r.stored_bytes();
     }
     if (source.live_bytes > before) packs_.push_back(row);
     return {};
@@ -149,7 +153,7 @@ private:
       const auto lost = lost_.upper_bound(r.previous);
       if (has.lowest < has.next && r.cut == 0 && lost != lost_.end() &&
           lost->second <= r.previous) {
-        gaps_[r.position] = has.next.value();
+        holes_[r.position] = has.next.value();
       } else {
         if (has.lowest < has.next) shortened.insert(s.name);
         has.lowest = first;
@@ -157,7 +161,7 @@ private:
     }
     has.next = std::max(has.next, record_offset(r.offset + r.count));
     if (!is_wanted(r)) has.lowest = has.next;
-    s.last_append_ms = static_cast<unix_ms>(r.time_ms);
+    s.last_append_ms = std::max(s.last_append_ms, static_cast<unix_ms>(r.time_ms));
   }
 
   /// Passes on at least the first of the runs. Returns how many.
@@ -170,14 +174,15 @@ private:
                      whole.error().detail + "; add --accept-gaps to go on without those records"};
       CAIRN_CHECK(bytes.size() < runs.size(), "{} was read, but has failed", file_->path);
       const run& damaged = runs[bytes.size()];
-      bytes.push_back(shared_bytes::from(proto::lost_records(damaged.count - damaged.cut)));
+      bytes.push_back(shared_bytes::from(
+          proto::lost_records(damaged.is_gap() ? 0 : damaged.count - damaged.cut)));
     }
     proto::backup_page page;
     for (std::size_t i = 0; i < bytes.size(); ++i) {
       const run& r = runs[i];
       const auto time_ms = static_cast<unix_ms>(r.time_ms);
-      const auto gap = gaps_.find(r.position);
-      for (auto at = gap == gaps_.end() ? r.offset : gap->second; at < r.offset;
+      const auto gap = holes_.find(r.position);
+      for (auto at = gap == holes_.end() ? r.offset : gap->second; at < r.offset;
            at += k_lost_at_once) {
         const std::uint64_t count = std::min(k_lost_at_once, r.offset - at);
         page.runs.push_back({r.stream, at, count, r.position, time_ms,
@@ -187,7 +192,8 @@ private:
       }
       // A copy, or a small run would keep its whole block in memory.
       page.runs.push_back({r.stream, r.offset + r.cut, r.count - r.cut, r.position + r.cut, time_ms,
-                           shared_bytes::copy_of(bytes[i].span())});
+                           shared_bytes::copy_of(bytes[i].span()),
+                           r.removed_bytes != 0 || sparse_.contains(r.stream)});
     }
     if (auto taken = take(page); !taken) return taken.error();
     return bytes.size();
@@ -198,8 +204,9 @@ private:
   const std::unique_ptr<storage::env> env_ = storage::make_posix_env();  // no file is opened
   std::unordered_map<std::uint64_t, storage::run_floor> floors_;         // by stream id
   std::vector<v1::PackRow> packs_;                                       // with wanted runs
-  std::map<std::uint64_t, std::uint64_t> lost_;  // first positions of lost packs, by their ends
-  std::map<std::uint64_t, std::uint64_t> gaps_;  // first offsets, by the next run's position
+  std::map<std::uint64_t, std::uint64_t> lost_;   // first positions of lost packs, by their ends
+  std::map<std::uint64_t, std::uint64_t> holes_;  // first offsets, by the next run's position
+  std::set<std::uint64_t> sparse_;                // streams that may have stored gaps
   std::optional<storage::run_file> file_;
   std::vector<run> runs_;
 };

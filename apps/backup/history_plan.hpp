@@ -20,6 +20,7 @@ struct history_plan {
   name_set lost_packs;                   ///< missing, or their tables are damaged
   name_set empty;                        ///< streams without a live record in the packs
   name_set shortened;                    ///< they start after records that the cluster has removed
+  name_set compacted;                    ///< they may lack keys that a lost write has replaced
   name_set reopened;                     ///< closed streams whose last records are missing
 };
 

@@ -110,6 +110,7 @@ public:
     if (done && !options_.dry_run) done = check_times();
     if (done && !options_.dry_run && !plan_.kafka.empty())
       done = require_kafka("Nothing was restored. The backup has Kafka topics or groups");
+    if (done && !options_.dry_run) done = require_gaps();
     if (done) done = choose_consumers(cluster_, options_, plan_, summary_.consumers);
     if (done) done = options_.dry_run ? add_consumers() : write(from);
     if (!done) return done.error();
@@ -117,6 +118,7 @@ public:
       summary_.streams.insert(s.name);
       summary_.records += s.bounds.next.since(s.bounds.lowest);
     }
+    summary_.records -= gap_offsets_;
     summary_.kafka = plan_.topics_and_groups();
     return std::move(summary_);
   }
@@ -154,8 +156,9 @@ private:
     return {};
   }
 
-  /// A run of the backup becomes exactly one run of the cluster.
+  /// A run of the backup becomes exactly one run of the cluster. Gaps may merge.
   void add_to_digest(std::uint64_t& digest, const proto::saved_run& r) const {
+    if (r.is_gap()) return;
     const auto time_ms = static_cast<std::uint64_t>(options_.clamp_times ? 0 : r.time_ms);
     const std::array facts{digest, r.offset, r.count, time_ms};
     digest = checksum64(r.bytes.span(), checksum64(byte_span(std::as_bytes(std::span(facts)))));
@@ -286,6 +289,18 @@ private:
                              able.error().detail, why)};
   }
 
+  /// Likewise, if a stream may have gaps.
+  [[nodiscard]] status require_gaps() const {
+    const bool needed = std::ranges::any_of(plan_.streams, [this](const auto& row) {
+      return has_later_settings(row.second.settings) || plan_.compact_to.contains(row.first) ||
+             plan_.hidden.first_in({row.first, 0, row.second.bounds.next.value(), 0, 0, {}});
+    });
+    if (!needed) return {};
+    const status able = cluster_.write(
+        proto::encode_page({.step = restore_step::cluster, .has_transactions = true}));
+    return able ? able : error{able.code(), able.error().detail + "\n  Nothing was restored."};
+  }
+
   /// The streams that keep their ids, or the others, in the order in which they are created. Only
   /// where ids are kept, and the plan fits one command, may other streams come between the
   /// partitions of a topic.
@@ -362,7 +377,8 @@ private:
       if (age_ms != 0 && r.time_ms + age_ms < log_ms_) summary_.expiring.insert(s.name);
       const existing& there = present_[r.stream];
       r.stream = there.id;
-      positions_.pass_saved(r);
+      if (!r.is_gap()) positions_.pass_saved(r);
+      if (r.sparse) gap_offsets_ += r.count - proto::spread_of(r).count;
       if (r.offset + r.count <= there.bounds.next.value()) return {};
       if (!takes_kafka_ && has_kafka_fields(r)) {
         status able = to.finish();  // one thread at a time may write
@@ -387,7 +403,7 @@ private:
         cluster_.read_runs(prefix_, first_position, end_position_, [&](proto::backup_page& page) {
           for (const proto::saved_run& r : page.runs) {
             const auto digest = stored.find(r.stream);
-            if (r.count == 0 || digest == stored.end()) continue;
+            if (r.count == 0 || r.is_gap() || digest == stored.end()) continue;
             add_to_digest(digest->second, r);
             positions_.pass_stored(r);
           }
@@ -446,6 +462,7 @@ private:
   const std::string prefix_;  // in the cluster
   std::string mark_;
   position_map positions_;
+  std::uint64_t gap_offsets_ = 0;
   // These use the stream ids of the backup.
   std::unordered_map<std::string, std::uint64_t> ids_;
   std::unordered_map<std::uint64_t, existing> present_;

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "apps/backup/backup.hpp"
+#include "apps/backup/gap_book.hpp"
 
 namespace cairn::backup {
 
@@ -31,6 +32,10 @@ struct restore_plan {
   std::uint64_t unsaved_consumers = 0;          ///< how many; an older release has taken the backup
   saved_kafka kafka;                            ///< only of `streams`
   topic_streams topics;                         ///< the same as in `kafka`
+  range_set hidden;                             ///< open and aborted records; they become gaps
+  std::vector<proto::saved_range> aborted;  ///< those of `hidden` that no later backup can commit
+  std::map<std::uint64_t, std::uint64_t> compact_to;  ///< of the streams that may have gaps
+  bool has_transactions = false;                      ///< the cluster had
   /// If set, it passes on the pages with runs, and `source` has no pieces.
   std::function<status(const page_handler&)> read_records;
 
@@ -48,7 +53,7 @@ status limit_plan(restore_plan& plan, const std::string& prefix);
 result<restore_plan> plan_restore(target& from, const restore_point& point,
                                   const std::string& prefix, pacer& pace);
 
-/// Passes on exactly the plan's records, in order. corruption: some are missing.
+/// Passes on exactly the plan's records and gaps, in order. corruption: some are missing.
 status read_planned(target& from, const restore_plan& plan, pacer& pace,
                     const std::function<status(proto::saved_run&)>& take);
 

@@ -1,6 +1,7 @@
 // Finds the streams and records at a point in time. Starts with the backup before that point, then
 // applies the runs of the backup after it.
 #include "apps/backup/restore.hpp"
+#include "proto/record_codec.hpp"
 #include "storage/base/text.hpp"
 #include "storage/base/topic.hpp"
 
@@ -14,6 +15,10 @@ constexpr std::size_t k_run_bytes_max = proto::k_restore_bytes_max - 1024;
 
 constexpr std::string_view k_cleaned =
     "records may have been removed before a backup could copy them";
+constexpr std::string_view k_compacted =
+    "compaction may have removed records that were the latest of their key at that point";
+constexpr std::string_view k_undecided =
+    "the backups do not show which transactions were aborted in streams that were deleted";
 constexpr std::string_view k_unlisted =
     "a backup with --prefix lacks the records of streams that were deleted before it ran";
 constexpr std::string_view k_trim_lost =
@@ -44,6 +49,7 @@ public:
     if (auto loaded = load_streams(from, earlier, base_); !loaded) return loaded;
     for (const auto& [id, s] : base_.streams)
       trails_[id] = {s.bounds.lowest.value(), s.bounds.next.value(), s.bounds.lowest.value()};
+    plan_.hidden.add(base_.aborted);
     log_ms_ = reached_ms_ = earlier.log_ms;
     reached_ = earlier.position;
     std::vector<piece>& pieces = plan_.source.records;
@@ -89,7 +95,19 @@ private:
     return before + known.size() == last;
   }
 
+  // A gap may be out of order, so it says nothing about the log's time.
+  void follow_gap(const proto::saved_run& r) {
+    if (r.position >= end_ || r.time_ms > point_.time_ms.value_or(INT64_MAX)) {
+      continues_at_.try_emplace(r.stream, r.offset);
+    } else {
+      first_ms_.try_emplace(r.stream, r.time_ms);
+      trails_[r.stream].follow(r);
+    }
+  }
+
   void follow(proto::saved_run r) {
+    if (r.is_gap() || (r.sparse && proto::spread_of(r).count < r.count)) thinned_.insert(r.stream);
+    if (r.is_gap()) return follow_gap(r);
     if (point_.time_ms && r.time_ms > *point_.time_ms) end_ = std::min(end_, r.position);
     // Only a restore adds runs with old times. Only the runs around them show when it ran.
     const bool restored = r.time_ms < log_ms_;
@@ -107,6 +125,9 @@ private:
         reached_ms_ = log_ms_;
         undated_.clear();
       }
+      if (plan_.has_transactions && r.count > 0 && !plan_.streams.contains(r.stream) &&
+          has_kafka_fields(r))
+        undecided_.insert(r.stream);
       if (restored && point_.time_ms) undated_.insert(r.stream);
       if (r.count > end_ - r.position) {
         r.count = end_ - r.position;
@@ -134,11 +155,19 @@ private:
                                              const proto::saved_stream* survivor) const {
     if (unlisted_.contains(s.id) && !plan_.source.prefix.empty()) return k_unlisted;
     const std::uint64_t next = std::max(has.to, has.trimmed_to);
+    const auto mark = plan_.compact_to.find(s.id);
+    if (mark != plan_.compact_to.end() ? mark->second > next : thinned_.contains(s.id))
+      return k_compacted;
+    if (survivor == nullptr &&
+        (undecided_.contains(s.id) || base_.hidden.first_in({s.id, 0, next, 0, 0, {}})))
+      return k_undecided;
     // If the first record after the point follows on, none before it is missing at the end.
     const auto continues = continues_at_.find(s.id);
-    const bool ends_right = continues != continues_at_.end() ? continues->second == next
-                            : survivor != nullptr            ? survivor->bounds.next.value() <= next
-                                                             : !cleaned_;
+    const bool ends_right =
+        continues != continues_at_.end()
+            ? continues->second == next || (thinned_.contains(s.id) && continues->second < next)
+        : survivor != nullptr ? survivor->bounds.next.value() <= next
+                              : !cleaned_;
     if (!ends_right || (cleaned_ && has.from > has.trimmed_to)) return k_cleaned;
     const bool lowest_stays = survivor != nullptr &&
                               survivor->bounds.lowest.value() <= std::max(has.from, has.trimmed_to);
@@ -252,6 +281,8 @@ private:
   std::unordered_map<std::uint64_t, std::uint64_t> continues_at_;  // first offset after the point
   std::set<std::uint64_t> deleted_;                                // between the backups
   std::set<std::uint64_t> unlisted_;                               // in neither backup's list
+  std::set<std::uint64_t> thinned_;                                // with gaps between the backups
+  std::set<std::uint64_t> undecided_;  // deleted, with records that may be of a transaction
   std::vector<lost_events> lost_;
   bool cleaned_ = false;        // dead records may be missing between the backups
   unix_ms lost_until_ms_ = -1;  // and so may events up to this time
@@ -260,6 +291,26 @@ private:
 bool ends_after(const manifest& backup, const restore_point& point) {
   return backup.position > point.before_position.value_or(UINT64_MAX) ||
          backup.log_ms > point.time_ms.value_or(INT64_MAX);
+}
+
+/// Takes as much from the front of the run as can be one run of a restore command.
+proto::saved_run take_part(proto::saved_run& r, const range_set& hidden) {
+  if (const auto range = r.is_gap() ? std::nullopt : hidden.first_in(r);
+      range && range->first == r.offset) {
+    proto::saved_run gap = split_off(r, range->end - r.offset);
+    gap.bytes = {};
+    gap.sparse = true;
+    return gap;
+  }
+  // A skip takes positions, and a command may have no more of those than bytes.
+  if (r.is_gap() ||
+      (r.count <= r.bytes.size() && r.bytes.size() <= k_run_bytes_max && !hidden.first_in(r)))
+    return split_off(r, r.count);
+  proto::batch_reader reader(r.bytes.span());
+  byte_span record;
+  return split_off(r, reader.next(record)
+                          ? std::clamp<std::uint64_t>(reader.position() - 1, 1, r.count)
+                          : r.count);
 }
 
 /// Leaves out the rest of the topics that have unfinished partitions, and joins the others.
@@ -300,6 +351,12 @@ status add_to_plan(proto::backup_page& page, restore_plan& to) {
   std::ranges::move(page.defaults, std::back_inserter(to.cluster.defaults));
   to.cluster.streams_max = page.streams_max;
   to.cluster.last_stream_id = page.last_stream_id;
+  to.has_transactions |= page.has_transactions;
+  to.hidden.add(page.open);
+  to.hidden.add(page.aborted);
+  to.aborted.insert(to.aborted.end(), page.aborted.begin(), page.aborted.end());
+  for (const proto::compaction_mark& mark : page.marks)
+    to.compact_to[mark.stream] = std::max(to.compact_to[mark.stream], mark.compact_to);
   to.unsaved_consumers = consumer_count(page);
   if (page.runs.empty()) return status();
   const auto taken = to.consumers.take(page);
@@ -379,9 +436,8 @@ status read_planned(target& from, const restore_plan& plan, pacer& pace,
       auto& [next, end] = found->second;
       if (r.offset > next || r.offset + r.count <= next) continue;
       if (r.offset < next) split_off(r, next - r.offset);
-      while (r.count > 0 && next < end) {
-        auto part =
-            split_off(r, r.bytes.size() > k_run_bytes_max ? 1 : std::min(r.count, end - next));
+      for (auto wanted = split_off(r, std::min(r.count, end - next)); wanted.count > 0;) {
+        auto part = take_part(wanted, plan.hidden);
         next += part.count;
         if (auto taken = take(part); !taken) return taken;
       }

@@ -1,4 +1,5 @@
 // `cairn history`: the two decisions about the bucket that a cluster leaves to its operator.
+#include "apps/cairn/backup_link.hpp"
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/json_fields.hpp"
 #include "apps/cairn/numbers.hpp"
@@ -17,6 +18,28 @@ struct history_options {
   std::optional<std::uint64_t> unknown;
 };
 
+/// Adopted packs may have passed rounds of compaction whose newer records the cluster has lost.
+std::string compaction_note(const global_options& global) {
+  constexpr std::size_t k_names_max = 100;
+  std::vector<std::string> names;
+  std::size_t count = 0;
+  backup_link link(global, [](const std::string&) {});
+  auto cluster = link.connect();
+  if (cluster) cluster->bucket = bucket_use::none;
+  const auto take = [&](proto::backup_page& page) {
+    for (const proto::saved_stream& s : page.streams) {
+      if (s.settings.compact != 0 && ++count <= k_names_max) names.push_back(s.name);
+    }
+    return status();
+  };
+  if (!cluster || !cluster->list_streams("", take))
+    return "If writes were lost, compacted streams may lack keys.\n";
+  if (count == 0) return {};
+  return fmt::format("If writes were lost, {} may lack keys: '{}'{}\n",
+                     count_of(count, "compacted stream"), fmt::join(names, "', '"),
+                     count > k_names_max ? " and more." : ".");
+}
+
 int tell_takeover(const boost::json::object& history, const global_options& global) {
   if (const std::string foreign = net::text_of(history, "foreign"); !foreign.empty()) {
     print_error(fmt::format(
@@ -33,7 +56,7 @@ int tell_takeover(const boost::json::object& history, const global_options& glob
     text += fmt::format("The bucket has {}: see 'cairn history discard --help'.\n",
                         count_of(*unknown, "unknown pack"));
   }
-  if (!global.quiet) print_visibly(stdout, text);
+  if (!global.quiet) print_visibly(stdout, text + compaction_note(global));
   return exit_ok;
 }
 

@@ -1,6 +1,8 @@
 // A page of a backup, as it may come from a target, a node or POST /v1/restore. A page that decodes
 // survives a round trip, and its runs can be split without losing or gaining a byte.
 #include "apps/backup/backup.hpp"
+#include "apps/backup/gap_book.hpp"
+#include "proto/record_codec.hpp"
 
 extern "C" int backup_page_fuzz(const std::uint8_t* data, std::size_t size) {
   using namespace cairn;
@@ -23,6 +25,14 @@ extern "C" int backup_page_fuzz(const std::uint8_t* data, std::size_t size) {
                     kept.groups.size() == kafka.groups.size(),
                 "topics or groups are removed with the consumers");
   }
+  backup::gap_book book;
+  book.inherit(*page);
+  if (book.take_ended()) book.decided(*page);
+  proto::backup_page list;
+  book.complete(list);
+  CAIRN_CHECK(
+      std::ranges::all_of(list.aborted, [](const auto& one) { return one.first < one.end; }),
+      "an aborted range is empty");
   backup::stream_trail trail;
   for (proto::saved_run& rest : page->runs) {
     trail.follow(rest);
@@ -30,8 +40,13 @@ extern "C" int backup_page_fuzz(const std::uint8_t* data, std::size_t size) {
     const proto::saved_run whole = rest;
     const proto::saved_run front = backup::split_off(rest, whole.count / 2);
     CAIRN_CHECK(front.count + rest.count == whole.count &&
-                    front.bytes.size() + rest.bytes.size() == whole.bytes.size(),
+                    (whole.sparse || front.bytes.size() + rest.bytes.size() == whole.bytes.size()),
                 "the parts of a run do not add up");
+    if (const auto count = proto::count_records(whole.bytes.span());
+        whole.sparse && count && *count == whole.count) {
+      CAIRN_CHECK(spread_of(front).count + spread_of(rest).count == spread_of(whole).count,
+                  "a split at a skip loses records");
+    }
   }
   return 0;
 }

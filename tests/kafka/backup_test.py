@@ -1,6 +1,6 @@
 """Topics and groups in backups and restores, as Kafka clients see them."""
 
-from harness.kafka.clients import LIMIT_S, Rdkafka, numbered, results, wait_consumed
+from harness.kafka.clients import LIMIT_S, Rdkafka, confluent_kafka, numbered, results, wait_consumed
 
 import subprocess
 
@@ -8,8 +8,8 @@ import kafka
 from harness.kafka.brokers import ANY_PORT, SMALL
 from confluent_kafka.admin import ConfigResource, NewPartitions
 from harness.backups import BackupCase
-from harness.case import REPOSITORY, main, wait_until
-from harness.node import address_of
+from harness.case import REPOSITORY, long, main, wait_until
+from harness.node import address_of, cairn
 from harness.streams import path
 from kafka.structs import OffsetAndMetadata, TopicPartition
 
@@ -64,6 +64,60 @@ class Case(BackupCase):
                           for one in self.rd.read("orders", 2, partition=1)],
                          [(one["key"], one["value"], one["timestamp"], one.get("headers")) for one in RECORDS])
         self.assertEqual(self.admin().list_consumer_group_offsets(GROUP), OFFSETS)
+
+
+class Gaps(Case):
+    def write(self, api):
+        """Leaves a compacted stream, and an aborted and an open transaction before a plain record."""
+        api.call("PUT", path("table"), {"compact": True, "compact_within_ms": 1000}, 201)
+        for keys in ("aa", "b" + "a" * 100, "cca"):
+            records = [{"key": key, "value": 1} for key in keys]
+            api.call("POST", "/v1/append", {"appends": [{"stream": "table", "records": records}]}, 201)
+        self.rd.create("paid")
+        producer = confluent_kafka.Producer({"bootstrap.servers": self.bootstrap, "transactional.id": "t",
+                                             "transaction.timeout.ms": 900_000, "log_level": 0})
+        producer.list_topics("paid", LIMIT_S)
+        producer.init_transactions(LIMIT_S)
+        for aborts in (True, False):
+            producer.begin_transaction()
+            producer.produce("paid", b"1")
+            self.assertEqual(producer.flush(LIMIT_S), 0)
+            if aborts:
+                producer.abort_transaction(LIMIT_S)
+        api.append("paid", 2)
+        wait_until(lambda: api.get(path("table"))["compacted_offset"] == 106, LIMIT_S, "a round")
+        return producer
+
+    def assert_offsets(self, api, paid):
+        self.assertEqual([(one["stream"], one["offset"]) for one in api.log()],
+                         [("table", 2), ("table", 104), ("table", 105), *(("paid", offset) for offset in paid)])
+        self.assertTrue(api.get(path("table"))["settings"]["compact"])
+        api.get(path("paid", "/records/0"), 410)
+
+    def test_only_committed_and_latest_records_come_back(self):
+        producer = self.write(self.broker())
+        self.cairn("backup", self.target)
+        producer.commit_transaction(LIMIT_S)
+        self.cairn("backup", self.target)
+        self.cairn("backup", "verify", self.target, "--all")
+        self.assert_offsets(self.restored("--backup", 1), [2])
+        self.assert_offsets(self.restored(), [1, 2])
+        self.cluster("--max-cluster-version", "8")
+        self.assertIn("compaction may have removed", self.restore("--before-position", 5, code=1))
+        self.assertIn("needs cluster version 9", self.restore(code=1))
+
+    @long
+    def test_so_they_do_from_the_bucket_alone(self):
+        bucket = self.dir / "bucket"
+        self.write(self.broker("--history-target", str(bucket), "--history-after-ms", "1s"))
+        api = self.cluster()
+        wait_until(lambda: self.is_catalogued(bucket), 120, "a catalog with all packs")
+        self.assertIn(b"may lack keys", self.cairn("restore", "--history", bucket).stderr)
+        self.assert_offsets(api, [2])
+
+    def is_catalogued(self, bucket):
+        said = cairn("restore", "--history", bucket, "--dry-run", env=self.env).stderr
+        return b"would restore 109 records" in said and b"newer than the catalog" not in said
 
 
 class Restores(Case):

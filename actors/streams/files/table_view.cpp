@@ -72,6 +72,13 @@ status table_view::scan(std::size_t table, std::uint64_t position, std::uint64_t
                                   to);
 }
 
+status table_view::scan_rows(std::size_t table, std::uint64_t position, std::size_t count_max,
+                             std::vector<storage::run>& to) const {
+  if (table < pack_count_)
+    return after_use(table, cleaned(table)->scan_rows(position, count_max, to));
+  return tables_[own(table)].scan_rows(std::max(position, packs_end_), count_max, to);
+}
+
 status table_view::read(const storage::log_reader& log, std::size_t table,
                         std::span<const storage::run> runs, bool cached_only,
                         std::vector<shared_bytes>& to) const {

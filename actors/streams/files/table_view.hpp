@@ -37,6 +37,8 @@ public:
   [[nodiscard]] status scan(std::size_t table, std::uint64_t position, std::uint64_t time_ms,
                             std::size_t count_max, bool cached_only,
                             std::vector<storage::run>& to) const;
+  [[nodiscard]] status scan_rows(std::size_t table, std::uint64_t position, std::size_t count_max,
+                                 std::vector<storage::run>& to) const;
   [[nodiscard]] status read(const storage::log_reader& log, std::size_t table,
                             std::span<const storage::run> runs, bool cached_only,
                             std::vector<shared_bytes>& to) const;

@@ -1,9 +1,12 @@
 // Reads the pages of a backup (proto/backup_page.hpp): the list of streams, their consumers, and
 // their runs.
+#include "actors/state/compaction_table.hpp"
 #include "actors/state/kafka_backup.hpp"
 #include "actors/state/log_cursor_table.hpp"
 #include "actors/state/subscription_table.hpp"
+#include "actors/state/transaction_table.hpp"
 #include "actors/streams/read/run_search.hpp"
+#include "actors/streams/read/stream_list.hpp"
 #include "proto/saved_consumers.hpp"
 #include "storage/base/invalid.hpp"
 
@@ -63,6 +66,69 @@ proto::saved_stream row_of_stream(const stream_state& state, const stream_state:
   return row;
 }
 
+void save_open_ranges(const stream_state& state, std::string_view prefix, proto::backup_page& to) {
+  const transaction_table& transactions = state.transactions();
+  to.has_transactions = !transactions.all().empty();
+  for (const auto& [start, range] : transactions.open_ranges().all()) {
+    const stream_state::stream& s = *state.find(start.first);
+    if (s.name.starts_with(prefix))
+      to.open.push_back(
+          {s.id, start.second, range.end, transactions.first_open_position(s.id).value_or(0)});
+  }
+}
+
+/// The runs of a page, before their bytes are read. Use add() under the state's lock.
+class chosen_runs {
+public:
+  /// Returns how many bytes it has.
+  std::uint64_t add(const stream_state& state, const run& r, proto::backup_page& page) {
+    const bool is_event = r.stream == storage::k_event_stream;
+    const bool is_gap = r.is_gap() || state.transactions().aborted().contains(r.stream, r.offset);
+    const std::uint64_t purged = state.compaction().of(r.stream).purged_offset;
+    const bool lacks_records = is_gap || r.removed_bytes != 0 || r.offset < purged;
+    if (lacks_records && marked_.insert(r.stream).second) save_mark(state, r.stream, page);
+    page.runs.push_back({is_event ? r.previous : r.stream,
+                         r.offset + r.cut,
+                         is_event ? 0 : r.count - r.cut,
+                         r.position + r.cut,
+                         static_cast<unix_ms>(r.time_ms),
+                         {},
+                         lacks_records || state.compaction().may_have_gaps(r.stream)});
+    if (is_gap) return 0;
+    stored_.push_back(r);
+    places_.push_back({page.runs.size() - 1, purged, !is_event && state.find(r.stream) == nullptr});
+    return r.size;
+  }
+
+  [[nodiscard]] std::span<const run> stored() const { return stored_; }
+
+  /// `bytes` are those of stored().
+  void fill(std::span<shared_bytes> bytes, proto::backup_page& page) const {
+    for (std::size_t i = 0; i < bytes.size(); ++i) {
+      const place& at = places_[i];
+      proto::saved_run& r = page.runs[at.number];
+      r.bytes = std::move(bytes[i]);
+      if (at.is_deleted) r.sparse |= proto::spread_of(r).count != r.count;
+      if (r.offset >= at.purged_offset) continue;
+      const auto left =
+          proto::remove_records(r.bytes, [&](std::uint64_t n, const proto::record_view& record) {
+            return record.tombstone && record.key && r.offset + n < at.purged_offset;
+          });
+      if (left && *left == 0) r.bytes = {};
+    }
+  }
+
+private:
+  struct place {
+    std::size_t number = 0;  // in the page
+    std::uint64_t purged_offset = 0;
+    bool is_deleted = false;  // so the state no longer knows if its stream had gaps
+  };
+  std::vector<run> stored_;
+  std::vector<place> places_;
+  std::set<std::uint64_t> marked_;
+};
+
 class page_reader : run_search {
 public:
   page_reader(const read_source& source, read_outcome& out)
@@ -86,6 +152,7 @@ private:
     kafka_saver kafka;
     std::uint64_t id = query.from;
     std::vector<stream_view> views;
+    std::vector<std::uint64_t> bytes_max;  // a backup compares its size with what is stored
     const auto has_room = [&] {
       return bytes_ < proto::k_page_bytes && views.size() < proto::k_page_rows;
     };
@@ -105,10 +172,13 @@ private:
           if (!is_saved(*s, query.prefix)) continue;
           views.push_back(view_of(state, *s, tables));
           page.streams.push_back(row_of_stream(state, *s, views.back().info));
+          save_mark(state, id, page);
+          bytes_max.push_back(state.compaction().stored_bytes(id).value_or(UINT64_MAX));
           bytes_ += proto::saved_bytes(page.streams.back()) + kafka.add(state, *s);
         }
         page.next_id = id > page.last_stream_id ? 0 : id;
         page.cleaned_to = state.subscriptions().all().size() + state.log_cursors().all().size();
+        if (page.next_id == 0) save_open_ranges(state, query.prefix, page);
         if (page.next_id != 0 || asked.empty()) return;
         consumers =
             save_consumers(state, asked == proto::k_consumers_without_ranges ? nullptr : &*place);
@@ -120,15 +190,22 @@ private:
     if (consumers || !attached.empty())
       page.runs.push_back({.bytes = shared_bytes::from(std::move(attached))});
     if (auto found = find_all_lowest(views, query.bucket); !found) return found;
-    for (std::size_t i = 0; i < views.size(); ++i)
+    for (std::size_t i = 0; i < views.size(); ++i) {
       static_cast<stream_info&>(page.streams[i]) = std::move(views[i].info);
+      page.streams[i].bytes = std::min(page.streams[i].bytes, bytes_max[i]);
+    }
     return {};
   }
 
   // Includes dead runs that are still on disk, because a restore to an earlier time needs them.
   status save(const saved_runs_query& query, proto::backup_page& page) {
-    const auto [applied, held] = streams_.with_state(
-        [](const stream_state& state, const auto& now) { return std::pair(state.applied(), now); });
+    const auto [applied, held, round, is_stale] =
+        streams_.with_state([this](const stream_state& state, const auto& now) {
+          return std::tuple(state.applied(), now, state.compaction().finished_round(),
+                            streams_.is_stale(state));
+        });
+    if (is_stale)
+      return error{errc::unavailable, "this node is replacing its files; try another node"};
     page.begin = query.from;
     page.end = std::min(query.to, applied.next_position.value());
     const std::uint64_t from = std::max(page.begin, applied.dead_below.value());
@@ -141,20 +218,13 @@ private:
       return {};
     }
     page.end = tables.end_of(table, page.end);
-    if (auto found = scan_table(tables, table, from, 0, proto::k_page_rows); !found) return found;
-    if (runs_.size() == proto::k_page_rows) page.end = std::min(page.end, runs_.back().position);
-    std::vector<run> chosen;
-    for (std::size_t i = 0; i < runs_.size() && runs_[i].position < page.end;) {
-      streams_.with_state([&](const stream_state& state, const auto&) {
-        for (const auto end = std::min(i + k_look_rows, runs_.size()); i < end; ++i) {
-          if (bytes_ >= proto::k_page_bytes) page.end = std::min(page.end, runs_[i].position);
-          if (runs_[i].position >= page.end) return;
-          if (runs_[i].position < first && !liveness(state).of(runs_[i])) continue;
-          if (const auto* const s = state.find(runs_[i].stream);
-              s == nullptr || is_saved(*s, query.prefix))
-            bytes_ += chosen.emplace_back(runs_[i]).size;
-        }
-      });
+    chosen_runs chosen;
+    if (auto found = choose(tables, table, from, first, query.prefix, chosen, page); !found)
+      return found;
+    if (is_overtaken(tables.cleaned(table).get(), from, round)) {
+      page = {};
+      bytes_ = 0;
+      return save(query, page);
     }
     if (first > page.begin) page.cleaned_to = std::min(first, page.end);
     if (tables.cleaned(table)) page.cleaned_to = page.end;
@@ -163,15 +233,59 @@ private:
     page.time_ms =
         std::max<unix_ms>(first > page.begin ? applied.timestamp_ms : events_expired_ms(), 1);
     std::vector<shared_bytes> bytes;
-    const status read = tables.read(log_, table, chosen, false, bytes);
-    if (!read) out_.last_position = record_offset(chosen[bytes.size()].position);
-    for (std::size_t i = 0; i < bytes.size(); ++i) {
-      const record_frame f = frame_of(chosen[i]);
-      page.runs.push_back({f.record_count == 0 ? chosen[i].previous : chosen[i].stream,
-                           f.base_offset.value(), f.record_count, f.position.value(),
-                           f.timestamp_ms, std::move(bytes[i])});
-    }
+    const status read = tables.read(log_, table, chosen.stored(), false, bytes);
+    if (!read) out_.last_position = record_offset(chosen.stored()[bytes.size()].position);
+    chosen.fill(bytes, page);
     return read;
+  }
+
+  /// May lower the page's end. Dead runs below `first` are left out.
+  status choose(const table_view& tables, std::size_t table, std::uint64_t from,
+                std::uint64_t first, std::string_view prefix, chosen_runs& chosen,
+                proto::backup_page& page) {
+    runs_.clear();
+    out_.last_position = record_offset(from);
+    if (auto may = enter(tables, table, 0); !may) return may;
+    if (auto found = tables.scan_rows(table, from, proto::k_page_rows, runs_); !found) return found;
+    if (runs_.size() == proto::k_page_rows) page.end = std::min(page.end, runs_.back().position);
+    bool has_gaps = false;
+    const auto take = [&](std::span<const run> rows) {
+      for (; !rows.empty(); rows = rows.subspan(std::min(rows.size(), k_look_rows))) {
+        streams_.with_state([&](const stream_state& state, const auto&) {
+          has_gaps = state.compaction().any_may_have_gaps();
+          for (const run& r : rows.first(std::min(rows.size(), k_look_rows))) {
+            if (bytes_ >= proto::k_page_bytes) page.end = std::min(page.end, r.position);
+            if (r.first_position() >= page.end) continue;
+            if (r.position < first && !liveness(state).of(r).needs_row()) continue;
+            if (const auto* const s = state.find(r.stream); s == nullptr || is_saved(*s, prefix))
+              bytes_ += chosen.add(state, r, page);
+          }
+        });
+      }
+    };
+    take(runs_);
+    // A later gap row may begin in this page. The next page may come from a node without that row.
+    const auto file = has_gaps ? tables.cleaned(table) : nullptr;
+    std::vector<run> later;
+    for (const auto* rows = &runs_; file && rows->size() == proto::k_page_rows; rows = &later) {
+      const std::uint64_t next = rows->back().end_position();
+      if (table >= tables.pack_count() && next >= page.end + file->info.gap_span) break;
+      later.clear();
+      if (auto found = tables.scan_rows(table, next, proto::k_page_rows, later); !found)
+        return found;
+      take(later);
+    }
+    return {};
+  }
+
+  /// True if the state may have forgotten the abort of records in this file. Null: in the log.
+  [[nodiscard]] bool is_overtaken(const storage::run_file* file, std::uint64_t position,
+                                  std::uint64_t round) const {
+    return streams_.with_state([&](const stream_state& state, const auto& now) {
+      const table_view tables(*now);
+      return state.compaction().finished_round() != round &&
+             tables.cleaned(tables.number_of(position)).get() != file;
+    });
   }
 
   // One after the other, the searches in packs could take longer than those packs are kept.

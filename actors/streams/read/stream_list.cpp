@@ -1,6 +1,9 @@
 #include "actors/streams/read/stream_list.hpp"
 
+#include "actors/state/compaction_table.hpp"
+#include "actors/state/history_table.hpp"
 #include "actors/state/topic_table.hpp"
+#include "actors/state/transaction_table.hpp"
 #include "actors/streams/read/run_search.hpp"
 #include "proto/cairn/v1/kafka_backup.pb.h"
 #include "proto/saved_consumers.hpp"
@@ -8,6 +11,21 @@
 
 namespace cairn::actors {
 namespace {
+
+bool is_packed(const stream_state& state, std::optional<std::uint64_t> position) {
+  return position && *position < state.history().end();
+}
+
+/// Changes with the open transactions that packs may have records of. 0: there are none.
+std::uint64_t packed_open_version(const stream_state& state) {
+  std::uint64_t version = 0;
+  for (const auto& open : state.transactions().open()) {
+    if (!is_packed(state, open.first)) break;
+    const std::array<std::uint64_t, 2> facts{open.first, state.history().end()};
+    version = checksum64(byte_span(std::as_bytes(std::span(facts))), version);
+  }
+  return version;
+}
 
 void add_to_list(const stream_state& state, const stream_state::stream& s, stream_list_part& to,
                  v1::SavedKafka& kafka) {
@@ -20,6 +38,15 @@ void add_to_list(const stream_state& state, const stream_state::stream& s, strea
   row.name = s.name;
   row.settings = s.settings();
   row.created_ms = s.created_ms;
+  save_mark(state, s.id, to.page);
+  const transaction_ranges& aborted = state.transactions().aborted();
+  for (auto range = aborted.next(s.id); range; range = aborted.next(s.id, range->end))
+    to.page.aborted.push_back({s.id, range->first, range->end});
+  const transaction_ranges& open = state.transactions().open_ranges();
+  if (is_packed(state, state.transactions().first_open_position(s.id))) {
+    for (auto range = open.next(s.id); range; range = open.next(s.id, range->end))
+      to.page.open.push_back({s.id, range->first, range->end});
+  }
   if (const durable_info* const durable = s.durable.get()) row.durable = *durable;
   row.bounds = {record_offset(floor.offset),
                 record_offset(row.durable.closed ? s.next_offset : floor.offset)};
@@ -33,9 +60,15 @@ void add_to_list(const stream_state& state, const stream_state::stream& s, strea
 
 }  // namespace
 
+void save_mark(const stream_state& state, std::uint64_t stream_id, proto::backup_page& to) {
+  if (!state.compaction().may_have_gaps(stream_id)) return;
+  const compaction_offsets now = state.compaction().of(stream_id);
+  to.marks.push_back({stream_id, now.compact_to, now.compacted_offset, now.purged_offset});
+}
+
 std::uint64_t stream_list_version(const stream_state& state) {
   const std::array facts{state.last_stream_id(), state.streams_max(), state.rules(),
-                         state.removals(), state.revisions()};
+                         state.removals(),       state.revisions(),   packed_open_version(state)};
   return checksum64(byte_span(std::as_bytes(std::span(facts))));
 }
 

@@ -28,4 +28,7 @@ struct stream_list_part {
 [[nodiscard]] status decode_stream_list(std::string_view bytes,
                                         const std::function<status(stream_list_part&)>& take);
 
+/// Adds the stream's mark to the page, if it may have gaps.
+void save_mark(const stream_state& state, std::uint64_t stream_id, proto::backup_page& to);
+
 }  // namespace cairn::actors

@@ -10,6 +10,15 @@
 namespace cairn::net {
 namespace {
 
+bool is_restorable(const proto::saved_run& r) {
+  if (r.is_gap()) return r.offset + r.count <= k_setting_max;
+  const auto count = proto::count_records(r.bytes.span());
+  // A command takes no more positions than it has bytes.
+  if (!count || *count != r.count || r.count > r.bytes.size()) return false;
+  const std::uint64_t records = proto::spread_of(r).count;
+  return r.sparse ? records > 0 : records == r.count;
+}
+
 std::optional<problem> check_page(const proto::backup_page& page) {
   for (const auto& [prefix, settings] : page.defaults) {
     if (auto wrong = check_prefix(prefix)) return wrong;
@@ -28,7 +37,7 @@ std::optional<problem> check_page(const proto::backup_page& page) {
   }
   if (proto::has_attachment(page)) return std::nullopt;  // applying checks topics and offsets
   for (const proto::saved_run& r : page.runs) {
-    if (const auto count = proto::count_records(r.bytes.span()); !count || *count != r.count)
+    if (!is_restorable(r))
       return bad_argument(
           fmt::format("malformed records at offset {} of stream {}", r.offset, r.stream));
   }

@@ -1,0 +1,118 @@
+#include "apps/backup/gap_book.hpp"
+
+#include <utility>
+
+namespace cairn::backup {
+namespace {
+
+std::pair<std::uint64_t, std::uint64_t> start_of_range(const proto::saved_range& range) {
+  return {range.stream, range.first};
+}
+
+}  // namespace
+
+void range_set::add(proto::saved_range range) {
+  auto it = firsts_.lower_bound({range.stream, range.first});
+  for (; it != firsts_.end() && it->first.first == range.stream && it->second <= range.end;
+       it = firsts_.erase(it)) {
+    range.first = std::min(range.first, it->second);
+    range.end = std::max(range.end, it->first.second);
+  }
+  firsts_[{range.stream, range.end}] = range.first;
+}
+
+void range_set::add(std::span<const proto::saved_range> ranges) {
+  for (const proto::saved_range& range : ranges)
+    add(range);
+}
+
+std::optional<proto::saved_range> range_set::first_in(const proto::saved_run& r) const {
+  const auto it = firsts_.upper_bound({r.stream, r.offset});
+  const std::uint64_t end = r.offset + r.count;
+  if (r.count == 0 || it == firsts_.end() || it->first.first != r.stream || it->second >= end)
+    return std::nullopt;
+  return proto::saved_range{r.stream, std::max(it->second, r.offset),
+                            std::min(it->first.second, end)};
+}
+
+std::vector<proto::saved_range> range_set::all() const {
+  std::vector<proto::saved_range> ranges;
+  ranges.reserve(firsts_.size());
+  for (const auto& [key, first] : firsts_)
+    ranges.push_back({key.first, first, key.second});
+  return ranges;
+}
+
+void gap_book::inherit(const proto::backup_page& page) {
+  was_open_.insert(was_open_.end(), page.open.begin(), page.open.end());
+  aborted_.add(page.aborted);
+}
+
+void gap_book::begin_list() {
+  was_open_ = std::exchange(open_, {});
+  marks_.clear();
+}
+
+// With consumers, several pages end the list. The last one counts.
+void gap_book::listed(const proto::backup_page& page) {
+  open_ = page.open;
+  std::ranges::sort(open_, {}, start_of_range);
+  marks_.insert(marks_.end(), page.marks.begin(), page.marks.end());
+}
+
+std::optional<std::uint64_t> gap_book::take_ended() {
+  std::optional<std::uint64_t> from;
+  ended_ = {};
+  for (const proto::saved_range& range : std::exchange(was_open_, {})) {
+    if (std::ranges::binary_search(open_, start_of_range(range), {}, start_of_range)) continue;
+    ended_.add(range);
+    from = std::min(from.value_or(range.position), range.position);
+  }
+  return from;
+}
+
+// The cluster may have forgotten the abort, but not the gap. One from compaction is as good.
+void gap_book::decided(const proto::backup_page& page) {
+  copied(page);
+  for (proto::saved_run r : page.runs) {
+    if (!r.is_gap()) continue;
+    while (const auto range = ended_.first_in(r)) {
+      aborted_.add(*range);
+      r.count -= range->end - r.offset;
+      r.offset = range->end;
+    }
+  }
+}
+
+void gap_book::copied(const proto::backup_page& page) {
+  for (const proto::compaction_mark& mark : page.marks)
+    compact_to_[mark.stream] = std::max(compact_to_[mark.stream], mark.compact_to);
+}
+
+bool gap_book::lacks_deletions(const proto::compaction_mark& mark, std::uint64_t copied_to) {
+  std::uint64_t& clean_to = clean_to_[mark.stream];
+  if (copied_to == 0) clean_to = mark.compacted_offset;
+  return mark.purged_offset > std::max(copied_to, clean_to);
+}
+
+bool gap_book::lacks_keys(std::uint64_t stream, log_range listed) const {
+  const auto seen = compact_to_.find(stream);
+  if (seen == compact_to_.end() || seen->second <= listed.lowest.value()) return false;
+  const auto open = std::ranges::lower_bound(open_, stream, {}, &proto::saved_range::stream);
+  return seen->second >
+         (open != open_.end() && open->stream == stream ? open->first : listed.next.value());
+}
+
+bool gap_book::has_open_below(std::uint64_t position) const {
+  return std::ranges::any_of(open_,
+                             [position](const auto& one) { return one.position < position; });
+}
+
+void gap_book::complete(proto::backup_page& page) const {
+  page.open = open_;
+  page.aborted = aborted_.all();
+  for (const auto& [stream, compact_to] : compact_to_)
+    page.marks.push_back({stream, compact_to});
+}
+
+}  // namespace cairn::backup

@@ -1,0 +1,65 @@
+// What a chain of backups must know about compaction and transactions. Both change what copied
+// records mean. See docs/formats/backup.md.
+#pragma once
+
+#include "proto/backup_page.hpp"
+
+#include <map>
+#include <span>
+#include <unordered_map>
+
+namespace cairn::backup {
+
+/// Offsets of streams. Invariant: its ranges neither overlap nor touch. Pure.
+class range_set {
+public:
+  void add(proto::saved_range range);
+  void add(std::span<const proto::saved_range> ranges);
+  /// The first range that overlaps the run, cut to it.
+  [[nodiscard]] std::optional<proto::saved_range> first_in(const proto::saved_run& r) const;
+  [[nodiscard]] std::vector<proto::saved_range> all() const;
+
+private:
+  std::map<std::pair<std::uint64_t, std::uint64_t>, std::uint64_t> firsts_;  // by stream and end
+};
+
+/// Follows one backup. Pure.
+class gap_book {
+public:
+  /// A page of the previous backup's list.
+  void inherit(const proto::backup_page& page);
+  /// The previous backup's pieces are not used.
+  void start_over() { aborted_ = {}; }
+  /// Call it before the pages of each list.
+  void begin_list();
+  void listed(const proto::backup_page& page);
+
+  /// Where the records start that were open when they were copied, and have been decided since.
+  /// Pass the cluster's pages from there to decided().
+  [[nodiscard]] std::optional<std::uint64_t> take_ended();
+  void decided(const proto::backup_page& page);
+  /// Call it for each page that is copied.
+  void copied(const proto::backup_page& page);
+
+  /// True if the chain may have a value, and can no longer get the tombstone that deletes it.
+  /// `copied_to` is the stream's offset before the page that has the mark.
+  [[nodiscard]] bool lacks_deletions(const proto::compaction_mark& mark, std::uint64_t copied_to);
+  [[nodiscard]] const std::vector<proto::compaction_mark>& listed_marks() const { return marks_; }
+  /// True if a record that is missing was replaced by one that the list does not have as committed.
+  [[nodiscard]] bool lacks_keys(std::uint64_t stream, log_range listed) const;
+  [[nodiscard]] bool has_open_below(std::uint64_t position) const;
+  /// Adds to the last page of the list what a restore needs.
+  void complete(proto::backup_page& page) const;
+
+private:
+  std::vector<proto::saved_range> open_;  // at the end of the list; sorted
+  std::vector<proto::saved_range> was_open_;
+  range_set ended_;
+  range_set aborted_;                                  // pieces have their records
+  std::vector<proto::compaction_mark> marks_;          // of the list
+  std::map<std::uint64_t, std::uint64_t> compact_to_;  // the highest that a page has shown
+  // A tombstone below this offset had no older value when the chain began to copy the stream.
+  std::unordered_map<std::uint64_t, std::uint64_t> clean_to_;
+};
+
+}  // namespace cairn::backup
