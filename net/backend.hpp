@@ -75,6 +75,15 @@ struct erasure_description {
   std::vector<std::pair<std::string, std::string>> waits;  ///< nodes, each with the reason
 };
 
+/// See docs/compaction.md.
+struct compaction_description {
+  std::uint64_t round = 0;
+  std::uint64_t finished_round = 0;
+  std::uint64_t delay_ms = 0;
+  bool overdue = false;
+  std::vector<std::pair<std::string, std::string>> waits{};  ///< nodes, each with the reason
+};
+
 /// See docs/history.md.
 struct history_description {
   std::string target;
@@ -105,6 +114,7 @@ struct log_description {
   std::vector<replica_info> replicas;
   erasure_description erasure{};
   std::optional<history_description> history{};
+  compaction_description compaction{};
 };
 
 /// A membership change or a leadership transfer.

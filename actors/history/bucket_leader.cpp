@@ -59,7 +59,9 @@ maybe_command bucket_leader::lead(const history_facts& now, history_effects& out
   if (!command) command = step(now, out);
   if (maybe_command learnt = tenure_.take_command(); !command) command = std::move(learnt);
 
-  out.due_ns = std::min(out.due_ns, tenure_.due_ns());
+  node_.streams->rounds.set_packs_stalled(!tenure_.may_write() || compactor_.is_stalled() ||
+                                          (job_ && job_->failures > 0));
+  out.due_ns = std::min({out.due_ns, tenure_.due_ns(), compactor_.due_ns()});
   if (now.upload && !uploads_.is_due(now_ns())) out.due_ns = std::min(out.due_ns, uploads_.at_ns);
   return command;
 }
@@ -92,6 +94,14 @@ bool bucket_leader::must_yield(const own_job& job) const {
   return tenure_.is_current() && !tenure_.may_write() && !tenure_.has_taken_over();
 }
 
+// An upload must not bring back what a round has removed. Without objects, members take each round
+// as passed in the bucket. But a crowded disk may have no room for a round before its first upload.
+bool bucket_leader::files_are_behind(const history_facts& now) const {
+  const std::uint64_t first =
+      now.is_crowded ? std::max(now.finished_round, now.head.round()) : now.round;
+  return node_.streams->files_round() < (now.has_objects ? now.packs_round : first);
+}
+
 void bucket_leader::job_ended(const history_facts& now, history_effects& out) {
   CAIRN_CHECK(job_.has_value(), "no job has ended");
   const own_job job = *std::move(job_);
@@ -99,6 +109,8 @@ void bucket_leader::job_ended(const history_facts& now, history_effects& out) {
   if (!job.verified) return;
   if (now.head.catalog().token() == job.row.token()) return tenure_.wrote(now.head.catalog());
   if (now.head.last_commit() != job.row.job()) return;
+  if (job.kind != job_kind::adopt)
+    compactor_.committed(job.row, job.commit_before, job.kind == job_kind::compact);
   if (!tenure_.found().missing.empty()) tenure_.look_again();
   const std::string positions =
       fmt::format("positions {} to {}", job.row.begin(), job.row.end() - 1);
@@ -135,7 +147,7 @@ std::string bucket_leader::job_trouble() const {
   for (const backoff* const one : {&uploads_, &cataloguing_, &deleting_, &tidying_}) {
     if (!one->trouble.empty()) return one->trouble;
   }
-  return sweep_->trouble();
+  return compactor_.trouble().empty() ? sweep_->trouble() : compactor_.trouble();
 }
 
 // --- choosing a job ------------------------------------------------------------------------------
@@ -154,10 +166,12 @@ maybe_command bucket_leader::choose_job(const history_facts& now) {
   if (!tenure_.may_write()) return std::nullopt;
   // A sweep gets a step between two uploads, or a busy cluster would never erase.
   const bool uploads = now.upload && uploads_.is_due(now_ns()) && confirmer_.trouble().empty() &&
-                       !tenure_.needs_catalog() && node_.local_from() <= now.packs_end;
+                       !tenure_.needs_catalog() && node_.local_from() <= now.packs_end &&
+                       !files_are_behind(now);
   if (!uploads || !swept_last_) {
     swept_last_ = true;
     if (maybe_command swept = sweep(now)) return swept;
+    if (maybe_command compacted = compact(now)) return compacted;
   }
   if (!uploads) return tidy(now);
   swept_last_ = false;
@@ -190,6 +204,13 @@ maybe_command bucket_leader::mend_losses(const history_facts& now) {
   search_step searched = losses_.advance(missing, now.head);
   has_more_ |= searched.has_more;
   if (searched.job) return begin_job(now, job_kind::give_up, *searched.job);
+  return std::move(searched.report);
+}
+
+maybe_command bucket_leader::compact(const history_facts& now) {
+  search_step searched = compactor_.advance(now.head);
+  has_more_ |= searched.has_more;
+  if (searched.job) return begin_job(now, job_kind::compact, *searched.job);
   return std::move(searched.report);
 }
 
@@ -256,6 +277,8 @@ maybe_command bucket_leader::advance_job(const history_facts& now, own_job& job,
                                          history_effects& out) {
   if (job.verified) return job.commit;
   if (!job.commit) {
+    if (job.kind == job_kind::upload && files_are_behind(now)) return std::nullopt;
+    job.commit_before = now.head.last_commit();
     const std::uint64_t begun_ns = now_ns();
     if (const status built = build(now, job, out); !built) {
       ++job.failures;
@@ -332,6 +355,7 @@ status bucket_leader::add_packs(const history_facts& now, const own_job& job, re
     if (pack->end() <= now.dead_below.value()) continue;
     live_scan scan = node_.scan_of(*pack);
     if (adopts) scan.keep_only([&lost](const storage::run& r) { return take_place_in(lost, r); });
+    if (job.kind == job_kind::compact) compactor_.filter(scan);
     status added = to.add(scan, k_pack_step_bytes);
     // The other cluster may have deleted it after its last catalog.
     if (!added && (!adopts || added.code() != errc::not_found)) return added;
@@ -340,7 +364,8 @@ status bucket_leader::add_packs(const history_facts& now, const own_job& job, re
 }
 
 void bucket_leader::upload_failed(const history_facts& now, own_job& job, const error& why) {
-  const bool rewrites = job.kind == job_kind::tidy || job.kind == job_kind::sweep;
+  const bool rewrites =
+      job.kind == job_kind::tidy || job.kind == job_kind::sweep || job.kind == job_kind::compact;
   const int attempts_max =
       rewrites || why.code == errc::disk_full ? k_rewrite_attempts_max : k_upload_attempts_max;
   const bool retries =
@@ -367,6 +392,8 @@ void bucket_leader::abandon(const own_job& job, const error& why) {
     adopted_to_ = job.row.end();  // it stays a lost pack
   } else if (job.kind == job_kind::sweep) {
     sweep_->skip(job.row.end(), why);
+  } else if (job.kind == job_kind::compact) {
+    compactor_.failed(why);
   } else if (job.row.spared()) {  // the packs after it may need no PUT
     tidying_.trouble = "cannot rewrite an expired pack: " + why.detail;
     tidy_from_ = job.row.end();

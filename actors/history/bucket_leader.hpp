@@ -4,6 +4,7 @@
 
 #include "actors/history/catalog_writer.hpp"
 #include "actors/history/loss_watch.hpp"
+#include "actors/history/pack_compactor.hpp"
 #include "actors/history/pack_confirmer.hpp"
 #include "actors/history/pack_sweep.hpp"
 #include "actors/streams/live/rewriter.hpp"
@@ -20,6 +21,10 @@ struct history_facts {
   cluster_settings settings;
   pack_limits pack;
   bool has_expired_packs = false;
+  bool has_objects = false;
+  std::uint64_t round = 0;  ///< of compaction
+  std::uint64_t finished_round = 0;
+  std::uint64_t packs_round = 0;    ///< see round_of_packs()
   std::optional<pack_span> upload;  ///< the positions that are due
   bool is_crowded = false;          ///< the disk needs the room
 
@@ -64,6 +69,7 @@ private:
     adopt,    // a lost pack, from the packs of a foreign catalog
     tidy,     // see choose_packs()
     sweep,    // a pack without its dead records
+    compact,  // likewise, for a round of compaction
     expire,   // no object for packs whose positions are all dead
     give_up,  // no object for lost packs that no stream needs
   };
@@ -75,6 +81,7 @@ private:
     maybe_command commit{};
     std::string bytes{};
     std::uint64_t build_ns = 0;
+    std::uint64_t commit_before = 0;  // HistoryRow.last_commit when it was built
     int failures = 0;
     bool verified = false;
   };
@@ -82,11 +89,13 @@ private:
   [[nodiscard]] maybe_command step(const history_facts& now, history_effects& out);
   void job_ended(const history_facts& now, history_effects& out);
   [[nodiscard]] bool must_yield(const own_job& job) const;
+  [[nodiscard]] bool files_are_behind(const history_facts& now) const;
   void warn_of_versions(const history_facts& now, history_effects& out);
 
   [[nodiscard]] maybe_command choose_job(const history_facts& now);
   [[nodiscard]] maybe_command finish_takeover(const history_facts& now);
   [[nodiscard]] maybe_command mend_losses(const history_facts& now);
+  [[nodiscard]] maybe_command compact(const history_facts& now);
   [[nodiscard]] maybe_command sweep(const history_facts& now);
   [[nodiscard]] bool has_no_other_packs();
   [[nodiscard]] maybe_command tidy(const history_facts& now);
@@ -107,6 +116,7 @@ private:
   bucket_tenure tenure_{node_};
   catalog_writer catalogs_{node_, tenure_};
   loss_watch losses_{node_};
+  pack_compactor compactor_{node_};
   cluster_settings settings_ = node_.streams->settings();
   std::optional<pack_sweep> sweep_{std::in_place, node_, settings_};  // with settings_; never empty
 

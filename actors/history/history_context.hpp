@@ -26,6 +26,7 @@ struct history_context {
   std::shared_ptr<applied_streams> streams;  ///< a stream_store has loaded them
   std::shared_ptr<const storage::log_reader> log;
   owned_bucket bucket;
+  std::uint64_t key_table_bytes = history_config{}.key_table_bytes;
   std::shared_ptr<pack_reader> packs = streams->tables()->history->reader;
 
   auto with_state(auto look) const {

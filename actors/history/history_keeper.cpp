@@ -1,6 +1,7 @@
 #include "actors/history/history_keeper.hpp"
 
 #include "actors/replica/log_store.hpp"
+#include "actors/state/compaction_table.hpp"
 
 namespace cairn::actors {
 namespace {
@@ -23,7 +24,11 @@ history_keeper::history_keeper(storage::env& env, history_keeper_config config,
                                std::shared_ptr<applied_streams> streams,
                                std::shared_ptr<const storage::log_reader> log)
     : config_(std::move(config)),
-      node_{env, streams, std::move(log), {config_.history.target, config_.cluster_id, *streams}} {}
+      node_{env,
+            streams,
+            std::move(log),
+            {config_.history.target, config_.cluster_id, *streams},
+            config_.history.key_table_bytes} {}
 
 void history_keeper::set_leading(bool leads) {
   if (!leads) leader_.reset();
@@ -69,6 +74,7 @@ history_effects history_keeper::work() {
   // A follower also counts the work that it expects of the leader.
   const bool expects_job =
       now.upload || now.has_expired_packs || now.head.open_token() != 0 || now.head.takes_over() ||
+      now.packs_round < now.round ||
       (now.has_catalogs() && now.head.last_commit() >= now.head.catalog().job());
   if (out.status.trouble.empty() && !has_more && !expects_job && may_submit && !command &&
       node_.streams->confirmed_to().value() >= now.packs_end)
@@ -105,6 +111,10 @@ history_facts history_keeper::look() const {
     now.rules = state.rules();
     const pack_row oldest = state.history().object_after(0);
     now.has_expired_packs = oldest && oldest->end() <= now.dead_below.value();
+    now.round = state.compaction().round();
+    now.finished_round = state.compaction().finished_round();
+    now.packs_round = round_of_packs(state);
+    now.has_objects = oldest != nullptr;
   });
   return now;
 }

@@ -1,5 +1,6 @@
 #include "actors/history/pack_sweep.hpp"
 
+#include "actors/state/compaction_table.hpp"
 #include "actors/streams/upkeep/budget.hpp"
 
 namespace cairn::actors {
@@ -76,7 +77,8 @@ bool pack_sweep::begin_if_due(unix_ms wall_ms, std::uint64_t now_ns) {
     }
     round_ = round{{at.entry.index, at.next_position, std::max<unix_ms>(wall_ms, 0)},
                    history.head().last_job(),
-                   now_ns};
+                   now_ns,
+                   erases_ ? state.compaction().round() : 0};
     schedule_.begin(now_ns);
     std::erase_if(settled_, [&](const auto& known) { return known.second != state.removals(); });
   });
@@ -86,6 +88,11 @@ bool pack_sweep::begin_if_due(unix_ms wall_ms, std::uint64_t now_ns) {
 search_step pack_sweep::advance(unix_ms wall_ms, std::uint64_t now_ns) {
   if (!round_ && !begin_if_due(wall_ms, now_ns)) return {};
   CAIRN_CHECK(round_.has_value(), "no sweep is running");
+  if (round_->compaction != 0) {
+    if (node_.with_state(round_of_packs) < round_->compaction) return {};
+    round_->compaction = 0;
+    round_->last_job = node_.history(&history_table::head).last_job();
+  }
   for (round& now = *round_;;) {
     const auto [pack, removals, waits] = node_.with_state([&](const stream_state& state) {
       return std::tuple(state.history().object_after(now.next), state.removals(),

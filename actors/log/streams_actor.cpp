@@ -103,7 +103,7 @@ void streams_actor_state::drive() {
   }
   if (config_.admission->disk_full() && leader_ != config_.self) store_->make_room(leader_);
   stream_effects out = store_->work();
-  config_.admission->stream_counts.set(store_->counts());
+  publish_counts();
   for (const stream_event& event : out.events)
     report(event);
   for (auto& [to, parts] : out.messages)
@@ -127,6 +127,22 @@ void streams_actor_state::drive() {
   alarm_ns_ = out.due_ns;
   const std::uint64_t pause_ns = out.due_ns - std::min(out.due_ns, config_.env->monotonic_ns());
   self_->delayed_send(self_, std::chrono::nanoseconds(pause_ns), caf::tick_atom_v, out.due_ns);
+}
+
+void streams_actor_state::publish_counts() {
+  stream_store_counts counts = store_->counts();
+  const bool was_overdue = config_.admission->stream_counts.get()->compaction.is_overdue;
+  for (round_wait& wait : counts.compaction.waits) {
+    wait.name = peers_.name_of(wait.node);
+    if (was_overdue || !counts.compaction.is_overdue) continue;
+    events_.warning(event_kind::segment)
+        .field("what", "delayed")
+        .say(
+            "compaction is overdue: {} {}. If it is down, start it or remove it. Until then, "
+            "tombstones and aborted ranges pile up, and transactions may be refused.",
+            wait.name, wait.reason);
+  }
+  config_.admission->stream_counts.set(std::move(counts));
 }
 
 // Writes and trims may still wait in the LogActor's mailbox. It answers after them.

@@ -39,6 +39,7 @@ private:
   caf::result<repair_result> repair(const await_repair& request);
   void receive(const peer_envelope& envelope);
   void drive();
+  void publish_counts();
   void tell_idle(log_index applied, bool log_is_flushed);
   void report(const stream_event& event) const;
   [[nodiscard]] std::string state_line() const;

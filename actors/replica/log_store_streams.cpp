@@ -40,6 +40,7 @@ result<stream_boot> log_store::load_streams(std::uint64_t scrub_interval_ns) {
       streams_, reader_);
   if (auto loaded = load_checkpoint(*boot.store); !loaded) return loaded.error();
 
+  const bool rebuilds = boot.store->applied() == log_index{};
   std::vector<append_outcome> outcomes;
   for (log_index next = streams_->summary().applied.entry.index.next();
        next < log_->next_index();) {
@@ -55,6 +56,8 @@ result<stream_boot> log_store::load_streams(std::uint64_t scrub_interval_ns) {
         return error{applied.code(),
                      fmt::format("{}: {}", config_.directory, applied.error().detail)};
       }
+      if (auto passed = rebuilds ? boot.store->pass_round() : status(); !passed)
+        return passed.error();
     }
     next = entries->back().index.next();
     if (!streams_->checkpoint_due()) continue;

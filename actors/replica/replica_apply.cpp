@@ -28,6 +28,7 @@ void replica::follow_flags() {
 
 void replica::apply_visible() {
   const std::uint64_t settings_changes = streams_->settings_changes();
+  const std::uint64_t round_changes = streams_->round_changes();
   follow_flags();
   const bool was_due = streams_->checkpoint_due();
   for (; !unapplied_.empty() && (unapplied_.front().index <= visible_ || planted(54));
@@ -56,6 +57,7 @@ void replica::apply_visible() {
   }
   if (!was_due && streams_->checkpoint_due()) out_.checkpoint_due = true;
   if (settings_changes != streams_->settings_changes()) out_.checkpoint_due = true;
+  if (round_changes != streams_->round_changes()) out_.checkpoint_due = true;
 }
 
 void replica::release_early() {

@@ -141,6 +141,12 @@ bool history_table::apply_with_catalogs(const v1::HistoryCommand& c, const place
       found.clear_unknown();
       return true;
     }
+    case v1::HistoryCommand::kCompacted:
+      if (at.rules < proto::k_cluster_version_gaps || head_.open_token() != 0 ||
+          c.compacted().last_job() != head_.last_job())
+        return false;
+      head_.set_round(std::max(head_.round(), c.compacted().round()));
+      return true;
     case v1::HistoryCommand::kNoHoles:
       if (c.no_holes().last_repair() != head_.last_repair()) return false;
       head_.set_may_have_holes(false);

@@ -19,6 +19,7 @@ struct history_config {
   std::uint64_t upload_after_ms = 86'400'000;
   std::uint64_t cache_bytes = 1024 * k_mib_bytes;
   std::uint64_t table_memory_bytes = 64 * k_mib_bytes;  ///< for the run tables of older records
+  std::uint64_t key_table_bytes = 64 * k_mib_bytes;     ///< for a round of compaction
 };
 
 /// The bucket as one node sees it.

@@ -72,6 +72,20 @@ struct erasure_status {
   std::vector<erasure_wait> waits;  ///< the members that have not passed the last applied entry
 };
 
+struct round_wait {
+  raft::node_id node;
+  std::string reason;  ///< as in erasure_wait
+  std::string name{};  ///< the node's; the stream_store does not know it
+};
+
+struct compaction_status {
+  std::uint64_t round = 0;  ///< the last that has begun
+  std::uint64_t finished = 0;
+  std::uint64_t delay_ms = 0;       ///< how long this node has waited for `finished` to rise
+  bool is_overdue = false;          ///< an operator should act
+  std::vector<round_wait> waits{};  ///< the members that hold it up
+};
+
 struct stream_store_counts {
   std::uint64_t state_bytes = 0;
   std::uint64_t table_bytes = 0;  ///< run files and cleaned segments
@@ -79,6 +93,7 @@ struct stream_store_counts {
   std::uint64_t saved_bytes = 0;  ///< by compressing records
   std::uint64_t damaged_files = 0;
   erasure_status erasure;
+  compaction_status compaction;
   history_counts history;
   std::string unready;  ///< why this node is not a whole copy; empty: it is
   // Since the start.

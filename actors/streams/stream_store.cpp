@@ -33,6 +33,7 @@ status stream_store::load(const std::function<bool(raft::log_position, bool)>& f
   files_.resume(*found);
   scrubber_.after_read(found->intact);
   eraser_.resume();
+  cleaner_.resume();
   CAIRN_CHECK(store_.streams->replace(std::move(found->state), tables),
               "entries were applied before the checkpoint was loaded");
   disk.remove_others(files_.content());
@@ -50,6 +51,14 @@ status stream_store::save() {
   if (store_.writable && store_.applied().entry != files_.saved().entry) catch_up_.drop_overtaken();
   if (auto saved = checkpoints_.save(); !saved) return saved;
   return store_.now_ns() < scrubber_.copies_due_ns() ? status() : scrubber_.keep_second_copies();
+}
+
+status stream_store::pass_round() {
+  while (compactor_.due_ns() == 0) {
+    if (auto stepped = compactor_.step(); !stepped) return stepped.error();
+    if (files_.is_committed()) files_.remove_obsolete();
+  }
+  return {};
 }
 
 stream_effects stream_store::work() {
@@ -70,6 +79,7 @@ stream_effects stream_store::work() {
   if (store_.writable && files_.is_committed()) release();
   packs_.follow();
   if (store_.writable) eraser_.report(packs_.erased(), last.copying);
+  if (store_.writable) compactor_.report(packs_.round(), last.copying);
 
   stream_effects out = std::exchange(store_.out, {});
   const std::uint64_t cleaned = files_.changes().cleaned;
@@ -94,6 +104,7 @@ upkeep_facts stream_store::facts() const {
   now[job::second_copies] = scrubber_.copies_due_ns();
   if (makes_room) now[job::make_room] = 0;
   if (store_.streams->confirmed_to().value() > files_.content().local_from) now[job::let_go] = 0;
+  now[job::compact] = compactor_.due_ns();
   now[job::erase] = eraser_.due_ns();
   now[job::clean] = cleaner_.due_ns();
   now[job::scrub] = scrubber_.scrub_due_ns();
@@ -143,6 +154,8 @@ result<pace> stream_store::run(upkeep_job job, const upkeep_facts& now) {
     case upkeep_job::let_go:
       done = let_go_of_uploaded();
       break;
+    case upkeep_job::compact:
+      return compactor_.step();
     case upkeep_job::erase:
       catch_up_.drop_overtaken();
       return eraser_.step();
@@ -204,7 +217,8 @@ bool stream_store::is_idle() const {
   const std::uint64_t copies_ns = now[upkeep_job::second_copies];
   if (copies_ns == 0 || (copies_ns != k_never_ns && !store_.space().is_short)) return false;
   return !files_.has_obsolete() && !store_.is_stale() &&
-         store_.settings == store_.streams->settings() && eraser_.is_idle() && cleaner_.is_idle();
+         store_.settings == store_.streams->settings() && compactor_.is_idle() &&
+         eraser_.is_idle() && cleaner_.is_idle();
 }
 
 copy_receiver* stream_store::running_copy() {
@@ -231,13 +245,19 @@ status stream_store::receive(raft::node_id from, peer_kind kind, const shared_by
   if (kind != peer_kind::copy) {
     const auto answer = wire::decode_copy_answer(head, body);
     if (!answer) return answer.error();
+    const std::uint64_t changes = files_.changes().tables;
     if (copy_receiver* const copy = running_copy()) copy->receive(from, *answer);
+    if (changes != files_.changes().tables) compactor_.start_over();
     return {};
   }
   const auto request = wire::decode_copy_request(head, body);
   if (!request) return request.error();
   if (const auto& report = request->erasure) {
     eraser_.hear(from, *report);
+    return {};
+  }
+  if (const auto& report = request->compaction) {
+    compactor_.ledger.hear(from, *report, store_.now_ns());
     return {};
   }
   if (!request->sizes) cleaner_.log_hold.asked(store_.now_ns());
@@ -273,6 +293,7 @@ stream_store_counts stream_store::counts() const {
   counts.unready = why_unready();
   counts.erasure = eraser_.ledger.status();
   counts.erasure.erased_to = eraser_.durably_erased_to();
+  counts.compaction = compactor_.ledger.status();
   counts.state_bytes = files_.state_bytes();
   for (const auto& table : files_.tables()) {
     counts.table_bytes += table->info.file_bytes;

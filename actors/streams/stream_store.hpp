@@ -8,6 +8,7 @@
 
 #include "actors/streams/copy/catch_up_copy.hpp"
 #include "actors/streams/copy/repair_copy.hpp"
+#include "actors/streams/upkeep/compactor.hpp"
 #include "actors/streams/upkeep/eraser.hpp"
 #include "actors/streams/upkeep/planner.hpp"
 
@@ -30,6 +31,9 @@ public:
   /// Writes a checkpoint if anything has changed; durable on return. disk_full: try again later.
   /// io_error: the node must stop.
   [[nodiscard]] status save();
+  /// Call it after each entry while the whole log is applied again. It passes a new round of
+  /// compaction at once, before later entries forget what was aborted. io_error: as above.
+  [[nodiscard]] status pass_round();
 
   /// Does the work that is due, up to about one segment's worth.
   [[nodiscard]] stream_effects work();
@@ -39,8 +43,9 @@ public:
 
   /// The other members.
   void set_peers(std::vector<raft::node_id> peers) { store_.peers = std::move(peers); }
-  /// For erasure, see erasure_ledger.
+  /// See erasure_ledger and round_ledger.
   void set_members(raft::node_id self, std::vector<raft::node_id> members) {
+    compactor_.ledger.set_members(self, members);
     eraser_.ledger.set_members(self, std::move(members));
   }
   /// Starts a copy. Replaces an earlier request, but keeps the records already copied. If the copy
@@ -90,6 +95,7 @@ private:
   checkpointer checkpoints_{store_, scrubber_, meter_};
   cleaner cleaner_{store_, scrubber_, meter_};
   eraser eraser_{store_, scrubber_, meter_, checkpoints_, cleaner_};
+  compactor compactor_{store_, scrubber_, checkpoints_, cleaner_};
   pack_follower packs_{store_};
   repair_copy repair_{store_, packs_, scrubber_};
   room_copy room_{store_, packs_};

@@ -22,6 +22,15 @@ struct erasure_report {
   bool operator==(const erasure_report&) const = default;
 };
 
+/// See actors/streams/upkeep/round_ledger.hpp.
+struct round_report {
+  std::uint64_t passed = 0;  ///< by the sender's files, and by the packs that its readers see
+  std::string activity{};    ///< why it is no further; follows its name
+  bool works = false;        ///< on its files, and gets ahead
+
+  bool operator==(const round_report&) const = default;
+};
+
 /// Asks for the next piece: of the checkpoint at entry `state` from byte `from` on, or, if `state`
 /// is 0, of the live runs in the positions [from, end).
 struct copy_request {
@@ -30,7 +39,8 @@ struct copy_request {
   std::uint64_t from = 0;
   std::uint64_t end = 0;
   bool sizes = false;  ///< asks only how large the runs are; cluster version 2 ignores it
-  std::optional<erasure_report> erasure{};  ///< if set, nothing is asked for
+  std::optional<erasure_report> erasure{};   ///< if set, nothing is asked for
+  std::optional<round_report> compaction{};  ///< likewise
 };
 
 struct copy_answer {

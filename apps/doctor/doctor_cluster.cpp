@@ -267,13 +267,25 @@ void check_history(const scrape& of, net::log_client& node, std::vector<finding>
   }
 }
 
-/// What the leader's last listing of the bucket has found. All members know it from the log.
-void check_packs(net::log_client& client, std::vector<finding>& into) {
+void check_compaction(json::object rounds, std::vector<finding>& into) {
+  const double delay_s = static_cast<double>(number_of(rounds, "delay_ms").value_or(0)) / 1000;
+  for (const auto& wait : objects_in(rounds, "waits_for")) {
+    into.push_back(
+        {"compaction", rounds["overdue"] == true ? weight::bad : weight::note,
+         fmt::format("Compaction has waited for {}: {} {}.", seconds_text(delay_s),
+                     text_in(wait, "node"), text_in(wait, "reason")),
+         "If that member is down, start it or remove it. See /usr/share/doc/cairn/compaction.md."});
+  }
+}
+
+/// What compaction waits for, and what the leader's last listing of the bucket has found.
+void check_upkeep(net::log_client& client, std::vector<finding>& into) {
   const auto log = get_object(client, "/v1/log");
   if (!log) {
     into.push_back({"unchecked", weight::bad, "Cannot check the log: " + log.error().detail + '.'});
     return;
   }
+  check_compaction(net::object_of(*log, "compaction"), into);
   json::object history = net::object_of(*log, "history");
   if (history["taking_over"] == true)
     into.push_back({"packs", weight::note, "A takeover of the bucket is running."});
@@ -434,7 +446,7 @@ status check_cluster(net::log_client& client, const net::client_options& options
       number_of(*cluster, "cluster_version") >= proto::k_cluster_version_settings;
   if (has_settings) {
     check_settings(client, into);
-    check_packs(client, into);
+    check_upkeep(client, into);
   }
   compare_flags(facts, has_settings, into);
   check_links(facts, into);

@@ -66,6 +66,14 @@ net::erasure_description erasure_of(const actors::erasure_status& status,
   return erasure;
 }
 
+net::compaction_description compaction_of(const actors::compaction_status& status) {
+  net::compaction_description all{status.round, status.finished, status.delay_ms,
+                                  status.is_overdue};
+  for (const actors::round_wait& wait : status.waits)
+    all.waits.emplace_back(wait.name, wait.reason);
+  return all;
+}
+
 std::optional<net::history_description> history_of(const node_actors& node,
                                                    const actors::history_counts& counts) {
   const auto& target = node.config().log.history.target;
@@ -119,12 +127,12 @@ request_id actor_port::describe_log(net::completion<net::log_description> done) 
     const auto answer = [this, done, group](const actors::log_report& log) {
       const auto cluster = backend_.actors().cluster_view()->get();
       const auto counts = backend_.actors().admission()->stream_counts.get();
-      done(net::log_description{log.streams.streams, log.streams.streams_max, log.range,
-                                log.size_bytes, group.lead.term, backend_.leader(), log.segments,
-                                replicas_of(group, *cluster, backend_.node_id()),
-                                erasure_of(counts->erasure, *cluster, backend_.node_id(),
-                                           log.range.next, log.streams.settings.erase_within_ms),
-                                history_of(backend_.actors(), counts->history)});
+      done(net::log_description{
+          log.streams.streams, log.streams.streams_max, log.range, log.size_bytes, group.lead.term,
+          backend_.leader(), log.segments, replicas_of(group, *cluster, backend_.node_id()),
+          erasure_of(counts->erasure, *cluster, backend_.node_id(), log.range.next,
+                     log.streams.settings.erase_within_ms),
+          history_of(backend_.actors(), counts->history), compaction_of(counts->compaction)});
     };
     ask(backend_.actors().writer(), caf::make_message(actors::ask_log{}), id,
         on_response<actors::log_report>(done, answer));

@@ -109,6 +109,21 @@ void collect_streams(const node_metric_sources& from, singles& log) {
               files->copied_bytes);
 }
 
+void collect_compaction(const node_metric_sources& from, metric_families& to) {
+  const actors::compaction_status now = from.admission->stream_counts.get()->compaction;
+  singles log{to, {{"log", from.log}}};
+  log.gauge("cairn_compaction_round", "The last round of compaction that has begun", now.round);
+  log.gauge("cairn_compaction_finished_round",
+            "The last round that all members and packs have passed", now.finished);
+  log.gauge("cairn_compaction_delay_seconds", "How long this node has waited for a round to finish",
+            static_cast<double>(now.delay_ms) / 1e3);
+  const auto overdue =
+      per_peer(from, to, "cairn_compaction_overdue",
+               "Only for members that hold up a round; 1 if an operator should act");
+  for (const actors::round_wait& wait : now.waits)
+    overdue(wait.name, now.is_overdue ? 1 : 0);
+}
+
 void collect_history(const node_metric_sources& from, singles& log) {
   const actors::history_counts counts = from.admission->stream_counts.get()->history;
   const auto uploads =
@@ -184,6 +199,7 @@ void collect_log(const node_metric_sources& from, metric_families& to) {
   log.gauge("cairn_log_damaged_entries", "Damaged entries that are not repaired yet",
             admission.damaged_entries.load());
   collect_streams(from, log);
+  collect_compaction(from, to);
   collect_history(from, log);
   collect_settings(from, to);
   log.gauge("cairn_log_size_bytes", "Size of the log on disk", admission.size_bytes.load());

@@ -178,6 +178,17 @@ record_offset log_reader::active_offset() const {
   return list->empty() ? record_offset{} : list->back()->header.base_offset;
 }
 
+std::uint64_t log_reader::bytes_around(record_offset begin, record_offset end) const {
+  const auto list = shared_->segments();
+  std::uint64_t bytes = 0;
+  for (const auto& part : *list) {
+    if (part->header.base_offset >= end) break;
+    if (part->header.base_offset <= begin) bytes = 0;
+    bytes += part->end_bytes.load(std::memory_order_relaxed);
+  }
+  return bytes;
+}
+
 std::uint64_t log_reader::active_bytes() const {
   const auto list = shared_->segments();
   return list->empty() ? 0 : list->back()->end_bytes.load(std::memory_order_relaxed);

@@ -49,6 +49,8 @@ public:
   [[nodiscard]] record_offset end_offset() const;
   /// The size of the segment that takes writes, including entries that are not published.
   [[nodiscard]] std::uint64_t active_bytes() const;
+  /// The size of the segments that have any of the positions [begin, end).
+  [[nodiscard]] std::uint64_t bytes_around(record_offset begin, record_offset end) const;
   /// The first entry of the last segment that begins at or before `offset`; 0 if none does. The
   /// segments before it are sealed, and have no records from `offset` on.
   [[nodiscard]] log_index segment_start(record_offset offset) const;

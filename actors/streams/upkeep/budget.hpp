@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <utility>
 
 namespace cairn::actors {
 
@@ -21,6 +22,21 @@ enum class pace : std::uint8_t {
 [[nodiscard]] constexpr std::uint64_t rest_after(pace step, std::uint64_t took_ns) {
   return static_cast<std::uint64_t>(step) * took_ns;
 }
+
+/// Paces work that keeps a core busy, and that someone waits for: it rests only for appends.
+class load_gauge {
+public:
+  /// Takes the index of the last applied entry. The log is busy from 100 entries a second.
+  [[nodiscard]] pace pace_at(std::uint64_t entry, std::uint64_t now_ns) {
+    const std::uint64_t entries = entry - std::exchange(entry_, entry);
+    return entries > (now_ns - std::exchange(at_ns_, now_ns)) / 10'000'000 ? pace::compress
+                                                                           : pace::none;
+  }
+
+private:
+  std::uint64_t entry_ = 0;
+  std::uint64_t at_ns_ = 0;
+};
 
 /// Keeps files below 1 / (1 - 0.3) = 1.43 times their live records.
 [[nodiscard]] constexpr bool worth_rewriting(std::uint64_t dead_bytes, std::uint64_t all_bytes) {

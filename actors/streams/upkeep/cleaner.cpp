@@ -1,5 +1,6 @@
 #include "actors/streams/upkeep/cleaner.hpp"
 
+#include "actors/streams/live/dead_search.hpp"
 #include "actors/streams/live/rewriter.hpp"
 #include "proto/cluster_version.hpp"
 
@@ -19,10 +20,42 @@ void ask_to_seal(std::optional<trim_log>& trim, const trim_log& released, log_in
 
 }  // namespace
 
+void cleaner::resume() {
+  for (const auto& table : files_.tables()) {
+    if (table->info.cleaned && files_.content().round > 0) compacted_to_ = table->info.end;
+  }
+}
+
+// Compaction rewrites tables anywhere, but the log drops only its oldest segments, and only sealed
+// ones. So the other tables in those have to move too, if that frees enough.
+bool cleaner::should_free_compacted() const {
+  if (compacted_to_ == 0) return false;
+  const record_offset last(compacted_to_ - 1);
+  const std::uint64_t held_bytes =
+      store_.log->bytes_around(std::min(record_offset(files_.cleaned_end()), last), last.next());
+  const std::uint64_t end = end_of_segment(*store_.log, last).value_or(UINT64_MAX);
+  std::uint64_t moved_bytes =
+      end > files_.saved().next_position.value() ? store_.streams->summary().unsaved_bytes : 0;
+  for (const auto& table : files_.tables()) {
+    if (!table->info.cleaned && table->begin < end)
+      moved_bytes += meter_.facts_of(*table).kept_bytes();
+  }
+  const std::uint64_t freed_bytes = held_bytes - std::min(held_bytes, moved_bytes);
+  const disk_space space = store_.space();
+  return freed_bytes > store_.file_bytes_max() / 64 &&
+         worth_rewriting((space.is_short ? 3 : 1) * freed_bytes, held_bytes) &&
+         std::min(moved_bytes, store_.file_bytes_max()) <= space.room_bytes;
+}
+
 result<pace> cleaner::step(bool hurries) {
   using enum rewrite_choice::aim;
   const std::uint64_t begun_ns = store_.now_ns();
   const bool has_more = meter_.advance();
+  // While rounds follow each other, the last segment fills and goes by itself.
+  const bool may_wait =
+      compacted_to_ <= files_.cleaned_end() && begun_ns < compacted_ns_ + 3 * k_look_again_ns / 2;
+  if (!may_wait && should_free_compacted())
+    clean_past(record_offset(std::exchange(compacted_to_, 0) - 1));
   rewrite_choice choice = meter_.find_healed();
   const table_layout now = layout();
   if (!choice) choice = now.choose();
@@ -57,7 +90,8 @@ table_layout cleaner::layout() const {
   return now;
 }
 
-status cleaner::rewrite(const table_layout& now, const rewrite_choice& choice) {
+status cleaner::rewrite(const table_layout& now, const rewrite_choice& choice,
+                        const dead_search* dead) {
   CAIRN_CHECK(choice && now.tables.size() == files_.tables().size(), "the choice is outdated");
   if (!store_.writable) return store_.writable;
   const auto old = std::span(files_.tables()).subspan(choice.first, choice.end - choice.first);
@@ -67,19 +101,26 @@ status cleaner::rewrite(const table_layout& now, const rewrite_choice& choice) {
     old_bytes += table->info.disk_bytes();
     if (table->live_bytes == 0) continue;
     live_scan scan = store_.scan(table->begin, table->info.end);
+    if (dead != nullptr) dead->filter(scan);
     scrubber_.after_read(*table, to.add(scan));
     if (!scan.outcome()) return error{errc::unavailable, scan.outcome().error().detail};
   }
   const auto made = to.finish(old.back()->info.end);
   if (!made) return made.error();
   const storage::run_file_info& info = (*made)->info;
+  if (dead != nullptr && store_.log->lowest_offset().value() < info.end) {
+    compacted_to_ = std::max(compacted_to_, info.end);
+    compacted_ns_ = store_.now_ns();
+  }
   store_.counts.rewritten_bytes += info.file_bytes;
   store_.counts.freed_bytes += old_bytes - std::min(old_bytes, info.file_bytes);
   if (old_bytes > 0)
     store_.tell(stream_event::kind::cleaned,
                 fmt::format("{} positions {} to {}: kept {} of {} bytes",
-                            info.compressed() ? "compressed" : "cleaned", info.begin, info.end,
-                            info.file_bytes, old_bytes));
+                            dead != nullptr     ? "compacted"
+                            : info.compressed() ? "compressed"
+                                                : "cleaned",
+                            info.begin, info.end, info.file_bytes, old_bytes));
   files_.apply({.removed = run_files(old.begin(), old.end()),
                 .added = {*made},
                 .whole_at = store_.applied().entry.index});

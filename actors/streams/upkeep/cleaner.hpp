@@ -9,25 +9,30 @@
 
 namespace cairn::actors {
 
+class dead_search;
+
 /// `hurries`: erasure cannot wait for a member that copies.
 class cleaner {
 public:
   cleaner(store_context& store, scrubber& scrubs, live_meter& meter)
       : store_(store), scrubber_(scrubs), meter_(meter) {}
 
+  /// Continues with what the manifest says.
+  void resume();
   [[nodiscard]] std::uint64_t due_ns() const { return due_ns_; }
   void wake() { due_ns_ = 0; }
   /// Measures some tables, and writes at most one segment.
   [[nodiscard]] result<pace> step(bool hurries);
   /// True if there is nothing to measure, rewrite or trim.
   [[nodiscard]] bool is_idle() const {
-    return !release_waits_ && meter_.is_idle() && !layout().choose();
+    return !release_waits_ && meter_.is_idle() && !layout().choose() && !should_free_compacted();
   }
 
   [[nodiscard]] table_layout layout() const;
-  /// Durable on return. unavailable: a table cannot be read.
-  [[nodiscard]] status rewrite(const table_layout& now, const rewrite_choice& choice);
-  /// Moves the records around a damaged entry out of the log, once they have a checkpoint.
+  /// Also leaves out what `dead` has found. Durable on return. unavailable: a table cannot be read.
+  [[nodiscard]] status rewrite(const table_layout& now, const rewrite_choice& choice,
+                               const dead_search* dead = nullptr);
+  /// Moves the records out of the log, up to the end of the segment with this position.
   void clean_past(record_offset position);
   [[nodiscard]] bool needs_checkpoint() const {
     return files_.saved().next_position.value() < damaged_to_;
@@ -40,13 +45,16 @@ public:
 
 private:
   [[nodiscard]] bool keeps_log(bool hurries);
+  [[nodiscard]] bool should_free_compacted() const;
 
   store_context& store_;
   file_set& files_ = store_.files;
   scrubber& scrubber_;
   live_meter& meter_;
   std::uint64_t due_ns_ = 0;
-  std::uint64_t damaged_to_ = 0;  // see table_layout
+  std::uint64_t damaged_to_ = 0;    // see table_layout
+  std::uint64_t compacted_to_ = 0;  // the log may hold rewritten tables below this position
+  std::uint64_t compacted_ns_ = 0;
   trim_log released_;
   bool release_waits_ = false;
 };

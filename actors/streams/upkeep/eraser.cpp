@@ -32,6 +32,7 @@ void eraser::look() {
   if (round_ || !is_due(at)) return;
   schedule_.begin(store_.now_ns());
   round_ = round{{at.entry.index, at.next_position, at.timestamp_ms}, files_.content().last_number};
+  round_->compaction = now.round;
   round_->clears_log = std::exchange(drops_seen_, files_.changes().drops) != files_.changes().drops;
   // An error text may quote a record that has died in the bucket, or before the last round.
   round_->clears_log |= now.last_error_entry > files_.content().erased.index;
@@ -64,6 +65,7 @@ result<pace> eraser::step() {
 result<eraser::progress> eraser::advance(round& now) {
   if (now.at.position == record_offset{}) return progress::done;
   if (!files_.content().copied.empty()) return progress::waits;
+  if (files_.content().round < now.compaction) return progress::waits;
   if (now.searched_to < now.at.position.value()) return clear_next_table(now);
   if (now.clears_log && !planted(77)) {
     if (auto cleared = clear_log(now); !cleared || *cleared != progress::done) return cleared;
@@ -195,6 +197,7 @@ std::string eraser::activity(bool bucket_lags, bool copying) const {
     return "is copying records from another member";
   if (!failure_.empty()) return "cannot erase: " + failure_;
   if (!round_) return bucket_lags ? "waits for the leader to erase in the bucket" : k_erasure_rests;
+  if (files_.content().round < round_->compaction) return "waits for its compaction";
   if (round_->trim_asked_ns && store_.now_ns() - *round_->trim_asked_ns > k_patience_ns)
     return "has not removed the oldest files of its log";
   return "is rewriting its files";

@@ -28,7 +28,9 @@ public:
   /// Follows the deadline in the settings, and begins a round if one is due.
   void look();
   [[nodiscard]] std::uint64_t due_ns() const { return round_ ? round_->next_ns : k_never_ns; }
-  [[nodiscard]] std::uint64_t urgent_ns() const { return schedule_.urgent_ns(); }
+  [[nodiscard]] std::uint64_t urgent_ns() const {
+    return round_ ? schedule_.urgent_ns() : k_never_ns;
+  }
   [[nodiscard]] bool needs_log_now() const { return round_ && round_->clears_log && is_urgent(); }
   [[nodiscard]] bool is_idle() const { return !round_ && !is_due(store_.applied()); }
   /// Fails only with io_error. Any other failure ends the round. @pre no copy runs.
@@ -57,6 +59,7 @@ private:
     std::optional<std::uint64_t> trim_asked_ns{};  // when it first waited for the log
     std::uint64_t next_ns = 0;                     // of its next step
     std::uint64_t state_number = 0;                // of the complete checkpoint that it has written
+    std::uint64_t compaction = 0;                  // the records of this round of it were dead then
   };
   enum class progress : std::uint8_t { works, waits, done };
 

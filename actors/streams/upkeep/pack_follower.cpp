@@ -27,6 +27,7 @@ void pack_follower::follow(bool anew) {
     const history_table& history = state.history();
     const v1::HistoryRow& head = history.head();
     erased = {log_index(head.erased_index()), record_offset(head.erased_position())};
+    round_ = round_of_packs(state);
     counts_.trash = history.packs_in_trash();
     // After a recovery, the target may have packs although the state knows none.
     const bool is_unused =

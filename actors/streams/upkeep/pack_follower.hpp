@@ -20,6 +20,8 @@ public:
   [[nodiscard]] bool must_keep_below(std::uint64_t position) const;
   /// In the bucket, and in this node's cache.
   [[nodiscard]] const erased_point& erased() const { return erased_; }
+  /// The round of compaction that the packs which readers see have passed.
+  [[nodiscard]] std::uint64_t round() const { return round_; }
 
 private:
   void show(std::span<const std::shared_ptr<const v1::PackRow>> rows);
@@ -31,6 +33,7 @@ private:
       store_.env, store_.config.history, store_.files.disk().directory());
   std::optional<std::uint64_t> shown_commit_;
   erased_point erased_;
+  std::uint64_t round_ = 0;
   bool cache_changed_ = false;  // since the directory was synced
 };
 

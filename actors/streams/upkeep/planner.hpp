@@ -3,8 +3,9 @@
 //
 // Invariants:
 // - No job replaces a table while a copy runs, because the copy will.
-// - Erasing and cleaning rest together, for the sum of what their steps owe (budget.hpp). Erasure
-//   does not wait near its deadline. On a disk that is short of space, only searching owes a rest.
+// - Compacting, erasing and cleaning rest together, for the sum of what their steps owe
+//   (budget.hpp). The first two do not wait near the deadline for erasure. On a disk that is short
+//   of space, only searching owes a rest.
 // - After a failure, the turn goes on only with jobs that free space. Then writes pause.
 #pragma once
 
@@ -22,6 +23,7 @@ enum class upkeep_job : std::uint8_t {
   second_copies,  ///< checks new files, and writes their second copies
   make_room,      ///< starts to ask the leader what is dead
   let_go,         ///< of records that are safe in the bucket
+  compact,
   erase,
   clean,
   scrub,
@@ -52,7 +54,7 @@ public:
 
   /// When the job may run, if the facts stay as they are.
   [[nodiscard]] std::uint64_t ready_ns(upkeep_job job, const upkeep_facts& facts) const;
-  /// When the next turn is needed. Only erasing and cleaning cannot wait for k_look_again_ns.
+  /// When the next turn is needed. Only the jobs that rest cannot wait for k_look_again_ns.
   [[nodiscard]] std::uint64_t wake_ns(const upkeep_facts& facts) const;
   [[nodiscard]] bool is_paused(std::uint64_t now_ns) const { return now_ns < pause_until_ns_; }
 

@@ -27,7 +27,8 @@ rewrite_choice table_layout::choose(bool frees_log) const {
   rewrite_choice best = choose_cleaned();
   if (!best && frees_log) best = choose_in_log();
   if (!best) best = choose_old();
-  CAIRN_CHECK(best.end <= in_log || best.first == in_log, "the log cannot drop those tables");
+  CAIRN_CHECK(!best || best.first == in_log || tables[best.first].cleaned,
+              "the log cannot drop those tables");
   return best;
 }
 
@@ -83,15 +84,16 @@ rewrite_choice table_layout::choose_cleaned() const {
   const std::uint64_t urgency = capped || space.is_short ? 3 : 1;
   rewrite_choice best;
   std::uint64_t most = 0;
-  for (std::size_t i = 0; i < in_log; ++i) {
+  for (std::size_t i = 0; i < tables.size(); ++i) {
     const table_facts& table = tables[i];
+    if (!table.cleaned) continue;
     const std::uint64_t dead = capped ? table.file_bytes - table.capped_bytes() : table.dead_bytes;
     if (dead > most && worth_rewriting(urgency * dead, table.file_bytes) && !table.damaged) {
       best = {i, i + 1};
       most = dead;
     }
     // Merge only if the older one is not much larger, so that no record is copied often.
-    const bool merges = most == 0 && i + 1 < in_log &&
+    const bool merges = most == 0 && i + 1 < tables.size() && tables[i + 1].cleaned &&
                         tables[i + 1].plain_bytes() < file_bytes_max / 4 &&
                         table.plain_bytes() <= 2 * tables[i + 1].plain_bytes();
     if (merges && one_segment({i, i + 2}).end == i + 2) best = {i, i + 2};

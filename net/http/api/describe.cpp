@@ -10,15 +10,31 @@ namespace cairn::net {
 
 namespace {
 
-void append_erasure(std::string& out, const erasure_description& erasure) {
-  member(out, "erase_within_ms", erasure.within_ms);
-  member(out, "erased_to", erasure.erased_to.value());
-  list_member(out, "erasure_waits_for", erasure.waits, [&](const auto& wait) {
+void append_waits(std::string& out, std::string_view name,
+                  const std::vector<std::pair<std::string, std::string>>& waits) {
+  list_member(out, name, waits, [&](const auto& wait) {
     out += '{';
     member(out, "node", wait.first);
     member(out, "reason", wait.second);
     out += '}';
   });
+}
+
+void append_erasure(std::string& out, const erasure_description& erasure) {
+  member(out, "erase_within_ms", erasure.within_ms);
+  member(out, "erased_to", erasure.erased_to.value());
+  append_waits(out, "erasure_waits_for", erasure.waits);
+}
+
+void append_rounds(std::string& out, const compaction_description& compaction) {
+  append_json_key(out, "compaction");
+  out += '{';
+  member(out, "round", compaction.round);
+  member(out, "finished_round", compaction.finished_round);
+  member(out, "delay_ms", compaction.delay_ms);
+  member(out, "overdue", compaction.overdue);
+  append_waits(out, "waits_for", compaction.waits);
+  out += '}';
 }
 
 void append_history(std::string& out, const std::optional<history_description>& history) {
@@ -61,6 +77,7 @@ void append_log(std::string& out, const log_description& log) {
   member(out, "live_bytes", live_bytes);
   member(out, "saved_bytes", saved_bytes);
   append_erasure(out, log.erasure);
+  append_rounds(out, log.compaction);
   append_history(out, log.history);
   member(out, "term", log.term.value());
   append_json_key(out, "leader");

@@ -1,0 +1,65 @@
+#include "actors/streams/round_driver.hpp"
+
+#include "actors/state/compaction_table.hpp"
+#include "actors/state/history_table.hpp"
+#include "actors/state/stream_state.hpp"
+#include "proto/cluster_version.hpp"
+
+namespace cairn::actors {
+
+bool has_packs(const stream_state& state) {
+  const v1::HistoryRow& head = state.history().head();
+  return state.history().object_after(0) || (head.open_token() != 0 && !head.open_is_catalog());
+}
+
+std::uint64_t round_of_packs(const stream_state& state) {
+  if (!has_packs(state)) return state.compaction().round();
+  return std::max(state.history().head().round(), state.compaction().finished_round());
+}
+
+void round_driver::set_progress(const round_progress& now) {
+  const std::lock_guard lock(mutex_);
+  progress_ = now;
+}
+
+void round_driver::set_packs_stalled(bool stalled) {
+  const std::lock_guard lock(mutex_);
+  packs_stalled_ = stalled;
+}
+
+void round_driver::set_measure(std::string body) {
+  const std::lock_guard lock(mutex_);
+  measure_ = std::move(body);
+}
+
+std::vector<std::string> round_driver::take_commands(const stream_state& state,
+                                                     const expiry_time& now, std::uint64_t now_ns,
+                                                     std::uint64_t erase_within_ms) {
+  constexpr std::uint64_t k_again_ns = 1'000'000'000;
+  const std::lock_guard lock(mutex_);
+  const compaction_table& rounds = state.compaction();
+  const std::pair at(rounds.round(), rounds.finished_round());
+  if (state.rules() < proto::k_cluster_version_gaps || (at == sent_at_ && now_ns < again_ns_))
+    return {};
+  std::vector<std::string> bodies;
+  const std::uint64_t in_packs = round_of_packs(state);
+  if (const auto passed = std::min(progress_.passed, in_packs); passed > rounds.finished_round())
+    bodies.push_back(compaction_table::finish_command(passed));
+  if (progress_.settled >= rounds.round() && (in_packs >= rounds.round() || packs_stalled_)) {
+    // A quarter, because the round of erasure that follows begins up to a third later.
+    const bool takes_all =
+        erase_within_ms != 0 &&
+        (took_all_ns_ == 0 || (now_ns - took_all_ns_) / 1'000'000 >= erase_within_ms / 4);
+    auto begin = rounds.begin_command(now, takes_all);
+    if (takes_all && (begin || !rounds.has_work(now, true))) took_all_ns_ = now_ns;
+    if (begin) bodies.push_back(*std::move(begin));
+  }
+  if (!bodies.empty()) {
+    sent_at_ = at;
+    again_ns_ = now_ns + k_again_ns;
+  }
+  if (!measure_.empty()) bodies.insert(bodies.begin(), std::exchange(measure_, {}));
+  return bodies;
+}
+
+}  // namespace cairn::actors

@@ -1,0 +1,49 @@
+// Decides when the leader begins and finishes rounds of compaction. The stream_store and the
+// history_keeper tell it how far the work is, and the replica writes its commands. See
+// docs/adr/0093-gaps-and-compaction.md.
+#pragma once
+
+#include "actors/state/expiry_time.hpp"
+
+#include <mutex>
+#include <vector>
+
+namespace cairn::actors {
+
+class stream_state;
+
+/// True if the bucket has a pack, or is about to get one.
+[[nodiscard]] bool has_packs(const stream_state& state);
+/// The round that all packs have passed. New packs must have passed it too.
+[[nodiscard]] std::uint64_t round_of_packs(const stream_state& state);
+
+struct round_progress {
+  std::uint64_t passed = 0;   ///< by all members, with the packs that they read
+  std::uint64_t settled = 0;  ///< no member is working on this round: each has passed it, or cannot
+};
+
+/// Thread-safe. Nothing here is durable.
+class round_driver {
+public:
+  void set_progress(const round_progress& now);
+  /// Unless the work on the packs is stalled, the next round waits for it.
+  void set_packs_stalled(bool stalled);
+  /// See dead_search::measure_command().
+  void set_measure(std::string body);
+
+  /// For the leader: bodies of op::compaction. Returns them again if they are not applied.
+  [[nodiscard]] std::vector<std::string> take_commands(const stream_state& state,
+                                                       const expiry_time& now, std::uint64_t now_ns,
+                                                       std::uint64_t erase_within_ms);
+
+private:
+  std::mutex mutex_;  // guards the rest
+  round_progress progress_;
+  bool packs_stalled_ = true;  // a node without a target never works on them
+  std::string measure_;
+  std::pair<std::uint64_t, std::uint64_t> sent_at_;  // the state's two rounds at the last command
+  std::uint64_t again_ns_ = 0;
+  std::uint64_t took_all_ns_ = 0;  // 0: never
+};
+
+}  // namespace cairn::actors

@@ -1,0 +1,59 @@
+#include "actors/streams/upkeep/round_ledger.hpp"
+
+#include "actors/streams/upkeep/budget.hpp"
+
+namespace cairn::actors {
+namespace {
+
+/// A member reports between its steps, and one may take seconds.
+constexpr std::uint64_t k_round_silence_ns = 4 * k_look_again_ns;
+constexpr std::uint64_t k_round_overdue_ms = 3'600'000;
+constexpr std::uint64_t k_pressing_round_overdue_ms = 10'000;
+
+}  // namespace
+
+void round_ledger::set_members(raft::node_id self, std::span<const raft::node_id> members) {
+  self_ = self;
+  auto before = std::exchange(members_, {});
+  for (const raft::node_id node : members)
+    members_[node] = std::move(before[node]);
+}
+
+void round_ledger::hear(raft::node_id from, wire::round_report report, std::uint64_t now_ns) {
+  if (const auto found = members_.find(from); found != members_.end())
+    found->second = {std::move(report), now_ns};
+}
+
+std::vector<raft::node_id> round_ledger::update(const own_facts& own, std::uint64_t now_ns) {
+  CAIRN_CHECK(own.finished <= own.round, "round {} has finished before it began", own.finished);
+  if (status_.finished == status_.round || status_.finished != own.finished)
+    waits_since_ns_ = now_ns;
+  status_ = {own.round, own.finished, (now_ns - waits_since_ns_) / 1'000'000};
+  progress_ = {0, own.finished};
+  rests_ = own.finished == own.round || !members_.contains(self_);
+  if (rests_) return {};
+
+  const bool tells = members_[self_].report != own.report || now_ns >= tell_at_ns_;
+  if (tells) tell_at_ns_ = now_ns + k_look_again_ns;
+  hear(self_, own.report, now_ns);
+  progress_ = {own.round, own.round};
+  std::vector<raft::node_id> receivers;
+  for (const auto& [node, last] : members_) {
+    if (tells && node != self_) receivers.push_back(node);
+    progress_.passed = std::min(progress_.passed, last.report.passed);
+    if (last.report.passed >= own.round) continue;
+    const bool is_silent = now_ns - std::max(last.at_ns, waits_since_ns_) > k_round_silence_ns;
+    if (last.report.works && !is_silent) progress_.settled = own.finished;
+    if (last.report.passed > own.finished) continue;  // it holds up only a later round
+    rests_ |= is_silent;
+    const std::string& said = last.report.activity;
+    status_.waits.push_back({node, is_silent      ? "does not answer"
+                                   : said.empty() ? "has not begun the round"
+                                                  : said});
+  }
+  status_.is_overdue =
+      status_.delay_ms > (own.is_pressing ? k_pressing_round_overdue_ms : k_round_overdue_ms);
+  return receivers;
+}
+
+}  // namespace cairn::actors

@@ -1,0 +1,321 @@
+// Rounds of compaction on a simulated disk and bucket, compared with a model.
+#include "actors/state/compaction_table.hpp"
+#include "proto/record_walk.hpp"
+#include "storage/sim/sim_random.hpp"
+#include "tests/unit/streams/tiered_streams.hpp"
+
+namespace cairn::testing::compactor_test {
+
+using keys_by_offset = std::map<std::uint64_t, std::string>;
+const raft::node_id k_one(1);
+const raft::node_id k_two(2);
+
+/// A leader with the compacted stream "kept".
+template <class Node>
+struct compacting : Node {
+  explicit compacting(auto... arguments) : Node(arguments...) {
+    this->write({.stream = "kept", .what = proto::op::create{}});
+    set(&stream_settings::compact, 1);
+    set(&stream_settings::compact_within_ms, 1000);
+  }
+
+  void set(std::uint64_t stream_settings::*setting, std::uint64_t value) {
+    settings_change change;
+    change[number_of_setting(setting)] = value;
+    this->write({.stream = "kept", .what = proto::op::configure{change}});
+  }
+  /// An empty value deletes.
+  void put(const std::vector<std::string>& keys, const std::string& value = std::string(150, '1')) {
+    proto::batch_encoder batch;
+    for (const std::string& key : keys) {
+      proto::new_record record;
+      record.key = as_byte_span(key);
+      record.value = as_byte_span(value);
+      record.tombstone = value.empty();
+      batch.append(record);
+      std::erase_if(latest, [&](const auto& one) { return one.second == key; });
+      latest[next++] = key;
+    }
+    const auto made = batch.finish();
+    this->write(append_of(made.payload.text(), "kept", made.record_count));
+  }
+  void put_some(int appends, std::uint64_t keys) {
+    while (appends-- > 0) {
+      std::vector<std::string> some(1 + dice.below(4));
+      for (std::string& key : some)
+        key.assign(dice.below(keys), 'k');  // also the empty key
+      put(some);
+      if (dice.one_in(8)) this->write(append_of("plain", "other"));
+    }
+  }
+
+  void lead() {
+    const unix_ms now_ms = this->env.now_ms();
+    for (const std::string& body :
+         this->log->streams()->take_round_commands({now_ms, now_ms}, this->env.monotonic_ns()))
+      this->write({.what = proto::op::compaction{body}});
+  }
+  void pass(int seconds = 8, bool leads = true) {
+    while (seconds-- > 0) {
+      if (leads) lead();
+      for (int turn = 0; turn < 1000; ++turn) {
+        const actors::stream_effects out = this->store->work();
+        if (out.trim) this->log->trim(*out.trim);
+        if (out.due_ns > this->env.monotonic_ns()) break;
+      }
+      if constexpr (std::is_same_v<Node, stored_streams>) {
+        this->env.advance_ms(1000);
+      } else {
+        this->run(1);
+      }
+    }
+  }
+
+  [[nodiscard]] actors::compaction_offsets offsets() const {
+    return this->log->streams()->with_state([](const actors::stream_state& state, const auto&) {
+      return state.compaction().of(state.find("kept")->id);
+    });
+  }
+  [[nodiscard]] keys_by_offset shown() const {
+    keys_by_offset all;
+    for (record_offset from; from.value() < next;) {
+      const actors::read_outcome got =
+          actors::stream_reader(this->log->streams(), this->log->reader())
+              .read_history(bucket_test::tiered::page(from.value()));
+      REQUIRE_MESSAGE(got.code == errc::none, got.detail);
+      const auto& reply = got.as<records_reply>();
+      proto::record_walk walk(reply.frames, from);
+      for (proto::record_view record; walk.next(record);)
+        all[walk.offset().value()] = as_text(record.key.value_or(byte_span()));
+      REQUIRE((walk.ok() && reply.searched_to > from));
+      from = reply.searched_to;
+    }
+    return all;
+  }
+  void check_compacted() const {
+    REQUIRE(offsets().compacted_offset == next);
+    REQUIRE(shown() == latest);
+  }
+  [[nodiscard]] bool disk_has(std::string_view wanted) const {
+    for (const std::string directory : {"/log", "/log/streams"}) {
+      for (const std::string& name : this->env.names(directory)) {
+        if (name != "streams" &&
+            as_text(this->env.bytes(fmt::format("{}/{}", directory, name))).find(wanted) !=
+                std::string_view::npos)
+          return true;
+      }
+    }
+    return false;
+  }
+
+  sim_random dice{7};
+  keys_by_offset latest;
+  std::uint64_t next = 0;
+};
+using on_disk = compacting<stored_streams>;
+using with_bucket = compacting<bucket_test::tiered>;
+const actors::history_config k_plain;
+
+TEST_CASE("compactor: the hash of a key is OpenSSL's SipHash-1-3") {
+  CHECK(actors::hash_of_key({}, {1, 2}) ==
+        actors::key_hash{0xf739445e14ea2177, 0xd6e938e0c109d46a});
+  CHECK(actors::hash_of_key(as_byte_span(std::string_view("abcdefghijklmno")), {1, 2}) ==
+        actors::key_hash{0x681deca8b95cce60, 0xf792f2cf9dc95fcd});
+}
+
+TEST_CASE("compactor: a full key set keeps its size, and has each key in exactly one share") {
+  actors::key_set keys(32 * k_kib_bytes);
+  CHECK(keys.memory_bytes() < 16 * k_kib_bytes);
+  std::vector<actors::key_hash> all(10'000);
+  for (std::size_t i = 0; i < all.size(); ++i)
+    all[i] = actors::hash_of_key({}, {i, 0});
+  std::vector<int> found(all.size());
+  int shares = 0;
+  for (bool more = true; more; more = keys.next_share(), ++shares) {
+    for (const auto& key : all)
+      keys.add(key);
+    for (std::size_t i = 0; i < all.size(); ++i)
+      found[i] += keys.has(all[i]) ? 1 : 0;
+    CHECK(keys.memory_bytes() == 32 * k_kib_bytes);
+  }
+  CHECK(found == std::vector<int>(all.size(), 1));
+  CHECK(shares <= 7);
+}
+
+TEST_CASE("compactor: dense and sparse marks are exact and small") {
+  actors::offset_marks marks;
+  for (std::uint64_t i = 0; i < 70'000; i += 3)
+    marks.add(1, i);
+  CHECK(marks.add(2, UINT64_MAX));
+  CHECK_FALSE(marks.add(1, 3));
+  int wrong = 0;
+  for (std::uint64_t i = 0; i < 70'000; ++i)
+    wrong += marks.has(1, i) != (i % 3 == 0) || marks.has(2, i) ? 1 : 0;
+  CHECK(wrong == 0);
+  CHECK(marks.memory_bytes() < 12'000);
+}
+
+TEST_CASE("compactor: rounds keep the latest record of each key, and free the log") {
+  for (const actors::history_config& config :
+       {k_plain, actors::history_config{.compress_after_ms = 1000},
+        actors::history_config{.key_table_bytes = 128}}) {
+    on_disk s(config);
+    for (const int appends : {300, 5, 60}) {
+      s.put_some(appends, 40);
+      s.pass(12);
+      s.check_compacted();
+    }
+    CHECK(s.store->is_idle());
+    CHECK(s.log->log().size_bytes() + s.store->counts().table_bytes < k_segment);
+  }
+}
+
+TEST_CASE("compactor: a small stream in a large log costs only its own tables") {
+  on_disk s(k_plain);
+  s.put({"a", "b"});
+  for (int i = 0; i < 100; ++i)
+    s.write(append_of(std::string(4000, 'x'), "other"));
+  s.pass();
+  CHECK(s.store->counts().rewritten_bytes == 0);
+  const std::size_t tables = s.log->streams()->tables()->files.size();
+  s.env.fail(sim_op::read, 1, errc::io_error, s.log->streams()->tables()->files[tables / 2]->path);
+  for (int i = 0; i < 12; ++i) {
+    s.put({"c", "c"});
+    s.pass(4);
+    s.check_compacted();
+  }
+  CHECK(s.env.faults_left() == 1);
+  CHECK(s.store->counts().rewritten_bytes < 2 * k_segment);
+  CHECK(s.log->streams()->tables()->files.size() <= tables + 4);
+
+  SUBCASE("until its dead records are worth moving the others") {
+    s.env.clear_faults();
+    for (int i = 0; i < 100; ++i)
+      s.put({"c"}, std::string(4000, '2'));
+    s.pass(12);
+    CHECK(s.log->log().size_bytes() < k_segment);
+  }
+  SUBCASE("and a rebuild from the log passes each round again") {
+    s.env.clear_faults();
+    s.env.erase_file("/log/streams/manifest");
+    s.env.erase_file("/log/streams/manifest.copy");
+    REQUIRE(s.open().ok());
+  }
+  s.check_compacted();
+}
+
+TEST_CASE("compactor: a power cut at any step loses nothing, and the next start finishes it") {
+  for (std::uint64_t step = 0, steps = 1; step <= steps; ++step) {
+    CAPTURE(step);
+    on_disk s(k_plain);
+    s.put_some(60, 20);
+    s.pass(1);
+    s.lead();
+    const std::uint64_t before = s.env.operations();
+    if (step > 0) s.env.stop_at(before + step);
+    s.pass(5, false);
+    if (step == 0) steps = s.env.operations() - before;
+    const actors::compaction_status told = s.store->counts().compaction;
+    s.env.crash(crash_keep::at_random);
+    REQUIRE(s.open().ok());
+    REQUIRE(std::ranges::includes(s.shown(), s.latest));
+    if (told.round == 1 && told.waits.empty()) REQUIRE(s.shown() == s.latest);
+    s.pass(3);
+    s.check_compacted();
+  }
+}
+
+TEST_CASE("compactor: a full disk is named, and a little room is enough") {
+  on_disk s(k_plain);
+  s.put_some(300, 10);
+  s.env.advance_ms(1000);
+  s.lead();
+  s.env.set_capacity_bytes(s.env.used_bytes());
+  s.pass(3, false);
+  CHECK(s.store->counts().compaction.waits.at(0).reason.starts_with("cannot compact"));
+  const std::uint64_t full_bytes = s.env.used_bytes();
+  s.env.set_capacity_bytes(full_bytes + 2 * k_segment);
+  s.pass(12);
+  s.check_compacted();
+  CHECK(s.env.used_bytes() < full_bytes / 2);
+}
+
+TEST_CASE("compactor: a silent member is named, and delays the purge but no round") {
+  on_disk s(k_plain);
+  s.set(&stream_settings::tombstone_ms, 0);
+  s.store->set_members(k_one, {k_one, k_two});
+  s.put({"gone", "b"});
+  s.pass();
+  s.put({"gone"}, "");
+  s.put({"b"});
+  s.pass();
+  CHECK(s.shown() == s.latest);
+  CHECK(s.offsets().compacted_offset == 0);
+  CHECK(s.store->is_idle());
+  CHECK_FALSE(s.store->counts().compaction.is_overdue);
+  s.env.advance_ms(3'600'000);
+  s.pass(1);
+  const actors::compaction_status told = s.store->counts().compaction;
+  REQUIRE(told.waits.size() == 1);
+  CHECK((told.is_overdue && told.waits[0].node == k_two));
+  CHECK(told.waits[0].reason == "does not answer");
+
+  const auto report = wire::encode_copy(wire::copy_request{.compaction = wire::round_report{1}});
+  REQUIRE(s.store->receive(k_two, report.kind, report.head, report.body).ok());
+  s.pass();
+  CHECK(s.offsets().compacted_offset == 2);
+  s.store->set_members(k_one, {k_one});
+  s.pass(12);
+  s.latest.erase(2);
+  s.check_compacted();
+  CHECK_FALSE(s.disk_has("gone"));
+}
+
+TEST_CASE("compactor: the deadline for erasure starts a round, and erases what that replaces") {
+  on_disk s(actors::history_config{.erase_within_ms = 12'000});
+  s.set(&stream_settings::compact_within_ms, 0);
+  for (int i = 0; i < 20; ++i)
+    s.write(append_of(std::string(4000, 'x'), "other"));
+  s.put({"a"}, "a secret");
+  s.pass();
+  REQUIRE(s.disk_has("a secret"));
+  s.put({"a"});
+  s.pass(12);
+  s.check_compacted();
+  CHECK_FALSE(s.disk_has("a secret"));
+}
+
+TEST_CASE("compactor: packs are compacted during uploads, faults and restarts") {
+  with_bucket s;
+  s.history.key_table_bytes = 1024;
+  for (int i = 0; i < 12; ++i) {
+    s.put_some(40, 120);
+    s.target->bucket.set_faults({.refused_one_in = i % 2 == 0 ? 0U : 20U});
+    s.pass(1 + i % 5);
+    if (i % 4 == 0) s.restart();
+  }
+  s.target->bucket.set_faults({});
+  s.pass(60);
+  s.check_compacted();
+  CHECK(s.counts().record_bytes > 150 * s.latest.size());
+  CHECK(s.counts().record_bytes < 250 * s.latest.size());
+}
+
+TEST_CASE("compactor: a bucket that is down delays the end of rounds, but not the disk") {
+  with_bucket s;
+  s.put({"a", "b"});
+  s.pass(15);
+  REQUIRE(s.counts().local_from.value() > 0);
+  s.target->bucket.set_faults({.down = true});
+  for (int i = 0; i < 3; ++i) {
+    s.put({"a"});
+    s.pass();
+  }
+  CHECK(s.offsets().compact_to == s.next);
+  CHECK(s.offsets().compacted_offset == 2);
+  s.target->bucket.set_faults({});
+  s.pass(60);
+  s.check_compacted();
+}
+
+}  // namespace cairn::testing::compactor_test
