@@ -21,8 +21,10 @@ struct broker_list {
   std::vector<broker> members;  ///< by number
   std::uint64_t self = 0;
   std::uint64_t leader = 0;       ///< 0: it has none, or has lost its link
-  std::uint64_t coordinator = 0;  ///< of all groups; 0: there is no leader
+  std::uint64_t coordinator = 0;  ///< of all groups and transactions; 0: there is no leader
   std::string unsupported{};      ///< why the cluster cannot serve Kafka clients yet; usually empty
+  std::string no_transactions{};  ///< why it serves them without transactions; usually empty
+  std::uint64_t term = 0;         ///< of `leader`
 };
 
 }  // namespace cairn::net

@@ -49,16 +49,22 @@ std::optional<topic_info> actor_backend::topic_of(std::uint64_t stream_id) const
 net::broker_list actor_backend::brokers() const {
   if (!actors_.has_log()) return {};
   const auto cluster = actors_.cluster_view()->get();
-  const std::uint64_t leader = actors_.raft_view()->get()->lead.leader.value();
+  const auto lead = actors_.raft_view()->get()->lead;
+  const std::uint64_t leader = lead.leader.value();
   net::broker_list all{.cluster_id = cluster->cluster_id, .members = {}, .self = cluster->number};
   for (const auto& one : cluster->members) {
     all.members.push_back({one.number, one.kafka, one.zone, one.role == "voter", one.linked});
     if (one.number == leader && one.linked) all.leader = leader;
   }
   all.coordinator = actors::coordinator_of(*cluster, all.leader);
-  const status allowed =
-      actors_.cluster_view()->require_version(proto::k_cluster_version_kafka, "the Kafka port");
-  if (!allowed) all.unsupported = allowed.error().detail;
+  all.term = lead.term.value();
+  const auto why_not = [&](std::uint32_t needed, std::string_view feature) {
+    const status allowed = actors::require_version(cluster->version, needed, feature);
+    return allowed ? std::string() : allowed.error().detail;
+  };
+  all.unsupported = why_not(proto::k_cluster_version_kafka, "the Kafka port");
+  if (all.unsupported.empty())
+    all.no_transactions = why_not(proto::k_cluster_version_gaps, "the use of transactions");
   return all;
 }
 

@@ -18,6 +18,7 @@ constexpr std::size_t k_checked_from = 21;
 constexpr std::size_t k_batch_header_bytes = 61;
 constexpr std::size_t k_record_bytes_min = 7;
 constexpr std::int8_t k_magic = 2;
+constexpr std::uint64_t k_batch_offsets_max = std::numeric_limits<std::int32_t>::max();
 
 constexpr unsigned k_codec_bits = 7;
 constexpr unsigned k_log_time_bit = 8;
@@ -85,7 +86,8 @@ refusal check_header(const batch_header& header, std::string_view bytes) {
   if (header.checksum != crc32c(bytes.substr(k_checked_from)))
     return {error_code::corrupt_message, "the checksum of the batch is wrong"};
   if ((header.attributes & k_control_bit) != 0) return bad("clients cannot write control batches");
-  if ((header.attributes & k_transactional_bit) != 0) return bad(k_no_transactions);
+  if ((header.attributes & k_transactional_bit) != 0 && header.producer.id < 0)
+    return bad("a transactional batch needs a producer id");
   if ((header.attributes & k_codec_bits) > static_cast<unsigned>(codec::zstd))
     return {error_code::unsupported_compression, "expected gzip, snappy, lz4 or zstd"};
   if (header.count < 1 || header.last_offset_delta != header.count - 1)
@@ -205,6 +207,16 @@ std::size_t varint_bytes(std::uint64_t number) {
   return (static_cast<std::size_t>(std::bit_width(number | 1U)) + 6) / 7;
 }
 
+/// Fills in the header of the batch that is the rest of `to`.
+void seal_batch(batch_header header, std::string& to, std::size_t start) {
+  header.length = static_cast<std::int32_t>(to.size() - start - k_length_end);
+  std::string bytes;
+  message_writer(bytes, 0, false)(header);
+  std::ranges::copy(bytes, to.data() + start);
+  store_be(to.data() + start + k_checked_from - sizeof header.checksum,
+           crc32c(std::string_view(to).substr(start + k_checked_from)));
+}
+
 }  // namespace
 
 produced_batch skip_batch(std::string_view bytes) {
@@ -228,6 +240,7 @@ produced_batch decode_batch(std::string_view bytes, const batch_rules& rules) {
   produced_batch batch = skip_batch(bytes);
   batch.refused = check_header(header, bytes);
   if (batch.refused) return batch;
+  batch.is_transactional = (header.attributes & k_transactional_bit) != 0;
 
   std::string_view records = from.rest();
   std::string plain;
@@ -249,6 +262,9 @@ produced_batch decode_batch(std::string_view bytes, const batch_rules& rules) {
 bool batch_writer::add(const proto::record_view& record, record_offset offset, unix_ms log_ms,
                        std::size_t bytes_max) {
   const std::int64_t time_ms = time_of(record, log_ms, shows_log_time_);
+  CAIRN_CHECK(count_ == 0 || offset > base_offset_.plus(last_delta_), "offset {} does not rise",
+              offset.value());
+  if (count_ > 0 && offset.since(base_offset_) >= k_batch_offsets_max) finish();
   // With LogAppendTime, clients give all records of a batch its time.
   if (shows_log_time_ && time_ms != base_ms_) finish();
   if (count_ == 0) {
@@ -256,11 +272,11 @@ bool batch_writer::add(const proto::record_view& record, record_offset offset, u
     base_offset_ = offset;
     base_ms_ = max_ms_ = time_ms;
   }
-  CAIRN_CHECK(offset == base_offset_.plus(count_), "offset {} leaves a gap", offset.value());
+  const auto delta = static_cast<std::uint32_t>(offset.since(base_offset_));
   const std::int64_t delta_ms = wrapped(bits_of(time_ms) - bits_of(base_ms_));
   std::size_t size = 0;
   for_each_part(
-      record, delta_ms, count_, [&](std::uint64_t number) { size += varint_bytes(number); },
+      record, delta_ms, delta, [&](std::uint64_t number) { size += varint_bytes(number); },
       [&](byte_span part) { size += part.size(); });
   const std::size_t at = to_.size() + (count_ == 0 ? k_batch_header_bytes : 0);
   const std::size_t end = at + varint_bytes(2 * size) + size;
@@ -274,30 +290,49 @@ bool batch_writer::add(const proto::record_view& record, record_offset offset, u
     *next++ = static_cast<char>(number);
   };
   put(2 * size);
-  for_each_part(record, delta_ms, count_, put, [&next](byte_span part) {
+  for_each_part(record, delta_ms, delta, put, [&next](byte_span part) {
     next = std::copy_n(as_text(part).data(), part.size(), next);
   });
   max_ms_ = std::max(max_ms_, time_ms);
+  last_delta_ = delta;
   ++count_;
+  return true;
+}
+
+bool batch_writer::add_gap(record_offset first, record_offset end, gap_form form,
+                           std::size_t bytes_max) {
+  // One record, with the key 00 00 00 01 (version 0, commit) and a value of six zeros.
+  constexpr std::array<char, 17> k_marker{32, 0, 0, 0, 8, 0, 0, 0, 1, 12};
+  CAIRN_CHECK(first < end, "the gap at offset {} is empty", first.value());
+  const bool is_marked = form == gap_form::control_batch;
+  const std::size_t start = to_.size();
+  if (start + k_batch_header_bytes + (is_marked ? k_marker.size() : 0) > bytes_max) return false;
+  finish();
+  const std::uint64_t offsets = is_marked ? 1 : std::min(end.since(first), k_batch_offsets_max);
+  batch_header header{.base_offset = wrapped(end.value() - offsets),
+                      .last_offset_delta = static_cast<std::int32_t>(offsets - 1),
+                      .base_ms = -1,
+                      .max_ms = -1};
+  to_.resize(start + k_batch_header_bytes);
+  if (is_marked) {
+    header.attributes = k_transactional_bit | k_control_bit;
+    header.producer = {0, 0, -1};
+    header.count = 1;
+    to_.append(k_marker.data(), k_marker.size());
+  }
+  seal_batch(header, to_, start);
   return true;
 }
 
 void batch_writer::finish() {
   if (count_ == 0) return;
-  const auto count = static_cast<std::int32_t>(std::exchange(count_, 0));
-  batch_header header{
-      .base_offset = wrapped(base_offset_.value()),
-      .length = static_cast<std::int32_t>(to_.size() - start_ - k_length_end),
-      .attributes = static_cast<std::uint16_t>(shows_log_time_ ? k_log_time_bit : 0),
-      .last_offset_delta = count - 1,
-      .base_ms = base_ms_,
-      .max_ms = max_ms_,
-      .count = count};
-  std::string bytes;
-  message_writer(bytes, 0, false)(header);
-  std::ranges::copy(bytes, to_.data() + start_);
-  store_be(to_.data() + start_ + k_checked_from - sizeof header.checksum,
-           crc32c(std::string_view(to_).substr(start_ + k_checked_from)));
+  seal_batch({.base_offset = wrapped(base_offset_.value()),
+              .attributes = static_cast<std::uint16_t>(shows_log_time_ ? k_log_time_bit : 0),
+              .last_offset_delta = static_cast<std::int32_t>(last_delta_),
+              .base_ms = base_ms_,
+              .max_ms = max_ms_,
+              .count = static_cast<std::int32_t>(std::exchange(count_, 0))},
+             to_, start_);
 }
 
 }  // namespace cairn::net::kafka

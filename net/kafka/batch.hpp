@@ -31,6 +31,7 @@ struct produced_batch {
   proto::encoded_records records{};
   std::optional<batch_producer> producer{};  ///< set as soon as the header could be read
   std::size_t work_bytes = 0;                ///< how much was decompressed or copied
+  bool is_transactional = false;             ///< then it has a producer
 };
 
 /// Checks everything. Thread-safe. Memory is bounded by k_batch_bytes_max, whatever the input says.
@@ -39,7 +40,13 @@ struct produced_batch {
 /// Reads only its producer.
 [[nodiscard]] produced_batch skip_batch(std::string_view bytes);
 
-/// Appends uncompressed batches to a string. The offsets of its records must be consecutive.
+/// What moves a consumer past a gap that no record follows.
+enum class gap_form : std::uint8_t {
+  control_batch,  ///< a commit marker at its last offset, of a producer that does not exist
+  empty_batch,    ///< for clients that would show a marker as a record; it stalls others
+};
+
+/// Appends uncompressed batches to a string. The offsets of its records must rise.
 class batch_writer {
 public:
   /// `to` outlives it. `shows_log_time`: the topic's timestamps are LogAppendTime.
@@ -48,6 +55,9 @@ public:
   /// False: the string would grow beyond `bytes_max`, and is unchanged.
   [[nodiscard]] bool add(const proto::record_view& record, record_offset offset, unix_ms log_ms,
                          std::size_t bytes_max);
+  /// Likewise, for the offsets [first, end). @pre there is one.
+  [[nodiscard]] bool add_gap(record_offset first, record_offset end, gap_form form,
+                             std::size_t bytes_max);
   /// Completes the last batch. The string is not valid before.
   void finish();
 
@@ -58,6 +68,7 @@ private:
   std::uint32_t count_ = 0;
   std::size_t start_ = 0;
   record_offset base_offset_;
+  std::uint32_t last_delta_ = 0;
   std::int64_t base_ms_ = 0;
   std::int64_t max_ms_ = 0;
 };

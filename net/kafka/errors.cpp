@@ -18,6 +18,10 @@ error_code produce_code(errc code) {
       return error_code::duplicate_sequence;
     case errc::producer_fenced:
       return error_code::invalid_producer_epoch;
+    case errc::transaction_not_open:
+      return error_code::invalid_transaction_state;
+    case errc::transaction_unknown:
+      return error_code::invalid_producer_mapping;
     case errc::too_large:
       return error_code::message_too_large;
     case errc::not_found:

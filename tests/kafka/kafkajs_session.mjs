@@ -49,4 +49,25 @@ await admin.deleteTopicRecords({ topic, partitions: [{ partition: 0, offset: "1"
 assert.deepEqual(byPartition(await admin.fetchTopicOffsets(topic), "low"), ["1", "0"]);
 await admin.deleteGroups([groupId]);
 assert.deepEqual(await committed(), ["-1", "-1"]);
-await Promise.all([admin.disconnect(), producer.disconnect()]);
+
+const journal = `${topic}.journal`;
+await admin.createTopics({ topics: [{ topic: journal, numPartitions: 1 }] });
+const writer = kafka.producer({ transactionalId: topic, idempotent: true, transactionTimeout: 900_000 });
+const reader = kafka.consumer({ groupId: journal, maxWaitTimeInMs: 20 });
+await Promise.all([writer.connect(), reader.connect()]);
+for (const [step, end] of ["commit", "abort", "commit", "abort"].entries()) {
+  const transaction = await writer.transaction();
+  await transaction.send({ topic: journal, messages: [{ value: end }] });
+  const partitions = [{ partition: 0, offset: String(step) }];
+  await transaction.sendOffsets({ consumerGroupId: groupId, topics: [{ topic, partitions }] });
+  await transaction[end]();
+}
+assert.deepEqual(await committed(), ["2", "-1"]);
+const kept = [];
+await reader.subscribe({ topic: journal, fromBeginning: true });
+await new Promise((resolve, reject) => {
+  reader.on(reader.events.END_BATCH_PROCESS, ({ payload }) => payload.lastOffset === "3" && resolve());
+  reader.run({ eachMessage: async ({ message }) => kept.push(`${message.offset} ${message.value}`) }).catch(reject);
+});
+assert.deepEqual(kept, ["0 commit", "2 commit"]);
+await Promise.all([admin, producer, writer, reader].map((client) => client.disconnect()));

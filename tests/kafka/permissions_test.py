@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Every route, gRPC method and Kafka call, asked by every kind of subject. A new one needs a row here.
 
-A row names the permissions that its request needs: actions, `group` for the Kafka group, and `all` for all streams.
+A row names the permissions that its request needs: actions, `group` for the Kafka group, `id` for the transactional id,
+and `all` for all streams.
 """
 
 import json
@@ -12,7 +13,7 @@ from harness.rpc import Client, grpc  # first, because it may start another Pyth
 
 from google.protobuf import descriptor_pool, symbol_database
 from harness.case import REPOSITORY, main
-from harness.kafka import tools, wire
+from harness.kafka import tools, transactions, wire
 from harness.kafka.batch import batch
 from harness.kafka.brokers import BrokerCase, SecureBroker
 from harness.kafka.wire import Api, Connection, Error, one
@@ -22,14 +23,16 @@ from harness.streams import Streams
 PREFIX, STREAM, GROUP = "hush.", "hush.a", "billing"
 ON_STREAMS = ("read", "append", "manage")
 PATTERNS = {"group": [f"kafka:group/{GROUP}, read"], "observe": ["**, observe"], "admin": ["**, admin"],
+            "id": ["kafka:transaction/payer, append"],
             **{action: [f"{PREFIX}**, {action}", f"default, {action}"] for action in ON_STREAMS}}
 SUBJECTS = {"nobody": "", "reader": "read", "writer": "append", "manager": "manage", "owner": "read append manage",
             "member": "group", "consumer": "read group", "observer": "observe", "operator": "admin",
-            "neighbour": "", "denied": ""}
+            "holder": "id", "copier": "id read append group", "neighbour": "", "denied": ""}
 POLICY = [*(f"p, {name}, {rule}" for name, has in SUBJECTS.items() for one in has.split() for rule in PATTERNS[one]),
           *(f"p, {name}, {pattern}, {action}" for name, pattern in (("neighbour", "other.**"), ("denied", "**"))
             for action in ON_STREAMS),
-          *(f"p, denied, {rule}, deny" for one in (*ON_STREAMS, "group") for rule in PATTERNS[one]), "r, lost"]
+          *(f"p, denied, {rule}, deny" for one in (*ON_STREAMS, "group", "id") for rule in PATTERNS[one]),
+          "r, lost"]
 OPEN, ANY, VISIBLE = None, "", "read|append|manage"
 
 S, SUB, LOG = "/v1/streams/{stream}", "/v1/subscriptions/{name}", "/v1/logs/{log}"
@@ -113,15 +116,16 @@ DELETE_BY_ID = Api(20, 6, "topics:{name:str=null id:uuid} timeout_ms:i32=30000",
                    "throttle:i32 topics:{name:str id:uuid error:i16 message:str}", True)
 TOPIC, PARTITION, CONFIG = {"topics": [{"name": STREAM}]}, {"topics": one(STREAM, 1)}, {"resources": [{"name": STREAM}]}
 OFFSETS = {"group": GROUP, "topics": [{"name": STREAM, "partitions": [1]}]}
+SENDER, INDEXES = {"transaction": "payer"}, {"topics": OFFSETS["topics"]}
 CALLS = {
     OPEN: [wire.API_VERSIONS, (wire.SASL_HANDSHAKE, {"mechanism": "none"}), wire.SASL_AUTHENTICATE],
     ANY: [(wire.METADATA, {"topics": None}), (tools.log_dirs_api(4), {"topics": None}), *tools.acl_apis(3),
-          tools.LIST_REASSIGNMENTS, tools.DESCRIBE_QUOTAS[1], LIST_GROUPS, DESCRIBE_CLUSTER],
+          tools.LIST_REASSIGNMENTS, tools.DESCRIBE_QUOTAS[1], transactions.LIST_TRANSACTIONS, LIST_GROUPS, DESCRIBE_CLUSTER],
     VISIBLE: [(wire.METADATA, TOPIC), (wire.METADATA, {"topics": [{"id": None}]}), (DESCRIBE_CONFIGS, CONFIG)],
     "read": [(wire.FETCH, PARTITION), (wire.FETCH_BY_ID, {"topics": [{"id": None, "partitions": [{}]}]}),
-             (wire.LIST_OFFSETS, PARTITION)],
+             (wire.LIST_OFFSETS, PARTITION), (transactions.DESCRIBE_PRODUCERS, INDEXES)],
     "append": [(wire.PRODUCE, {"topics": one(STREAM, 1, records=batch(b"1"))})],
-    "append|neighbour|denied": [wire.INIT_PRODUCER_ID],  # to any stream
+    "append|id|neighbour|denied": [wire.INIT_PRODUCER_ID],  # to any stream
     "manage": [(wire.CREATE_TOPICS, TOPIC), (wire.CREATE_PARTITIONS, TOPIC), (wire.DELETE_RECORDS, PARTITION),
                (wire.DELETE_TOPICS, {"names": [STREAM]}), (DELETE_BY_ID, {"topics": [{"id": None}]}),
                (ALTER_CONFIGS, CONFIG), (ALTER_SOME, CONFIG)],
@@ -131,6 +135,11 @@ CALLS = {
                 for api in (wire.JOIN_GROUP, wire.SYNC_GROUP, wire.HEARTBEAT, wire.LEAVE_GROUP))],
     "read group": [(wire.OFFSET_COMMIT, {"group": GROUP} | PARTITION), (wire.OFFSET_FETCH, OFFSETS),
                    (OFFSET_DELETE, OFFSETS)],
+    "id": [(wire.FIND_COORDINATOR, {"key": SENDER["transaction"], "kind": 1}), (wire.INIT_PRODUCER_ID, SENDER),
+           (transactions.END[3], SENDER), (transactions.DESCRIBE_TRANSACTIONS, {"names": [SENDER["transaction"]]})],
+    "id append": [(transactions.ADD_PARTITIONS[3], SENDER | INDEXES), (wire.PRODUCE, SENDER | PARTITION)],
+    "id group": [(transactions.ADD_OFFSETS[3], SENDER | {"group": GROUP})],
+    "id read group": [(transactions.COMMIT_OFFSETS[3], SENDER | {"group": GROUP} | PARTITION)],
 }
 DELETING_CALLS = (wire.DELETE_TOPICS, DELETE_BY_ID, wire.DELETE_GROUPS, OFFSET_DELETE)
 
@@ -236,6 +245,16 @@ class Everything(BrokerCase):
                     for path, name in sorted(served) if name == wanted], ask)
         self.assertEqual({name for _, name, _ in rows_of(METHODS)}, {name for _, name in served})
 
+    def test_a_transaction_shows_only_to_those_who_may_use_it(self):
+        payer = transactions.Transactor(self.kafka, **SENDER)
+        self.assertEqual([payer.init(), payer.add(STREAM)], [Error.NONE] * 2)
+        for subject, ids, topics in (("owner", [], []), ("holder", ["payer"], []), ("copier", ["payer"], [STREAM])):
+            payer.kafka = self.enterContext(Connection(self.node.kafka_address, self.certs.context(None)))
+            payer.kafka.log_in(self.tokens[subject])
+            self.assertEqual([each.name for each in payer.kafka.call(transactions.LIST_TRANSACTIONS).found], ids)
+            self.assertEqual([each.name for each in payer.describe().topics], topics)
+        self.assertEqual(payer.abort(), Error.NONE)
+
     def test_kafka(self):
         contexts, connections = [self.certs.context(None), self.certs.context("admin")], {}
 
@@ -254,7 +273,7 @@ class Everything(BrokerCase):
                 return "unknown", f"{api.key} {fields}", ""
             if not is_open:
                 connections[subject] = kafka
-            refused = re.search(r"error=(29|30|31)\b", answer)  # for a topic, a group, the cluster
+            refused = re.search(r"error=(29|30|31|53)\b", answer)  # for a topic, a group, the cluster, an id
             return "forbidden" if refused else "allowed", f"{api.key} {fields}", answer
         self.check(rows_of(CALLS), ask)
         self.assertEqual({api.key for _, api, _ in rows_of(CALLS)},

@@ -12,6 +12,7 @@ import confluent_kafka
 import kafka
 from confluent_kafka import KafkaError, TopicPartition
 from harness.case import main, wait_until
+from harness.kafka.brokers import Broker
 from harness.streams import path
 
 CODECS = ("gzip", "snappy", "lz4", "zstd")
@@ -132,8 +133,10 @@ class Producing(ClientCase):
                                max_partition_fetch_bytes=1000)
         self.assertEqual([record.value for record in take(consumer, 3)], values)
 
-    def test_transactions_fail_at_once(self):
-        producer = confluent_kafka.Producer(self.rd.config(transactional_id=self.name, log_level=0))
+    def test_transactions_fail_at_once_in_an_older_cluster(self):
+        older = self.enterContext(Broker(self.dir / "n1", ["--max-cluster-version", "8"])).start()
+        producer = confluent_kafka.Producer(self.rd.config(bootstrap_servers=older.bootstrap,
+                                                           transactional_id=self.name, log_level=0))
         # A client that retried would end with a timeout.
         error = self.assert_refused("TRANSACTIONAL_ID_AUTHORIZATION_FAILED", producer.init_transactions, LIMIT_S)
         self.assertTrue(error.fatal())

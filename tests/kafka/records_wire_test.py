@@ -204,13 +204,6 @@ class Sequences(WireCase):
         self.assertEqual(self.store(self.numbered(0)), 0)
         self.assert_end(1)
 
-    def test_a_transaction_fails_at_once(self):
-        found = self.kafka.call(wire.FIND_COORDINATOR, key="payments", kind=1)
-        self.assertEqual((found.error, found.id), (Error.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, -1))
-        self.assertIn("transaction", found.message.lower())
-        granted = self.kafka.call(wire.INIT_PRODUCER_ID, transaction="payments")
-        self.assertEqual((granted.error, granted.id), (Error.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, -1))
-
 
 class Fetch(WireCase):
     partitions = 3

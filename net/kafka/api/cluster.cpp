@@ -1,6 +1,6 @@
 // FindCoordinator and DescribeCluster.
-#include "net/kafka/api/names.hpp"
 #include "net/kafka/api/table.hpp"
+#include "net/kafka/api/transactions.hpp"
 
 namespace cairn::net::kafka {
 namespace {
@@ -37,8 +37,15 @@ public:
 
 private:
   void start() override {
-    if (node().brokers().leader != 0) return answer();
+    const broker_list all = node().brokers();
+    // A refusal ends the producer, so it must not come from an outdated cluster version.
+    const bool would_refuse = is_for_transactions() && !all.no_transactions.empty();
+    if (all.leader != 0 && !would_refuse) return answer();
     catch_up(k_leader_patience, [this](const auto&) { answer(); });
+  }
+
+  [[nodiscard]] bool is_for_transactions() const {
+    return asked.type == find_coordinator_request::k_transaction;
   }
 
   void answer() {
@@ -49,13 +56,19 @@ private:
   }
 
   find_coordinator_reply::found find(const std::string& key, const cluster_facts& cluster) {
-    // With this code, producers fail at once. With most others they would retry.
-    if (asked.type == find_coordinator_request::k_transaction)
-      return {key, {}, {error_code::transactions_forbidden, std::string(k_no_transactions)}};
-    if (asked.type != find_coordinator_request::k_group)
-      return {key, {}, {error_code::invalid_request, "only consumer groups have a coordinator"}};
-    // An invalid id is reported by the group's own calls. Here clients would only try again.
-    if (check_group(*this, key) == error_code::group_forbidden) {
+    if (!is_for_transactions() && asked.type != find_coordinator_request::k_group)
+      return {key,
+              {},
+              {error_code::invalid_request,
+               "only consumer groups and transactions have a coordinator"}};
+    // An invalid id is reported by its own calls. Here clients would only try again.
+    if (is_for_transactions()) {
+      const refusal refused = check_transaction(*this, key);
+      if (refused.code == error_code::transactions_forbidden) return {key, {}, refused};
+      // With this code, producers fail at once and show the message.
+      if (cluster.coordinator.id >= 0 && !cluster.why_no_transactions.empty())
+        return {key, {}, {error_code::transactions_forbidden, cluster.why_no_transactions}};
+    } else if (check_group(*this, key) == error_code::group_forbidden) {
       return {key,
               {},
               {error_code::group_forbidden,

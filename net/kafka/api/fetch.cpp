@@ -44,14 +44,14 @@ struct fetch_request {
   std::int32_t max_wait_ms = 0;
   std::int32_t min_bytes = 0;
   std::int32_t max_bytes = 0;
-  std::int8_t isolation = 0;
+  bool only_committed = false;
   std::int32_t session_id = 0;
   std::int32_t session_epoch = -1;
   std::vector<topic<partition>> topics;
   std::vector<topic<std::int32_t>> forgotten;
   std::string rack;
   void fields(auto& f) {
-    f(replica)(max_wait_ms)(min_bytes)(max_bytes)(isolation);
+    f(replica)(max_wait_ms)(min_bytes)(max_bytes)(only_committed);
     f(session_id, since(7))(session_epoch, since(7))(topics)(forgotten, since(7))(rack, since(11));
   }
 };
@@ -60,13 +60,14 @@ struct fetch_reply {
   struct partition {
     std::int32_t index = 0;
     error_code error{};
-    std::int64_t next_offset = -1;  // the high watermark, and the last stable offset
+    std::int64_t next_offset = -1;  // the high watermark
+    std::int64_t stable_offset = -1;
     std::int64_t lowest_offset = -1;
-    std::vector<std::int64_t> aborted{};  // always empty
+    std::vector<std::int64_t> aborted{};  // always empty: nobody gets aborted records
     std::int32_t preferred_replica = -1;
     blob records{};
     void fields(auto& f) {
-      f(index)(error)(next_offset)(next_offset)(lowest_offset, since(5))(aborted);
+      f(index)(error)(next_offset)(stable_offset)(lowest_offset, since(5))(aborted);
       f(preferred_replica, since(11))(records);
     }
   };
@@ -81,7 +82,7 @@ std::size_t size_of(std::int32_t given) {
   return static_cast<std::size_t>(std::max(given, 0));
 }
 
-/// Invariant: the records of a partition start at the offset that was asked for, and have no gap.
+/// Invariant: from the offset that was asked for, the answer of a partition leaves out only gaps.
 class fetch_handler final : public typed_exchange<fetch_request, fetch_reply> {
 public:
   using typed_exchange::typed_exchange;
@@ -178,7 +179,7 @@ private:
 
   void look() {
     if (sources_.empty()) return;
-    set_query query;
+    set_query query{.uncommitted = !asked.only_committed};
     query.places.reserve(sources_.size());
     for (const source& one : sources_)
       query.places.push_back(one.place);
@@ -189,7 +190,7 @@ private:
       auto* const seen = std::get_if<set_reply>(&got);
       if (seen == nullptr) return std::get<failure>(got).denied ? look() : fail_empty_sources();
       for (std::size_t i = 0; i < sources_.size(); ++i)
-        take_bounds(sources_[i], seen->ends.at(i));
+        take_bounds(sources_[i], seen->ends.at(i), seen->stable.at(i));
       ready_ = std::move(seen->ready);
       is_due_ = is_due_ || !waits || ready_.empty();
       // Otherwise the first partitions could take all the room, in every response.
@@ -248,7 +249,8 @@ private:
                               .stream_id = from.place.stream_id,
                               .page = {.start = from.place.offset,
                                        .max_records = k_read_limit_max * 10,
-                                       .max_bytes = std::max<std::size_t>(room_of(from), 1)}};
+                                       .max_bytes = std::max<std::size_t>(room_of(from), 1)},
+                              .uncommitted = !asked.only_committed};
     read_as<records_reply>(
         {.what = query, .linearizable = linearizable, .skips_bucket = !from.is_in_bucket},
         [this, &from, linearizable](const outcome<records_reply>& got) {
@@ -269,27 +271,21 @@ private:
     std::string& to = from.answer->records.bytes;
     const std::size_t before = to.size();
     const std::size_t room = room_of(from);
-    take_bounds(from, page.bounds);
+    take_bounds(from, page.bounds, page.stable);
     std::size_t stored_bytes = 0;
     for (const record_frame& frame : page.frames)
-      stored_bytes += frame.payload.size() + frame.record_count;
+      stored_bytes +=
+          frame.payload.size() + std::min<std::size_t>(frame.record_count, frame.payload.size());
     to.reserve(before + std::min(room, stored_bytes + 64));
-    batch_writer batches(to, from.shows_log_time);
-    proto::record_walk walk(page.frames, from.place.offset);
-    for (proto::record_view record; walk.next(record); from.place.offset = walk.next_offset()) {
-      // A consumer must get on, even if a record is over its limits.
-      const std::size_t size_max = bytes_ == 0 && to.empty() ? SIZE_MAX : before + room;
-      if (!batches.add(record, walk.offset(), walk.frame().timestamp_ms, size_max)) break;
-    }
-    if (!walk.ok()) fail(from, {errc::corruption, walk.failure().detail});
-    batches.finish();
+    write_batches(from, page, before + room);
     const bool has_memory = memory()->grow(to.size() - before);
     if (!has_memory) to.resize(before);
     if (to.size() < to.capacity() / 2) to.shrink_to_fit();
     bytes_ += to.size() - before;
     work_bytes_ += stored_bytes;
     client.count_output();
-    is_due_ = is_due_ || from.place.offset < page.bounds.next;
+    is_due_ =
+        is_due_ || from.place.offset < (asked.only_committed ? page.stable : page.bounds.next);
     // The reads that are still pending would find little or no room.
     is_full_ = !has_memory || (bytes_ > 0 && (bytes_ >= bytes_max_ - bytes_max_ / 8 ||
                                               work_bytes_ > k_fetch_work_bytes_max));
@@ -297,10 +293,32 @@ private:
     is_due_ = is_due_ || is_full_;
   }
 
-  static void take_bounds(const source& from, const log_range& bounds) {
+  void write_batches(source& from, const records_reply& page, std::size_t size_max) {
+    std::string& to = from.answer->records.bytes;
+    record_offset& next = from.place.offset;
+    // A consumer must get on, even if a record is over its limits.
+    const auto limit = [&] { return bytes_ == 0 && to.empty() ? SIZE_MAX : size_max; };
+    batch_writer batches(to, from.shows_log_time);
+    proto::record_walk walk(page.frames, next);
+    for (proto::record_view record; walk.next(record); next = walk.next_offset()) {
+      if (!batches.add(record, walk.offset(), walk.frame().timestamp_ms, limit()))
+        return batches.finish();
+    }
+    batches.finish();
+    if (!walk.ok()) return fail(from, {errc::corruption, walk.failure().detail});
+    // This is how kafka-python 2.0 asks, which knows no control batches.
+    const gap_form form =
+        version == 4 && !asked.only_committed ? gap_form::empty_batch : gap_form::control_batch;
+    if (next < page.searched_to && batches.add_gap(next, page.searched_to, form, limit()))
+      next = page.searched_to;
+  }
+
+  static void take_bounds(const source& from, const log_range& bounds, record_offset stable) {
     fetch_reply::partition& answer = *from.answer;
     answer.next_offset =
         static_cast<std::int64_t>(std::max(bounds.next, from.place.offset).value());
+    answer.stable_offset =
+        stable < bounds.next ? static_cast<std::int64_t>(stable.value()) : answer.next_offset;
     answer.lowest_offset =
         std::max(answer.lowest_offset, static_cast<std::int64_t>(bounds.lowest.value()));
   }

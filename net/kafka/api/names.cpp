@@ -14,11 +14,6 @@ constexpr std::int32_t k_may_manage = 1 << 5 | 1 << 6 | 1 << 7 | 1 << 11;  // cr
 constexpr std::int32_t k_may_describe = 1 << 8 | 1 << 10;                  // it, and its settings
 constexpr std::int32_t k_may_write_once = 1 << 12;
 
-bool may_see(const caller& who, std::string_view stream) {
-  return who.may(action::read, stream) || who.may(action::append, stream) ||
-         who.may(action::manage, stream);
-}
-
 std::uint64_t cluster_half_of_ids(const exchange& x) {
   return checksum64(as_byte_span(*x.client.port.loop.config().cluster_id->get()));
 }
@@ -40,6 +35,11 @@ std::int32_t operations_on_topic(const caller& who, std::string_view stream) {
 
 std::int32_t operations_on_cluster(const caller& who) {
   return k_may_describe | (who.may_some(action::append, {}) ? k_may_write_once : 0);
+}
+
+bool may_see(const caller& who, std::string_view stream) {
+  return who.may(action::read, stream) || who.may(action::append, stream) ||
+         who.may(action::manage, stream);
 }
 
 refusal check_topic(exchange& x, const std::string& topic, action needed) {
@@ -68,11 +68,11 @@ error_code check_group(exchange& x, const std::string& group) {
              : error_code::none;
 }
 
-std::shared_ptr<const consumer_page::filter> visible_to(const exchange& x) {
+std::shared_ptr<const consumer_page::filter> visible_to(const exchange& x, action needed) {
   if (!x.service().config.keeper) return nullptr;
   return std::make_shared<consumer_page::filter>(
-      [who = x.who.snapshot()](std::string_view name, bool /*is_prefix*/) {
-        return who.may(action::read, name);
+      [who = x.who.snapshot(), needed](std::string_view name, bool /*is_prefix*/) {
+        return who.may(needed, name);
       });
 }
 
@@ -84,6 +84,20 @@ std::string stream_of(const std::string& topic, std::int32_t partition) {
   if (partition < 0 || partition >= std::int64_t{k_partitions_max}) return {};
   if (topic.size() > k_stream_name_bytes_max) return {};  // each partition would have a copy
   return partition_stream(proto::stream_of_topic(topic), static_cast<std::uint32_t>(partition));
+}
+
+std::string stream_or_error(const std::string& topic, partition_error& answer) {
+  if (answer.error == error_code::invalid_topic) answer.error = error_code::unknown_topic;
+  if (answer.error != error_code::none) return {};
+  std::string stream = stream_of(topic, answer.index);
+  if (stream.empty()) answer.error = error_code::unknown_topic;
+  return stream;
+}
+
+void add_stream(partitions_by_topic& to, std::string_view stream) {
+  const std::string_view first = first_partition_of(stream);
+  const auto number = first == stream ? 0 : parse_exact_u64(stream.substr(first.size() + 1));
+  to[proto::topic_of_stream(first)].insert(static_cast<std::int32_t>(number.value_or(0)));
 }
 
 std::optional<topic_info> find_topic(const exchange& x, const std::string& topic) {
@@ -108,6 +122,7 @@ cluster_facts::cluster_facts(const exchange& x) {
   const broker_list all = x.node().brokers();
   const std::size_t listener = x.settings().listener;
   cluster_id = all.cluster_id;
+  why_no_transactions = all.no_transactions;
   for (const broker& member : all.members) {
     const auto id = static_cast<std::int32_t>(member.number);
     if (member.votes) replicas.push_back(id);

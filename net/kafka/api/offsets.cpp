@@ -1,19 +1,12 @@
-// OffsetCommit, OffsetFetch and OffsetDelete. A committed offset is a cursor.
-#include "net/kafka/api/names.hpp"
+// OffsetCommit, TxnOffsetCommit, OffsetFetch and OffsetDelete. A committed offset is a cursor.
 #include "net/kafka/api/table.hpp"
-#include "net/text/scan.hpp"
+#include "net/kafka/api/transactions.hpp"
 #include "storage/base/log_line.hpp"
 
 #include <set>
 
 namespace cairn::net::kafka {
 namespace {
-
-struct partition_error {
-  std::int32_t index = 0;
-  error_code error{};
-  void fields(auto& f) { f(index)(error); }
-};
 
 /// The offsets of one command, and where the result of each goes.
 class offset_changes {
@@ -23,10 +16,7 @@ public:
   /// Does nothing if `answer`, which outlives this, has an error.
   void add(const std::string& topic, partition_error& answer, std::int64_t offset,
            const std::string& text) {
-    const std::string stream = stream_of(topic, answer.index);
-    if (answer.error == error_code::invalid_topic ||
-        (answer.error == error_code::none && stream.empty()))
-      answer.error = error_code::unknown_topic;
+    const std::string stream = stream_or_error(topic, answer);
     if (answer.error == error_code::none && text.size() > proto::k_commit_text_bytes_max)
       answer.error = error_code::offset_text_too_large;
     if (answer.error != error_code::none) return;
@@ -43,19 +33,19 @@ public:
       if (const auto* const failed = std::get_if<failure>(&got)) return refused(of_group(*failed));
       const auto& answer = std::get<v1::KafkaAnswer>(got);
       if (answer.error() != v1::GROUP_OK) return refused(static_cast<error_code>(answer.error()));
-      if (answer.codes_size() != std::ssize(answers_)) return refused(error_code::timed_out);
-      auto to = answers_.begin();
-      for (const std::uint32_t code : answer.codes())
-        (*to++)->error = error_of(errc_of(code));
-      if (std::ranges::count(answer.codes(), static_cast<std::uint32_t>(errc::limit_reached)) == 0)
-        return;
-      log_warning(log_component::gateway)
-          .sparsely()
-          .say(
-              "the group '{}' cannot commit: a partition has too many cursors, or the groups take "
-              "too much memory. Delete unused groups.",
-              proto::cursor_of_group(command().group()));
+      if (!take_codes(answer)) refused(error_code::timed_out);
     });
+  }
+
+  /// They count when that producer commits.
+  void write_pending(exchange& x, const transactional_producer& from) {
+    v1::TransactionCommand c = command_of(from);
+    *c.mutable_offsets() = command();
+    send_transaction(x, std::move(c), false,
+                     [this](error_code error, const v1::TransactionAnswer& answer) {
+                       if (error != error_code::none) return fail(error);
+                       if (!take_codes(answer.offsets())) fail(error_code::no_coordinator);
+                     });
   }
 
   [[nodiscard]] bool empty() const { return answers_.empty(); }
@@ -65,6 +55,23 @@ public:
   }
 
 private:
+  /// False: the answer is malformed.
+  [[nodiscard]] bool take_codes(const v1::KafkaAnswer& answer) {
+    if (answer.codes_size() != std::ssize(answers_)) return false;
+    auto to = answers_.begin();
+    for (const std::uint32_t code : answer.codes())
+      (*to++)->error = error_of(errc_of(code));
+    if (std::ranges::count(answer.codes(), static_cast<std::uint32_t>(errc::limit_reached)) > 0) {
+      log_warning(log_component::gateway)
+          .sparsely()
+          .say(
+              "the group '{}' cannot commit: a partition has too many cursors, or the groups take "
+              "too much memory. Delete unused groups.",
+              proto::cursor_of_group(command().group()));
+    }
+    return true;
+  }
+
   static error_code error_of(errc code) {
     if (code == errc::none) return error_code::none;
     if (code == errc::not_found) return error_code::unknown_topic;
@@ -81,8 +88,9 @@ struct commit_request {
     std::int32_t index = 0;
     std::int64_t offset = 0;
     std::int32_t leader_epoch = -1;
+    std::int64_t time_ms = -1;
     std::string text;
-    void fields(auto& f) { f(index)(offset)(leader_epoch, since(6))(text); }
+    void fields(auto& f) { f(index)(offset)(leader_epoch, since(6))(time_ms, until(1))(text); }
   };
   std::string group;
   std::int32_t generation = -1;
@@ -91,7 +99,7 @@ struct commit_request {
   std::int64_t retention_ms = -1;
   std::vector<topic_of<partition>> topics;
   void fields(auto& f) {
-    f(group)(generation)(member)(instance, since(7))(retention_ms, until(4))(topics);
+    f(group)(generation)(member)(instance, since(7))(retention_ms, {2, 4})(topics);
   }
 };
 
@@ -101,22 +109,49 @@ struct commit_reply {
   void fields(auto& f) { f(throttle_ms, since(3))(topics); }
 };
 
+struct pending_commit_request {
+  struct partition {
+    std::int32_t index = 0;
+    std::int64_t offset = 0;
+    std::int32_t leader_epoch = -1;
+    std::string text;
+    void fields(auto& f) { f(index)(offset)(leader_epoch, since(2))(text); }
+  };
+  transactional_producer from;
+  std::string group;
+  std::int32_t generation = -1;
+  std::string member;
+  nullable_string instance;
+  std::vector<topic_of<partition>> topics;
+  void fields(auto& f) {
+    f(from.transaction)(group)(from.id)(from.epoch);
+    f(generation, since(3))(member, since(3))(instance, since(3))(topics);
+  }
+};
+
 /// The coordinator knows of a rebalance first. The log has the last word, because a coordinator may
 /// have been replaced without knowing it.
-class commit_handler final : public typed_exchange<commit_request, commit_reply> {
+template <class Request, class Reply>
+class commit_handler final : public typed_exchange<Request, Reply> {
 public:
-  using typed_exchange::typed_exchange;
+  using typed_exchange<Request, Reply>::typed_exchange;
+  using typed_exchange<Request, Reply>::asked;
+  using typed_exchange<Request, Reply>::reply;
 
 private:
+  static constexpr bool k_is_pending = std::is_same_v<Request, pending_commit_request>;
+
   void start() override {
-    const error_code of_all = check_group(*this, asked.group);
+    error_code of_all = error_code::none;
+    if constexpr (k_is_pending) of_all = check_transaction(*this, asked.from.transaction).code;
+    if (of_all == error_code::none) of_all = check_group(*this, asked.group);
     reply.topics.reserve(asked.topics.size());
     for (const auto& topic : asked.topics) {
       const error_code error =
           of_all != error_code::none ? of_all : check_topic(*this, topic.name, action::read).code;
       auto& answers = add_to(reply.topics, {topic.name}).partitions;
       answers.reserve(topic.partitions.size());
-      for (const commit_request::partition& one : topic.partitions)
+      for (const auto& one : topic.partitions)
         changes_.add(topic.name, add_to(answers, {one.index, error}), one.offset, one.text);
     }
     if (changes_.empty()) return;
@@ -128,12 +163,20 @@ private:
     call.set_generation(asked.generation);
     call.set_member(asked.member);
     if (asked.instance) call.set_instance(*asked.instance);
-    call.mutable_check_commit();
-    ask_coordinator(*this, std::move(call), [this](error_code error, const auto& answer) {
-      if (error != error_code::none) return changes_.fail(error);
-      changes_.command().set_term(answer.term());
+    call.mutable_check_commit()->set_transactional(k_is_pending);
+    ask_coordinator(
+        *this, std::move(call), [this](error_code error, const v1::GroupAnswer& answer) {
+          return error == error_code::none ? store(answer.term()) : changes_.fail(error);
+        });
+  }
+
+  void store(std::uint64_t term) {
+    changes_.command().set_term(term);
+    if constexpr (k_is_pending) {
+      changes_.write_pending(*this, asked.from);
+    } else {
       changes_.write(*this, [this](error_code refused) { changes_.fail(refused); });
-    });
+    }
   }
 
   offset_changes changes_;
@@ -252,6 +295,8 @@ public:
   using typed_exchange::typed_exchange;
 
 private:
+  using stream_names = std::set<std::string_view>;
+
   void start() override {
     if (version < 8) return look_up(asked.only, reply.only);
     reply.groups.reserve(asked.groups.size());
@@ -288,19 +333,20 @@ private:
         return fail(answer, error_code::coordinator_loading);
       const v1::StoredGroup& group =
           found_.emplace_back(std::get<groups_reply>(got).kafka_groups)->groups(0);
-      if (wants_all) add_partitions(group, answer);
-      fill_in(group, answer);
+      stream_names unstable;
+      if (asked.needs_stable) unstable.insert(group.pending().begin(), group.pending().end());
+      if (wants_all) add_partitions(group, unstable, answer);
+      fill_in(group, unstable, answer);
     });
   }
 
-  static void add_partitions(const v1::StoredGroup& group, offset_fetch_reply::group& answer) {
-    std::map<std::string_view, std::set<std::int32_t>> all;
-    for (const v1::StoredGroup::Offset& one : group.offsets()) {
-      const std::string_view stream = one.stream();
-      const std::string_view first = first_partition_of(stream);
-      const auto number = first == stream ? 0 : parse_exact_u64(stream.substr(first.size() + 1));
-      all[proto::topic_of_stream(first)].insert(static_cast<std::int32_t>(number.value_or(0)));
-    }
+  static void add_partitions(const v1::StoredGroup& group, const stream_names& unstable,
+                             offset_fetch_reply::group& answer) {
+    partitions_by_topic all;
+    for (const v1::StoredGroup::Offset& one : group.offsets())
+      add_stream(all, one.stream());
+    for (const std::string_view stream : unstable)
+      add_stream(all, stream);
     answer.topics.reserve(all.size());
     for (const auto& [topic, indexes] : all) {
       auto& answers = add_to(answer.topics, {std::string(topic)}).partitions;
@@ -309,13 +355,17 @@ private:
     }
   }
 
-  static void fill_in(const v1::StoredGroup& group, offset_fetch_reply::group& answer) {
+  static void fill_in(const v1::StoredGroup& group, const stream_names& unstable,
+                      offset_fetch_reply::group& answer) {
     std::map<std::string_view, const v1::StoredGroup::Offset*> by_stream;
     for (const v1::StoredGroup::Offset& one : group.offsets())
       by_stream[one.stream()] = &one;
     for (auto& topic : answer.topics) {
       for (offset_fetch_reply::partition& one : topic.partitions) {
-        const auto found = by_stream.find(stream_of(topic.name, one.index));
+        const std::string stream = stream_of(topic.name, one.index);
+        if (one.error == error_code::none && unstable.contains(stream))
+          one.error = error_code::unstable_offset;
+        const auto found = by_stream.find(stream);
         if (found == by_stream.end() || one.error != error_code::none) continue;
         one.offset = static_cast<std::int64_t>(found->second->offset());
         one.text = found->second->text();
@@ -339,7 +389,11 @@ private:
 }  // namespace
 
 std::unique_ptr<exchange> make_offset_commit(session& owner) {
-  return std::make_unique<commit_handler>(owner);
+  return std::make_unique<commit_handler<commit_request, commit_reply>>(owner);
+}
+
+std::unique_ptr<exchange> make_txn_offset_commit(session& owner) {
+  return std::make_unique<commit_handler<pending_commit_request, partition_errors_reply>>(owner);
 }
 
 std::unique_ptr<exchange> make_offset_delete(session& owner) {

@@ -1,10 +1,8 @@
-// Produce and InitProducerId.
-#include "net/kafka/api/names.hpp"
+// Produce.
 #include "net/kafka/api/table.hpp"
+#include "net/kafka/api/transactions.hpp"
 #include "net/kafka/topic_settings.hpp"
 #include "storage/base/log_line.hpp"
-
-#include <openssl/rand.h>
 
 namespace cairn::net::kafka {
 namespace {
@@ -19,7 +17,7 @@ struct produce_request {
     blob_view records;
     void fields(auto& f) { f(index)(records); }
   };
-  nullable_string transaction;
+  std::string transaction;  // null is read as empty
   std::int16_t acks = 0;
   std::int32_t timeout_ms = 0;
   std::vector<topic_of<partition>> topics;
@@ -88,8 +86,9 @@ private:
       return {error_code::unsupported_version, "only record format 2 is supported"};
     if (asked.acks < -1 || asked.acks > 1)
       return {error_code::invalid_acks, "acks: expected all, 1 or 0"};
-    if (asked.transaction)
-      return {error_code::transactions_forbidden, std::string(k_no_transactions)};
+    if (!asked.transaction.empty()) {
+      if (refusal refused = check_transaction(*this, asked.transaction)) return refused;
+    }
     if (client.port.is_supported) return {};
     std::string why = node().brokers().unsupported;
     client.port.is_supported = why.empty();
@@ -110,6 +109,8 @@ private:
     work_bytes_ += batch.work_bytes;
     if (!has_time || (!batch.refused && !memory()->hold(batch.records.payload.size())))
       batch.refused = {error_code::not_enough_replicas, "the node is overloaded; retry the batch"};
+    if (batch.is_transactional && asked.transaction.empty())
+      batch.refused = {error_code::invalid_record, "the batch needs a transactional id"};
     proto::command c{
         .stream = stream,
         .what = proto::op::append{batch.records.payload.span(), batch.records.record_count},
@@ -118,6 +119,10 @@ private:
     if (batch.producer) {
       ticket = client.producers.begin(stream, *batch.producer, batch.records.record_count);
       c.identity = identity_of(*batch.producer, ticket->continues);
+      if (batch.is_transactional) {
+        c.transaction = asked.transaction;
+        c.producer_id = batch.producer->id;
+      }
     }
     const auto end = [this, &answer, ticket = std::move(ticket)](refusal result) {
       settle(answer, ticket ? client.producers.end(*ticket, std::move(result)) : std::move(result));
@@ -151,50 +156,10 @@ private:
   std::size_t work_bytes_ = 0;
 };
 
-struct producer_id_request {
-  nullable_string transaction;
-  std::int32_t timeout_ms = 0;
-  std::int64_t id = -1;
-  std::int16_t epoch = -1;
-  void fields(auto& f) { f(transaction)(timeout_ms)(id, since(3))(epoch, since(3)); }
-};
-
-struct producer_id_reply {
-  std::int32_t throttle_ms = 0;
-  error_code error{};
-  std::int64_t id = -1;
-  std::int16_t epoch = -1;
-  void fields(auto& f) { f(throttle_ms)(error)(id)(epoch); }
-};
-
-/// Ids are random, so they need no entry in the log.
-class producer_id_handler final : public typed_exchange<producer_id_request, producer_id_reply> {
-public:
-  using typed_exchange::typed_exchange;
-
-private:
-  void start() override {
-    if (asked.transaction) {
-      reply.error = error_code::transactions_forbidden;
-    } else if (who.require_some(action::append)) {
-      reply.error = error_code::cluster_forbidden;
-    } else {
-      std::array<unsigned char, sizeof reply.id> bytes{};
-      CAIRN_CHECK(RAND_bytes(bytes.data(), bytes.size()) == 1, "there are no random numbers");
-      reply.id = static_cast<std::int64_t>(std::bit_cast<std::uint64_t>(bytes) >> 1U);
-      reply.epoch = 0;
-    }
-  }
-};
-
 }  // namespace
 
 std::unique_ptr<exchange> make_produce(session& owner) {
   return std::make_unique<produce_handler>(owner);
-}
-
-std::unique_ptr<exchange> make_init_producer_id(session& owner) {
-  return std::make_unique<producer_id_handler>(owner);
 }
 
 }  // namespace cairn::net::kafka

@@ -89,7 +89,7 @@ def batch(*records, attributes=0, **head):
                 latest=max(record.time for record in records), **head)
 
 
-def records_of(data):
+def records_of(data, with_gaps=False):
     """Decodes and checks the uncompressed batches of a Fetch response."""
     source, found = io.BytesIO(data), []
     while head := source.read(HEAD.size):
@@ -97,8 +97,11 @@ def records_of(data):
         checked = source.read(size - 9)
         assert (magic, len(checked), crc) == (2, size - 9, crc32c(checked))
         attributes, last_delta, first_time, latest, *_, count = CHECKED_HEAD.unpack_from(checked)
-        assert attributes & ~LOG_APPEND_TIME == 0 and last_delta == count - 1 >= 0
         rest = io.BytesIO(checked[CHECKED_HEAD.size:])
+        if with_gaps and (attributes & CONTROL or count == 0):
+            assert rest.read() == encode(Record(bytes(6), b"\0\0\0\1")) * count
+            continue
+        assert attributes & ~LOG_APPEND_TIME == 0 and count > 0 and (with_gaps or last_delta == count - 1)
         for _ in range(count):
             one = io.BytesIO(read_field(rest)[1:])
             time, offset = first_time + read_zigzag(one), base + read_zigzag(one)
@@ -107,6 +110,7 @@ def records_of(data):
             found.append(Record(value, key, headers, latest if attributes else time, offset))
             assert not one.read()
         assert not rest.read() and latest == max(record.time for record in found[-count:])
+        assert found[-1].offset == base + last_delta
     return found
 
 

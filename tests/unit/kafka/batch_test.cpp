@@ -109,5 +109,38 @@ TEST_CASE("batch_writer: a record that does not fit changes nothing") {
   CHECK(bytes == one);
 }
 
+/// The first and last offset of each batch.
+using batch_spans = std::vector<std::pair<std::int64_t, std::int64_t>>;
+
+batch_spans spans_of(const std::string& bytes) {
+  batch_spans all;
+  for (std::size_t at = 0; at < bytes.size(); at += 12 + load_be<std::uint32_t>(&bytes[at + 8])) {
+    const auto base = load_be<std::int64_t>(&bytes[at]);
+    all.emplace_back(base, base + load_be<std::int32_t>(&bytes[at + 23]));
+  }
+  return all;
+}
+
+TEST_CASE("batch_writer: a batch spans gaps, but never more offsets than 31 bits can count") {
+  constexpr std::int64_t k_far = std::int64_t{1} << 33U;
+  std::string bytes;
+  batch_writer to(bytes, false);
+  for (const record_offset offset : {record_offset(3), record_offset(900), record_offset(k_far)})
+    CHECK(to.add({}, offset, 1, SIZE_MAX));
+  CHECK(to.add_gap(record_offset(k_far + 1), record_offset(2 * k_far), gap_form::empty_batch,
+                   SIZE_MAX));
+  const batch_spans expected{{3, 900}, {k_far, k_far}, {2 * k_far - INT32_MAX, 2 * k_far - 1}};
+  CHECK(spans_of(bytes) == expected);
+}
+
+TEST_CASE("batch_writer: the marker of a gap is at its last offset, if it fits") {
+  std::string bytes;
+  batch_writer to(bytes, true);
+  CHECK_FALSE(to.add_gap(record_offset(5), record_offset(9), gap_form::control_batch, 77));
+  CHECK(bytes.empty());
+  CHECK(to.add_gap(record_offset(5), record_offset(9), gap_form::control_batch, 78));
+  CHECK(spans_of(bytes) == batch_spans(1, {8, 8}));
+}
+
 }  // namespace
 }  // namespace cairn::net::kafka
