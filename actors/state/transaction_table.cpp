@@ -235,7 +235,8 @@ void transaction_table::close_ranges(part& p, bool aborts) {
   count_bytes(who, k_range_bytes * p.firsts.size(), false);
   for (const std::uint64_t first : std::exchange(p.firsts, {})) {
     const std::uint64_t end = open_ranges_.remove({p.row.stream_id(), first}).end;
-    if (aborts) add_aborted(p.row.stream_id(), {first, end}, who);
+    if (aborts && aborted_.add({p.row.stream_id(), first}, {end, ++last_row_, who}))
+      aborted_shares_.add(who);
   }
 }
 

@@ -9,6 +9,7 @@ from harness.kafka.batch import Record, batch
 from harness.kafka.brokers import SecureBroker
 from harness.kafka.case import WireCase
 from harness.kafka.member import Member
+from harness.kafka.transactions import Transactor
 from harness.kafka.wire import LATEST, PATIENCE_S, SASL_AUTHENTICATE, SASL_HANDSHAKE, Connection, Error
 from harness.node import cairn
 from harness.receiver import Receiver
@@ -242,9 +243,39 @@ class Groups(PortsCase):
             self.ask(400, "GET", "/v1/groups" + wrong)
 
 
+class Transactions(PortsCase):
+    def test_an_operator_finds_the_oldest_and_aborts_it(self):
+        self.kafka.wait_coordinating()
+        old, young = Transactor(self.kafka, "z/old"), Transactor(self.kafka, "young")
+        for one in (old, young):
+            self.assertEqual((one.init(), one.write(self.name, b"open")), (Error.NONE,) * 2)
+        self.ask(201, "POST", self.first + "/records", "behind")
+        page = self.get("/v1/transactions?limit=1")
+        (listed,) = page["transactions"]
+        self.assertEqual((page["open"], listed["id"], listed["streams"]),
+                         (2, "z=2Fold", [{"stream": self.name, "offset": 0}]))
+        rest = self.get("/v1/transactions?after=" + page["next"])
+        self.assertEqual(([one["id"] for one in rest["transactions"]], rest.get("next")), (["young"], None))
+        self.assertRegex(self.cairn("transactions").stdout.decode(), rf"z=2Fold .* 15 min .*{self.name}.*\nyoung ")
+        self.node.wait_metric("cairn_kafka_transactions_open", 2)
+        self.node.wait_metric("cairn_kafka_oldest_transaction_seconds", bool)
+        wait_until(lambda: "oldest open transaction, z=2Fold" in str(self.get("/v1/explain")), PATIENCE_S, "a finding")
+
+        self.ask(400, "GET", "/v1/transactions?after=young")
+        self.ask(400, "POST", "/v1/transactions/young/abort", {"position": "1"})
+        self.ask(404, "POST", "/v1/transactions/young/abort", {"position": listed["position"]})
+        self.cairn("transactions", "abort", listed["id"], "--position", listed["position"])
+        self.assertEqual((old.commit(), self.get(self.first + "/records")["records"]), (90, []))
+        for status in (200, 404):
+            self.ask(status, "POST", "/v1/transactions/young/abort")
+        self.assertEqual([one["value"] for one in self.get(self.first + "/records")["records"]], ["behind"])
+        self.assertEqual(self.cairn("transactions").stdout, b"No transaction is open.\n")
+        self.node.wait_metric("cairn_kafka_oldest_transaction_seconds", 0)
+
+
 class Permissions(SecureCase):
     def test_a_subject_sees_its_groups_and_streams(self):
-        self.certs.add_to_policy("p, ada, kafka:group/ours, read", "p, ada, open, read")
+        self.certs.add_to_policy("p, ada, kafka:group/ours, read", "p, ada, open, read", "p, ada, **, observe")
         node = self.enterContext(SecureBroker(self.certs)).start()
         kafka = self.enterContext(Connection(node.kafka_address, self.certs.context()))
         kafka.call(SASL_HANDSHAKE, mechanism="PLAIN")
@@ -263,6 +294,11 @@ class Permissions(SecureCase):
         self.assertEqual([node.get(f"/v1/groups/{group}", ada).status for group in ("theirs", "nobody")], [403, 403])
         self.assertEqual(node.get("/v1/streams?prefix=secret~", ada).json()["streams"], [])
         self.assertRegex(self.certs.run("auth", "can", "ada", "read", "open~1"), "^yes")
+
+        writer = Transactor(kafka, "x")
+        self.assertEqual((writer.init(), writer.add("secret"), writer.add("open")), (Error.NONE,) * 3)
+        listed, = node.get("/v1/transactions", ada).json()["transactions"]
+        self.assertEqual((listed["stream_count"], listed["streams"]), (2, [{"stream": "open"}]))
 
 
 if __name__ == "__main__":
