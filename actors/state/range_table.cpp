@@ -1,5 +1,6 @@
 #include "actors/state/range_table.hpp"
 
+#include "actors/state/compaction_table.hpp"
 #include "actors/state/stream_state.hpp"
 #include "proto/subscriptions.hpp"
 #include "storage/base/checksum.hpp"
@@ -33,7 +34,13 @@ std::string range::live_error(const stream_state& streams) const {
   return error.empty() || may_be_dead(front(), streams) ? "" : error;
 }
 
+// The state knows no keys, so it cannot tell which records a round has replaced.
 bool may_be_dead(const v1::QuotedRecord& record, const stream_state& streams) {
+  return may_be_expired(record, streams) ||
+         record.offset() < streams.compaction().of(record.stream_id()).compact_to;
+}
+
+bool may_be_expired(const v1::QuotedRecord& record, const stream_state& streams) {
   if (streams.rules() < proto::k_cluster_version_settings) return false;
   const stream_state::stream* const s = streams.find(record.stream_id());
   if (s == nullptr || record.offset() >= s->next_offset) return true;

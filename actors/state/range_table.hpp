@@ -53,6 +53,8 @@ struct range {
 /// So the text stays in memory, but no answer, checkpoint or backup gets it once this is true. It
 /// never becomes false again, and is never true before k_cluster_version_settings.
 [[nodiscard]] bool may_be_dead(const v1::QuotedRecord& record, const stream_state& streams);
+/// The same without compaction.
+[[nodiscard]] bool may_be_expired(const v1::QuotedRecord& record, const stream_state& streams);
 
 /// What the range tables of all subscriptions share.
 struct range_ledger {

@@ -188,7 +188,7 @@ status subscription::redrive(const v1::ConsumerCommand::Redrive& found, const co
     if (letter.offset() < cursor || letter.offset() >= told.next_offset()) continue;
     const v1::QuotedRecord& record = letter.original();
     const stream_state::stream* const s = streams_.find(record.stream_id());
-    if (s == nullptr || record.offset() >= s->next_offset || may_be_dead(record, streams_)) {
+    if (s == nullptr || record.offset() >= s->next_offset || may_be_expired(record, streams_)) {
       told.set_missing(told.missing() + 1);
       continue;
     }
@@ -266,7 +266,7 @@ void subscription::add_records(const v1::Advance::Records& records) {
                        .position = has_bounds ? records.position() : 0,
                        .last_byte = has_bounds ? records.last_byte() : 0});
   }
-  // Records between the two have expired, and so has all of `last`. Reading it shows that.
+  // Records between the two are gone. Reading them shows that.
   range longer = *last;
   if (records.offset() > longer.end) {
     row_.set_unscanned(static_cast<std::int64_t>(static_cast<std::uint64_t>(row_.unscanned()) -

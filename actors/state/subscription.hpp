@@ -143,6 +143,9 @@ private:
   static std::uint64_t pass(range& r, std::uint64_t offset);
   /// Takes the records that the stream is known to have lost out of `r`. False: there are none.
   bool pass_removed(range& r, const consumer_step& at);
+  /// The offsets from `first` to `end` are gone. Takes them out of the later ranges without a
+  /// lease.
+  void pass_gap(const range& first, std::uint64_t end);
   /// Stores `r` behind the other ready ranges.
   void make_ready(range r);
   /// `about`: the range whose first record has failed, or null.

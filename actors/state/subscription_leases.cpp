@@ -48,6 +48,20 @@ bool subscription::pass_removed(range& r, const consumer_step& at) {
   return gone > 0;
 }
 
+// Otherwise `order: none` would need a lease for each few offsets of a long gap.
+void subscription::pass_gap(const range& first, std::uint64_t end) {
+  std::uint64_t from = first.end;
+  for (std::size_t step = 0; step < k_step_ranges_max; ++step) {
+    const range* const found = ranges_.first_of(first.stream, from);
+    if (found == nullptr || found->next >= end) return;
+    range r = *found;
+    from = r.end;
+    if (r.lease != 0) continue;
+    row_.set_expired(row_.expired() + pass(r, end));
+    make_ready(std::move(r));
+  }
+}
+
 std::uint64_t subscription::split(range& r, std::uint64_t offset) {
   if (keeps_order() || offset >= r.end || ranges_.room() == 0) return 0;
   range rest = r;
@@ -218,6 +232,7 @@ void subscription::end_lease(range r, const v1::ConsumerCommand::Acknowledge& ac
   const bool is_about_due = number < acks.due_ms_size();
   const proto::lease_id lease = *proto::lease_id::parse(ack.lease());
   if (acks.expired()) {
+    if (streams_.rules() >= proto::k_cluster_version_gaps) pass_gap(r, ack.next_offset());
     row_.set_expired(row_.expired() + pass(r, ack.next_offset()));
     return make_ready(std::move(r));
   }

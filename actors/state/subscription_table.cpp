@@ -274,6 +274,13 @@ void subscription_table::stored(std::string_view stream, std::uint64_t position,
   });
 }
 
+void subscription_table::released(std::string_view stream, changes& changed) {
+  selectors_.for_each(stream, [&](const selector_index::group& group) {
+    for (const std::uint64_t id : group.members)
+      changed.push_back(proto::change_hash_of(by_id_.at(id)->name()));
+  });
+}
+
 void subscription_table::removed(std::string_view stream, std::uint64_t stream_id,
                                  std::uint64_t before_offset, bool deleted, changes& changed) {
   selectors_.for_each(stream, [&](const selector_index::group& group) {

@@ -103,7 +103,7 @@ private:
 
   void take_record(const v1::Grant& grant, const read_outcome& got) {
     if (got.code == errc::corruption) return store(grant, nullptr);
-    if (got.code == errc::offset_trimmed) {
+    if (is_gone(got)) {
       v1::ConsumerCommand c = acks_with(ack_of(grant, v1::Ack::DONE));
       c.mutable_acknowledge()->set_expired(true);
       c.mutable_acknowledge()->mutable_acks(0)->set_next_offset(got.bounds.lowest.value());

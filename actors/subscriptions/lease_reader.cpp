@@ -161,7 +161,7 @@ void lease_reader::take_read(reading& job, int number, const read_outcome& got) 
     deliver(job, number, frames);
   } else if (got.code == errc::would_block) {
     job.in_bucket.push_back(number);
-  } else if (got.code == errc::offset_trimmed) {
+  } else if (is_gone(got)) {
     v1::Ack& ack = *job.expired.mutable_acknowledge()->add_acks() = ack_of(grant, v1::Ack::DONE);
     ack.set_next_offset(got.bounds.lowest.value());
   } else if (got.code == errc::corruption) {
@@ -203,12 +203,16 @@ void lease_reader::deliver(reading& job, int number, const std::vector<record_fr
     if (job.is_full || waits || !proto::covers(frame, next, 1)) break;
     proto::record_walk walk(frame, next);
     if (!walk.ok()) break;
+    bool at_gap = walk.next_offset() != next;
     const auto first = walk.here();
     auto last = first;  // after the records that are admitted
     std::uint32_t count = 0;
     byte_span encoded;
     proto::record_view record;
-    while (last.offset < end && (due_header.empty() ? walk.next(encoded) : walk.next(record))) {
+    while (!at_gap && last.offset < std::min(end, proto::end_of(frame))) {
+      const bool found = due_header.empty() ? walk.next(encoded) : walk.next(record);
+      at_gap = !found || walk.offset() != last.offset;
+      if (at_gap) break;
       const auto due = due_time_of(record, due_header);
       waits = !due || *due > job.granted.time_ms();
       if (waits) job.sift(grant, walk.offset().value(), frame.timestamp_ms, due);
@@ -225,7 +229,11 @@ void lease_reader::deliver(reading& job, int number, const std::vector<record_fr
       taken.payload = shared_bytes::copy_of(taken.payload.span());  // frees a long run
     }
     job.bytes += last.byte - first.byte + count * k_record_framing_bytes;
-    next = last.offset;
+    next = next.plus(count);
+    if (at_gap) {  // only a read tells where it ends
+      kept_.erase(grant.stream_id());
+      break;
+    }
     if (const auto kept = kept_.find(grant.stream_id());
         kept != kept_.end() && kept->second.frame.base_offset <= next) {
       kept->second.frame = walk.slice(last);

@@ -1,6 +1,6 @@
 // Reads the records of new leases from this node's copy, and gives back the leases that it cannot
 // deliver. It reads what is on the disk first, and then the rest from the bucket, many at a time.
-// It delays the records that are not due, and ends a lease before such a record.
+// It delays the records that are not due, and ends a lease before such a record or a gap.
 //
 // Invariant: the time that a read takes is not the worker's. While reading is slow, the leases are
 // extended and marked as unseen, so they use no attempt even if this node dies. They start afresh

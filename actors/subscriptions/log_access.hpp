@@ -70,6 +70,11 @@ public:
           .skips_bucket = skips_bucket};
 }
 
+/// True if such a read has found no record below `got.bounds.lowest`.
+[[nodiscard]] inline bool is_gone(const read_outcome& got) {
+  return got.code == errc::offset_trimmed || got.code == errc::offset_removed;
+}
+
 /// The command that ends leases which no worker has seen. They use no attempt.
 [[nodiscard]] inline v1::ConsumerCommand return_of(const subscription_key& of,
                                                    const leases& unseen) {

@@ -1,6 +1,7 @@
 #include "actors/streams/read/consumer_search.hpp"
 
 #include "actors/state/selected_streams.hpp"
+#include "actors/state/transaction_table.hpp"
 
 namespace cairn::actors {
 namespace {
@@ -93,6 +94,12 @@ result<std::uint64_t> consumer_search::scan(const v1::SubscriptionSettings& sele
                                             const visitor& visit) {
   if (where.from >= where.end) return where.end;
   if (!selection.has_prefix()) return look_up(selection.stream(), where, visit);
+  if (where.committed) {
+    const auto open = with_state([&](const stream_state& state) {
+      return state.transactions().first_open_under(selection.prefix());
+    });
+    where.end = std::min(where.end, open.value_or(where.end));
+  }
   const auto held = streams_.tables();
   const table_view tables(*held);
   const auto start = skip_packs(selection, tables, where);
@@ -147,8 +154,10 @@ result<std::uint64_t> consumer_search::look_up(std::string_view stream, log_stre
   streams_.with_state([&](const stream_state& state, const auto& tables) {
     where.end = state.applied().next_position.value();
     if (const auto* const s = state.find(stream)) view = view_of(state, *s, tables);
+    if (!where.committed || view.id == 0) return;
+    where.end = state.transactions().first_open_position(view.id).value_or(where.end);
   });
-  if (view.id == 0) return where.end;
+  if (view.id == 0 || where.end <= where.from) return where.end;
   storage::run_floor from = view.floor;
   std::uint64_t position = where.from;
   if (where.splits_run && position > from.position) {
@@ -163,13 +172,19 @@ result<std::uint64_t> consumer_search::look_up(std::string_view stream, log_stre
   if (view.last_position < position) return where.end;
   from.position = std::max(from.position, position);
   from.time_ms = std::max(from.time_ms, where.from_ms);
-  const auto first = find_first(view, from);
+  auto first = find_first(view, from);
+  // A gap row that begins before the stretch has offsets that were already visited.
+  while (first && !runs_.empty() && runs_[0].first_position() < position) {
+    from.offset = runs_[0].end_offset();
+    first = find_first(view, from);
+  }
   if (!first) return first.error();
-  if (runs_.empty()) return where.end;
+  const record_offset end = where.committed ? view.info.stable_offset : view.info.bounds.next;
+  if (runs_.empty() || *first >= end) return where.end;
   return with_state([&](const stream_state& state) {
-    const live_range rest{first->value(), view.info.bounds.next.value()};
+    const live_range rest{first->value(), end.value()};
     const bool taken = state.find(view.id) == nullptr || visit(state, runs_[0], rest);
-    return taken ? where.end : runs_[0].position;
+    return taken ? where.end : runs_[0].first_position();
   });
 }
 

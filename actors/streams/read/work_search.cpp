@@ -75,7 +75,7 @@ status find_advance(consumer_search& search, const subscription_key& key,
       known->set_offset(live.first);
       known->set_time_ms(r.time_ms);
       known->set_position(r.position);
-      known->set_last_byte(r.bytes_before + r.size - 1);
+      known->set_last_byte(r.end_bytes() - 1);
     }
     known->set_count(live.end - known->offset());
     records += live.end - live.first;
@@ -84,7 +84,7 @@ status find_advance(consumer_search& search, const subscription_key& key,
   const auto next = search.scan(
       settings, where, search.must_be_quick() ? k_quick_scan_runs : k_slow_scan_runs, take);
   if (!next) return next.error();
-  if (*next <= where.from) return {};  // no room for another range
+  if (*next <= where.from) return {};  // no room for another range, or a transaction is open
   // Without this, passing a long stretch of other streams would take many small commands.
   if (search.must_be_quick() && *next < where.end && new_ranges == 0)
     return error{errc::would_block, "the search may be slow"};
@@ -121,6 +121,7 @@ status answer_query(consumer_search& search, const work_query& query) {
       key.id = s.id;
       settings = s.settings();
       where = unscanned_of(s);
+      where.committed = true;
     }
     return status();
   });
@@ -162,7 +163,7 @@ status answer_query(consumer_search& search, const backlog_query& query) {
   if (!found) return found;
   backlog.set_end(where.end);
   const auto count = [&](const stream_state&, const storage::run& r, live_range live) {
-    if (!backlog.has_first_position()) backlog.set_first_position(r.position);
+    if (!backlog.has_first_position()) backlog.set_first_position(r.first_position());
     const std::uint64_t end = std::min(live.end, stream_end);
     backlog.set_records(backlog.records() + end - std::min(end, live.first));
     return true;
