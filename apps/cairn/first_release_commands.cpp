@@ -124,7 +124,7 @@ public:
       if (rest.empty()) return false;
       const std::string_view line = rest.substr(0, rest.find('\n'));
       const line_record& place = batch.records.at(equal_count);
-      differs = record.is_json == place.is_bytes ||
+      differs = record.offset != next_ || record.is_json == place.is_bytes ||
                 record.value != (place.is_bytes ? std::string(line) : as_stored(line));
       if (differs) return false;
       rest.remove_prefix(line.size() + 1);

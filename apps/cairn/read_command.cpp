@@ -341,6 +341,7 @@ int tail_cursor(net::log_client& client, const tail_options& options, const star
       return true;
     });
     out.flush();
+    if (page && page->next.offset > call.from.offset) next = page->next.offset;  // passes a gap
     if (auto moved = next ? move_cursor(*saver, options, call.from, *next) : status(); !moved)
       return report_failure(*saver, moved.error(), global);
     if (interrupted().load()) return exit_interrupted;

@@ -121,10 +121,11 @@ result<net::read_from> offset_in_stream(net::log_client& client, const std::stri
   }
   const auto now = client.describe(stream);
   if (!now) return now.error();
-  const std::uint64_t kept = now->next_offset - now->lowest_offset;
+  const std::uint64_t end = std::max(now->stable_offset, now->lowest_offset);
+  const std::uint64_t kept = end - now->lowest_offset;
   const std::uint64_t count =
       start.from.latest || start.from.time ? 0 : std::min(start.before_end.value_or(kept), kept);
-  return net::read_from{.offset = start.from.offset.value_or(now->next_offset - count),
+  return net::read_from{.offset = start.from.offset.value_or(end - count),
                         .stream_id = now->stream_id};
 }
 

@@ -222,6 +222,11 @@ int run_removal(const removal& change, const global_options& global,
   const auto client = open_client(global);
   if (!client) return exit_usage;
   const bool asks = !change.confirmed && can_ask_user();
+  if (asks && new_limit(change, "compact") != 0) {
+    const int code =
+        confirm("This removes all but the latest record of each key from " + change.stream + ".");
+    if (code != exit_ok) return code;
+  }
   std::optional<result<removal_forecast>> counted;
   if (may_remove(change) && (asks || !global.quiet)) {
     auto forecast = forecast_of(*client, change);

@@ -80,6 +80,12 @@ result<std::string> list_streams(net::log_client& client, const streams_options&
   return std::string();
 }
 
+std::string setting_text(std::string_view name, std::uint64_t value) {
+  if (name == "compact") return value != 0 ? "true" : "false";
+  const bool is_limit = name != "compact_lag_ms" && name != "tombstone_ms";
+  return value == 0 && is_limit ? "no limit" : std::to_string(value);
+}
+
 result<std::string> describe_stream(net::log_client& client, const streams_options& options) {
   const auto stream = client.describe(options.stream);
   if (!stream) return stream.error();
@@ -90,6 +96,12 @@ result<std::string> describe_stream(net::log_client& client, const streams_optio
   fmt::print("stream          {}\n", stream->name);
   fmt::print("lowest offset   {}\n", stream->lowest_offset);
   fmt::print("next offset     {}\n", stream->next_offset);
+  if (stream->stable_offset < stream->next_offset)
+    fmt::print("stable offset   {} (a transaction is open)\n", stream->stable_offset);
+  if (stream->compacted_offset > 0) {
+    fmt::print("compacted to    {}\n", stream->compacted_offset);
+    fmt::print("purged to       {}\n", stream->purged_offset);
+  }
   fmt::print("bytes           {} ({})\n", stream->bytes, bytes_text(stream->bytes));
   if (is_estimated(*stream))
     fmt::print("estimated       lowest offset and bytes, because the bucket is unavailable\n");
@@ -99,7 +111,7 @@ result<std::string> describe_stream(net::log_client& client, const streams_optio
   if (!stream->last_append.empty()) fmt::print("last append     {}\n", stream->last_append);
   if (!stream->settings.empty()) fmt::print("settings\n");
   for (const auto& [name, value] : stream->settings)
-    fmt::print("  {:<20} {}\n", name, value > 0U ? std::to_string(*value) : "no limit");
+    fmt::print("  {:<20} {}\n", name, setting_text(name, value.value_or(0)));
   return std::string();
 }
 
@@ -192,6 +204,19 @@ void add_settings(CLI::App& command, streams_options& options) {
   add("retention_records", count, "Keep only the newest COUNT records");
   add("expire_ms", duration, "Delete the stream after this long without an append");
   add("max_record_bytes", size, "Refuse records larger than this");
+  const auto take_compact = [&options](const std::string& word) {
+    options.settings["compact"] = word == "true" ? 1U : 0U;
+  };
+  command
+      .add_option_function<std::string>("--compact", take_compact,
+                                        "Keep only the latest record of each key")
+      ->expected(0, 1)
+      ->default_str("true")
+      ->check(CLI::IsMember({"true", "false", "none"}))
+      ->option_text("[true|false]");
+  add("compact_lag_ms", duration, "Do not compact records younger than this");
+  add("compact_within_ms", duration, "Start to compact a record by this age");
+  add("tombstone_ms", duration, "Keep the deletion of a key at least this long (default: 1d)");
 }
 
 void add_list_options(CLI::App& command, net::list_call& list) {

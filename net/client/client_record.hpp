@@ -16,6 +16,7 @@ struct client_record {
   /// Key and headers must be UTF-8 to be appended.
   std::optional<std::string> key{};
   std::vector<std::pair<std::string, std::string>> headers{};
+  bool tombstone = false;  ///< it deletes its key; `value` is empty
 };
 
 struct stored_record : client_record {
@@ -29,7 +30,6 @@ struct stored_record : client_record {
   std::string event;
   // Only in records from Kafka clients. `headers` has the last value of each name, unless that is
   // null; `json` has all of them in `header_list`.
-  bool tombstone = false;            ///< its value was null; `value` is empty, and not JSON
   std::string producer_timestamp{};  ///< RFC 3339; empty: none, or not a date
 };
 

@@ -92,6 +92,7 @@ private:
 void read_fields(const response_reader& reader, http_answer& answer) {
   answer.status = reader.status();
   answer.next_offset = parse_exact_u64(reader.field("Cairn-Next-Offset").value_or(""));
+  answer.resume_offset = parse_exact_u64(reader.field("Cairn-Resume-Offset").value_or(""));
   answer.stream_id = parse_exact_u64(reader.field("Cairn-Stream-Id").value_or("")).value_or(0);
   answer.cluster_id = reader.field("Cairn-Cluster").value_or("");
   answer.replayed = reader.field("Cairn-Replayed") == "true";

@@ -29,9 +29,10 @@ struct http_request {
 
 struct http_answer {
   unsigned status = 0;
-  std::string body;                          ///< empty if lines went to a line_handler
-  std::optional<std::uint64_t> next_offset;  ///< Cairn-Next-Offset
-  bool replayed = false;                     ///< Cairn-Replayed: true
+  std::string body;                              ///< empty if lines went to a line_handler
+  std::optional<std::uint64_t> next_offset;      ///< Cairn-Next-Offset
+  std::optional<std::uint64_t> resume_offset{};  ///< Cairn-Resume-Offset
+  bool replayed = false;                         ///< Cairn-Replayed: true
   std::optional<std::uint32_t> retry_after_s;
   std::string cluster_id;       ///< Cairn-Cluster
   std::uint64_t stream_id = 0;  ///< Cairn-Stream-Id

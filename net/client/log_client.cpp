@@ -25,6 +25,7 @@ boost::json::object settings_object(const setting_values& settings) {
   for (const auto& [name, value] : settings) {
     auto& member = object[name];
     if (value) member = *value;
+    if (value && name == "compact") member = *value != 0;
   }
   return object;
 }
@@ -35,8 +36,10 @@ std::optional<stream_summary> summary_of(const boost::json::object& stream) {
   if (!lowest || !next) return std::nullopt;
   setting_values settings;
   if (const auto* told = stream.if_contains("settings"); told != nullptr && told->is_object()) {
-    for (const auto& setting : told->get_object())
+    for (const auto& setting : told->get_object()) {
       settings[setting.key()] = number_of(told->get_object(), setting.key());
+      if (const bool* const on = setting.value().if_bool()) settings[setting.key()] = *on ? 1U : 0U;
+    }
   }
   return stream_summary{text_of(stream, "stream"),
                         *lowest,
@@ -46,7 +49,10 @@ std::optional<stream_summary> summary_of(const boost::json::object& stream) {
                         text_of(stream, "last_append"),
                         std::move(settings),
                         boost::json::serialize(stream),
-                        number_of(stream, "stream_id").value_or(0)};
+                        number_of(stream, "stream_id").value_or(0),
+                        number_of(stream, "stable_offset").value_or(*next),
+                        number_of(stream, "compacted_offset").value_or(0),
+                        number_of(stream, "purged_offset").value_or(0)};
 }
 
 std::string cursor_path(std::string_view stream, std::string_view name) {
@@ -74,7 +80,7 @@ result<read_from> pinned(cluster_link& link, std::string_view stream, const read
   const auto now =
       describe_at(link, stream_path(stream) + (linearizable ? "?consistency=linearizable" : ""));
   if (!now) return now.error();
-  return read_from{.offset = now->next_offset,
+  return read_from{.offset = now->stable_offset,
                    .stream_id = from.stream_id != 0 ? from.stream_id : now->stream_id};
 }
 
@@ -266,10 +272,19 @@ result<read_summary> log_client::read(const read_call& call, const record_handle
     page.progressed = true;
     return more;
   };
-  const auto answer = run_read(*link_, page, mode);
-  if (!parsed) return link_->fail({client_phase::garbled}, parsed.error());
-  if (!answer) return answer.error();
-  return got;
+  // Callers take an empty page for the end, so this reads on through a long gap.
+  for (;;) {
+    const auto answer = run_read(*link_, page, mode);
+    if (!parsed) return link_->fail({client_phase::garbled}, parsed.error());
+    if (!answer) return answer.error();
+    if (page.finished || !answer->resume_offset) return got;
+    const bool passed_gap =
+        answer->resume_offset > got.next.offset && answer->resume_offset < got.end_offset;
+    // A start time holds until a record has reached it.
+    if (passed_gap || !got.next.time)
+      got.next = {.offset = answer->resume_offset, .stream_id = got.next.stream_id};
+    if (got.count > 0 || !passed_gap) return got;
+  }
 }
 
 status log_client::follow(std::string_view stream, read_from from, const record_handler& handler) {

@@ -78,6 +78,7 @@ struct log_summary {
 using record_handler = std::function<bool(const stored_record&)>;
 
 /// By their names in the HTTP API, such as "retention_ms". nullopt clears a setting.
+/// "compact" is 0 or 1.
 using setting_values = std::map<std::string, std::optional<std::uint64_t>>;
 
 struct stream_summary {
@@ -85,11 +86,14 @@ struct stream_summary {
   std::uint64_t lowest_offset = 0;
   std::uint64_t next_offset = 0;
   std::uint64_t bytes = 0;
-  std::string created;          ///< RFC 3339; may be empty
-  std::string last_append;      ///< RFC 3339; may be empty
-  setting_values settings;      ///< lists omit them
-  std::string json;             ///< the complete response
-  std::uint64_t stream_id = 0;  ///< for read_from
+  std::string created;                 ///< RFC 3339; may be empty
+  std::string last_append;             ///< RFC 3339; may be empty
+  setting_values settings;             ///< lists omit them
+  std::string json;                    ///< the complete response
+  std::uint64_t stream_id = 0;         ///< for read_from
+  std::uint64_t stable_offset = 0;     ///< reads end here while a Kafka transaction is open
+  std::uint64_t compacted_offset = 0;  ///< below it, no key has two records
+  std::uint64_t purged_offset = 0;     ///< below it, tombstones are gone too
 };
 
 struct list_call {

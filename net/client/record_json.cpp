@@ -78,7 +78,9 @@ bool take_page_records(ondemand::document& page, const std::function<bool(std::s
 
 result<std::string> to_record_object(const client_record& record) {
   std::string out;
-  if (record.is_json) {
+  if (record.tombstone && record.key && record.value.empty()) {
+    out = R"({"tombstone":true)";
+  } else if (record.is_json) {
     // Unchecked text could end this object and add records of its own to the batch.
     boost::system::error_code failure;
     boost::json::parse_options deep;

@@ -86,8 +86,9 @@ status add_records(const call& c, std::string_view message, proto::batch_encoder
     if (!proto::decode_record(as_byte_span(*field.first), sent)) {
       return in_field(path(), invalid("invalid cairn.v1.Record"));
     }
-    if (sent.tombstone)
-      return in_field(path(), invalid("tombstone: only Kafka clients can store a null value"));
+    if (sent.tombstone && (!sent.key || !sent.value.empty() || !sent.content_type.empty()))
+      return in_field(path(), invalid("tombstone: needs a key, and has no value or content type"));
+    if (sent.tombstone) sent.kind = proto::value_kind::bytes;
     headers.clear();
     for (const proto::header_view& header : sent.headers) {
       if (headers.size() > k_record_headers_max) break;  // check_record() reports it
@@ -96,7 +97,8 @@ status add_records(const call& c, std::string_view message, proto::batch_encoder
       headers.push_back(header);
     }
     if (sent.content_type == proto::usual_content_type(sent.kind)) sent.content_type = {};
-    const proto::new_record record{sent.value, sent.key, headers, sent.kind, sent.content_type};
+    const proto::new_record record{sent.value,        sent.key,     headers,       sent.kind,
+                                   sent.content_type, std::nullopt, sent.tombstone};
     if (auto good = check_record(record, c.max_record_bytes); !good) {
       return in_field(path(), good.error());
     }

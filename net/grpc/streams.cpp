@@ -25,12 +25,18 @@ v1::Stream stream_of(const stream_info& info, const backend& node) {
   out.set_lowest_offset(info.bounds.lowest.value());
   out.set_next_offset(info.bounds.next.value());
   out.set_bytes(info.bytes);
+  out.set_compacted_offset(info.compacted_offset.value());
+  out.set_purged_offset(info.purged_offset.value());
+  out.set_stable_offset(info.stable_offset.value());
   out.set_created_ms(info.created_ms);
   out.set_last_append_ms(info.last_append_ms);
   const stream_settings settings = effective_settings(info, node);
-  for (const stream_setting& setting : k_stream_settings)
+  out.mutable_settings()->set_compact(settings.compact != 0);
+  for (const stream_setting& setting : k_stream_settings) {
+    if (setting.value == &stream_settings::compact) continue;
     v1::StreamSettings::GetReflection()->SetUInt64(out.mutable_settings(), field_of(setting),
                                                    settings.*setting.value);
+  }
   return out;
 }
 
@@ -56,8 +62,10 @@ void submit_settings(call& c) {
   const auto& fields = *v1::StreamSettings::GetReflection();
   for (std::size_t i = 0; i < k_stream_settings.size(); ++i) {
     const auto* const field = field_of(k_stream_settings[i]);
-    if (fields.HasField(asked.settings(), field))
-      change.settings[i] = fields.GetUInt64(asked.settings(), field);
+    if (!fields.HasField(asked.settings(), field)) continue;
+    change.settings[i] = k_stream_settings[i].value == &stream_settings::compact
+                             ? std::uint64_t{asked.settings().compact()}
+                             : fields.GetUInt64(asked.settings(), field);
   }
   submit_command(c, {.stream = of_prefix ? asked.stream() : c.stream, .what = change});
 }

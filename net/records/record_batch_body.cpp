@@ -28,6 +28,7 @@ struct pending_record {
   std::optional<std::string_view> json;    // view into the body
   std::optional<std::string_view> base64;  // view into the parser's strings
   std::optional<std::string_view> key;
+  std::optional<bool> tombstone;
   bool has_headers = false;
   std::vector<proto::header_view> headers;
   std::string bytes;
@@ -36,6 +37,7 @@ struct pending_record {
     json.reset();
     base64.reset();
     key.reset();
+    tombstone.reset();
     has_headers = false;
     headers.clear();
     bytes.clear();
@@ -121,7 +123,14 @@ private:
     if (name == "value_base64") return read_string(value, pending_.base64, child(path, name));
     if (name == "key") return read_string(value, pending_.key, child(path, name));
     if (name == "headers") return read_headers(value, child(path, name));
+    if (name == "tombstone") return read_tombstone(value, child(path, name));
     return at(child(path, name), "unknown field");
+  }
+
+  status read_tombstone(ondemand::value value, const std::string& path) {
+    if (pending_.tombstone) return at(path, "duplicate field");
+    if (value.get_bool().get(pending_.tombstone.emplace()) == simdjson::SUCCESS) return {};
+    return at(path, "expected true or false");
   }
 
   status read_json_value(ondemand::value value, const std::string& path) {
@@ -194,7 +203,12 @@ private:
       return at(path, "value and value_base64 exclude each other");
     }
     proto::new_record record;
-    if (pending_.json) {
+    if (pending_.tombstone.value_or(false)) {
+      if (pending_.json || pending_.base64) return at(path, "a tombstone has no value");
+      if (!pending_.key) return at(path, "a tombstone needs the key that it deletes");
+      record.kind = proto::value_kind::bytes;
+      record.tombstone = true;
+    } else if (pending_.json) {
       record.value = as_byte_span(*pending_.json);
     } else if (pending_.base64) {
       const auto size = base64_decoded_bytes(*pending_.base64);

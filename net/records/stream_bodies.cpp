@@ -58,8 +58,13 @@ status read_settings(simdjson::dom::element value, std::string_view path, settin
   if (!fields) return fields.error();
   for (std::size_t i = 0; i < names.size(); ++i) {
     const body_field& field = (*fields)[i];
-    if (field) to[i] = 0;
+    if (field) to[i] = k_usual_settings.*k_stream_settings[i].value;
     if (!field || field->is_null()) continue;
+    if (k_stream_settings[i].value == &stream_settings::compact) {
+      if (!field->is_bool()) return at(names[i], "expected true or false");
+      to[i] = field->get_bool().value_unsafe() ? 1U : 0U;
+      continue;
+    }
     if (auto good = read_whole_number(*field, names[i], *to[i]); !good) return good;
   }
   return {};

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { all, build, needs } from "./typescript_rig.mjs";
-import { dir, kcat, startNode } from "../ui/rig.mjs";
+import { dir, kcat, startNode, until } from "../ui/rig.mjs";
 
 needs("/usr/bin/kcat");
 const node = await startNode("n1", "--kafka", "127.0.0.1:0", "--kafka-partitions", "2");
@@ -25,7 +25,17 @@ test("a partition has tombstones, producers' times and all headers", async () =>
   assert.deepEqual([kept.value, "tombstone" in kept, "headerList" in kept], [{ n: 1 }, false, false]);
 
   assert.equal((await stream.appendBatch([kept])).offset, 2);
-  await assert.rejects(async () => stream.appendBatch([gone]), /tombstone/);
+  await assert.rejects(async () => stream.appendBatch([{ tombstone: true }]), /tombstone needs a key/);
+});
+
+test("a compacted stream has the latest record of each key", async () => {
+  const stream = new Cairn(node.url).stream("prices");
+  await stream.create({ compact: true, compactWithinMs: 1000 });
+  const records = ["a", "b", "a"].map((key, value) => ({ key, value }));
+  await stream.appendBatch([...records, { key: "b", tombstone: true }]);
+  await until(async () => (await stream.describe()).compactedOffset === 4);
+  assert.deepEqual(await all(stream.read(), (one) => one.tombstone ?? one.offset), [2, true]);
+  await assert.rejects(stream.get(1), (error) => error.code === "offset-removed" && error.facts.resumeOffset === 2);
 });
 
 test("a worker warns if it gets only one partition of a topic", async (t) => {

@@ -10,7 +10,7 @@ from ._info import (
     LogCursor, OldestRecord, PendingRow, Redriven, Stream, StreamSettings, Subscription, SubscriptionSettings,
 )
 from ._producer import AsyncProducer
-from ._records import Ack, Append, Job, LastRecords, Lease, LogRecord, Message, Receipt, Record
+from ._records import Ack, Append, Job, LastRecords, Lease, LogRecord, Message, Receipt, Record, Tombstone
 from ._worker import Delay, GiveUp, Retry
 
 __all__ = [
@@ -18,5 +18,5 @@ __all__ = [
     "Forbidden", "GiveUp", "InvalidRequest", "Job", "LastRecords", "Lease", "LeaseLost", "LogCursor", "LogRecord",
     "Message", "NotFound", "OffsetNotWritten", "OffsetTrimmed", "OldestRecord", "OutcomeUnknown", "PendingRow",
     "Producer", "ProducerFailed", "Receipt", "Record", "Redriven", "Retry", "Stream", "StreamDeleted", "StreamSettings",
-    "Subscription", "SubscriptionSettings", "TooLarge", "Unauthenticated", "Unavailable",
+    "Subscription", "SubscriptionSettings", "Tombstone", "TooLarge", "Unauthenticated", "Unavailable",
 ]

@@ -132,19 +132,27 @@ class AsyncClient:
 
     async def create_stream(self, stream: str, *, retention_ms: int | None = None, retention_bytes: int | None = None,
                             retention_records: int | None = None, expire_ms: int | None = None,
-                            max_record_bytes: int | None = None) -> None:
+                            max_record_bytes: int | None = None, compact: bool | None = None,
+                            compact_lag_ms: int | None = None, compact_within_ms: int | None = None,
+                            tombstone_ms: int | None = None) -> None:
         """Raises Conflict if the stream exists with other settings. An append also creates its stream."""
         await self._link.run(change(
             "PUT", stream_path(stream), retention_ms=retention_ms, retention_bytes=retention_bytes,
-            retention_records=retention_records, expire_ms=expire_ms, max_record_bytes=max_record_bytes))
+            retention_records=retention_records, expire_ms=expire_ms, max_record_bytes=max_record_bytes,
+            compact=compact, compact_lag_ms=compact_lag_ms, compact_within_ms=compact_within_ms,
+            tombstone_ms=tombstone_ms))
 
     async def update_stream(self, stream: str, *, retention_ms: int | None = None, retention_bytes: int | None = None,
                             retention_records: int | None = None, expire_ms: int | None = None,
-                            max_record_bytes: int | None = None) -> None:
+                            max_record_bytes: int | None = None, compact: bool | None = None,
+                            compact_lag_ms: int | None = None, compact_within_ms: int | None = None,
+                            tombstone_ms: int | None = None) -> None:
         """Changes the settings that are given. 0 removes a limit."""
         await self._link.run(change(
             "PATCH", stream_path(stream), retention_ms=retention_ms, retention_bytes=retention_bytes,
-            retention_records=retention_records, expire_ms=expire_ms, max_record_bytes=max_record_bytes))
+            retention_records=retention_records, expire_ms=expire_ms, max_record_bytes=max_record_bytes,
+            compact=compact, compact_lag_ms=compact_lag_ms, compact_within_ms=compact_within_ms,
+            tombstone_ms=tombstone_ms))
 
     async def trim_stream(self, stream: str, before_offset: int) -> None:
         await self._link.run(change("POST", stream_path(stream) + "/trim", before_offset=before_offset))

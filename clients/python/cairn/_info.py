@@ -1,6 +1,6 @@
 """Descriptions of streams, cursors and subscriptions. The fields have the names and meanings of the HTTP API."""
 
-from dataclasses import dataclass, fields, is_dataclass
+from dataclasses import MISSING, dataclass, fields, is_dataclass
 from datetime import datetime
 from typing import Any, Literal, TypeVar, cast, get_args
 
@@ -11,7 +11,7 @@ def build(kind: type[T], document: dict[str, Any]) -> T:
     """Makes a dataclass from JSON. Ignores the fields that newer nodes add."""
     values = {}
     for field in fields(cast(Any, kind)):
-        value = document.get(field.name)
+        value = document.get(field.name, None if field.default is MISSING else field.default)
         inner: Any = (get_args(field.type) or (field.type,))[0]
         if value is not None and inner is datetime:
             value = datetime.fromisoformat(value)
@@ -23,13 +23,17 @@ def build(kind: type[T], document: dict[str, Any]) -> T:
 
 @dataclass(frozen=True)
 class StreamSettings:
-    """0 means no limit."""
+    """For a limit, 0 means none."""
 
     retention_ms: int
     retention_bytes: int
     retention_records: int
     expire_ms: int
     max_record_bytes: int
+    compact: bool = False
+    compact_lag_ms: int = 0
+    compact_within_ms: int = 0
+    tombstone_ms: int = 86_400_000
 
 
 @dataclass(frozen=True)
@@ -42,6 +46,9 @@ class Stream:
     created: datetime | None
     last_append: datetime | None
     settings: StreamSettings
+    compacted_offset: int = 0
+    purged_offset: int = 0
+    stable_offset: int | None = None  #: only while a Kafka transaction is open
 
 
 @dataclass(frozen=True)

@@ -137,7 +137,7 @@ class _Reader(Paged[R]):
         self.ready.extend(record for record in records if getattr(record, self._unit) < self._end
                           and (since is None or record.timestamp.timestamp() >= since.timestamp()))
         self._left -= len(self.ready)
-        self._unsaved = bool(page["records"])
+        self._unsaved = bool(page["records"]) or (self._unit == "offset" and self._next != self._saved)  # a gap
         return True
 
     def _next_request(self) -> Call:

@@ -20,12 +20,21 @@ class Message:
     headers: Headers | None = None
 
 
+@dataclass(frozen=True, slots=True)
+class Tombstone:
+    """Append it in place of a value to delete `key` from a compacted stream."""
+
+    key: str
+
+
 def encode_record(value: object, key: str | None = None, headers: Headers | None = None) -> bytes:
     if isinstance(value, Message):
         return encode_record(value.value, value.key if key is None else key, headers or value.headers)
     texts = {name: rfc3339(one) if isinstance(one, datetime) else one for name, one in dict(headers or {}).items()}
     fields = given(key=key, headers=texts or None)
-    if isinstance(value, (bytes, bytearray, memoryview)):
+    if isinstance(value, Tombstone):
+        fields.update(key=value.key, tombstone=True)
+    elif isinstance(value, (bytes, bytearray, memoryview)):
         fields["value_base64"] = b64encode(value).decode()
     else:
         fields["value"] = value
@@ -81,8 +90,8 @@ class _Content:
     value: Any  #: bytes, str or decoded JSON
     key: str | bytes | None  #: bytes only if it is not UTF-8, and likewise the headers
     headers: dict[str, str | bytes]
+    tombstone: bool = field(default=False, kw_only=True)  #: it deletes its key, and `value` is None
     # Only Kafka clients store what follows.
-    tombstone: bool = field(default=False, kw_only=True)  #: its value is null, and `value` is None
     producer_timestamp: datetime | None = field(default=None, kw_only=True)  #: None also outside the years 1 to 9999
     #: All headers in order, if `headers` does not have them all as text. There, the last one of a name counts.
     header_list: list[tuple[str, str | bytes | None]] | None = field(default=None, kw_only=True)

@@ -11,6 +11,7 @@ export type ErrorCode =
   | "lease-lost"
   | "not-found"
   | "offset-not-written"
+  | "offset-removed"
   | "offset-trimmed"
   | "stream-deleted"
   | "subscription-not-found"
@@ -32,6 +33,7 @@ export interface Facts {
   offset?: number;
   lowestOffset?: number;
   nextOffset?: number;
+  resumeOffset?: number;
   position?: number;
   retryAfterMs?: number;
   requestId?: string;

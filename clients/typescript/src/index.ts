@@ -5,7 +5,7 @@ export type { LastRecords, Log, LogEvent, LogReadOptions, LogRecord } from "./lo
 export type { CallOptions, ClientOptions, QueryOptions } from "./options.js";
 export type { ReadOptions } from "./pages.js";
 export type { Producer, ProducerOptions } from "./producer.js";
-export type { Append, NewRecord, Receipt, RecordFields, StoredRecord, WriteOptions } from "./records.js";
+export type { Append, NewRecord, Receipt, RecordFields, StoredRecord, Tombstone, WriteOptions } from "./records.js";
 export type * from "./stream.js";
 export type * from "./subscription.js";
 export { Delay, type Delivery, GiveUp, type Handler, type Result, RetryLater, type WorkOptions } from "./worker.js";

@@ -14,6 +14,13 @@ export interface NewRecord<T = unknown> extends RecordFields {
   value: T;
 }
 
+/** Deletes its key from a compacted stream. */
+export interface Tombstone extends RecordFields {
+  key: string;
+  tombstone: true;
+  value?: undefined;
+}
+
 /** `T` is your claim about the values. Nothing checks it. */
 export interface StoredRecord<T = unknown> {
   stream: string;
@@ -26,7 +33,7 @@ export interface StoredRecord<T = unknown> {
   /** A key and headers that are not UTF-8. Only other clients can store them. */
   binaryKey?: Uint8Array;
   binaryHeaders?: Record<string, Uint8Array>;
-  /** A Kafka client has stored a null value. `value` is undefined. */
+  /** It deletes its key. `value` is undefined. */
   tombstone?: true;
   /** The time that a Kafka client has given it, if that is in the years 0 to 9999. */
   producerTimestamp?: Date;
@@ -38,7 +45,7 @@ export interface StoredRecord<T = unknown> {
 export interface Append {
   stream: string;
   /** May be empty, to check only `expectedOffset`. */
-  records: readonly NewRecord[];
+  records: readonly (NewRecord | Tombstone)[];
   /** Store only if this is the stream's next offset. */
   expectedOffset?: number | undefined;
 }
@@ -89,10 +96,13 @@ const KAFKA_FIELDS = ["tombstone", "producerTimestamp", "headerList"];
 const RECORD_FIELDS = ["value", "key", "headers", ...READ_FIELDS, ...KAFKA_FIELDS];
 
 /** @internal */
-export function encodeRecord(record: NewRecord, strict: boolean): string {
+export function encodeRecord(record: NewRecord | Tombstone, strict: boolean): string {
   checkFields("a record", record, RECORD_FIELDS);
   const { value, key, headers } = record;
-  if (value === undefined && "tombstone" in record) throw new TypeError("only Kafka clients can store a tombstone");
+  if (value === undefined && "tombstone" in record) {
+    if (key === undefined) throw new TypeError("a tombstone needs a key that is text");
+    return stringify({ key, headers, tombstone: record.tombstone }, strict);
+  }
   const data = kindOf(value) === "ArrayBuffer" ? new Uint8Array(value as ArrayBuffer) : value;
   if (["undefined", "function", "symbol"].includes(typeof data)) {
     throw new TypeError(`a record needs a value, but has one of the type ${typeof data}`);

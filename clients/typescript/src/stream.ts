@@ -6,9 +6,9 @@ import type { CallOptions, QueryOptions } from "./options.js";
 import { READ_OPTIONS, type ReadOptions, readPages } from "./pages.js";
 import { Producer, type ProducerOptions } from "./producer.js";
 import { decodeRecord, encodeRecord, keyedCall } from "./records.js";
-import type { ApiRecord, NewRecord, Receipt, RecordFields, StoredRecord, WriteOptions } from "./records.js";
+import type { ApiRecord, NewRecord, Receipt, RecordFields, StoredRecord, Tombstone, WriteOptions } from "./records.js";
 
-/** 0 or null: no limit. */
+/** null: the default. For a limit, that is 0: none. */
 export interface StreamSettings {
   retentionMs?: number | null;
   retentionBytes?: number | null;
@@ -16,6 +16,11 @@ export interface StreamSettings {
   /** Delete the stream after this time without an append. */
   expireMs?: number | null;
   maxRecordBytes?: number | null;
+  /** Keep only the latest record of each key. */
+  compact?: boolean | null;
+  compactLagMs?: number | null;
+  compactWithinMs?: number | null;
+  tombstoneMs?: number | null;
 }
 
 export interface StreamInfo {
@@ -27,6 +32,12 @@ export interface StreamInfo {
   created: Date;
   lastAppend: Date | null;
   settings: StreamSettings;
+  /** Below it, no key has two records. */
+  compactedOffset?: number;
+  /** Below it, tombstones are gone too. */
+  purgedOffset?: number;
+  /** Only while a Kafka transaction is open. Reads end here. */
+  stableOffset?: number;
 }
 
 export interface StreamRecord<T = unknown> extends StoredRecord<T> {
@@ -69,7 +80,7 @@ export class Stream<T = unknown> {
   }
 
   /** Stores all of the records or none, exactly once. */
-  async appendBatch(records: readonly NewRecord<T>[], options: AppendOptions = {}): Promise<Receipt> {
+  async appendBatch(records: readonly (NewRecord<T> | Tombstone)[], options: AppendOptions = {}): Promise<Receipt> {
     const encoded = records.map((one) => encodeRecord(one, this.#link.strict));
     return this.#storeBatch(encoded, options);
   }

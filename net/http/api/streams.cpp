@@ -15,8 +15,13 @@ namespace op = proto::op;
 void append_settings(std::string& out, const stream_settings& settings) {
   append_json_key(out, "settings");
   out += '{';
-  for (const stream_setting& setting : k_stream_settings)
-    member(out, setting.name, settings.*setting.value);
+  for (const stream_setting& setting : k_stream_settings) {
+    if (setting.value == &stream_settings::compact) {
+      member(out, setting.name, settings.compact != 0);
+    } else {
+      member(out, setting.name, settings.*setting.value);
+    }
+  }
   out += '}';
 }
 
@@ -28,6 +33,11 @@ void append_stream(std::string& out, const stream_info& stream, const backend& n
   member(out, "next_offset", stream.bounds.next.value());
   member(out, "bytes", stream.bytes);
   if (stream.estimated) member(out, "estimated", true);
+  member(out, "compacted_offset", stream.compacted_offset.value());
+  member(out, "purged_offset", stream.purged_offset.value());
+  if (stream.stable_offset < stream.bounds.next)
+    member(out, "stable_offset", stream.stable_offset.value());
+  if (stream.awaits_compact) member(out, "awaits_compact", true);
   time_member(out, "created", stream.created_ms);
   time_member(out, "last_append", stream.last_append_ms);
   if (const auto topic = node.topic_of(stream.stream_id); topic && topic->partitions > 1)

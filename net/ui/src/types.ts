@@ -56,7 +56,10 @@ export type Stream = {
   estimated?: boolean;
   created: string | null;
   last_append: string | null;
-  settings: Record<string, number>;
+  settings: Record<string, number> & { compact?: boolean };
+  compacted_offset?: number;
+  /** Only while a transaction is open. */
+  stable_offset?: number;
   // Only for Durable Streams.
   /** Of the Kafka topic that starts with this stream, if it has several. */
   partitions?: number;

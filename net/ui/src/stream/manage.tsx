@@ -18,6 +18,12 @@ const SETTINGS: [name: string, label: string, units: Units, example: string][] =
   ["expire_ms", "Delete the stream if it gets no record for", TIMES, "12 h"],
   ["max_record_bytes", "Maximum record size", SIZES, "64 KiB"],
 ];
+const TOMBSTONE_MS = 86_400_000;
+const COMPACTION: typeof SETTINGS = [
+  ["compact_lag_ms", "Do not compact records younger than", TIMES, "1 h"],
+  ["compact_within_ms", "Start to compact a record within", TIMES, "1 d"],
+  ["tombstone_ms", "Keep the deletion of a key for", TIMES, "1 d"],
+];
 
 /** When the Durable Streams protocol deletes the stream; empty: never. */
 export function expiryOf({ ttl_ms, expires }: Stream) {
@@ -114,16 +120,19 @@ export function Trim({ stream, keep, done }: Props & { keep?: number }) {
 
 export function Settings({ stream, done }: Props) {
   const [typed, setTyped] = useState<Record<string, string>>({});
+  const [compact, setCompact] = useState(stream.settings.compact);
+  const switches = compact !== stream.settings.compact;
+  const offered = compact ? [...SETTINGS, ...COMPACTION] : SETTINGS;
   const cursors = useCursors(stream.stream).data?.cursors ?? [];
   const changes = Object.fromEntries(
-    SETTINGS.filter(([name]) => name in typed).map(([name, , units]) => [
+    offered.filter(([name]) => name in typed).map(([name, , units]) => [
       name,
-      typed[name].trim() ? parseAmount(typed[name], units) : 0,
+      typed[name].trim() ? parseAmount(typed[name], units) : name === "tombstone_ms" ? TOMBSTONE_MS : 0,
     ]),
   );
   const values = Object.values(changes);
   const removes = Object.entries(changes).some(
-    ([name, n]) => name !== "max_record_bytes" && n > 0 && n < (stream.settings[name] || Infinity),
+    ([name, n]) => /^(retention|expire)/.test(name) && n > 0 && n < (stream.settings[name] || Infinity),
   );
   return (
     <>
@@ -138,13 +147,13 @@ export function Settings({ stream, done }: Props) {
         />
       )}
       <Change
-        call={withJson("PATCH", streamPath(stream.stream), changes)}
+        call={withJson("PATCH", streamPath(stream.stream), switches ? { ...changes, compact } : changes)}
         label="Save"
-        danger={removes}
-        disabled={!values.length || values.some(isNaN)}
+        danger={removes || (switches && compact)}
+        disabled={(!values.length && !switches) || values.some(isNaN)}
         done={done}
       >
-        {SETTINGS.map(([name, label, units, example]) => (
+        {offered.map(([name, label, units, example]) => (
           <label>
             {label}
             <input
@@ -155,6 +164,15 @@ export function Settings({ stream, done }: Props) {
             {Number.isNaN(changes[name]) && <span class="warn">Expected something like {example}.</span>}
           </label>
         ))}
+        {compact !== undefined && !stream.content_type && (
+          <label>
+            Records with the same key
+            <select value={`${compact}`} onChange={(event) => setCompact(event.currentTarget.value === "true")}>
+              <option value="false">Keep all</option>
+              <option value="true">Keep only the latest</option>
+            </select>
+          </label>
+        )}
         {stream.partitions && (
           <p>These settings apply to each of the topic’s {counted(stream.partitions, "partition")}.</p>
         )}

@@ -54,15 +54,19 @@ function rowOf(line: string): Row {
   });
 }
 
+export const readableEnd = (stream: Stream) => stream.stable_offset ?? stream.next_offset;
+
 export const recordsPath = (name: string, query: Record<string, number | undefined>) =>
   withQuery(`${streamPath(name)}/records`, query);
 
 export async function readRows(path: string, stop?: AbortSignal, needle = "") {
   const answer = await send({ path, headers: { Accept: "application/x-ndjson" } }, stop);
   const lines = (await answer.text()).split("\n").slice(0, -1);
+  const last = lines.at(-1);
   return {
     rows: (needle ? lines.filter(filterFor(needle)) : lines).map(rowOf),
-    read: lines.length,
+    /** Where the next page starts; 0 if that is where this one did. Offsets may have gaps. */
+    next: +(answer.headers.get("Cairn-Resume-Offset") ?? (last ? rowOf(last).offset + 1 : 0)),
     end: +answer.headers.get("Cairn-Next-Offset")!,
   };
 }
@@ -98,10 +102,12 @@ export class Records {
   /** The next offset of the stream. Reads learn it sooner than update(). */
   end = 0;
   private needle = "";
+  /** How many pages one step back takes. It grows in a gap. */
+  private stride = 1;
   private reads = new AbortController();
 
   constructor(private stream: Stream) {
-    this.jump(stream.next_offset);
+    this.jump(readableEnd(stream));
   }
 
   /** Loads until the returned function is called. */
@@ -131,7 +137,7 @@ export class Records {
 
   update(stream: Stream, rate: number) {
     [this.stream, this.rate] = [stream, rate];
-    this.end = Math.max(this.end, stream.next_offset);
+    this.end = Math.max(this.end, readableEnd(stream));
     const { rows, from, to } = this.view.peek();
     const lowest = stream.lowest_offset;
     if (to < lowest) this.jump(lowest);
@@ -184,7 +190,7 @@ export class Records {
       this.needle,
     );
     signal.throwIfAborted();
-    this.end = Math.max(this.end, page.end, from + page.read);
+    this.end = Math.max(this.end, page.end, page.next);
     this.problem.value = undefined;
     return page;
   }
@@ -193,15 +199,21 @@ export class Records {
 
   private async loadEarlier() {
     const { from: end, rows: had } = this.view.peek();
-    const from = Math.max(this.stream.lowest_offset, end - this.pageRecords);
+    const from = Math.max(this.stream.lowest_offset, end - this.stride * this.pageRecords);
     const searching = this.needle && had.length < ROWS_MAX / 2;
     if (from >= end || this.stopped.peek() || !(searching || this.near.top)) return 50;
     const found: Row[] = [];
     for (let at = from; at < end;) {
-      const page = await this.read(at, end - at);
-      if (!page.read) return 500; // this node is behind
-      found.push(...page.rows);
-      at += page.read;
+      const page = await this.read(at, Math.min(end - at, this.pageRecords));
+      if (page.next <= at) return 500; // this node is behind
+      found.push(...page.rows.filter((one) => one.offset < end));
+      // A long step that has met many records is taken again, shorter.
+      if (this.stride > 1 && page.next < end) {
+        this.stride /= 2;
+        return 0;
+      }
+      if (!found.length && (page.next > end || !this.needle)) this.stride *= 2;
+      at = page.next;
     }
     const now = this.view.peek();
     const rows = [...found, ...now.rows];
@@ -216,17 +228,16 @@ export class Records {
     const following = this.following.peek();
     if (!following && (!this.near.bottom || this.stopped.peek())) return 50;
     if (following && !this.needle && (this.rate > RATE_MAX || this.end - to > ROWS_MAX)) {
-      const { rows } = await this.read(-this.pageRecords, this.pageRecords);
-      if (rows.length && this.following.peek())
-        this.view.value = { rows, from: rows[0].offset, to: rows.at(-1)!.offset + 1 };
+      const { rows, next } = await this.read(-this.pageRecords, this.pageRecords);
+      if (next && this.following.peek()) this.view.value = { rows, from: rows[0]?.offset ?? next, to: next };
       return 1000;
     }
     const page = await this.read(to, this.pageRecords, 1000);
     const now = this.view.peek();
-    if (now.to !== to || !page.read) return 100;
+    if (now.to !== to || page.next <= to) return 100;
     if (following) for (const row of page.rows) row.arrived = Date.now();
     const rows = [...now.rows, ...page.rows].slice(-ROWS_MAX);
-    this.view.value = { rows, from: rows.length === ROWS_MAX ? rows[0].offset : now.from, to: to + page.read };
-    return to + page.read < page.end ? 0 : 100;
+    this.view.value = { rows, from: rows.length === ROWS_MAX ? rows[0].offset : now.from, to: page.next };
+    return page.next < page.end ? 0 : 100;
   }
 }

@@ -8,7 +8,7 @@ import { Table, Wrong } from "../parts";
 import { go, withQuery } from "../route";
 import type { Stream, StreamList } from "../types";
 import { Value } from "./list";
-import { readRows, recordsPath, type Row } from "./records";
+import { readableEnd, readRows, recordsPath, type Row } from "./records";
 
 const HITS_MAX = 200;
 const STEP_RECORDS = 2500;
@@ -43,7 +43,7 @@ export const PartitionChoice = ({ topic, shown }: { topic: Topic; shown: string 
 
 /** Searches the partitions in turn, each from its end backwards, and yields the result of each read. */
 async function* search(partitions: Stream[], needle: string, stop: AbortSignal) {
-  const turns = partitions.map((one) => ({ ...one, end: one.next_offset }));
+  const turns = partitions.map((one) => ({ ...one, end: readableEnd(one) }));
   while (turns.length) {
     const turn = turns.shift()!;
     const { stream, stream_id, end } = turn;
@@ -53,11 +53,12 @@ async function* search(partitions: Stream[], needle: string, stop: AbortSignal) 
       const page = await readRows(path, stop, needle).catch((problem: { lowest_offset?: number }) => {
         if (!(problem.lowest_offset && problem.lowest_offset > from)) throw problem;
         turn.lowest_offset = problem.lowest_offset; // retention has moved on
-        return { rows: [], read: Math.min(end, problem.lowest_offset) - from };
+        return { rows: [], next: problem.lowest_offset };
       });
-      if (!page.read) await pause(500); // this node is behind
-      from += page.read;
-      yield { read: page.read, hits: page.rows.map((row): Hit => ({ ...row, stream })) };
+      const read = Math.max(0, Math.min(end, page.next) - from);
+      if (!read) await pause(500); // this node is behind
+      from += read;
+      yield { read, hits: page.rows.filter((row) => row.offset < end).map((row): Hit => ({ ...row, stream })) };
     }
     if (turn.end > turn.lowest_offset) turns.push(turn);
   }
