@@ -26,8 +26,8 @@ function Abort({ one: { id, position }, close }: { one: Transaction; close: () =
     <Panel title={`Abort the transaction of ${id}?`} close={close}>
       <Change call={call} label="Discard its records" danger done={close}>
         <p>
-          Readers go on, and never see its records. Its producer is fenced, and must start again. A program that
-          commits after a restart, such as Flink, loses these records.
+          Readers go on, and never see its records. Its producer is fenced, and must start again. A program that commits
+          after a restart, such as Flink, loses these records.
         </p>
       </Change>
     </Panel>

@@ -125,10 +125,12 @@ export function Settings({ stream, done }: Props) {
   const offered = compact ? [...SETTINGS, ...COMPACTION] : SETTINGS;
   const cursors = useCursors(stream.stream).data?.cursors ?? [];
   const changes = Object.fromEntries(
-    offered.filter(([name]) => name in typed).map(([name, , units]) => [
-      name,
-      typed[name].trim() ? parseAmount(typed[name], units) : name === "tombstone_ms" ? TOMBSTONE_MS : 0,
-    ]),
+    offered
+      .filter(([name]) => name in typed)
+      .map(([name, , units]) => [
+        name,
+        typed[name].trim() ? parseAmount(typed[name], units) : name === "tombstone_ms" ? TOMBSTONE_MS : 0,
+      ]),
   );
   const values = Object.values(changes);
   const removes = Object.entries(changes).some(

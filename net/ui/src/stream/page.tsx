@@ -59,8 +59,10 @@ function Facts({ stream, growth }: { stream: Stream; growth: number }) {
         ", where its settings are changed.",
       ]}
       {settings.compact && " Only the latest record of each key is kept."}
-      {!!stream.compacted_offset && ` It is compacted below offset ${count(stream.compacted_offset)}; the count and size include removed records.`}
-      {stream.stable_offset !== undefined && ` A transaction is open, so records from offset ${count(stream.stable_offset)} on are not shown yet.`}
+      {!!stream.compacted_offset &&
+        ` It is compacted below offset ${count(stream.compacted_offset)}; the count and size include removed records.`}
+      {stream.stable_offset !== undefined &&
+        ` A transaction is open, so records from offset ${count(stream.stable_offset)} on are not shown yet.`}
       {settings.retention_ms > 0 && ` Records are kept for ${duration(settings.retention_ms)}.`}
       {stream.content_type &&
         ` ${stream.closed ? "A closed" : "An open"} stream of ${stream.content_type}. ${expiryOf(stream)}`}
