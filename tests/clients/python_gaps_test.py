@@ -19,7 +19,7 @@ class Gaps(WireCase):
     def cli(self, *words):
         done = programs.cairn("--server", self.node.url, *words)
         self.assertEqual(done.returncode, 0, done.stderr)
-        return done.stdout
+        return done.stdout.decode()
 
     def subscribe(self, stream):
         names = []
