@@ -32,7 +32,8 @@ class Pressure(Case):
                          {Error.NONE})
         deadline = time.monotonic() + 120
         for size in (100_000, 2000, 1):
-            while (error := kafka.produce("t", batch(bytes(size)))[0]) == Error.NONE:
+            records = batch(bytes(size))
+            while (error := kafka.produce("t", records)[0]) == Error.NONE:
                 self.assertLess(time.monotonic(), deadline)
             self.assertEqual(error, Error.KAFKA_STORAGE_ERROR)
         self.assertEqual(kafka.commit("t", 5, group="g"), Error.NONE)

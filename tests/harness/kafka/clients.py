@@ -59,7 +59,7 @@ class Rdkafka:
 
     def config(self, **settings):
         """Keywords have `_` in the place of librdkafka's dots. Callbacks and `log_level` have it anyway."""
-        return {name if name.endswith(("_cb", "_level")) else name.replace("_", "."): value
+        return {name if name.endswith(("_cb", "log_level")) else name.replace("_", "."): value
                 for name, value in {**self.settings, **settings}.items()}
 
     @property
