@@ -100,7 +100,7 @@ test("the overview shows an open transaction, and aborts it", (t) =>
   withPage(async (page) => {
     // kcat commits when its input ends, and reads that in blocks.
     const settings = ["transactional.id=pay/1", "transaction.timeout.ms=900000"].flatMap((one) => ["-X", one]);
-    const writer = spawn("/usr/bin/kcat", ["-b", node.kafka, "-P", "-t", "default", ...settings], {
+    const writer = spawn("/usr/bin/kcat", ["-b", node.kafka, "-P", "-m", "60", "-t", "default", ...settings], {
       env: {},
       stdio: ["pipe", "ignore", "ignore"],
     });
