@@ -17,7 +17,7 @@ from harness.case import REPOSITORY
 from harness.cluster_case import Case, main, wait_until
 from harness.faults.clocks import Clocks
 from harness.kafka.golden import check_kafka, check_kafka_goes_on, connect, write_kafka
-from harness.node import Node, cairn
+from harness.node import Node, address_of, cairn
 from harness.receiver import Receiver
 from harness.streams import Streams, path
 from harness.subscriptions import NEVER_MS, Subscription
@@ -144,6 +144,22 @@ def write_gaps(node, name):
     return [("GET", path(name, rest), None, {}) for rest in ("", "/records?from=0", "/records/5")]
 
 
+def write_transactions(node, name):
+    """As write_all_commands(), for an aborted and a committed transaction."""
+    from harness.kafka.clients import LIMIT_S, confluent_kafka  # only writing an archive needs it
+    Streams(node).call("PUT", path(name), {}, 201)
+    producer = confluent_kafka.Producer({"bootstrap.servers": "%s:%d" % address_of(node.ports, "kafka"),
+                                         "transactional.id": name, "log_level": 0})
+    producer.list_topics(name, LIMIT_S)
+    producer.init_transactions(LIMIT_S)
+    for end in (producer.abort_transaction, producer.commit_transaction):
+        producer.begin_transaction()
+        producer.produce(name, b"1")
+        assert producer.flush(LIMIT_S) == 0
+        end(LIMIT_S)
+    return [("GET", path(name, rest), None, {}) for rest in ("/records?from=0", "/records/0")]
+
+
 def write_webhook(node, name):
     """As write_all_commands(). The webhook is left paused, because a later run does not own its port."""
     hook = Subscription(node, name).create(stream=name, webhook={"url": node.receiver.url})
@@ -163,7 +179,7 @@ def write_and_restore(node, prefix, leases, topics):
     requests += more
     more, leases[prefix] = write_consumers(node, prefix)
     requests += more + restore_consumers(node, f"restored-{prefix}") + write_webhook(node, f"hook-{prefix}")
-    requests += write_schedule(node, f"schedule-{prefix}")
+    requests += write_schedule(node, f"schedule-{prefix}") + write_transactions(node, f"paid-{prefix}")
     with tempfile.TemporaryDirectory() as target:
         for words in (["backup", target], ["restore", target, "--as", f"copy/{prefix}"]):
             cairn("-s", "%s:%d" % node.http_address, *words, "--prefix", prefix, check=True)
