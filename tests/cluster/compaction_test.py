@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Compaction by key over HTTP: the contract, members that miss a round, and the bucket."""
 
+import re
 import shutil
 
 from harness.case import Case, long, main, wait_until
@@ -90,7 +91,7 @@ class Compaction(Case):
         wait_until(lambda: [one["node"] for one in rounds_of(leader)["waits_for"]] == [away.node_id], PATIENCE_S,
                    cluster.said)
         self.assertEqual(described(leader)["compacted_offset"], 2)
-        self.assertEqual(leader.metric(f'cairn_compaction_overdue{{log="default",peer="{away.node_id}"}}'), 0)
+        leader.wait_metric(f'cairn_compaction_overdue{{log="default",peer="{away.node_id}"}}', 0)
 
         away.start()
         wait_until(lambda: cluster.command("cluster", "transfer-leader", away.node_id).returncode == 0, PATIENCE_S,
@@ -104,8 +105,8 @@ class Compaction(Case):
         cluster, leader, away = self.start_three()
         away.kill()
         put(leader, ("b", 2))
-        wait_until(lambda: any("Compaction has waited" in line and f"{away.node_id} does not answer" in line
-                               for line in cluster.command("doctor").stdout.splitlines()), PATIENCE_S, cluster.said)
+        named = f"Compaction has waited for .*: {away.node_id} does not answer".encode()
+        wait_until(lambda: re.search(named, cluster.command("doctor").stdout), PATIENCE_S, cluster.said)
         cluster.remove(away.node_id)
         wait_for(leader, "compacted_offset", 3)
 
