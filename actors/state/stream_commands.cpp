@@ -168,7 +168,8 @@ std::optional<append_outcome> stream_state::refuse_settings(const stream* s,
                                                             const stream_settings& settings) {
   std::string why(fault_of(settings));
   if (settings.compact != 0 && s != nullptr && s->durable)
-    why = fmt::format("compact: stream '{}' has a content type, so it cannot have gaps", s->name);
+    why =
+        fmt::format("compact: stream '{}' has a content type, so it cannot be compacted", s->name);
   if (why.empty()) return std::nullopt;
   return append_outcome{.code = errc::invalid_argument, .detail = std::move(why)};
 }

@@ -248,7 +248,8 @@ private:
     warn("these streams have no record in the bucket, and come back empty", made->empty);
     warn("the cluster had removed records of these streams, so older ones are left out too",
          made->shortened);
-    warn("these compacted streams may lack keys that a lost write had replaced", made->compacted);
+    warn("these compacted streams may lack keys whose latest record had not reached the bucket",
+         made->compacted);
     warn("these closed streams lack their last records, and come back open", made->reopened);
     expected_bytes_ = 2 * source.live_bytes;
     return std::move(made->plan);

@@ -109,7 +109,8 @@ void compact_topics::report(bool spared, std::vector<finding>& into) const {
          spared
              ? fmt::format("It is from before compaction, and stays whole. Without 'delete' in its "
                            "policy, the cluster's retention spares it, so it can fill the disks. "
-                           "To compact it, PATCH the stream '{}' with {{\"compact\":true}}.",
+                           "To compact it, finish the upgrade, and PATCH the stream '{}' with "
+                           "{{\"compact\":true}}.",
                            stream)
              : "The nodes' retention deletes its records until the upgrade is finished. After "
                "that, it can fill the disks."});

@@ -93,7 +93,7 @@ class AsyncClient:
              stream_id: int | None = None) -> AsyncIterator[Record]:
         """The records from `start` to the end that the stream has when the iteration begins.
 
-        `start` is an offset, a time, or -N for the last N records. With `cursor`, the read begins at that cursor if it
+        `start` is an offset, a time, or -N for the last N offsets. With `cursor`, the read begins at that cursor if it
         exists, and saves it each time the loop has finished a page, and at the end. After a crash or a `break`, up to
         1,000 records come again. With `stream_id`, another stream of this name raises StreamDeleted.
         """

@@ -10,7 +10,7 @@ import type { ApiRecord } from "./records.js";
 
 export interface ReadOptions extends QueryOptions {
   /**
-   * An offset (in the log: a position), -N for the last N records, or a time. Default `earliest`.
+   * An offset (in the log: a position), -N for the last N offsets, or a time. Default `earliest`.
    * It is looked up when the iteration starts.
    */
   from?: number | Date | "earliest" | "latest" | undefined;

@@ -56,7 +56,8 @@ void run_abort_transaction(exchange& x, const request_head&, std::string_view bo
   // An id is any bytes, so it is listed with escapes. Most ids can be given as they are, too.
   wanted.set_id(group_of_cursor(x.parameters.item).value_or(x.parameters.item));
   if (!proto::is_transaction_id(wanted.id()))
-    return x.fail(bad_argument("the path must have an `id` of GET /v1/transactions"));
+    return x.fail(
+        bad_argument("invalid transactional id: use one that GET /v1/transactions lists"));
   wanted.mutable_abort();
   if (!body.empty() && !parse_string_fields(body, {})) {
     const auto position = parse_number_field(body, "position");
