@@ -32,6 +32,7 @@ void loss_search::look_at(const auto& runs, std::uint64_t end) {
     for (const storage::run& row : runs) {
       storage::run r = row;
       if (r.position < next_) continue;
+      if (r.is_gap() && end > state.history().end()) doubt_gap(state, r);
       // Readers find the rest of this gap through the next table, so only its start counts here.
       if (r.position >= end) {
         r.count = r.gap_span = 0;
@@ -148,7 +149,27 @@ void loss_search::follow(const stream_state& state, const storage::run& r) {
   const bool is_known = before.intact > 0 || floor == storage::run_floor{.offset = floor.offset};
   loss.offsets.push_back(
       fmt::format("{} to {}", is_known ? std::to_string(first) : "up", r.offset - 1));
-  loss.end = r.offset;
+  loss.end = std::max(loss.end, r.offset);
+  loss.intact = before.intact;
+}
+
+// A gap row on this disk cannot stand in for a lost pack. Another member may have cut the gap
+// elsewhere, so that its rows lead into that pack, and it may be the one to upload them.
+void loss_search::doubt_gap(const stream_state& state, const storage::run& gap) {
+  const auto* const s = state.find(gap.stream);
+  if (s == nullptr) return;
+  const storage::run_floor floor = state.floor_of(*s);
+  const trail& before = trails_[s->id];
+  const std::uint64_t from = std::max({gap.first_position(), floor.position, before.next_position});
+  bool is_lost = false;
+  for (lost_range& range : ranges_) {
+    if (floor.keeps(gap) && range.positions.second > from && range.last_ms >= floor.time_ms)
+      is_lost = range.is_needed = true;
+  }
+  if (!is_lost) return;
+  stream_loss& loss = losses_[s->name];
+  loss.offsets.push_back(fmt::format("{} to {} (a gap)", gap.offset, gap.end_offset() - 1));
+  loss.end = gap.end_offset();
   loss.intact = before.intact;
 }
 

@@ -59,6 +59,7 @@ private:
   void look_at(const auto& runs, std::uint64_t end);
   /// Notes what is lost between `r` and the last run of its stream that was seen.
   void follow(const stream_state& state, const storage::run& r);
+  void doubt_gap(const stream_state& state, const storage::run& gap);
   void conclude();
 
   const history_context& node_;

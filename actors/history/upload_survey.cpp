@@ -6,11 +6,14 @@ status upload_survey::extend(const applied_streams& streams, std::uint64_t end,
                              std::uint64_t newest_ms) {
   live_scan scan(streams, end_, end);
   for (; !is_full_ && scan.next(); end_ = scan.position()) {
+    bool follows_gap = false;
     for (const live_run& r : scan.runs()) {
       if (r.position >= scan.position()) continue;  // a gap row that a later step has too
+      // A gap row does not tell where its last run ends, so the next row has to.
+      if (std::exchange(follows_gap, r.is_gap())) end_ = r.position;
       if (r.time_ms > newest_ms) return {};
-      if (r.is_gap()) {  // no pack can end after it, so a later call may meet it again
-        bytes_ = std::max<std::uint64_t>(bytes_, k_pack_row_bytes);
+      if (r.is_gap()) {
+        bytes_ += k_pack_row_bytes;
         oldest_ms_ = std::min(oldest_ms_, r.time_ms);
         continue;
       }

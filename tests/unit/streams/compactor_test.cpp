@@ -1,4 +1,6 @@
 // Rounds of compaction on a simulated disk and bucket, compared with a model.
+#include "actors/history/loss_search.hpp"
+#include "actors/history/upload_survey.hpp"
 #include "actors/state/compaction_table.hpp"
 #include "proto/record_walk.hpp"
 #include "storage/sim/sim_random.hpp"
@@ -315,6 +317,48 @@ TEST_CASE("compactor: a bucket that is down delays the end of rounds, but not th
   CHECK(s.offsets().compacted_offset == 2);
   s.target->bucket.set_faults({});
   s.pass(60);
+  s.check_compacted();
+}
+
+TEST_CASE("compactor: a pack that is full after a gap row contains that row") {
+  on_disk s(k_plain);
+  const std::uint64_t begin = s.log->log().next_offset().value();
+  s.put({"a"});
+  s.env.advance_ms(5000);
+  s.put({"a"});
+  s.pass();
+  s.check_compacted();
+  actors::upload_survey survey(begin, {.bytes = k_mib_bytes, .span_ms = 1000});
+  REQUIRE(survey.extend(*s.log->streams(), begin + 2, UINT64_MAX).ok());
+  CHECK(survey.is_full());
+  CHECK(survey.end() == begin + 1);
+}
+
+TEST_CASE("compactor: a gap row stands in for a lost pack only once it is in the bucket") {
+  with_bucket s;
+  s.history.upload_after_ms = 60'000;
+  s.restart();
+  s.put({"a"});
+  s.write(append_of("plain", "other"));
+  s.env.advance_ms(50'000);
+  s.put({"a"});
+  s.put({"a"});
+  s.pass(40);
+  s.check_compacted();
+  REQUIRE(s.target->packs().size() == 1);  // it ends inside the gap
+  s.target->bucket.lose(s.target->packs()[0]);
+  s.write({.stream = "other", .what = proto::op::remove{}});
+  const auto needed = [&s] {
+    const actors::history_context node{
+        s.env, s.log->streams(), s.log->reader(), {s.target, "c1", *s.log->streams()}};
+    actors::loss_search search(node, 0);
+    while (!*search.advance()) {
+    }
+    return search.needed();
+  };
+  CHECK(needed() == actors::trim_list{{"kept", 2}});
+  s.pass(60);
+  CHECK(needed().empty());
   s.check_compacted();
 }
 
