@@ -33,7 +33,7 @@ std::set<std::uint64_t> offsets_in(const shared_bytes& payload, std::uint64_t fi
   return all;
 }
 
-/// The same seed gives the same log, of the streams s1 to s3 with these ids.
+/// The same seed gives the same log, of the streams s1 to s3.
 struct gapped_member : stored_streams {
   gapped_member(std::uint64_t seed, std::uint64_t appends) {
     sim_random dice(seed);
@@ -53,6 +53,11 @@ struct gapped_member : stored_streams {
   }
 
   [[nodiscard]] std::uint64_t end() const { return appended.back().end_position(); }
+
+  [[nodiscard]] std::string name_of(const run& r) const {
+    return log->streams()->with_state(
+        [&](const auto& state, const auto&) { return state.find(r.stream)->name; });
+  }
 
   void copy_to(actors::rewriter& to, std::uint64_t from, std::uint64_t until,
                const actors::record_test& dead) const {
@@ -111,7 +116,7 @@ struct gapped_member : stored_streams {
     CHECK(actors::find_holes(*log->streams(), {})->empty());
   }
 
-  std::map<std::uint64_t, std::uint64_t> next;  // offsets, by stream id
+  std::map<std::uint64_t, std::uint64_t> next;  // offsets, by the number in the name
   std::vector<run> appended;
   actors::file_set files{env, "/log", log->streams().get()};  // takes over from the store
 };
@@ -211,8 +216,7 @@ TEST_CASE("gaps: a missing run between two gaps stays a hole") {
   m.copy_to(to, 0, lost.position, always_dead);
   m.copy_to(to, lost.end_position(), m.end(), always_dead);
   m.replace_files({*to.finish(m.end())});
-  const std::map<std::string, std::uint64_t> holes{
-      {fmt::format("s{}", lost.stream), lost.end_offset()}};
+  const std::map<std::string, std::uint64_t> holes{{m.name_of(lost), lost.end_offset()}};
   CHECK(*actors::find_holes(*m.log->streams(), {}) == holes);
 }
 
@@ -223,7 +227,9 @@ TEST_CASE("gaps: those from a member that was ahead hide no record after a recov
   actors::rewriter to(m.files.disk(), m.files.new_number(), 0);
   ahead.copy_to(to, 0, m.end(), always_dead);
   m.replace_files({*to.finish(m.end())});
+  m.files.apply({.round = 1});
   REQUIRE(actors::shorten_gaps(m.files, *m.files.read()->state).ok());
+  CHECK(m.files.read()->content.round == 0);  // the log has no such round
   m.check_rows();
   const std::uint64_t offset = m.next[1]++;
   m.write(append_of(numbered(offset, 1), "s1"));
@@ -232,7 +238,7 @@ TEST_CASE("gaps: those from a member that was ahead hide no record after a recov
 
 TEST_CASE("gaps: accepting a loss gives up the damaged run, and keeps the gaps") {
   gapped_member m(1, 40);
-  m.compact([](const run& r, std::uint64_t, const auto&) { return r.stream != 2; });
+  m.compact([&](const run& r, std::uint64_t, const auto&) { return m.name_of(r) != "s2"; });
   m.env.flip_bit(m.files.tables()[0]->path, 1, 1);
   m.store.reset();
   m.log.reset();
