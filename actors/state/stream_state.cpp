@@ -45,7 +45,9 @@ std::optional<append_outcome> refuse_records(const stream_settings& settings,
                     ? fmt::format("stream '{}' cannot have a content type: the defaults of its "
                                   "prefix set compact",
                                   part.stream)
-                    : fmt::format("stream '{}' has the setting compact, so each record needs a key",
+                    : fmt::format("stream '{}' has the setting compact, so each record needs a "
+                                  "key. Over HTTP, send the header Cairn-Key, or \"key\" in a "
+                                  "batch of the type application/vnd.cairn.records+json",
                                   part.stream)};
 }
 

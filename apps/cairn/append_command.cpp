@@ -335,6 +335,8 @@ void add_append_command(CLI::App& app, const global_options& global, int& code) 
       "  journalctl -f -o json | cairn append -\n"
       "  cairn append --format text notes.txt\n"
       "  cairn append --format csv orders.csv\n"
+      "  jq -sc '{stream:\"prices\",records:map({key:.sku,value:.})}' prices.ndjson |\n"
+      "    cairn append --atomic                         # with keys, for a compacted stream\n"
       "  cairn append --producer host-1 events.ndjson    # safe to repeat\n"
       "  echo '{\"order\":17}' | cairn append --idempotency-key order-17 -\n");
   command->callback([options, &global, &code] { code = run_append(*options, global); });

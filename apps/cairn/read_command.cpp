@@ -217,13 +217,8 @@ int read_whole_log(net::log_client& client, const read_options& options, const s
 }
 
 // Whoever takes the stream for the whole topic would miss records without noticing.
-void mention_partitions(net::log_client& client, const std::string& stream) {
-  if (stream.find('~') != std::string::npos) return;
-  const auto described = client.get(net::stream_path(stream));
-  if (!described) return;
-  const auto count = net::number_of(net::answer_object(*described), "partitions").value_or(1);
-  if (count < 2) return;
-  std::fflush(stdout);
+void mention_partitions(const std::string& stream, std::uint64_t count) {
+  if (count < 2 || stream.find('~') != std::string::npos) return;
   print_error(fmt::format(
       "warning: this is only partition 0 of a Kafka topic with {0} partitions. The {1}. To read "
       "all: cairn read --topic {2}",
@@ -231,6 +226,20 @@ void mention_partitions(net::log_client& client, const std::string& stream) {
       count == 2 ? fmt::format("other is the stream {}~1", stream)
                  : fmt::format("others are the streams {0}~1 to {0}~{1}", stream, count - 1),
       stream));
+}
+
+void mention_unseen_records(net::log_client& client, const std::string& stream) {
+  const auto described = client.get(net::stream_path(stream));
+  if (!described) return;
+  const auto about = net::answer_object(*described);
+  std::fflush(stdout);
+  mention_partitions(stream, net::number_of(about, "partitions").value_or(1));
+  if (const auto stable = net::number_of(about, "stable_offset")) {
+    print_error(
+        fmt::format("warning: the records from offset {} on wait for an open transaction. To see "
+                    "it: cairn transactions",
+                    *stable));
+  }
 }
 
 /// Empty: the options fit together.
@@ -270,7 +279,7 @@ int run_read(const read_options& options, const global_options& global) {
   if (!start) return report_failure(*client, start.error(), global);
   const int code =
       reading(*client, global, options.format).run(options.stream, *start, options.limit);
-  if (code == exit_ok && !global.quiet) mention_partitions(*client, options.stream);
+  if (code == exit_ok && !global.quiet) mention_unseen_records(*client, options.stream);
   return code;
 }
 
@@ -377,7 +386,7 @@ int run_tail(const tail_options& options, const global_options& global) {
   if (!has_start) given->before_end = options.count.value_or(k_tail_records);
   const auto start = start_in_stream(*client, options.stream, *given);
   if (!start) return report_tail_failure(*client, start.error(), options, global);
-  if (!global.quiet) mention_partitions(*client, options.stream);
+  if (!global.quiet) mention_unseen_records(*client, options.stream);
   if (options.follow) return follow(*client, options, *start, global);
   return reading(*client, global, options.format).run(options.stream, *start, k_no_limit);
 }
@@ -385,7 +394,7 @@ int run_tail(const tail_options& options, const global_options& global) {
 void add_start(CLI::App& command, std::string& from, std::string& from_time) {
   auto* const place =
       command.add_option("--from", from,
-                         "First record: an offset, earliest, latest, -N (N records before the "
+                         "First record: an offset, earliest, latest, -N (N offsets before the "
                          "end), cursor:NAME (the cursor does not move), or a date or time");
   place->capture_default_str();
   command
@@ -459,7 +468,7 @@ void add_tail_command(CLI::App& app, const global_options& global, int& code) {
   command
       ->add_option(
           "--lines,-n", options->count,
-          "Start this many records before the end. With --cursor: print this many records at "
+          "Start this many offsets before the end. With --cursor: print this many records at "
           "most, and move the cursor past them; with -f, wait for that many")
       ->transform(whole_number(0, std::uint64_t{1} << 62U))
       ->option_text(fmt::format("COUNT [{}]", k_tail_records));

@@ -220,7 +220,10 @@ private:
       record.value = as_byte_span(pending_.bytes);
       record.kind = proto::value_kind::bytes;
     } else {
-      return at(path, "missing value or value_base64");
+      return at(path,
+                pending_.key
+                    ? R"(missing value or value_base64; to delete the key, add "tombstone":true)"
+                    : "missing value or value_base64");
     }
     if (pending_.key) record.key = as_byte_span(*pending_.key);
     record.headers = pending_.headers;

@@ -54,6 +54,8 @@ class Gaps(WireCase):
         self.cli("streams", "set", "prices", "--compact", "--compact-within-ms", "1s")
         wait_until(lambda: self.api.stream("prices").compacted_offset == 10_010, 120, "compaction")
         self.assertRegex(self.cli("streams", "describe", "prices"), r"(?s)compacted to +10010.*compact +true")
+        with self.assertRaisesRegex(cairn.InvalidRequest, "needs a key.*Cairn-Key"):
+            self.api.append("prices", 1)
 
         self.assertEqual([(one.offset, one.tombstone) for one in self.api.read("prices")],
                          [(offset, offset == kept[-1]) for offset in kept])
@@ -75,6 +77,9 @@ class Gaps(WireCase):
         self.api.append(self.name, 3)
         self.assertEqual([one.offset for one in self.api.read(self.name)], [0])
         self.assertEqual(len(self.cli("read", "--topic", self.name).splitlines()), 1)
+        for command in ("read", "tail"):
+            done = programs.cairn("--server", self.node.url, command, "--stream", self.name)
+            self.assertIn(b"from offset 1 on wait for an open transaction", done.stderr)
         for name in names:
             self.assertEqual(self.work_off(name, lag=3), ([0], 1, 0), name)
             self.assertEqual(self.api.pull(name), [])
@@ -84,6 +89,9 @@ class Gaps(WireCase):
             self.assertEqual(self.work_off(name), ([3, 4], 3, 3), name)
         self.assertEqual(len(self.cli("tail", "--cursor", "c", "--stream", self.name).splitlines()), 3)
         self.assertEqual(self.api.cursors(self.name), {"c": 6})
+        self.assertFalse(Transactor(self.kafka, "t").init())
+        self.assertTrue(producer.commit())
+        wait_until(lambda: "id 't' is fenced" in self.node.output(), 120, self.node.output)
 
 
 if __name__ == "__main__":

@@ -17,6 +17,16 @@ void log_refused_transaction(const std::string& id, const std::string& why) {
       .say("a call of the transactional id '{}' has failed: {}", proto::cursor_of_group(id), why);
 }
 
+// Clients blame a newer producer, also after a timeout.
+void log_fenced_producer(const std::string& id) {
+  log_info(log_component::gateway)
+      .sparsely()
+      .say(
+          "a producer with the transactional id '{}' is fenced: its transaction.timeout.ms has "
+          "passed, a newer producer has the id, or an operator has aborted its transaction",
+          proto::cursor_of_group(id));
+}
+
 std::int64_t random_producer_id() {
   std::array<unsigned char, sizeof(std::int64_t)> bytes{};
   CAIRN_CHECK(RAND_bytes(bytes.data(), bytes.size()) == 1, "there are no random numbers");
@@ -210,6 +220,7 @@ void send_transaction(exchange& x, v1::TransactionCommand c, bool knows_fenced,
             if (failed != nullptr || !answer.ParseFromString(std::get<append_receipt>(got).answer))
               return done(error_code::no_coordinator, {});
             log_refused_transaction(id, answer.detail());
+            if (answer.error() == v1::TXN_FENCED) log_fenced_producer(id);
             if (answer.error() == v1::TXN_FENCED && !knows_fenced)
               return done(error_code::invalid_producer_epoch, {});
             if (answer.error() != v1::TXN_OK)
