@@ -1,5 +1,6 @@
 #include "actors/streams/live/stream_holes.hpp"
 
+#include "actors/state/compaction_table.hpp"
 #include "actors/state/stream_state.hpp"
 #include "actors/streams/files/file_set.hpp"
 #include "actors/streams/live/rewriter.hpp"
@@ -100,6 +101,9 @@ status shorten_gaps(file_set& files, const stream_state& state) {
     if (!made) return made.error();
     files.apply({.removed = {table}, .added = {*made}});
   }
+  // The numbers of lost rounds will be used again, and those rounds must not count as passed.
+  if (const std::uint64_t round = state.compaction().round(); files.content().round > round)
+    files.apply({.round = round});
   return files.commit();
 }
 

@@ -55,6 +55,10 @@ status compactor::advance(dead_search& search) {
   if (!store_.streams->with_state([](const auto& state, const auto&) { return has_packs(state); }))
     store_.streams->rounds.set_measure(search.measure_command());
   CAIRN_CHECK(search.round() > files_.content().round, "round {} was passed", search.round());
+  if (store_.is_stale())
+    store_.tell(stream_event::kind::trouble,
+                "this node has missed a compaction, and has no member to copy from: records of "
+                "aborted transactions may be visible. If that matters, restore a backup");
   files_.apply({.round = search.round()});
   search_.reset();
   return files_.commit();
