@@ -71,13 +71,16 @@ std::optional<std::uint64_t> gap_book::take_ended() {
   return from;
 }
 
-// The cluster may have forgotten the abort, but not the gap. One from compaction is as good.
+// The cluster may have forgotten the abort, but not the gap. A replaced record is as good.
 void gap_book::decided(const proto::backup_page& page) {
   copied(page);
+  marks_.insert(marks_.end(), page.marks.begin(), page.marks.end());
   for (proto::saved_run r : page.runs) {
     if (!r.is_gap()) continue;
     while (const auto range = ended_.first_in(r)) {
       aborted_.add(*range);
+      std::uint64_t& from = hidden_from_.try_emplace(r.stream, range->first).first->second;
+      from = std::min(from, range->first);
       r.count -= range->end - r.offset;
       r.offset = range->end;
     }
@@ -85,21 +88,30 @@ void gap_book::decided(const proto::backup_page& page) {
 }
 
 void gap_book::copied(const proto::backup_page& page) {
-  for (const proto::compaction_mark& mark : page.marks)
-    compact_to_[mark.stream] = std::max(compact_to_[mark.stream], mark.compact_to);
+  for (const proto::compaction_mark& mark : page.marks) {
+    proto::compaction_mark& most = highest_.try_emplace(mark.stream, mark).first->second;
+    most.compact_to = std::max(most.compact_to, mark.compact_to);
+    most.compacted_offset = std::max(most.compacted_offset, mark.compacted_offset);
+    most.purged_offset = std::max(most.purged_offset, mark.purged_offset);
+  }
 }
 
 bool gap_book::lacks_deletions(const proto::compaction_mark& mark, std::uint64_t copied_to) {
   std::uint64_t& clean_to = clean_to_[mark.stream];
-  if (copied_to == 0) clean_to = mark.compacted_offset;
+  if (copied_to == 0) {
+    clean_to = mark.compacted_offset;
+    hidden_from_.erase(mark.stream);
+  } else if (const auto hidden = hidden_from_.find(mark.stream); hidden != hidden_from_.end()) {
+    copied_to = std::min(copied_to, hidden->second);
+  }
   return mark.purged_offset > std::max(copied_to, clean_to);
 }
 
 bool gap_book::lacks_keys(std::uint64_t stream, log_range listed) const {
-  const auto seen = compact_to_.find(stream);
-  if (seen == compact_to_.end() || seen->second <= listed.lowest.value()) return false;
+  const auto seen = highest_.find(stream);
+  if (seen == highest_.end() || seen->second.compact_to <= listed.lowest.value()) return false;
   const auto open = std::ranges::lower_bound(open_, stream, {}, &proto::saved_range::stream);
-  return seen->second >
+  return seen->second.compact_to >
          (open != open_.end() && open->stream == stream ? open->first : listed.next.value());
 }
 
@@ -111,8 +123,8 @@ bool gap_book::has_open_below(std::uint64_t position) const {
 void gap_book::complete(proto::backup_page& page) const {
   page.open = open_;
   page.aborted = aborted_.all();
-  for (const auto& [stream, compact_to] : compact_to_)
-    page.marks.push_back({stream, compact_to});
+  for (const auto& [stream, mark] : highest_)
+    page.marks.push_back(mark);
 }
 
 }  // namespace cairn::backup

@@ -55,9 +55,11 @@ private:
   std::vector<proto::saved_range> open_;  // at the end of the list; sorted
   std::vector<proto::saved_range> was_open_;
   range_set ended_;
-  range_set aborted_;                                  // pieces have their records
-  std::vector<proto::compaction_mark> marks_;          // of the list
-  std::map<std::uint64_t, std::uint64_t> compact_to_;  // the highest that a page has shown
+  range_set aborted_;                                        // pieces have their records
+  std::vector<proto::compaction_mark> marks_;                // of the list, and of decided()
+  std::map<std::uint64_t, proto::compaction_mark> highest_;  // that a page has shown
+  // The first offset that decided() has taken as aborted. It may be a purged tombstone instead.
+  std::unordered_map<std::uint64_t, std::uint64_t> hidden_from_;
   // A tombstone below this offset had no older value when the chain began to copy the stream.
   std::unordered_map<std::uint64_t, std::uint64_t> clean_to_;
 };

@@ -34,8 +34,10 @@ struct restore_plan {
   topic_streams topics;                         ///< the same as in `kafka`
   range_set hidden;                             ///< open and aborted records; they become gaps
   std::vector<proto::saved_range> aborted;  ///< those of `hidden` that no later backup can commit
-  std::map<std::uint64_t, std::uint64_t> compact_to;  ///< of the streams that may have gaps
-  bool has_transactions = false;                      ///< the cluster had
+  std::map<std::uint64_t, std::uint64_t> compact_to;     ///< of the streams that may have gaps
+  std::map<std::uint64_t, std::uint64_t> purged_offset;  ///< likewise
+  range_set open;                 ///< those of `hidden` that a later backup decides
+  bool has_transactions = false;  ///< the cluster had
   /// If set, it passes on the pages with runs, and `source` has no pieces.
   std::function<status(const page_handler&)> read_records;
 

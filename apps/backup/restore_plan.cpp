@@ -17,8 +17,10 @@ constexpr std::string_view k_cleaned =
     "records may have been removed before a backup could copy them";
 constexpr std::string_view k_compacted =
     "compaction may have removed records that were the latest of their key at that point";
+constexpr std::string_view k_purged =
+    "deleted keys may come back, because tombstones were purged before a backup could copy them";
 constexpr std::string_view k_undecided =
-    "the backups do not show which transactions were aborted in streams that were deleted";
+    "the backups do not show which transactions were aborted among deleted or trimmed records";
 constexpr std::string_view k_unlisted =
     "a backup with --prefix lacks the records of streams that were deleted before it ran";
 constexpr std::string_view k_trim_lost =
@@ -95,6 +97,13 @@ private:
     return before + known.size() == last;
   }
 
+  /// The later backup shows the aborts from this offset on. The cluster forgets those of deleted
+  /// and trimmed records without storing a gap. `survivor` is the stream's row there, if any.
+  [[nodiscard]] std::uint64_t decided_from(const proto::saved_stream* survivor) const {
+    if (survivor == nullptr) return UINT64_MAX;
+    return plan_.compact_to.contains(survivor->id) ? survivor->bounds.lowest.value() : 0;
+  }
+
   // A gap may be out of order, so it says nothing about the log's time.
   void follow_gap(const proto::saved_run& r) {
     if (r.position >= end_ || r.time_ms > point_.time_ms.value_or(INT64_MAX)) {
@@ -125,7 +134,9 @@ private:
         reached_ms_ = log_ms_;
         undated_.clear();
       }
-      if (plan_.has_transactions && r.count > 0 && !plan_.streams.contains(r.stream) &&
+      const auto row = plan_.streams.find(r.stream);
+      const auto* const survivor = row == plan_.streams.end() ? nullptr : &row->second;
+      if (plan_.has_transactions && r.count > 0 && r.offset < decided_from(survivor) &&
           has_kafka_fields(r))
         undecided_.insert(r.stream);
       if (restored && point_.time_ms) undated_.insert(r.stream);
@@ -149,6 +160,14 @@ private:
     }
   }
 
+  /// True if the earlier backup may have a value whose tombstone neither backup has as committed.
+  [[nodiscard]] bool lacks_tombstones(const proto::saved_stream& s) const {
+    const auto purged = plan_.purged_offset.find(s.id);
+    if (purged == plan_.purged_offset.end() || s.bounds.lowest == s.bounds.next) return false;
+    return purged->second > s.bounds.next.value() ||
+           base_.open.first_in({s.id, 0, purged->second, 0, 0, {}});
+  }
+
   /// Why the stream may have had other records at the point than `has` shows; empty if it had not.
   /// `survivor` is its row in the later backup, if any.
   [[nodiscard]] std::string_view doubt_about(const proto::saved_stream& s, const stream_trail& has,
@@ -158,8 +177,11 @@ private:
     const auto mark = plan_.compact_to.find(s.id);
     if (mark != plan_.compact_to.end() ? mark->second > next : thinned_.contains(s.id))
       return k_compacted;
-    if (survivor == nullptr &&
-        (undecided_.contains(s.id) || base_.hidden.first_in({s.id, 0, next, 0, 0, {}})))
+    if (lacks_tombstones(s)) return k_purged;
+    const std::uint64_t first = std::max(has.from, has.trimmed_to);
+    if (const std::uint64_t end = std::min(next, decided_from(survivor));
+        first < end &&
+        (undecided_.contains(s.id) || base_.hidden.first_in({s.id, first, end - first, 0, 0, {}})))
       return k_undecided;
     // If the first record after the point follows on, none before it is missing at the end.
     const auto continues = continues_at_.find(s.id);
@@ -169,8 +191,7 @@ private:
         : survivor != nullptr ? survivor->bounds.next.value() <= next
                               : !cleaned_;
     if (!ends_right || (cleaned_ && has.from > has.trimmed_to)) return k_cleaned;
-    const bool lowest_stays = survivor != nullptr &&
-                              survivor->bounds.lowest.value() <= std::max(has.from, has.trimmed_to);
+    const bool lowest_stays = survivor != nullptr && survivor->bounds.lowest.value() <= first;
     return s.created_ms <= lost_until_ms_ && !lowest_stays ? k_trim_lost : std::string_view();
   }
 
@@ -282,7 +303,7 @@ private:
   std::set<std::uint64_t> deleted_;                                // between the backups
   std::set<std::uint64_t> unlisted_;                               // in neither backup's list
   std::set<std::uint64_t> thinned_;                                // with gaps between the backups
-  std::set<std::uint64_t> undecided_;  // deleted, with records that may be of a transaction
+  std::set<std::uint64_t> undecided_;  // with Kafka's records below decided_from()
   std::vector<lost_events> lost_;
   bool cleaned_ = false;        // dead records may be missing between the backups
   unix_ms lost_until_ms_ = -1;  // and so may events up to this time
@@ -352,11 +373,14 @@ status add_to_plan(proto::backup_page& page, restore_plan& to) {
   to.cluster.streams_max = page.streams_max;
   to.cluster.last_stream_id = page.last_stream_id;
   to.has_transactions |= page.has_transactions;
+  to.open.add(page.open);
   to.hidden.add(page.open);
   to.hidden.add(page.aborted);
   to.aborted.insert(to.aborted.end(), page.aborted.begin(), page.aborted.end());
-  for (const proto::compaction_mark& mark : page.marks)
+  for (const proto::compaction_mark& mark : page.marks) {
     to.compact_to[mark.stream] = std::max(to.compact_to[mark.stream], mark.compact_to);
+    to.purged_offset[mark.stream] = std::max(to.purged_offset[mark.stream], mark.purged_offset);
+  }
   to.unsaved_consumers = consumer_count(page);
   if (page.runs.empty()) return status();
   const auto taken = to.consumers.take(page);

@@ -152,6 +152,28 @@ TEST_CASE_FIXTURE(gapped_backups, "a chain that has missed a tombstone starts ag
   CHECK(restored({1}) == "ab");
 }
 
+TEST_CASE_FIXTURE(gapped_backups, "no restore silently undoes a purged tombstone") {
+  create({.compact = 1, .tombstone_ms = 0});
+  writer.put("ab");
+  SUBCASE("that no backup has") {
+    back_up();
+    writer.put("Ac");
+  }
+  SUBCASE("that was open when it was copied") {
+    writer.put_open("A");
+    writer.put("c");
+    back_up();
+    writer.end(true);
+  }
+  old.compact();
+  old.compact();
+  writer.put("d");
+  CHECK(plan({.before_position = back_up().position - 1}).doubtful.size() == 1);
+  CHECK(restored() == ".b.cd");
+  writer.put("ef");
+  CHECK(plan({.before_position = back_up().position - 1}).doubtful.empty());
+}
+
 TEST_CASE_FIXTURE(gapped_backups, "a restore aborts what was open, and later backups decide it") {
   create({});
   writer.put("a");
@@ -177,6 +199,26 @@ TEST_CASE_FIXTURE(gapped_backups, "a restore aborts what was open, and later bac
   CHECK(restored({.before_position = back_up(full).position - 1}) == "abbc.e");
   back_up();
   CHECK(restored() == "abbc.ef");
+}
+
+TEST_CASE_FIXTURE(gapped_backups, "a point before the trim of aborted records is in doubt") {
+  create({});
+  writer.put("a");
+  writer.put_open("B");  // a tombstone marks it as Kafka's
+  SUBCASE("in the first backup") {}
+  SUBCASE("after a backup that has them as open") {
+    back_up();
+  }
+  writer.end(false);
+  writer.put("c");
+  const std::uint64_t trimmed_at = old.log->streams()->summary().applied.next_position.value();
+  old.write({"kept", proto::op::trim{2}});
+  old.compact();
+  back_up();
+  const auto doubts = plan({.before_position = trimmed_at}).doubtful;
+  REQUIRE(doubts.size() == 1);
+  CHECK(doubts.begin()->first.find("aborted") != std::string_view::npos);
+  CHECK(plan({.before_position = trimmed_at + 1}).doubtful.empty());
 }
 
 }  // namespace
