@@ -222,6 +222,7 @@ std::string gap_checker::text_of(const actors::log_store& node) const {
   std::string lines = fmt::format("  files of round {}, local from {}; stream:offsets@position\n",
                                   node.streams()->files_round(), tables->local_from);
   for (const auto& table : tables->files) {
+    if (table->info.run_count == 0) continue;
     lines += fmt::format("    {} [{}, {})", table->path, table->begin, table->info.end);
     std::vector<storage::run> rows;
     if (!table->scan_rows(0, SIZE_MAX, rows)) lines += " damaged";

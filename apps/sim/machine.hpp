@@ -71,6 +71,9 @@ struct machine {
   std::uint64_t crowded_below = 0;  // the cap may remove segments that start below this position
   bool rotten_tables = false;       // a run table was damaged at some time
   generator random;
+  // In the committed configurations.
+  bool has_joined = false;
+  bool is_removed = false;
 
   // Lost when the process ends.
   std::uint64_t life = 0;  // counts starts and stops; events of an earlier life are dropped

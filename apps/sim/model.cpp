@@ -152,10 +152,12 @@ const model_record* model::find_value(std::uint64_t value) const {
   return found == by_value_.end() ? nullptr : &found->second;
 }
 
-bool model::has_live(std::uint64_t begin, std::uint64_t end) const {
+bool model::has_live(std::uint64_t begin, std::uint64_t end, bool or_gap) const {
   return std::ranges::any_of(streams_, [&](const auto& one) {
     const auto live = std::span(one.second.records).subspan(one.second.lowest);
-    const auto first = std::ranges::lower_bound(live, begin, {}, &model_record::position);
+    auto first = std::ranges::lower_bound(live, begin, {}, &model_record::position);
+    while (!or_gap && first != live.end() && one.second.fates.is_dead(first->offset))
+      ++first;
     return first != live.end() && first->position < end;
   });
 }

@@ -72,8 +72,8 @@ public:
   [[nodiscard]] const model_record* find_value(std::uint64_t value) const;
   /// All from the lowest offsets on, even those that are gaps now. In the order of the log.
   [[nodiscard]] std::vector<model_record> live_records() const;
-  /// True if a live record has one of the positions [begin, end).
-  [[nodiscard]] bool has_live(std::uint64_t begin, std::uint64_t end) const;
+  /// True if a live record has one of the positions [begin, end); by default also a gap.
+  [[nodiscard]] bool has_live(std::uint64_t begin, std::uint64_t end, bool or_gap = true) const;
   /// Of the cluster's retention.
   [[nodiscard]] std::uint64_t first_position() const { return first_position_; }
   /// True if a stream of this name was deleted, and a fork still descends from it.

@@ -69,12 +69,15 @@ std::string watched_bucket::watch(const actors::applied_streams& streams, const 
   if (catalog != nullptr) {
     const auto content = actors::decode_catalog(*catalog);
     if (!content) return catalog_ + " is damaged";
-    for (const v1::PackRow& row : content->packs())
-      catalogued_.push_back({actors::name_of(row), row.begin(), row.end(), {}});
+    for (const v1::PackRow& row : content->packs()) {
+      if (row.file_bytes() != 0 || records.has_live(row.begin(), row.end(), false))
+        catalogued_.push_back({actors::name_of(row), row.begin(), row.end(), {}});
+    }
   }
   for (const actors::pack_row& row : rows) {
     if (row->file_bytes() == 0) {
-      if (!records.has_live(row->begin(), row->end())) continue;
+      // A later pack may cover its gaps. If not, the final reads fail.
+      if (!records.has_live(row->begin(), row->end(), false)) continue;
       return fmt::format("positions {} to {} have live records, but their packs were dropped",
                          row->begin(), row->end() - 1);
     }

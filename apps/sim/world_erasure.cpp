@@ -88,6 +88,9 @@ void world::check_erased(std::uint64_t index, record_offset erased_to) {
     });
   }
   for (const raft::node_id node : machines_[index]->replica->members().members()) {
+    // It is being added again with its old disk, and the position may be from a node that does not
+    // know that yet.
+    if (machines_[node.value() - 1]->is_removed) continue;
     for (const auto& [path, bytes] : contents_of(*machines_[node.value() - 1])) {
       find_values(bytes.span(), last_value_, [&, &name = path](std::uint64_t value) {
         if (!dead.contains(value)) return;

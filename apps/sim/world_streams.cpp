@@ -102,6 +102,13 @@ void world::follow_commits(std::uint64_t index) {
     const raft::entry e = written_.at({next, truth_.term_of(next)});
     if (e.kind == raft::entry_kind::control)
       check_control(index, actors::decode_control(e).value());
+    if (e.kind == raft::entry_kind::config) {
+      const raft::configuration config = *raft::decode_configuration(e.payload);
+      for (const auto& m : machines_) {
+        m->has_joined |= config.contains(m->node);
+        m->is_removed = m->has_joined && !config.contains(m->node);
+      }
+    }
     flags_.apply(e);
     checker_ ? checker_->apply(e) : model_.apply(e);
     if (auto broken = groups_ ? groups_->apply(e) : ""; !broken.empty()) fail(index, broken);

@@ -351,7 +351,10 @@ TEST_CASE("planted bug 74: an unknown producer starts with a batch that has over
 }
 
 TEST_CASE("planted bug 75: a new topic has the producers of a deleted one") {
-  must_be_found(75, 20, kafka_clients);
+  must_be_found(75, 20, [](sim::swarm& s) {
+    kafka_clients(s);
+    s.topic_ms = 20;  // a topic must go and return between two turns of a producer
+  });
 }
 
 TEST_CASE("planted bug 76: the sequence numbers of batches do not wrap") {
