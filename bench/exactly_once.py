@@ -116,6 +116,7 @@ def disk() -> None:
     for versions in (1, options.versions):
         with brokers(1) as node:
             wait_for("compaction", compact(node, fill(node, scaled(100_000), versions)))
+            node.members[0].wait_ready()  # learns its ports
             node.members[0].wait_idle()
             sizes.append(node.disk_bytes()[0])
             rounds.show(f"disk after {versions} versions of {scaled(100_000):,} keys",
