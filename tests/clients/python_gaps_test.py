@@ -21,11 +21,11 @@ class Gaps(WireCase):
         self.assertEqual(done.returncode, 0, done.stderr)
         return done.stdout.decode()
 
-    def subscribe(self, stream):
+    def subscribe(self, stream, tag=""):
         names = []
         for order in ("stream", "none"):
             for selector in ("stream", "prefix"):
-                names.append(f"{stream}-{order}-{selector}")
+                names.append(f"{stream}-{order}-{selector}{tag}")
                 self.api.create_subscription(names[-1], order=order, **{selector: stream})
         return names
 
@@ -62,6 +62,9 @@ class Gaps(WireCase):
         for words in (["read"], ["tail", "--cursor", "c"]):
             lines = self.cli(*words, "--stream", "prices").splitlines()
             self.assertEqual([json.loads(line)["offset"] for line in lines], kept)
+        for name in self.subscribe("prices", "-late"):
+            wait_until(lambda name=name: self.api.subscription(name).lag_records == 10_010, 120, "the count")
+            names.append(name)
         for name in names:
             self.assertEqual(self.work_off(name), (kept, 5, 10_005), name)
 

@@ -120,22 +120,24 @@ result<std::uint64_t> consumer_search::scan(const v1::SubscriptionSettings& sele
                              tables.number_of(where.end) + 1, tables.pack_count()});
       fetch_first_runs(tables, table, fetched_to);
     }
-    const status read = scan_table(tables, table, next, where.from_ms, step);
+    const status read = where.with_gaps ? scan_rows(tables, table, next, step)
+                                        : scan_table(tables, table, next, where.from_ms, step);
     // A pack that cannot be read must not hide those before it.
     if (read.code() == errc::unavailable && next > where.from) break;
     if (!read) return read.error();
     seen += runs_.size() + 1;
     const std::uint64_t from = next;
     next = tables.end_of(table, where.end);
-    if (runs_.size() == step) next = runs_.back().position + runs_.back().count;
+    if (runs_.size() == step) next = std::min(next, runs_.back().end_position());
     const bool stopped = with_state([&](const stream_state& state) {
       for (const storage::run& r : runs_) {
-        if (r.position >= where.end) break;
+        if (r.position >= std::min(next, where.end)) break;
         scanned_ms_ = r.time_ms;
         const stream_state::stream* const s = state.find(r.stream);
         if (s == nullptr || !proto::selects(selection, s->name)) continue;
         live_range live = liveness(state).of(r);
-        if (!live) continue;
+        if (!live && !(where.with_gaps && live.needs_row() && r.first_position() >= where.from))
+          continue;
         live.first = std::max(live.first, r.offset + from - std::min(from, r.position));
         if (visit(state, r, live)) continue;
         next = std::max(from, r.position);

@@ -18,6 +18,7 @@ struct log_stretch {
   bool splits_run = false;    ///< `from` may be inside a run
   std::uint64_t seeks = 0;    ///< of the subscription that it is for
   bool committed = false;     ///< it ends at the first selected record of an open transaction
+  bool with_gaps = false;     ///< removed offsets count too; needs the disk, and no `from_ms`
 };
 
 [[nodiscard]] inline log_stretch unscanned_of(const subscription& s) {

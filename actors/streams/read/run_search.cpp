@@ -118,6 +118,14 @@ status run_search::scan_table(const table_view& tables, std::size_t table, std::
   return tables.scan(table, position, time_ms, count_max, cached_only_, runs_);
 }
 
+status run_search::scan_rows(const table_view& tables, std::size_t table, std::uint64_t position,
+                             std::size_t count_max) {
+  runs_.clear();
+  out_.last_position = record_offset(position);
+  if (auto may = enter(tables, table); !may) return may;
+  return tables.scan_rows(table, position, count_max, runs_);
+}
+
 // Each run names the one before it, so this visits only tables that have the stream. In a long log
 // it also tries others on the way, which turns the walk into a binary search for busy streams. It
 // enters the bucket only if `from` may keep a run there.

@@ -79,6 +79,9 @@ protected:
   /// Replaces runs_ with the first runs of one table from `position` and `time_ms` on.
   status scan_table(const table_view& tables, std::size_t table, std::uint64_t position,
                     std::uint64_t time_ms, std::size_t count_max);
+  /// Likewise with gap rows. It may wait for the disk.
+  status scan_rows(const table_view& tables, std::size_t table, std::uint64_t position,
+                   std::size_t count_max);
   /// Gets past packs that are unreadable, or have a hole.
   result<run_chain> locate(const stream_view& s, const storage::run_floor& from);
   /// Leaves the first run that `from` keeps in runs_, and returns its first offset or the end.

@@ -243,10 +243,7 @@ private:
   status choose(const table_view& tables, std::size_t table, std::uint64_t from,
                 std::uint64_t first, std::string_view prefix, chosen_runs& chosen,
                 proto::backup_page& page) {
-    runs_.clear();
-    out_.last_position = record_offset(from);
-    if (auto may = enter(tables, table, 0); !may) return may;
-    if (auto found = tables.scan_rows(table, from, proto::k_page_rows, runs_); !found) return found;
+    if (auto found = scan_rows(tables, table, from, proto::k_page_rows); !found) return found;
     if (runs_.size() == proto::k_page_rows) page.end = std::min(page.end, runs_.back().position);
     bool has_gaps = false;
     const auto take = [&](std::span<const run> rows) {

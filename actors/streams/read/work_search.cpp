@@ -162,6 +162,7 @@ status answer_query(consumer_search& search, const backlog_query& query) {
   });
   if (!found) return found;
   backlog.set_end(where.end);
+  where.with_gaps = where.from_ms == 0;
   const auto count = [&](const stream_state&, const storage::run& r, live_range live) {
     if (!backlog.has_first_position()) backlog.set_first_position(r.first_position());
     const std::uint64_t end = std::min(live.end, stream_end);
