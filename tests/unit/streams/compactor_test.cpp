@@ -184,7 +184,7 @@ TEST_CASE("compactor: a small stream in a large log costs only its own tables") 
   for (int i = 0; i < 12; ++i) {
     s.put({"c", "c"});
     s.pass(4);
-    s.check_compacted();
+    REQUIRE(s.offsets().compacted_offset == s.next);  // a reader would probe that table
   }
   CHECK(s.env.faults_left() == 1);
   CHECK(s.store->counts().rewritten_bytes < 2 * k_segment);
