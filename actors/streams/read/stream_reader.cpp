@@ -79,6 +79,8 @@ struct wanted_stream {
 
 struct opened_stream : stream_view {
   std::vector<cursor_info> cursors;  ///< the wanted ones
+  producer_times::index times;
+  std::uint64_t named_bytes = 0;  ///< see floor_steps
   std::uint64_t compact_to = 0;
   bool is_stale = false;  ///< see stale_files()
 };
@@ -95,6 +97,8 @@ status open_stream(const applied_streams& streams, wanted_stream wanted, opened_
         s.compact_to = state.compaction().of(s.id).compact_to;
         s.is_stale = streams.is_stale(state);
       }
+      if (const auto* const times = state.times().find(s.id)) s.times = *times;
+      if (const auto* const lag = state.steps().find(s.id)) s.named_bytes = lag->named_bytes;
       if (wanted.cursor != nullptr) s.cursors = state.cursors(*found, *wanted.cursor);
       if (const auto id = wanted.generation;
           id != 0 && id < s.id && !state.inherits(*found, id, wanted.generation_record))
@@ -383,10 +387,13 @@ status answer_query(const read_source& source, const stream_query& query, read_o
                              .generation_record = query.generation_record,
                              .durable = query.durable};
   if (auto found = open_stream(source.streams, wanted, s, out); !found) return found;
+  if (query.lasting) s.floor.bytes = std::max(s.floor.bytes, s.named_bytes);
+  s.floor.producer_ms = static_cast<std::uint64_t>(query.producer_ms);
   run_search lowest(source.disk, out);
   status described = query.estimate ? lowest.estimate_lowest(s) : lowest.find_lowest(s);
   if (described.code() == errc::unavailable) described = lowest.estimate_lowest(s);
-  out.reply = stream_reply{std::move(s.info), table_view(*s.tables).pack_count() > 0};
+  out.reply = stream_reply{std::move(s.info), table_view(*s.tables).pack_count() > 0,
+                           record_offset(s.times.first_offset), s.times.highest_ms};
   return described;
 }
 
