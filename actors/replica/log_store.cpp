@@ -450,7 +450,9 @@ void log_store::report_trim(const char* attempted, const status& outcome) {
 
 // Erasure waits while log_recycles() is true, so that is set first and cleared last.
 void log_store::follow_erasure() {
-  const bool recycles = config_.log.recycles && streams_->settings().erase_within_ms == 0;
+  // Reused files would also keep the space that compaction has freed.
+  const bool recycles = config_.log.recycles && streams_->settings().erase_within_ms == 0 &&
+                        streams_->summary().round == 0;
   if (recycles) streams_->set_log_recycles(true);
   const status changed = log_->set_recycling(recycles);
   report_trim("clearing reused files", changed);
