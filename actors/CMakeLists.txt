@@ -35,7 +35,7 @@ cairn_library(streams
     streams/files/pack_reader.cpp
     streams/files/stream_files.cpp
     streams/files/table_view.cpp
-    streams/live/key_set.cpp
+    streams/live/seen_keys.cpp
     streams/live/live_scan.cpp
     streams/live/liveness.cpp
     streams/live/stream_holes.cpp

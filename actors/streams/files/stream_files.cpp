@@ -26,7 +26,7 @@ void with_fields(Info& i, std::uint64_t version, Use use) {
 }
 
 /// Rows of one kind mostly have neighbouring numbers, so a bit for each fits the processor's cache.
-class seen_row_keys {
+class key_set {
 public:
   /// False: it has the key already.
   bool insert(std::uint64_t key) {
@@ -220,7 +220,7 @@ void stream_files::remove_others(const manifest& content) const {
 status stream_files::read_rows(std::span<const state_file_info> states,
                                const std::function<bool(std::uint64_t, std::string_view)>& row,
                                bool use_copies) const {
-  seen_row_keys seen;
+  key_set seen;
   for (auto state = states.rbegin(); state != states.rend(); ++state) {
     storage::block_reader file(env_, path(state->name()));
     storage::block_reader copy(env_, storage::copy_path(path(state->name())));

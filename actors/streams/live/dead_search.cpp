@@ -142,7 +142,7 @@ status dead_search::survey() {
 }
 
 // Adds no key before the whole window is read: after a failure, a record would replace itself.
-status dead_search::judge(const window& part, key_set& keys) {
+status dead_search::judge(const window& part, seen_keys& keys) {
   std::vector<keyed_record> found;
   std::map<std::uint64_t, std::uint64_t> read_bytes;  // by stream
   status scanned = read(part, true, [&](const live_run& r) {

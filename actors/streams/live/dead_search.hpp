@@ -6,9 +6,9 @@
 // Until is_done(): rewrite the file at next_rewrite() if there is one, and otherwise advance().
 #pragma once
 
-#include "actors/streams/live/key_set.hpp"
 #include "actors/streams/live/live_scan.hpp"
 #include "actors/streams/live/offset_marks.hpp"
+#include "actors/streams/live/seen_keys.hpp"
 
 #include <set>
 
@@ -72,7 +72,7 @@ private:
   [[nodiscard]] status read(const window& part, bool with_bytes,
                             const std::function<void(const live_run&)>& take);
   [[nodiscard]] status survey();
-  [[nodiscard]] status judge(const window& part, key_set& keys);
+  [[nodiscard]] status judge(const window& part, seen_keys& keys);
   void note_dead(std::uint64_t position, std::uint64_t bytes);
 
   const applied_streams& streams_;
@@ -85,7 +85,7 @@ private:
   std::uint64_t rewrites_to_ = 0;  // later positions only give keys
   std::map<std::uint64_t, target> targets_;
 
-  std::optional<key_set> keys_;      // nothing: all shares are done
+  std::optional<seen_keys> keys_;    // nothing: all shares are done
   std::uint64_t surveyed_from_ = 0;  // only falls within a share, so no record is judged twice
   std::set<std::uint64_t> leads_;    // positions of runs of the targets, below surveyed_from_
   std::uint64_t gaps_from_ = 0;      // a gap row hides which tables after this have such runs

@@ -126,7 +126,7 @@ TEST_CASE("compactor: the hash of a key is OpenSSL's SipHash-1-3") {
 }
 
 TEST_CASE("compactor: a full key set keeps its size, and has each key in exactly one share") {
-  actors::key_set keys(32 * k_kib_bytes);
+  actors::seen_keys keys(32 * k_kib_bytes);
   CHECK(keys.memory_bytes() < 16 * k_kib_bytes);
   std::vector<actors::key_hash> all(10'000);
   for (std::size_t i = 0; i < all.size(); ++i)

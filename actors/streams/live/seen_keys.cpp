@@ -1,4 +1,4 @@
-#include "actors/streams/live/key_set.hpp"
+#include "actors/streams/live/seen_keys.hpp"
 
 #include "storage/base/check.hpp"
 
@@ -57,21 +57,21 @@ key_hash hash_of_key(byte_span key, const key_hash& secret) {
   return {low, s.give()};
 }
 
-key_set::key_set(std::uint64_t bytes_max)
+seen_keys::seen_keys(std::uint64_t bytes_max)
     : slots_max_(std::clamp<std::size_t>(bytes_max / sizeof(key_hash), 8, UINT32_MAX)) {
   while (slots_max_ >> shift_ > 1024)
     shift_ += 2;
   slots_.resize(slots_max_ >> shift_);
 }
 
-std::size_t key_set::place_of(const key_hash& key) const {
+std::size_t seen_keys::place_of(const key_hash& key) const {
   std::size_t i = home_of(key);
   while (slots_[i] != key && slots_[i] != key_hash{})
     i = i + 1 == slots_.size() ? 0 : i + 1;
   return i;
 }
 
-void key_set::add(const key_hash& key) {
+void seen_keys::add(const key_hash& key) {
   if (!covers(key)) return;
   slots_[place_of(key)] = key;
   ++count_;
@@ -79,7 +79,7 @@ void key_set::add(const key_hash& key) {
     shift_ > 0 ? grow() : narrow();
 }
 
-void key_set::grow() {
+void seen_keys::grow() {
   shift_ -= 2;
   for (const key_hash& key : std::exchange(slots_, std::vector<key_hash>(slots_max_ >> shift_))) {
     if (key != key_hash{}) slots_[place_of(key)] = key;
@@ -87,7 +87,7 @@ void key_set::grow() {
 }
 
 // Starts at a free slot, so that each hash moves only over slots that are done.
-void key_set::narrow() {
+void seen_keys::narrow() {
   CAIRN_CHECK(width_ >= 8, "{} hashes are nearly equal", count_);
   width_ -= width_ / 8;
   std::size_t i = place_of({});
@@ -101,7 +101,7 @@ void key_set::narrow() {
   }
 }
 
-bool key_set::next_share() {
+bool seen_keys::next_share() {
   if (first_ + width_ == UINT64_MAX) return false;
   first_ += width_ + 1;
   width_ = std::min(width_ + width_ / 16, UINT64_MAX - first_);  // narrow() takes a little too much

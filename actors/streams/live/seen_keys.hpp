@@ -20,10 +20,10 @@ struct key_hash {
 /// Holds one *share* of all hashes: at first all, and a smaller one whenever it is full.
 ///
 /// Invariant: it has each added hash that it still covers, and no other. Pure. Owner: one thread.
-class key_set {
+class seen_keys {
 public:
   /// It starts small. While it grows, it needs up to a quarter more than `bytes_max`.
-  explicit key_set(std::uint64_t bytes_max);
+  explicit seen_keys(std::uint64_t bytes_max);
 
   [[nodiscard]] bool covers(const key_hash& key) const { return key.high - first_ <= width_; }
   [[nodiscard]] bool has(const key_hash& key) const { return slots_[place_of(key)] != key_hash{}; }
