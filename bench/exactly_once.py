@@ -173,7 +173,7 @@ def plain() -> None:
         both = {"before" if options.before else "this build again": old, "this build": new}
         rounds.compare({f"appends, {name}": partial(append_rate, one, []) for name, one in both.items()},
                        options.rounds)
-        count = min(old.records(), new.records(), 20_000) // 2
+        count = min(old.records(), new.records(), 10_000) // 2  # fits a page
         pages = [f"/v1/streams/default/records?from=0&limit={count}"] * scaled(500)
         rounds.compare({f"reads, {name}": partial(read_rate, one, pages, count * len(pages))
                         for name, one in both.items()}, options.rounds)
