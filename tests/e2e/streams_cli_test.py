@@ -87,7 +87,7 @@ class Streams(Case):
         self.assertEqual(self.streams("describe", NAME)["settings"]["retention_ms"], 7 * 86_400_000)
         self.cairn("streams", "set", NAME, "--retention-ms", "none", "--retention-records", "1,000")
         settings = {name: value for name, value in self.streams("describe", NAME)["settings"].items() if value}
-        self.assertEqual(settings, {"retention_records": 1000, "max_record_bytes": 1024})
+        self.assertEqual(settings, {"retention_records": 1000, "max_record_bytes": 1024, "tombstone_ms": 86_400_000})
         self.append(range(10))
         self.cairn("streams", "trim", NAME, "--before-offset", "7")
         self.assertEqual(self.values("read"), [7, 8, 9])

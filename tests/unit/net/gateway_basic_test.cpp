@@ -178,15 +178,18 @@ TEST_CASE("gateway: what the node says about itself comes as JSON") {
   f.node.append_json({"1"});
   CHECK(f.get("/v1/streams/default").body ==
         "{\"stream\":\"default\",\"stream_id\":1,\"lowest_offset\":0,\"next_offset\":1,\"bytes\":0,"
+        "\"compacted_offset\":0,\"purged_offset\":0,"
         "\"created\":\"2023-11-14T22:13:20.000Z\",\"last_append\":null,\"settings\":{"
         "\"retention_ms\":0,\"retention_bytes\":0,\"retention_records\":0,\"expire_ms\":0,"
-        "\"max_record_bytes\":1048576}}\n");
+        "\"max_record_bytes\":1048576,\"compact\":false,\"compact_lag_ms\":0,"
+        "\"compact_within_ms\":0,\"tombstone_ms\":86400000}}\n");
   CHECK(f.get("/v1/streams").body.starts_with("{\"streams\":[{\"stream\":\"default\","));
   CHECK(f.get("/v1/log").body ==
         "{\"streams\":1,\"streams_max\":0,"
         "\"first_position\":0,\"next_position\":1,\"bytes\":0,\"live_bytes\":0,"
         "\"saved_bytes\":0,\"erase_within_ms\":0,\"erased_to\":0,\"erasure_waits_for\":[],"
-        "\"history\":null,"
+        "\"compaction\":{\"round\":0,\"finished_round\":0,\"delay_ms\":0,\"overdue\":false,"
+        "\"waits_for\":[]},\"history\":null,"
         "\"term\":3,\"leader\":\"n1\",\"segments\":[{\"base_position\":0,\"next_position\":1,"
         "\"bytes\":4096,\"live_bytes\":4096,\"sealed\":false,\"compressed\":false}],"
         "\"replicas\":[{\"node\":\"n1\","
