@@ -2,12 +2,14 @@
 cairn_library(streams
   SRCS
     state/first_release_rules.cpp
+    state/floor_steps.cpp
     state/group_table.cpp
     state/history_table.cpp
     state/identity_table.cpp
     state/kafka_backup.cpp
     state/log_cursor_table.cpp
     state/producer_fences.cpp
+    state/producer_times.cpp
     state/range_table.cpp
     state/row_owners.cpp
     state/settings_table.cpp
@@ -22,6 +24,8 @@ cairn_library(streams
     state/subscription_rows.cpp
     state/subscription_table.cpp
     state/topic_table.cpp
+    state/transaction_ranges.cpp
+    state/transaction_rules.cpp
     streams/copy/catch_up_copy.cpp
     streams/copy/copy_receiver.cpp
     streams/copy/copy_sender.cpp
@@ -31,13 +35,14 @@ cairn_library(streams
     streams/files/pack_reader.cpp
     streams/files/stream_files.cpp
     streams/files/table_view.cpp
+    streams/live/seen_keys.cpp
     streams/live/live_scan.cpp
     streams/live/liveness.cpp
     streams/live/stream_holes.cpp
     streams/read/consumer_lists.cpp
     streams/read/consumer_search.cpp
     streams/read/kafka_lists.cpp
-    streams/read/last_search.cpp
+    streams/read/last_search.cpp streams/read/list_search.cpp
     streams/read/pack_search.cpp
     streams/read/redrive_search.cpp
     streams/read/run_search.cpp
@@ -45,18 +50,23 @@ cairn_library(streams
     streams/read/stream_list.cpp
     streams/read/stream_reader.cpp
     streams/read/work_search.cpp
+    streams/round_driver.cpp
     streams/stream_store.cpp
     streams/upkeep/checkpointer.cpp
     streams/upkeep/cleaner.cpp
+    streams/upkeep/compactor.cpp
     streams/upkeep/live_meter.cpp
     streams/upkeep/loss_acceptor.cpp
     streams/upkeep/pack_follower.cpp
     streams/upkeep/planner.cpp
     streams/upkeep/rewrite_choice.cpp
+    streams/upkeep/round_ledger.cpp
     streams/upkeep/scrubber.cpp
   PLANTED state/identity_batches.cpp state/stream_commands.cpp state/stream_groups.cpp
     state/stream_state.cpp state/subscription.cpp state/subscription_leases.cpp
+    state/compaction_table.cpp state/transaction_table.cpp
     streams/applied_streams.cpp
+    streams/live/dead_search.cpp
     streams/live/rewriter.cpp
     streams/upkeep/eraser.cpp
     streams/upkeep/erasure_ledger.cpp
@@ -73,6 +83,7 @@ cairn_library(replica
     history/loss_search.cpp
     history/owned_bucket.cpp
     history/pack_check.cpp
+    history/pack_compactor.cpp
     history/pack_sweep.cpp
     history/upload_survey.cpp
     reads/read_scheduler.cpp

@@ -7,6 +7,7 @@
 #include "actors/state/state_rows.hpp"
 #include "actors/state/subscription_tasks.hpp"
 #include "actors/streams/fair_mutex.hpp"
+#include "actors/streams/round_driver.hpp"
 #include "proto/command.hpp"
 #include "storage/base/cluster_settings.hpp"
 #include "storage/base/read.hpp"
@@ -60,6 +61,8 @@ struct streams_summary {
   bool spares_topics = false;    ///< see topic_table
   bool had_subscriptions = false;
   cluster_settings settings{};
+  std::uint64_t round = 0;          ///< see compaction_table
+  std::uint64_t unsaved_bytes = 0;  ///< of the entries after the last checkpoint
 };
 
 /// Everything that has changed since the previous checkpoint.
@@ -100,6 +103,13 @@ public:
                                                          unix_ms leads_since_ms);
   /// See group_table::take_expired().
   [[nodiscard]] std::vector<std::string> take_expired_groups(const expiry_time& now);
+  /// See transaction_table::take_expired().
+  [[nodiscard]] std::vector<std::string> take_expired_transactions(const expiry_time& now);
+  /// See round_driver::take_commands().
+  [[nodiscard]] std::vector<std::string> take_round_commands(const expiry_time& now,
+                                                             std::uint64_t now_ns);
+  /// Changes when a round of compaction begins, has passed the packs, or finishes.
+  [[nodiscard]] std::uint64_t round_changes() const { return round_changes_; }
   void note_read(std::string_view stream, unix_ms settled_ms);
   [[nodiscard]] subscription_tasks find_tasks(unix_ms log_ms, const lease_grace& grace);
 
@@ -150,6 +160,13 @@ public:
   /// the live records alone have exceeded it, without those of spared topics.
   [[nodiscard]] record_offset over_cap_below() const { return over_cap_below_; }
 
+  /// See manifest::round.
+  void set_files_round(std::uint64_t round) { files_round_ = round; }
+  [[nodiscard]] std::uint64_t files_round() const { return files_round_; }
+  /// True if the files have missed a finished round. They may have aborted or deleted records that
+  /// the state no longer hides. Call it inside with_state().
+  [[nodiscard]] bool is_stale(const stream_state& state) const;
+
   /// For the history_keeper: this node and a majority have read all packs below this position.
   void confirm_to(record_offset position) { confirmed_to_ = position; }
   [[nodiscard]] record_offset confirmed_to() const { return confirmed_to_; }
@@ -177,6 +194,8 @@ public:
   /// Replaces everything, unless this state is newer. `files` end where `state` does.
   [[nodiscard]] bool replace(std::unique_ptr<stream_state> state, run_files files);
 
+  round_driver rounds;
+
 private:
   void start_table(run_tables tables);
   void renew_settings();
@@ -184,6 +203,8 @@ private:
   const std::uint64_t checkpoint_bytes_;
   const member_flags own_flags_;
   std::atomic<std::uint64_t> settings_changes_ = 0;
+  std::atomic<std::uint64_t> files_round_ = 0;
+  std::atomic<std::uint64_t> round_changes_ = 0;
   std::atomic<bool> log_recycles_ = false;
   std::atomic<bool> checkpoint_due_ = false;
   std::atomic<bool> may_limit_records_ = false;  // see stream_state

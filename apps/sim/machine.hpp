@@ -71,6 +71,9 @@ struct machine {
   std::uint64_t crowded_below = 0;  // the cap may remove segments that start below this position
   bool rotten_tables = false;       // a run table was damaged at some time
   generator random;
+  // In the committed configurations.
+  bool has_joined = false;
+  bool is_removed = false;
 
   // Lost when the process ends.
   std::uint64_t life = 0;  // counts starts and stops; events of an earlier life are dropped
@@ -86,7 +89,7 @@ struct machine {
   dead_watch dead;
   std::unique_ptr<actors::log_repair> repair;  // null in runs without rot
   std::unique_ptr<actors::read_scheduler> reads;
-  std::unique_ptr<consumer_port> consumers;  // null in runs without workers
+  std::unique_ptr<consumer_port> consumers;  // null in runs without workers or keyed clients
   std::unique_ptr<kafka_port> kafka;         // null in runs without Kafka clients
   std::uint64_t read_alarm_ns = UINT64_MAX;  // the earliest that is set
   actors::log_observer read_observer;

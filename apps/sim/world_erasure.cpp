@@ -57,8 +57,9 @@ void world::watch_deaths() {
     const record_offset end = written_.at({last, truth_.term_of(last)}).next_offset();
     std::vector<bool> is_news(last_value_ + 1, true);  // neither live nor known to be dead
     for (const auto& [id, s] : model_.streams()) {
-      for (const model_record& record : std::span(s.records).subspan(s.lowest))
-        is_news[record.value] = false;
+      for (const model_record& record : std::span(s.records).subspan(s.lowest)) {
+        if (!s.fates.is_dead(record.offset)) is_news[record.value] = false;
+      }
     }
     for (const auto& [value, position] : deaths_)
       is_news[value] = false;
@@ -87,6 +88,9 @@ void world::check_erased(std::uint64_t index, record_offset erased_to) {
     });
   }
   for (const raft::node_id node : machines_[index]->replica->members().members()) {
+    // It is being added again with its old disk, and the position may be from a node that does not
+    // know that yet.
+    if (machines_[node.value() - 1]->is_removed) continue;
     for (const auto& [path, bytes] : contents_of(*machines_[node.value() - 1])) {
       find_values(bytes.span(), last_value_, [&, &name = path](std::uint64_t value) {
         if (!dead.contains(value)) return;

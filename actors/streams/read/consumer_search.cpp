@@ -1,6 +1,7 @@
 #include "actors/streams/read/consumer_search.hpp"
 
 #include "actors/state/selected_streams.hpp"
+#include "actors/state/transaction_table.hpp"
 
 namespace cairn::actors {
 namespace {
@@ -93,6 +94,12 @@ result<std::uint64_t> consumer_search::scan(const v1::SubscriptionSettings& sele
                                             const visitor& visit) {
   if (where.from >= where.end) return where.end;
   if (!selection.has_prefix()) return look_up(selection.stream(), where, visit);
+  if (where.committed) {
+    const auto open = with_state([&](const stream_state& state) {
+      return state.transactions().first_open_under(selection.prefix());
+    });
+    where.end = std::min(where.end, open.value_or(where.end));
+  }
   const auto held = streams_.tables();
   const table_view tables(*held);
   const auto start = skip_packs(selection, tables, where);
@@ -113,22 +120,24 @@ result<std::uint64_t> consumer_search::scan(const v1::SubscriptionSettings& sele
                              tables.number_of(where.end) + 1, tables.pack_count()});
       fetch_first_runs(tables, table, fetched_to);
     }
-    const status read = scan_table(tables, table, next, where.from_ms, step);
+    const status read = where.with_gaps ? scan_rows(tables, table, next, step)
+                                        : scan_table(tables, table, next, where.from_ms, step);
     // A pack that cannot be read must not hide those before it.
     if (read.code() == errc::unavailable && next > where.from) break;
     if (!read) return read.error();
     seen += runs_.size() + 1;
     const std::uint64_t from = next;
     next = tables.end_of(table, where.end);
-    if (runs_.size() == step) next = runs_.back().position + runs_.back().count;
+    if (runs_.size() == step) next = std::min(next, runs_.back().end_position());
     const bool stopped = with_state([&](const stream_state& state) {
       for (const storage::run& r : runs_) {
-        if (r.position >= where.end) break;
+        if (r.position >= std::min(next, where.end)) break;
         scanned_ms_ = r.time_ms;
         const stream_state::stream* const s = state.find(r.stream);
         if (s == nullptr || !proto::selects(selection, s->name)) continue;
         live_range live = liveness(state).of(r);
-        if (!live) continue;
+        if (!live && !(where.with_gaps && live.needs_row() && r.first_position() >= where.from))
+          continue;
         live.first = std::max(live.first, r.offset + from - std::min(from, r.position));
         if (visit(state, r, live)) continue;
         next = std::max(from, r.position);
@@ -147,8 +156,10 @@ result<std::uint64_t> consumer_search::look_up(std::string_view stream, log_stre
   streams_.with_state([&](const stream_state& state, const auto& tables) {
     where.end = state.applied().next_position.value();
     if (const auto* const s = state.find(stream)) view = view_of(state, *s, tables);
+    if (!where.committed || view.id == 0) return;
+    where.end = state.transactions().first_open_position(view.id).value_or(where.end);
   });
-  if (view.id == 0) return where.end;
+  if (view.id == 0 || where.end <= where.from) return where.end;
   storage::run_floor from = view.floor;
   std::uint64_t position = where.from;
   if (where.splits_run && position > from.position) {
@@ -163,13 +174,19 @@ result<std::uint64_t> consumer_search::look_up(std::string_view stream, log_stre
   if (view.last_position < position) return where.end;
   from.position = std::max(from.position, position);
   from.time_ms = std::max(from.time_ms, where.from_ms);
-  const auto first = find_first(view, from);
+  auto first = find_first(view, from);
+  // A gap row that begins before the stretch has offsets that were already visited.
+  while (first && !runs_.empty() && runs_[0].first_position() < position) {
+    from.offset = runs_[0].end_offset();
+    first = find_first(view, from);
+  }
   if (!first) return first.error();
-  if (runs_.empty()) return where.end;
+  const record_offset end = where.committed ? view.info.stable_offset : view.info.bounds.next;
+  if (runs_.empty() || *first >= end) return where.end;
   return with_state([&](const stream_state& state) {
-    const live_range rest{first->value(), view.info.bounds.next.value()};
+    const live_range rest{first->value(), end.value()};
     const bool taken = state.find(view.id) == nullptr || visit(state, runs_[0], rest);
-    return taken ? where.end : runs_[0].position;
+    return taken ? where.end : runs_[0].first_position();
   });
 }
 

@@ -17,6 +17,8 @@ struct log_stretch {
   std::uint64_t from_ms = 0;  ///< without older records
   bool splits_run = false;    ///< `from` may be inside a run
   std::uint64_t seeks = 0;    ///< of the subscription that it is for
+  bool committed = false;     ///< it ends at the first selected record of an open transaction
+  bool with_gaps = false;     ///< removed offsets count too; needs the disk, and no `from_ms`
 };
 
 [[nodiscard]] inline log_stretch unscanned_of(const subscription& s) {
@@ -98,5 +100,6 @@ status answer_query(consumer_search& search, const log_cursors_query& query);
 status answer_query(consumer_search& search, const stream_cursors_query& query);
 status answer_query(consumer_search& search, const topics_query& query);
 status answer_query(consumer_search& search, const groups_query& query);
+status answer_query(consumer_search& search, const transactions_query& query);
 
 }  // namespace cairn::actors
