@@ -24,7 +24,9 @@ inline constexpr std::uint32_t k_cluster_version_settings = 7;
 inline constexpr std::uint32_t k_cluster_version_daily_use = 8;
 /// Allows gaps in streams, compaction by key, and transactions.
 inline constexpr std::uint32_t k_cluster_version_gaps = 9;
+/// Large appends are stored as several runs.
+inline constexpr std::uint32_t k_cluster_version_pieces = 10;
 /// This program supports all versions up to this one.
-inline constexpr std::uint32_t k_cluster_version_max = 9;
+inline constexpr std::uint32_t k_cluster_version_max = 10;
 
 }  // namespace cairn::proto

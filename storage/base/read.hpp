@@ -56,6 +56,7 @@ struct record_frame {
   shared_bytes payload;      ///< cairn.v1.RecordBatch, checksum verified
   record_offset position{};  ///< of the first record
   std::string stream{};      ///< only with log_query and last_query
+  bool continues = false;    ///< its append goes on after it
 };
 
 /// A page of a stream, or of the log. Invariants: an offset of a stream in [start, searched_to)

@@ -10,9 +10,25 @@ constexpr std::array k_run_fields{&run::stream,   &run::offset,       &run::coun
                                   &run::previous, &run::bytes_before, &run::time_ms, &run::term,
                                   &run::index,    &run::at,           &run::size,    &run::cut};
 
-// A plain list has these only after the mark. It is a zero in two bytes, which no number is.
-constexpr std::array k_wide_fields{&run::removed_bytes, &run::gap_span, &run::producer_ms};
-constexpr std::string_view k_wide_mark("\x80\x00", 2);
+// A plain list has these only after a mark. Each is a zero in too many bytes, which no number is.
+constexpr std::array k_wide_fields{&run::removed_bytes, &run::gap_span, &run::producer_ms,
+                                   &run::rest_bytes, &run::previous_rest};
+struct list_width {
+  std::string_view mark;
+  std::size_t wide_fields = 0;  // the first ones
+};
+constexpr list_width k_with_gaps{{"\x80\x00", 2}, 3};
+constexpr list_width k_with_pieces{{"\x80\x80\x00", 3}, 5};
+
+// The narrowest, so that older programs read what they could have written.
+list_width width_for(std::span<const run> runs) {
+  list_width width;
+  for (const run& r : runs) {
+    if ((r.rest_bytes | r.previous_rest) != 0) return k_with_pieces;
+    if ((r.removed_bytes | r.gap_span | r.producer_ms) != 0) width = k_with_gaps;
+  }
+  return width;
+}
 
 // Small negative differences become small numbers.
 std::uint64_t zigzag(std::uint64_t difference) {
@@ -24,18 +40,20 @@ constexpr std::array k_compact_fields{&run::stream,      &run::size,          &r
                                       &run::previous,    &run::bytes_before,  &run::time_ms,
                                       &run::index,       &run::position,      &run::at,
                                       &run::count,       &run::term,          &run::cut,
-                                      &run::producer_ms, &run::removed_bytes, &run::gap_span};
+                                      &run::producer_ms, &run::removed_bytes, &run::gap_span,
+                                      &run::rest_bytes,  &run::previous_rest};
 
 run predict(const run& before, std::uint64_t stream) {
   run r = before;
   r.position = before.end_position();
   r.at += before.size;
-  r.cut = r.removed_bytes = r.gap_span = 0;
+  r.cut = r.removed_bytes = r.gap_span = r.rest_bytes = r.previous_rest = 0;
   r.checksum = 0;
   if (stream != before.stream) return r;
   r.offset += before.count;
   r.previous = before.position;
   r.bytes_before = before.end_bytes();
+  r.previous_rest = before.rest_bytes;
   return r;
 }
 
@@ -80,17 +98,14 @@ bool decode_compact(std::string_view bytes, std::vector<run>& to) {
 
 void encode_runs(std::string& to, std::span<const run> runs, run_coding coding) {
   if (coding == run_coding::compact) return encode_compact(to, runs);
-  const bool is_wide = std::ranges::any_of(
-      runs, [](const run& r) { return (r.removed_bytes | r.gap_span | r.producer_ms) != 0; });
-  if (is_wide) to += k_wide_mark;
+  const list_width width = width_for(runs);
+  to += width.mark;
   run before;
   for (const run& r : runs) {
     std::apply([&](auto... field) { put_numbers(to, zigzag(r.*field - before.*field)...); },
                k_run_fields);
-    if (is_wide) {
-      for (const auto field : k_wide_fields)
-        put_numbers(to, zigzag(r.*field - before.*field));
-    }
+    for (const auto field : std::span(k_wide_fields).first(width.wide_fields))
+      put_numbers(to, zigzag(r.*field - before.*field));
     if (!r.is_gap()) put_fixed(to, r.checksum);
     before = r;
   }
@@ -98,8 +113,11 @@ void encode_runs(std::string& to, std::span<const run> runs, run_coding coding) 
 
 bool decode_runs(std::string_view bytes, std::vector<run>& to, run_coding coding) {
   if (coding == run_coding::compact) return decode_compact(bytes, to);
-  const bool is_wide = bytes.starts_with(k_wide_mark);
-  varint_reader from(bytes.substr(is_wide ? k_wide_mark.size() : 0));
+  list_width width;
+  for (const list_width& known : {k_with_gaps, k_with_pieces}) {
+    if (bytes.starts_with(known.mark)) width = known;
+  }
+  varint_reader from(bytes.substr(width.mark.size()));
   for (run r; !from.empty(); to.push_back(r)) {
     const auto read = [&](const auto& fields) {
       for (const auto field : fields) {
@@ -108,7 +126,7 @@ bool decode_runs(std::string_view bytes, std::vector<run>& to, run_coding coding
       }
     };
     read(k_run_fields);
-    if (is_wide) read(k_wide_fields);
+    read(std::span(k_wide_fields).first(width.wide_fields));
     r.checksum = r.is_gap() ? 0 : from.fixed<std::uint32_t>();
   }
   return from.ok();

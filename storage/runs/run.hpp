@@ -12,11 +12,18 @@ namespace cairn::storage {
 /// The `stream` of runs that hold a command which deleted or trimmed a stream.
 inline constexpr std::uint64_t k_event_stream = 0;
 
+/// From proto::k_cluster_version_pieces, a run ends at the first record border at or after this
+/// size.
+inline constexpr std::uint64_t k_piece_bytes = 32 * 1024;
+
 /// The same on every replica, except for `at` and for what the cleaner has cut or removed.
 ///
+/// A larger append is stored as several runs, its *pieces*. They may lie in different files.
+///
 /// A *gap row* stands for consecutive runs of a stream whose records are all removed. It has the
-/// `offset`, `previous` and `bytes_before` of the first, and the position, times, term and index of
-/// the last. Its `size` and `cut` are 0. Members merge differently, so it may overlap other rows.
+/// `offset`, `previous`, `previous_rest` and `bytes_before` of the first, and the position, times,
+/// term, index and `rest_bytes` of the last. Its `size` and `cut` are 0. Members merge differently,
+/// so it may overlap other rows.
 struct run {
   std::uint64_t stream = 0;    ///< its id
   std::uint64_t offset = 0;    ///< of the first record
@@ -36,11 +43,18 @@ struct run {
   std::uint64_t removed_bytes = 0;  ///< how much gaps have taken from `size`
   std::uint64_t gap_span = 0;       ///< of a gap row: position - first_position() + 1; else 0
   std::uint64_t producer_ms = 0;    ///< the stream's highest producer time so far; 0: not kept
+  // These need proto::k_cluster_version_pieces.
+  std::uint64_t rest_bytes = 0;     ///< of the pieces that follow; 0: the append ends here
+  std::uint64_t previous_rest = 0;  ///< see previous_end_bytes(); 0: the append starts here
 
   [[nodiscard]] bool is_gap() const { return gap_span != 0; }
   [[nodiscard]] std::uint64_t end_offset() const { return offset + count; }
   /// All that was appended to the stream up to the run's end. The same on every replica.
   [[nodiscard]] std::uint64_t end_bytes() const { return bytes_before + size + removed_bytes; }
+  /// The end_bytes() of its append's last piece. Retention by size keeps or drops them together.
+  [[nodiscard]] std::uint64_t append_end_bytes() const { return end_bytes() + rest_bytes; }
+  /// The append_end_bytes() of the stream's previous run.
+  [[nodiscard]] std::uint64_t previous_end_bytes() const { return bytes_before + previous_rest; }
   [[nodiscard]] std::uint64_t first_position() const {
     return is_gap() ? position - (gap_span - 1) : position;
   }
@@ -63,7 +77,7 @@ struct run_floor {
 
   /// True if any part of the run is at or above the floor.
   [[nodiscard]] bool keeps(const run& r) const {
-    return r.end_offset() > offset && r.end_bytes() > bytes && r.time_ms >= time_ms &&
+    return r.end_offset() > offset && r.append_end_bytes() > bytes && r.time_ms >= time_ms &&
            r.position >= position && r.producer_ms >= producer_ms;
   }
   bool operator==(const run_floor&) const = default;
