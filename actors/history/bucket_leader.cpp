@@ -16,10 +16,6 @@ constexpr std::uint64_t k_search_steps_per_job = 16;
 /// No limit, because each step of a scan costs a request to the bucket.
 constexpr std::uint64_t k_pack_step_bytes = UINT64_MAX;
 
-pack_span span_of(const v1::PackRow& pack) {
-  return {pack.begin(), pack.end()};
-}
-
 // The stream_store shows readers a new pack a moment after the state has it.
 bool readers_use_old_packs(const stream_state& state,
                            const std::shared_ptr<const run_tables>& shown) {
@@ -171,7 +167,7 @@ maybe_command bucket_leader::choose_job(const history_facts& now) {
   if (!uploads || !swept_last_) {
     swept_last_ = true;
     if (maybe_command swept = sweep(now)) return swept;
-    if (maybe_command compacted = compact(now)) return compacted;
+    if (auto command = act_on(now, job_kind::compact, compactor_.advance(now.head))) return command;
   }
   if (!uploads) return tidy(now);
   swept_last_ = false;
@@ -200,29 +196,22 @@ maybe_command bucket_leader::mend_losses(const history_facts& now) {
     return begin_job(now, job_kind::upload, span_of(*still_here));
   if (!still_here && !now.upload) uploads_.trouble.clear();
   if (!tenure_.may_drop() || tenure_.is_contested()) return std::nullopt;
-
-  search_step searched = losses_.advance(missing, now.head);
-  has_more_ |= searched.has_more;
-  if (searched.job) return begin_job(now, job_kind::give_up, *searched.job);
-  return std::move(searched.report);
+  return act_on(now, job_kind::give_up, losses_.advance(missing, now.head));
 }
 
-maybe_command bucket_leader::compact(const history_facts& now) {
-  search_step searched = compactor_.advance(now.head);
+maybe_command bucket_leader::act_on(const history_facts& now, job_kind kind, search_step searched) {
   has_more_ |= searched.has_more;
-  if (searched.job) return begin_job(now, job_kind::compact, *searched.job);
+  if (searched.job) return begin_job(now, kind, *searched.job);
   return std::move(searched.report);
 }
 
 maybe_command bucket_leader::sweep(const history_facts& now) {
   search_step swept = sweep_->advance(node_.env.now_ms(), now_ns());
-  has_more_ |= swept.has_more;
-  if (swept.job) return begin_job(now, job_kind::sweep, *swept.job);
   if (swept.report && now.has_catalogs() && !has_no_other_packs()) {
     swept.report->mutable_swept()->clear_erased_index();
     swept.report->mutable_swept()->clear_erased_position();
   }
-  return std::move(swept.report);
+  return act_on(now, job_kind::sweep, std::move(swept));
 }
 
 // A sweep has read only the packs that the state names. Any other may have erased records.

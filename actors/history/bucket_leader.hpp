@@ -95,7 +95,7 @@ private:
   [[nodiscard]] maybe_command choose_job(const history_facts& now);
   [[nodiscard]] maybe_command finish_takeover(const history_facts& now);
   [[nodiscard]] maybe_command mend_losses(const history_facts& now);
-  [[nodiscard]] maybe_command compact(const history_facts& now);
+  [[nodiscard]] maybe_command act_on(const history_facts& now, job_kind kind, search_step searched);
   [[nodiscard]] maybe_command sweep(const history_facts& now);
   [[nodiscard]] bool has_no_other_packs();
   [[nodiscard]] maybe_command tidy(const history_facts& now);

@@ -12,6 +12,10 @@ namespace cairn::actors {
 using pack_span = std::pair<std::uint64_t, std::uint64_t>;
 using maybe_command = std::optional<v1::HistoryCommand>;
 
+[[nodiscard]] inline pack_span span_of(const v1::PackRow& pack) {
+  return {pack.begin(), pack.end()};
+}
+
 /// What one step of a search through the packs asks of the leader.
 struct search_step {
   std::optional<pack_span> job{};  ///< replace these packs

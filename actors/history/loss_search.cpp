@@ -93,7 +93,7 @@ status loss_search::look_at_pack(const v1::PackRow& pack) {
     return {};
   }
   if (!seen) {
-    if (!is_in_loss_) ranges_.push_back({{pack.begin(), pack.end()}});
+    if (!is_in_loss_) ranges_.push_back({span_of(pack)});
     ranges_.back().positions.second = pack.end();
     ranges_.back().last_ms = std::max(ranges_.back().last_ms, pack.last_ms());
   }

@@ -25,7 +25,7 @@ search_step pack_compactor::advance(const v1::HistoryRow& head) {
   }
   if (const auto position = search_->next_rewrite()) {
     const pack_row pack = node_.packs_in(*position, *position + 1).at(0);
-    return {.job = pack_span{pack->begin(), pack->end()}};
+    return {.job = span_of(*pack)};
   }
   if (!search_->is_done()) {
     if (const status read = search_->advance(); !read) failed(read.error());

@@ -43,8 +43,7 @@ std::optional<pack_span> choose_packs(std::span<const pack_row> packs, record_of
       continue;
     }
     if (expired) break;
-    if (pack->end() <= first_position.value() && !pack->spared())
-      return pack_span{pack->begin(), pack->end()};
+    if (pack->end() <= first_position.value() && !pack->spared()) return span_of(*pack);
     if (older != nullptr && are_worth_merging(*older, *pack, limits))
       return pack_span{older->begin(), pack->end()};
     older = pack.get();
@@ -77,7 +76,6 @@ bool pack_sweep::begin_if_due(unix_ms wall_ms, std::uint64_t now_ns) {
     }
     round_ = round{{at.entry.index, at.next_position, std::max<unix_ms>(wall_ms, 0)},
                    history.head().last_job(),
-                   now_ns,
                    erases_ ? state.compaction().round() : 0};
     schedule_.begin(now_ns);
     std::erase_if(settled_, [&](const auto& known) { return known.second != state.removals(); });
@@ -105,7 +103,7 @@ search_step pack_sweep::advance(unix_ms wall_ms, std::uint64_t now_ns) {
       continue;
     }
     const auto rewrites = needs_rewrite(*pack, removals);
-    if (rewrites && *rewrites) return {.job = pack_span{pack->begin(), pack->end()}};
+    if (rewrites && *rewrites) return {.job = span_of(*pack)};
     if (!rewrites) skip(pack->end(), rewrites.error());
     now.next = pack->end();
     return {.has_more = true};
@@ -131,7 +129,7 @@ result<bool> pack_sweep::needs_rewrite(const v1::PackRow& pack, std::uint64_t re
 search_step pack_sweep::finish(const round& ended, std::uint64_t now_ns) {
   round_.reset();
   schedule_.end(now_ns);
-  if (!erases_) rest_until_ns_ = now_ns + rest_after(pace::search, now_ns - ended.begun_ns);
+  if (!erases_) rest_until_ns_ = now_ns + rest_after(pace::search, schedule_.age_ns(now_ns));
   if (ended.has_skipped) {  // it is still due, and each attempt costs requests
     rest_until_ns_ = std::max(rest_until_ns_, now_ns + schedule_.grace_ns());
     return {};

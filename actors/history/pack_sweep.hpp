@@ -31,8 +31,7 @@ public:
 private:
   struct round {
     erased_point at;
-    std::uint64_t last_job = 0;  // later ones leave out what was dead at `at`
-    std::uint64_t begun_ns = 0;
+    std::uint64_t last_job = 0;    // later ones leave out what was dead at `at`
     std::uint64_t compaction = 0;  // it waits until the packs have passed this round of that
     std::uint64_t next = 0;        // a position
     bool has_skipped = false;

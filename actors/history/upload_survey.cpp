@@ -12,16 +12,13 @@ status upload_survey::extend(const applied_streams& streams, std::uint64_t end,
       // A gap row does not tell where its last run ends, so the next row has to.
       if (std::exchange(follows_gap, r.is_gap())) end_ = r.position;
       if (r.time_ms > newest_ms) return {};
-      if (r.is_gap()) {
-        bytes_ += k_pack_row_bytes;
-        oldest_ms_ = std::min(oldest_ms_, r.time_ms);
-        continue;
-      }
-      is_full_ = limits_.span_ms != 0 && bytes_ > 0 && r.time_ms > oldest_ms_ + limits_.span_ms;
+      is_full_ = !r.is_gap() && limits_.span_ms != 0 && bytes_ > 0 &&
+                 r.time_ms > oldest_ms_ + limits_.span_ms;
       if (is_full_) return {};
-      end_ = r.position + r.count;
       bytes_ += r.size + k_pack_row_bytes;
       oldest_ms_ = std::min(oldest_ms_, r.time_ms);
+      if (r.is_gap()) continue;
+      end_ = r.position + r.count;
       is_full_ = bytes_ >= limits_.bytes;
       if (is_full_) return {};
     }

@@ -57,9 +57,11 @@ struct erased_point {
 inline constexpr const char* k_erasure_is_off = "runs without --erase-within-ms";
 inline constexpr const char* k_erasure_rests = "waits for its next round";
 
-struct erasure_wait {
+/// A member that holds up a round of erasure or compaction.
+struct round_wait {
   raft::node_id node;
   std::string reason;  ///< follows the node's name: "does not answer"
+  std::string name{};  ///< the node's; the stream_store does not know it
 };
 
 struct erasure_status {
@@ -67,15 +69,9 @@ struct erasure_status {
   /// No member has a record that was dead when the log reached this position. Never falls.
   record_offset erased_to;
   // The rest goes by entries, because records also expire at entries that take no position.
-  log_index lags_at;                ///< an early entry that some member has not passed; 0: none
-  std::uint64_t delay_ms = 0;       ///< its age
-  std::vector<erasure_wait> waits;  ///< the members that have not passed the last applied entry
-};
-
-struct round_wait {
-  raft::node_id node;
-  std::string reason;  ///< as in erasure_wait
-  std::string name{};  ///< the node's; the stream_store does not know it
+  log_index lags_at;              ///< an early entry that some member has not passed; 0: none
+  std::uint64_t delay_ms = 0;     ///< its age
+  std::vector<round_wait> waits;  ///< the members that have not passed the last applied entry
 };
 
 struct compaction_status {

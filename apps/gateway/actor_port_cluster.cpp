@@ -53,9 +53,10 @@ net::erasure_description erasure_of(const actors::erasure_status& status,
                                     const actors::cluster_report& cluster, const std::string& self,
                                     record_offset end, std::uint64_t within_ms) {
   net::erasure_description erasure{within_ms, status.erased_to, {}};
-  for (const auto& [node, reason] : status.waits) {
+  for (const actors::round_wait& wait : status.waits) {
     for (const auto& member : cluster.members) {
-      if (member.number == node.value()) erasure.waits.emplace_back(member.node_id, reason);
+      if (member.number == wait.node.value())
+        erasure.waits.emplace_back(member.node_id, wait.reason);
     }
   }
   // An empty list means that all is erased. But the status may be older than `end`.

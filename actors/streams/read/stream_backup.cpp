@@ -109,12 +109,9 @@ public:
       proto::saved_run& r = page.runs[at.number];
       r.bytes = std::move(bytes[i]);
       if (at.is_deleted) r.sparse |= proto::spread_of(r).count != r.count;
-      if (r.offset >= at.purged_offset) continue;
-      const auto left =
-          proto::remove_records(r.bytes, [&](std::uint64_t n, const proto::record_view& record) {
-            return record.tombstone && record.key && r.offset + n < at.purged_offset;
-          });
-      if (left && *left == 0) r.bytes = {};
+      run row = stored_[i];
+      const live_range all{r.offset, row.end_offset(), false, at.purged_offset};
+      if (all) cut_to(all, row, r.bytes);  // takes only the purged tombstones
     }
   }
 

@@ -13,11 +13,6 @@ std::optional<std::uint64_t> end_of_segment(const storage::log_reader& log, reco
   return edge ? std::optional(edge->offset.value()) : std::nullopt;
 }
 
-void ask_to_seal(std::optional<trim_log>& trim, const trim_log& released, log_index entry) {
-  if (!trim) trim = released;
-  trim->seal_through = std::max(trim->seal_through, entry);
-}
-
 }  // namespace
 
 void cleaner::resume() {
@@ -92,7 +87,13 @@ table_layout cleaner::layout() const {
 
 status cleaner::rewrite(const table_layout& now, const rewrite_choice& choice,
                         const dead_search* dead) {
-  CAIRN_CHECK(choice && now.tables.size() == files_.tables().size(), "the choice is outdated");
+  CAIRN_CHECK(now.tables.size() == files_.tables().size(), "the choice is outdated");
+  CAIRN_CHECK(choice.first < now.tables.size(), "there is no table {}", choice.first);
+  if (!choice) {
+    const status& health = scrubber_.health(*files_.tables()[choice.first]);
+    if (!health) return error{errc::unavailable, health.error().detail};
+    return error{errc::disk_full, "the disk has no room for the live records of a segment"};
+  }
   if (!store_.writable) return store_.writable;
   const auto old = std::span(files_.tables()).subspan(choice.first, choice.end - choice.first);
   rewriter to(files_.disk(), files_.new_number(), old.front()->begin, now.compresses(choice));
@@ -127,12 +128,29 @@ status cleaner::rewrite(const table_layout& now, const rewrite_choice& choice,
   return files_.commit();
 }
 
+status cleaner::settle(std::string_view attempted, const status& outcome, std::string& last) {
+  if (outcome.code() == errc::io_error) return outcome;
+  if (outcome.code() == errc::disk_full) {
+    if (auto dropped = scrubber_.drop_second_copies(); !dropped) return dropped;
+  }
+  const std::string before = std::exchange(last, outcome ? "" : outcome.error().detail);
+  if (!outcome && last != before)
+    store_.tell(stream_event::kind::trouble, fmt::format("cannot {}: {}", attempted, last));
+  return {};
+}
+
 // The log drops only sealed segments, and an idle log would never seal the damaged one.
+std::optional<std::uint64_t> cleaner::end_or_seal(record_offset position) {
+  if (const auto end = end_of_segment(*store_.log, position)) return end;
+  std::optional<trim_log>& trim = store_.out.trim;
+  if (!trim) trim = released_;
+  trim->seal_through = std::max(trim->seal_through, store_.log->segment_start(position));
+  return std::nullopt;
+}
+
 void cleaner::clean_past(record_offset position) {
   const std::uint64_t applied = store_.applied().next_position.value();
-  const auto end = end_of_segment(*store_.log, position);
-  if (!end) ask_to_seal(store_.out.trim, released_, store_.log->segment_start(position));
-  damaged_to_ = std::max(damaged_to_, std::min(end.value_or(applied), applied));
+  damaged_to_ = std::max(damaged_to_, std::min(end_or_seal(position).value_or(applied), applied));
 }
 
 void cleaner::release_log(bool hurries) {
@@ -140,8 +158,7 @@ void cleaner::release_log(bool hurries) {
   if (damaged_to_ > 0) {
     // Sealing can fail, and the damaged segment can grow until it is sealed.
     const record_offset last(damaged_to_ - 1);
-    const auto end = end_of_segment(*store_.log, last);
-    if (!end) ask_to_seal(store_.out.trim, released_, store_.log->segment_start(last));
+    const auto end = end_or_seal(last);
     const bool in_log = store_.log->segment_start(last) != log_index{};
     if (in_log && end && *end <= store_.applied().next_position.value()) damaged_to_ = *end;
   }

@@ -30,8 +30,12 @@ public:
 
   [[nodiscard]] table_layout layout() const;
   /// Also leaves out what `dead` has found. Durable on return. unavailable: a table cannot be read.
+  /// An empty choice fails with the reason: its first table is damaged, or has found no room.
   [[nodiscard]] status rewrite(const table_layout& now, const rewrite_choice& choice,
                                const dead_search* dead = nullptr);
+  /// Ends an attempt of a job that rewrites. Makes room if that was lacking, and tells of a failure
+  /// that differs from the `last` one. Fails only with io_error.
+  [[nodiscard]] status settle(std::string_view attempted, const status& outcome, std::string& last);
   /// Moves the records out of the log, up to the end of the segment with this position.
   void clean_past(record_offset position);
   [[nodiscard]] bool needs_checkpoint() const {
@@ -44,6 +48,7 @@ public:
   copy_hold log_hold{30'000'000'000};  ///< a member that copies will need the newer entries
 
 private:
+  [[nodiscard]] std::optional<std::uint64_t> end_or_seal(record_offset position);
   [[nodiscard]] bool keeps_log(bool hurries);
   [[nodiscard]] bool should_free_compacted() const;
 

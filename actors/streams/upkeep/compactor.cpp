@@ -28,13 +28,7 @@ result<pace> compactor::step() {
     static_cast<void>(load_.pace_at(store_.applied().entry.index.value(), store_.now_ns()));
   }
   const status done = advance(*search_);
-  if (done.code() == errc::io_error) return done.error();
-  if (done.code() == errc::disk_full) {
-    if (auto dropped = scrubber_.drop_second_copies(); !dropped) return dropped.error();
-  }
-  if (!done && failure_ != done.error().detail)
-    store_.tell(stream_event::kind::trouble, "cannot compact: " + done.error().detail);
-  failure_ = done ? "" : done.error().detail;
+  if (auto settled = cleaner_.settle("compact", done, failure_); !settled) return settled.error();
   retry_ns_ = done ? 0 : store_.now_ns() + k_look_again_ns;
   return load_.pace_at(store_.applied().entry.index.value(), store_.now_ns());
 }
@@ -66,8 +60,6 @@ status compactor::advance(dead_search& search) {
 
 // Takes the following tables too, while they have dead records and fit in one segment.
 status compactor::rewrite(dead_search& search, std::size_t first) {
-  if (const status& health = scrubber_.health(*files_.tables()[first]); !health)
-    return error{errc::unavailable, health.error().detail};
   const table_layout now = cleaner_.layout();
   const std::size_t end = now.one_segment({first, now.tables.size()}).end;
   rewrite_choice choice{first, first};
@@ -78,8 +70,6 @@ status compactor::rewrite(dead_search& search, std::size_t first) {
     bytes += (1 - share) * static_cast<double>(table.kept_bytes());
     if (dead == 0 || bytes > static_cast<double>(now.space.room_bytes)) break;
   }
-  if (!choice)
-    return error{errc::disk_full, "the disk has no room for the live records of a segment"};
   if (auto written = cleaner_.rewrite(now, choice, &search); !written) return written;
   search.rewritten(now.tables[choice.end - 1].end);
   return {};

@@ -42,23 +42,19 @@ void eraser::look() {
 result<pace> eraser::step() {
   CAIRN_CHECK(round_.has_value(), "no round is running");
   const auto made = advance(*round_);
-  if (made.code() == errc::io_error) return made.error();
-  if (made.code() == errc::disk_full) {
-    if (auto dropped = scrubber_.drop_second_copies(); !dropped) return dropped.error();
-  }
-  const std::uint64_t now_ns = store_.now_ns();
   if (made && *made == progress::works) return is_urgent() ? pace::none : pace::reclaim;
+  const std::uint64_t now_ns = store_.now_ns();
   round_->next_ns = now_ns + schedule_.wait_ns(now_ns);
   if (made && *made == progress::waits) return pace::none;
+  const status settled =
+      cleaner_.settle("erase dead records", made ? status() : made.error(), failure_);
+  if (!settled) return settled.error();
 
   const round ended = *std::exchange(round_, {});
   CAIRN_CHECK(ended.at.index > files_.content().erased.index, "a later round has ended before");
-  schedule_.end(now_ns);
+  schedule_.end(store_.now_ns());
   if (made) files_.apply({.erased = ended.at});
   if (!made && ended.clears_log) drops_seen_.reset();
-  if (!made && failure_ != made.error().detail)
-    store_.tell(stream_event::kind::trouble, "cannot erase dead records: " + made.error().detail);
-  failure_ = made ? "" : made.error().detail;
   return pace::none;
 }
 
@@ -156,12 +152,8 @@ result<eraser::progress> eraser::clear_log(round& now) {
 
 // Rewrites about one segment's worth of these tables.
 status eraser::rewrite(std::size_t first, std::size_t end) {
-  if (const status& health = scrubber_.health(*files_.tables()[first]); !health)
-    return error{errc::unavailable, health.error().detail};
   const table_layout layout = cleaner_.layout();
-  const rewrite_choice choice = layout.one_segment({first, end});
-  if (layout.has_room_for(choice)) return cleaner_.rewrite(layout, choice);
-  return error{errc::disk_full, "the disk has no room for the live records of a segment"};
+  return cleaner_.rewrite(layout, layout.if_room({first, end}));
 }
 
 bool eraser::erases_error_texts() const {

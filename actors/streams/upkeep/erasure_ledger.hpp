@@ -20,7 +20,7 @@ public:
   struct own_facts {
     erased_point erased;
     log_index applied;
-    std::string activity;   ///< why it has not erased further, as in erasure_wait
+    std::string activity;   ///< why it has not erased further, as in round_wait
     bool may_tell = false;  ///< the cluster version allows reports
   };
 

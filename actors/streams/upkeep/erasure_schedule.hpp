@@ -42,6 +42,7 @@ public:
     rest_until_ns_ = begun_ns_ + std::min(period_ns(), std::max(k_second_ns, 10 * age_ns(now_ns)));
   }
 
+  [[nodiscard]] std::uint64_t age_ns(std::uint64_t now_ns) const { return now_ns - begun_ns_; }
   /// From then on, the running round no longer rests, and no longer waits for other members.
   [[nodiscard]] std::uint64_t urgent_ns() const { return begun_ns_ + within_ns_ / 4; }
   /// Followers get this long to fetch the entries that the round removes. Otherwise each round
@@ -61,7 +62,6 @@ private:
   static constexpr std::uint64_t k_within_ms_max = std::uint64_t{36'500} * 86'400'000;
 
   [[nodiscard]] std::uint64_t period_ns() const { return within_ns_ / 3; }
-  [[nodiscard]] std::uint64_t age_ns(std::uint64_t now_ns) const { return now_ns - begun_ns_; }
 
   std::uint64_t within_ns_;
   bool has_begun_ = false;

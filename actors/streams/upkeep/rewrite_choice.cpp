@@ -49,16 +49,12 @@ rewrite_choice table_layout::one_segment(rewrite_choice of) const {
   return of;
 }
 
-bool table_layout::has_room_for(const rewrite_choice& choice) const {
-  std::uint64_t bytes = 0;
-  for (std::size_t i = choice.first; i < choice.end; ++i)
-    bytes += tables[i].kept_bytes();
-  return bytes <= space.room_bytes;
-}
-
 rewrite_choice table_layout::if_room(rewrite_choice of) const {
   of = one_segment(of);
-  return has_room_for(of) ? of : rewrite_choice{};
+  std::uint64_t bytes = 0;
+  for (std::size_t i = of.first; i < of.end; ++i)
+    bytes += tables[i].kept_bytes();
+  return bytes <= space.room_bytes ? of : rewrite_choice{of.first, of.first};
 }
 
 // What is compressed stays so whatever the settings say, because it may not fit otherwise.

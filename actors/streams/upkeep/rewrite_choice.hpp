@@ -55,7 +55,8 @@ struct table_layout {
   [[nodiscard]] rewrite_choice choose(bool frees_log = true) const;
   /// The first of these tables whose live records fill one segment. None if the first is damaged.
   [[nodiscard]] rewrite_choice one_segment(rewrite_choice of) const;
-  [[nodiscard]] bool has_room_for(const rewrite_choice& choice) const;
+  /// Likewise, but none if the disk has no room for them. Both keep `first`.
+  [[nodiscard]] rewrite_choice if_room(rewrite_choice of) const;
   [[nodiscard]] bool compresses(const rewrite_choice& choice) const;
   /// The cap takes no live records for the sake of dead ones, so the cleaner has to keep it.
   [[nodiscard]] bool dead_above_cap() const;
@@ -64,7 +65,6 @@ private:
   [[nodiscard]] rewrite_choice choose_cleaned() const;
   [[nodiscard]] rewrite_choice choose_in_log() const;
   [[nodiscard]] rewrite_choice choose_old() const;
-  [[nodiscard]] rewrite_choice if_room(rewrite_choice of) const;
 };
 
 }  // namespace cairn::actors

@@ -279,7 +279,7 @@ struct three_ledgers {
   }
   [[nodiscard]] std::string seen_by_first() const {
     std::string text = std::to_string(nodes[0].status().erased_to.value());
-    for (const auto& [node, reason] : nodes[0].status().waits)
+    for (const auto& [node, reason, name] : nodes[0].status().waits)
       text += fmt::format("; {} {}", node.value(), reason);
     return text;
   }
