@@ -129,6 +129,10 @@ class Rules(WireCase):
             self.assertEqual((self.ada.init(id=self.ada.id, epoch=named), self.ada.epoch), (OK, given))
         self.assertEqual([self.ada.init(id=self.ada.id, epoch=named) for named in (0, 3)], [FENCED] * 2)
 
+    def test_init_with_another_producer_id_is_fenced(self):
+        self.assertEqual([self.ada.init(version, id=self.ada.id ^ 1, epoch=0) for version in (3, 4)],
+                         [OLD_EPOCH, FENCED])
+
     def test_a_bad_init_changes_nothing(self):
         self.ok(self.ada.add(self.name))
         self.assertEqual({self.ada.init(timeout_ms=ms) for ms in (-1, 0, 24 * HOUR_MS + 1)},
