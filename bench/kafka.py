@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Measures the Kafka port of three nodes, beside Cairn's HTTP port and three brokers of Apache Kafka.
 
-Records have 256 bytes. Takes about five minutes and 15 GB of disk. docs/performance.md has results.
+Most records have 256 bytes. Takes about five minutes and 15 GB of disk. docs/performance.md has results.
 """
 
 import argparse
@@ -28,7 +28,8 @@ from compare.clusters import HOST, Trouble
 from compare.kafka_clusters import Brokers, CairnBrokers, Kafka
 from compare.rounds import measure, ratio, show
 from harness.kafka import wire
-from harness.kafka.batch import batch
+from harness.kafka.batch import MIB, batch
+from harness.kafka.drain import bytes_read_by, drain
 
 try:
     import confluent_kafka  # type: ignore[import]
@@ -180,8 +181,7 @@ def produce_in_turn(cluster: Brokers, places: list[tuple[str, int]]) -> Callable
 
 def many_topics() -> None:
     with clusters.running(options, CairnBrokers, options.bin / "cairnd", 3) as cluster:
-        for topic, partitions in (("one", 1), ("narrow", 1), ("wide", options.partitions)):
-            cluster.create(topic, partitions)
+        cluster.create("one")
         topics = [f"topic{number}" for number in range(options.topics)]
         with cluster.connect() as kafka:
             for first in range(0, len(topics), 100):
@@ -191,11 +191,39 @@ def many_topics() -> None:
         first_name, second_name = f"batches of {BATCH_RECORDS} to 1 topic", f"to {options.topics:,} topics"
         compare({first_name: lambda name: timed(name, cluster, one),
                  second_name: lambda name: timed(name, cluster, many)}, [(second_name, first_name)])
+
+
+def many_partitions() -> None:
+    with clusters.running(options, CairnBrokers, options.bin / "cairnd", 1) as cluster:
+        cluster.create("narrow")
+        cluster.create("wide", options.partitions)
         produce_in_turn(cluster, [("narrow", 0)])()
         produce_in_turn(cluster, [("wide", index) for index in range(options.partitions)])()
         first_name, second_name = "kcat -C, 1 partition", f"{options.partitions:,} partitions"
         compare({first_name: functools.partial(kcat_consume, cluster, "narrow"),
                  second_name: functools.partial(kcat_consume, cluster, "wide")}, [(second_name, first_name)])
+        wide, narrow = ([cpu_us for cpu_us, _ in costs[name]] for name in (second_name, first_name))
+        show("  the same in the node's processor time", ratio(wide, narrow))
+        bytes_read(cluster)
+
+
+def bytes_read(cluster: Brokers) -> None:
+    """Shows what one node reads for each byte that it delivers, if the partitions have more than a response holds."""
+    partitions, (pid,) = options.partitions // 5, cluster.pids()
+    for size, count in ((900_000, 1), (100_000, 9), (RECORD_BYTES, 3000)):
+        cluster.create(topic := next(NAMES), partitions)
+        records = batch(*[random.Random(1).randbytes(size // 100 if options.smoke else size)] * count)
+        with cluster.connect() as kafka:
+            for index in range(partitions):
+                if error := kafka.produce(topic, records, index)[0]:
+                    raise Trouble(f"a Produce was refused with error {error}")
+            time.sleep(options.settle_s)
+            for limit, each, total in (("default limits", MIB, 50 * MIB), ("1 MiB a response", MIB, MIB),
+                                       ("64 KiB a partition", MIB // 16, 50 * MIB)):
+                before = bytes_read_by(pid)
+                delivered = sum(itertools.islice(drain(kafka, topic, partitions, each, total), 40))
+                show(f"{partitions} partitions, {size:,} B, {limit}",
+                     f"{(bytes_read_by(pid) - before) / delivered:9.2f} bytes read for each delivered")
 
 
 def outages(cluster: CairnBrokers) -> Iterator[float]:
@@ -231,7 +259,7 @@ def failover() -> None:
 
 
 if __name__ == "__main__":
-    parts = {"one": one_topic, "many": many_topics, "failover": failover}
+    parts = {"one": one_topic, "many": many_topics, "fetch": many_partitions, "failover": failover}
     parser = argparse.ArgumentParser(description=__doc__)
     clusters.add_directory_options(parser)
     parser.add_argument("--kafka", type=Path, help="directory of Apache Kafka 3.3 or newer, with its jars in libs")

@@ -160,7 +160,7 @@ public:
   /// Runs what is due. True: the reply is complete.
   [[nodiscard]] bool advance();
   virtual void encode(message_writer& to) = 0;
-  /// Records that the reply holds so far.
+  /// About the size of the reply so far, or 0 if it holds no records.
   [[nodiscard]] virtual std::uint64_t reply_bytes() const { return 0; }
   /// Why its calls may no longer wait for others: see request::recheck().
   [[nodiscard]] virtual std::optional<failure> recheck() { return who.recheck(); }

@@ -95,6 +95,9 @@ struct records_query {
   /// that still has forks fails with stream_deleted.
   bool durable = false;
   bool uncommitted = false;  ///< also read from the stable offset on; never aborted records
+  /// If the records of the first frame are larger than this on average, the read may fail with
+  /// too_large instead of loading them.
+  std::uint64_t record_bytes_max = UINT64_MAX;
   bool operator==(const records_query&) const = default;
 };
 
@@ -139,6 +142,7 @@ struct set_reply {
   std::vector<std::size_t> ready{};
   std::vector<log_range> ends{};        ///< of each place's stream. Its lowest offset may be higher
   std::vector<record_offset> stable{};  ///< likewise
+  std::vector<std::uint64_t> record_bytes{};  ///< likewise: the mean of all that it ever had
 };
 
 /// Which streams of a set have something to read. Reads no records.

@@ -116,6 +116,7 @@ private:
     if (const auto* const set = request.as<set_query>()) {
       set_reply reply;
       reply.ends.assign(set->places.size(), bounds);
+      reply.record_bytes.assign(set->places.size(), 8);
       reply.stable.assign(set->places.size(), bounds.next);
       for (std::size_t i = 0; i < set->places.size(); ++i) {
         if (set->places[i].offset != bounds.next) reply.ready.push_back(i);

@@ -1,5 +1,5 @@
-// Fetch: one wait for all partitions, then a read of each that has records. Those in the bucket
-// come last, and the others wait only briefly for them.
+// Fetch: one wait for all partitions, then reads of those that have records, as many at once as are
+// likely to fit. Those in the bucket come last, and the others wait only briefly for them.
 #include "net/kafka/api/names.hpp"
 #include "net/kafka/api/table.hpp"
 #include "net/kafka/topic_settings.hpp"
@@ -16,6 +16,13 @@ constexpr std::size_t k_fetch_bytes_max = 4 * k_mib_bytes;
 constexpr std::size_t k_tight_fetch_bytes_max = 64 * k_kib_bytes;
 /// What one request reads at most, including records that do not fit.
 constexpr std::size_t k_fetch_work_bytes_max = 64 * k_mib_bytes;
+/// A miss is a read whose first record does not fit. Once misses have cost this much, a request
+/// stops looking for partitions with smaller records.
+constexpr std::size_t k_missed_bytes_max = 256 * k_kib_bytes;
+/// Any read costs about as much as one of this size.
+constexpr std::size_t k_least_read_bytes = 4 * k_kib_bytes;
+/// No topic or partition takes more in a response, apart from its name or records.
+constexpr std::size_t k_fetch_row_bytes = 48;
 constexpr std::size_t k_reads_at_once = 128;
 constexpr std::chrono::milliseconds k_bucket_patience{200};
 constexpr int k_first_version_with_ids = 13;
@@ -93,10 +100,18 @@ private:
     stream_place place;  // its offset is that of the next record to add
     std::size_t bytes_max = 0;
     bool shows_log_time = false;
-    bool is_in_bucket = false;  // as its last read has shown
+    bool is_in_bucket = false;       // as its last read has shown
+    std::uint64_t record_bytes = 0;  // the mean of its stream
   };
 
-  [[nodiscard]] std::uint64_t reply_bytes() const override { return bytes_; }
+  struct read_mode {
+    bool may_exceed = false;  // it reads the first record even if that is larger than the room
+    bool linearizable = false;
+  };
+
+  [[nodiscard]] std::uint64_t reply_bytes() const override {
+    return bytes_ == 0 ? 0 : bytes_ + rows_bytes_;
+  }
 
   void start() override {
     if (asked.session_id != 0 && asked.session_epoch > 0) {
@@ -107,6 +122,12 @@ private:
                                  size_of(asked.max_wait_ms), k_read_wait_ms_max));
     bytes_max_ = std::min(size_of(asked.max_bytes), k_fetch_bytes_max);
     shrink_if_tight();
+    std::size_t partitions = 0;
+    for (const auto& wanted : asked.topics) {
+      partitions += wanted.partitions.size();
+      rows_bytes_ += wanted.name.size() + (1 + wanted.partitions.size()) * k_fetch_row_bytes;
+    }
+    sources_.reserve(partitions);
     if (find_sources(error_code::none)) return look();
     catch_up(k_leader_patience, [this](const std::optional<failure>& failed) {
       static_cast<void>(find_sources(failed ? error_code::not_leader : error_code::unknown_topic));
@@ -136,6 +157,7 @@ private:
           by_id && !topic ? error_code::none : check_topic(*this, name, action::read).code;
       if (error == error_code::invalid_topic) error = error_code::unknown_topic;
       const bool lacks_id = by_id && !topic && if_missing == error_code::unknown_topic;
+      const bool has_log_time = topic && shows_log_time(*topic);
       auto& answers = add_to(reply.topics, {wanted.name, wanted.id}).partitions;
       answers.reserve(wanted.partitions.size());
       for (const fetch_request::partition& one : wanted.partitions) {
@@ -151,7 +173,7 @@ private:
                              record_offset(static_cast<std::uint64_t>(one.offset)), topic->id};
           // With the stream's id, its deletion ends the wait, and its successor is not read.
           if (one.index > 0) place.stream_id = node().topic_of(place.stream).value_or(*topic).id;
-          sources_.push_back({&answer, place, size_of(one.max_bytes), shows_log_time(*topic)});
+          sources_.push_back({&answer, std::move(place), size_of(one.max_bytes), has_log_time});
         }
         is_due_ = is_due_ || answer.error != error_code::none;
       }
@@ -189,8 +211,10 @@ private:
     read(std::move(query), [this, waits](outcome<set_reply> got) {
       auto* const seen = std::get_if<set_reply>(&got);
       if (seen == nullptr) return std::get<failure>(got).denied ? look() : fail_empty_sources();
-      for (std::size_t i = 0; i < sources_.size(); ++i)
+      for (std::size_t i = 0; i < sources_.size(); ++i) {
         take_bounds(sources_[i], seen->ends.at(i), seen->stable.at(i));
+        sources_[i].record_bytes = seen->record_bytes.at(i);
+      }
       ready_ = std::move(seen->ready);
       is_due_ = is_due_ || !waits || ready_.empty();
       // Otherwise the first partitions could take all the room, in every response.
@@ -205,9 +229,14 @@ private:
     if (is_full_) ready_.clear();
     if (ready_.empty() && !is_full_ && !in_bucket_.empty()) return read_bucket();
     if (ready_.empty()) return is_due_ || bytes_ >= size_of(asked.min_bytes) ? finish() : look();
-    for (std::size_t i = 0; i < k_reads_at_once && !ready_.empty(); ++i, ready_.pop_back()) {
-      sources_[ready_.back()].is_in_bucket = false;
-      read_from(sources_[ready_.back()], false);
+    std::uint64_t planned = bytes_;
+    for (std::size_t i = 0; i < k_reads_at_once && !ready_.empty(); ++i) {
+      source& next = sources_[ready_.back()];
+      planned += likely_bytes(next);
+      if (i > 0 && planned > bytes_max_) break;
+      ready_.pop_back();
+      next.is_in_bucket = false;
+      read_from(next, {.may_exceed = i == 0 && bytes_ == 0});
     }
     then([this] { read_ready(); });
   }
@@ -216,7 +245,7 @@ private:
     for (downloads_ = 0; downloads_ < k_reads_at_once && !in_bucket_.empty();
          in_bucket_.pop_front()) {
       ++downloads_;
-      read_from(*in_bucket_.front(), false);
+      read_from(*in_bucket_.front(), {.may_exceed = true});
     }
     watch_downloads();
     then([this] { read_ready(); });
@@ -244,26 +273,48 @@ private:
                     bytes_max_ - std::min(bytes_max_, bytes_));
   }
 
-  void read_from(source& from, bool linearizable) {
-    const records_query query{.stream = from.place.stream,
-                              .stream_id = from.place.stream_id,
-                              .page = {.start = from.place.offset,
-                                       .max_records = k_read_limit_max * 10,
-                                       .max_bytes = std::max<std::size_t>(room_of(from), 1)},
-                              .uncommitted = !asked.only_committed};
+  /// Only decides how many reads run at once, so it may be wrong.
+  [[nodiscard]] static std::uint64_t likely_bytes(const source& from) {
+    const auto end =
+        static_cast<std::uint64_t>(std::max<std::int64_t>(from.answer->next_offset, 0));
+    const std::uint64_t records = end - std::min(end, from.place.offset.value());
+    return std::max(from.record_bytes,
+                    std::min<std::uint64_t>(records * from.record_bytes, from.bytes_max));
+  }
+
+  void read_from(source& from, read_mode mode) {
+    records_query query{.stream = from.place.stream,
+                        .stream_id = from.place.stream_id,
+                        .page = {.start = from.place.offset,
+                                 .max_records = k_read_limit_max * 10,
+                                 .max_bytes = std::max<std::size_t>(room_of(from), 1)},
+                        .uncommitted = !asked.only_committed};
+    if (!mode.may_exceed) query.record_bytes_max = std::max(room_of(from), k_least_read_bytes);
     read_as<records_reply>(
-        {.what = query, .linearizable = linearizable, .skips_bucket = !from.is_in_bucket},
-        [this, &from, linearizable](const outcome<records_reply>& got) {
+        {.what = std::move(query),
+         .linearizable = mode.linearizable,
+         .skips_bucket = !from.is_in_bucket},
+        [this, &from, mode](const outcome<records_reply>& got) {
           const auto* const failed = std::get_if<failure>(&got);
           const errc code = failed == nullptr ? errc::none : failed->code;
           // The consumer will jump, so be sure that this is not an older stream of the same name.
-          if (code == errc::offset_trimmed && !linearizable) return read_from(from, true);
+          if (code == errc::offset_trimmed && !mode.linearizable)
+            return read_from(from, {.may_exceed = mode.may_exceed, .linearizable = true});
+          if (code == errc::too_large && !mode.may_exceed) return leave_out(from);
           if (code == errc::would_block && !std::exchange(from.is_in_bucket, true))
             return in_bucket_.push_back(&from);
           if (from.is_in_bucket && --downloads_ == 0) cancel_calls();  // the pause
           return failed == nullptr ? add_records(from, std::get<records_reply>(got))
                                    : fail(from, *failed);
         });
+  }
+
+  /// Its next record is too large, unless it becomes the first of the response.
+  void leave_out(const source& from) {
+    if (bytes_ == 0) return ready_.push_back(static_cast<std::size_t>(&from - sources_.data()));
+    is_due_ = true;
+    missed_bytes_ += k_least_read_bytes;
+    stop_if_full();
   }
 
   void add_records(source& from, const records_reply& page) {
@@ -286,9 +337,17 @@ private:
     client.count_output();
     is_due_ =
         is_due_ || from.place.offset < (asked.only_committed ? page.stable : page.bounds.next);
-    // The reads that are still pending would find little or no room.
-    is_full_ = !has_memory || (bytes_ > 0 && (bytes_ >= bytes_max_ - bytes_max_ / 8 ||
-                                              work_bytes_ > k_fetch_work_bytes_max));
+    if (to.size() == before && stored_bytes > 0)
+      missed_bytes_ += std::max(stored_bytes, k_least_read_bytes);
+    is_full_ = is_full_ || !has_memory;
+    stop_if_full();
+  }
+
+  // The reads that are still pending would find little or no room.
+  void stop_if_full() {
+    is_full_ = is_full_ || (bytes_ > 0 && (bytes_ >= bytes_max_ - bytes_max_ / 8 ||
+                                           work_bytes_ > k_fetch_work_bytes_max ||
+                                           missed_bytes_ > k_missed_bytes_max));
     if (is_full_) cancel_calls();
     is_due_ = is_due_ || is_full_;
   }
@@ -358,7 +417,9 @@ private:
   std::uint64_t checked_ = 0;  // caller::revision() before the sources were last checked
   std::size_t bytes_max_ = 0;
   std::size_t bytes_ = 0;
+  std::size_t rows_bytes_ = 0;  // the rest of the response, at most
   std::size_t work_bytes_ = 0;
+  std::size_t missed_bytes_ = 0;
   bool is_due_ = false;   // it waits no more
   bool is_full_ = false;  // it reads no more
 };

@@ -50,11 +50,10 @@ void time_search::start(question wanted, std::function<void(answer)> done) {
 }
 
 records_query time_search::page_at(read_start from, std::uint32_t records) const {
-  return {
-      .stream = wanted_.stream,
-      .stream_id = stream_.info.stream_id,
-      .page = {.start = std::move(from), .max_records = records, .max_bytes = k_read_step_bytes},
-      .uncommitted = true};  // end_ decides
+  return {.stream = wanted_.stream,
+          .stream_id = stream_.info.stream_id,
+          .page = {.start = std::move(from), .max_records = records, .max_bytes = pass_.step_bytes},
+          .uncommitted = true};  // end_ decides
 }
 
 record_offset time_search::part_end() const {
@@ -151,6 +150,7 @@ void time_search::scan() {
     if (!walk.ok()) return fail({errc::corruption});
     if (page.searched_to <= pass_.next) return fail({errc::unavailable});
     pass_.next = page.searched_to;
+    pass_.step_bytes = std::min(4 * pass_.step_bytes, k_read_step_bytes);
     go_on();
   });
 }

@@ -39,6 +39,7 @@ private:
     bool has_used_index = false;
     bool has_weighed = false;  // the cost of reading up to part_end()
     bool has_skipped = false;
+    std::uint64_t step_bytes = 4 * k_kib_bytes;  // grows: the record is usually near
     answer best{};
   };
 
