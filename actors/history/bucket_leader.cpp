@@ -170,6 +170,7 @@ maybe_command bucket_leader::choose_job(const history_facts& now) {
     if (auto command = act_on(now, job_kind::compact, compactor_.advance(now.head))) return command;
   }
   if (!uploads) return tidy(now);
+  CAIRN_CHECK(now.upload->first == now.packs_end, "the upload does not follow the last pack");
   swept_last_ = false;
   return begin_job(now, job_kind::upload, *now.upload);
 }
@@ -249,6 +250,7 @@ maybe_command bucket_leader::tidy(const history_facts& now) {
 maybe_command bucket_leader::begin_job(const history_facts& now, job_kind kind,
                                        pack_span positions) {
   if (!now.has_catalogs() && !tenure_.look(bucket_tenure::scope::catalogs)) return std::nullopt;
+  CAIRN_CHECK(!job_, "job {} has not ended", job_->row.job());
   own_job& job = job_.emplace(own_job{kind});
   job.row.set_job(kind == job_kind::catalog ? tenure_.catalog_job() : now.head.last_job() + 1);
   job.row.set_token(node_.env.random_u64() >> 2U | k_pack_token_bit);
@@ -264,6 +266,7 @@ maybe_command bucket_leader::begin_job(const history_facts& now, job_kind kind,
 
 maybe_command bucket_leader::advance_job(const history_facts& now, own_job& job,
                                          history_effects& out) {
+  CAIRN_CHECK(job.row.token() == now.head.open_token(), "job {} is not open", job.row.job());
   if (job.verified) return job.commit;
   if (!job.commit) {
     if (job.kind == job_kind::upload && files_are_behind(now)) return std::nullopt;
@@ -290,6 +293,7 @@ maybe_command bucket_leader::advance_job(const history_facts& now, own_job& job,
     upload_failed(now, job, sent.error());
     return std::nullopt;
   }
+  CAIRN_CHECK(job.commit.has_value(), "job {} was not built", job.row.job());
   job.verified = true;
   if (planted(79) && job.kind != job_kind::upload && !job.bytes.empty()) {
     for (const pack_row& old : node_.packs_in(job.row.begin(), job.row.end()))
@@ -302,7 +306,6 @@ maybe_command bucket_leader::advance_job(const history_facts& now, own_job& job,
 }
 
 status bucket_leader::build(const history_facts& now, own_job& job, history_effects& out) {
-  CAIRN_CHECK(job.row.token() == now.head.open_token(), "job {} is not open", job.row.job());
   if (job.kind == job_kind::catalog) {
     job.bytes = catalogs_.build(now.head, *job.commit.emplace().mutable_catalog());
     return {};

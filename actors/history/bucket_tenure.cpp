@@ -218,6 +218,7 @@ status bucket_tenure::claim() {
 }
 
 status bucket_tenure::judge_foreign() {
+  CAIRN_CHECK(foreign_.size() == found_.foreign.size(), "a foreign catalog was not read");
   bool lacks_answer = false;
   bool was_first = true;
   std::set<std::string> answered;  // own catalogs
@@ -356,6 +357,7 @@ std::vector<pack_row> bucket_tenure::successors_of(const v1::PackRow& missing) c
 }
 
 void bucket_tenure::end_takeover() {
+  CAIRN_CHECK(has_taken_over(), "another cluster may still answer");
   if (!found_.missing.empty() && !damaged_one(foreign_).empty()) return;
   if (!look(scope::catalogs) || !has_taken_over()) return;
   is_current_ = looking_.settle(now_ns(), "take the bucket over", node_.bucket.write_owner());

@@ -30,6 +30,7 @@ void loss_watch::schedule::end(std::uint64_t now_ns, const trim_list& trims, std
 search_step loss_watch::advance(const std::vector<pack_row>& missing, const v1::HistoryRow& head) {
   CAIRN_CHECK(head.open_token() == 0, "job {} is still open", head.last_job());
   notice(missing);
+  CAIRN_CHECK(!loss_search_ || missing_at_, "a search runs, but no pack is missing");
   search_step out;
   if (missing_at_ && losses_.is_due(node_.now_ns())) search_losses(out);
   if (!out.job && missing.empty() && head.may_have_holes() && holes_.is_due(node_.now_ns()))

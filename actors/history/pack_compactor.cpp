@@ -3,6 +3,7 @@
 namespace cairn::actors {
 
 search_step pack_compactor::advance(const v1::HistoryRow& head) {
+  CAIRN_CHECK(head.open_token() == 0, "job {} is still open", head.last_job());
   const std::uint64_t round = node_.streams->summary().round;
   const std::uint64_t passed = node_.with_state(round_of_packs);
   // A later round takes records from this node's files that the search needs for their keys.

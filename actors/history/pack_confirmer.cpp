@@ -47,6 +47,7 @@ bool pack_confirmer::advance(const v1::HistoryRow& head, bool alone) {
     reading_.settle(node_.now_ns(), attempted, seen);
   }
   const std::uint64_t shared = alone || planted(85) ? read_to_ : read_by_majority(head, read_to_);
+  CAIRN_CHECK(read_to_ >= confirmed, "position {} is confirmed, but was not read", read_to_);
   node_.streams->confirm_to(record_offset(std::clamp(shared, confirmed, read_to_)));
   return has_more;
 }

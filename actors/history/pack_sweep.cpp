@@ -127,6 +127,7 @@ result<bool> pack_sweep::needs_rewrite(const v1::PackRow& pack, std::uint64_t re
 }
 
 search_step pack_sweep::finish(const round& ended, std::uint64_t now_ns) {
+  CAIRN_CHECK(ended.compaction == 0, "the packs have not passed round {}", ended.compaction);
   round_.reset();
   schedule_.end(now_ns);
   if (!erases_) rest_until_ns_ = now_ns + rest_after(pace::search, schedule_.age_ns(now_ns));

@@ -82,6 +82,9 @@ stream_effects stream_store::work() {
   if (store_.writable) compactor_.report(packs_.round(), last.copying);
 
   stream_effects out = std::exchange(store_.out, {});
+  CAIRN_CHECK(
+      !out.trim || out.trim->first_kept <= store_.streams->summary().saved.entry.index.next(),
+      "the log would drop entries that no durable checkpoint has");
   const std::uint64_t cleaned = files_.changes().cleaned;
   out.cleaned_changed |= std::exchange(cleaned_seen_, cleaned) != cleaned;
   if (!store_.writable) out.fenced = store_.writable.error().detail;
@@ -116,7 +119,10 @@ upkeep_facts stream_store::take_turn() {
   status outcome;
   upkeep_facts now = facts();
   for (upkeep_job job{}; (job = planner_.next(now)) != upkeep_job::idle; now = facts()) {
+    CAIRN_CHECK(store_.writable.ok(), "a job would run after a failed write");
+    const std::uint64_t cleaned = files_.changes().cleaned;
     const result<pace> step = run(job, now);
+    CAIRN_CHECK(!now.copying || files_.changes().cleaned == cleaned, "a copy has lost its table");
     if (!step) store_.fence_if(outcome = step.error());
     const bool is_paced = step && *step != pace::none;
     planner_.ended(step, is_paced ? store_.space() : disk_space{}, store_.now_ns());

@@ -44,6 +44,7 @@ void catch_up_copy::stop() {
 
 void catch_up_copy::report() {
   CAIRN_CHECK(files_.is_committed(), "the log would be reset before the copy is durable");
+  CAIRN_CHECK(!done_to_ || *done_to_ <= files_.saved().entry.index, "no checkpoint has the copy");
   if (done_to_) store_.out.copied = copy_ended{*std::exchange(done_to_, {}), true};
 }
 
@@ -156,11 +157,13 @@ status catch_up_copy::take(const wire::copy_answer& answer) {
       .copied = copied_, .whole_at = whole_at_, .copied_origin = origin_, .copied_round = round_};
   edit.copied->push_back(*made);
   files_.apply(edit);
+  CAIRN_CHECK(files_.content().whole_at >= answer.applied, "holes would go unnoticed");
   return complete ? finish() : status();
 }
 
 // The copy is committed, so readers may see it at once, although the log is still behind.
 status catch_up_copy::finish() {
+  CAIRN_CHECK(!writer_ && !state_writer_, "a file of the copy is unfinished");
   auto state = files_.disk().read_state({&state_, 1});
   if (!state) return state.error();
   const applied_point at = (*state)->applied();

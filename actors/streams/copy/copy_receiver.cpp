@@ -48,6 +48,7 @@ void copy_receiver::stop() {
 }
 
 void copy_receiver::ask(std::uint64_t from, std::uint64_t at_ns) {
+  CAIRN_CHECK(is_running(), "there is no member to ask");
   request_.id = ++store_.last_request;
   request_.from = from;
   attempts_ = 0;

@@ -48,6 +48,7 @@ status repair_copy::outlook(const storage::run_file& table) const {
 
 status repair_copy::take(const wire::copy_answer& answer) {
   const auto table = table_.lock();
+  CAIRN_CHECK(table != nullptr, "the table was replaced during its repair");
   if (renewal_ && answer.round < renewal_->round) return k_older_round;
   auto runs = take_runs(answer, table.get());
   if (!runs) return runs.error();
@@ -70,6 +71,7 @@ status repair_copy::take(const wire::copy_answer& answer) {
   if (!made) return made.error();
   whole_at_ = std::max(whole_at_, store_.applied().entry.index);
   files_.apply({.removed = {table}, .added = {*made}, .whole_at = whole_at_});
+  CAIRN_CHECK(files_.content().whole_at >= answer.applied, "holes would go unnoticed");
   if (renewal_ && table->begin <= renewal_->next)
     renewal_->next = std::max(renewal_->next, answer.next);
   store_.tell(stream_event::kind::repaired,
@@ -81,6 +83,7 @@ status repair_copy::take(const wire::copy_answer& answer) {
 void repair_copy::failed(const error& why, bool was_silent) {
   constexpr std::uint64_t k_pause_ns = 30'000'000'000;
   const auto table = table_.lock();
+  CAIRN_CHECK(table != nullptr, "the table was replaced during its repair");
   const bool may_pass = was_silent || renewal_ || why.code == k_older_round.code;
   failures_[*table] = may_pass ? failure{errc::unavailable, store_.now_ns() + k_retry_ns}
                                : failure{errc::corruption, store_.now_ns() + k_pause_ns};

@@ -30,6 +30,7 @@ result<storage::run_file_info> write_rest(file_set& files, const storage::run_fi
 }  // namespace
 
 void room_copy::begin(bool for_catch_up) {
+  CAIRN_CHECK(leader_ != raft::k_nobody, "no room is wanted");
   start({std::exchange(leader_, raft::k_nobody)}, {});
   pass_.begun_ns = store_.now_ns();
   for (const auto& table : files_.tables()) {
@@ -77,6 +78,7 @@ status room_copy::take_measured(const wire::copy_answer& answer) {
   pass_.live_bytes += answer.end;
   const auto complete = take_sizes(answer);
   if (!complete || !*complete) return complete ? status() : complete.error();
+  CAIRN_CHECK(!pass_.unmeasured.empty(), "no sizes were asked for");
   const auto table = std::move(pass_.unmeasured.front());
   pass_.unmeasured.pop_front();
   const std::uint64_t live_bytes = std::exchange(pass_.live_bytes, 0);
@@ -100,6 +102,7 @@ status room_copy::take_measured(const wire::copy_answer& answer) {
 // then makes room for the others.
 status room_copy::take(const wire::copy_answer& answer) {
   if (request_.sizes) return take_measured(answer);
+  CAIRN_CHECK(!pass_.stale.empty(), "no runs were asked for");
   const storage::run_file_info info = pass_.stale.front()->info;
   if (!writer_) {
     const std::uint64_t room = store_.space().room_bytes;
@@ -136,6 +139,7 @@ status room_copy::take(const wire::copy_answer& answer) {
 status room_copy::replace_stale(std::uint64_t end) {
   const auto table = std::move(pass_.stale.front());
   pass_.stale.pop_front();
+  CAIRN_CHECK(writer_ && end <= table->info.end, "position {} was not fetched", end);
   const auto made = std::exchange(writer_, {})->finish(end);
   if (!made) return made.error();
   file_edit edit{.removed = {table}, .added = {*made}, .whole_at = whole_at_};

@@ -38,6 +38,7 @@ bool checkpointer::holds_old_runs() const {
 status checkpointer::save(bool complete) {
   if (!store_.writable) return store_.writable;
   if (auto written = write(); !written) return written;
+  CAIRN_CHECK(!unwritten_, "the rows of the last checkpoint would be lost");
   complete |= std::exchange(wants_complete_, false) || scrubber_.states_are_damaged();
   if (complete || store_.applied().entry != files_.saved().entry)
     unwritten_ = store_.streams->take_checkpoint(complete);

@@ -96,6 +96,7 @@ status cleaner::rewrite(const table_layout& now, const rewrite_choice& choice,
   }
   if (!store_.writable) return store_.writable;
   const auto old = std::span(files_.tables()).subspan(choice.first, choice.end - choice.first);
+  CAIRN_CHECK(old.back()->info.number == now.tables[choice.end - 1].number, "a table has changed");
   rewriter to(files_.disk(), files_.new_number(), old.front()->begin, now.compresses(choice));
   std::uint64_t old_bytes = 0;
   for (const auto& table : old) {
@@ -168,6 +169,7 @@ void cleaner::release_log(bool hurries) {
   const bool grew = unused != released_ && (unused.begin.value() > 0 || files_.cleaned_count() > 0);
   release_waits_ = grew && keeps_log(hurries);
   if (!grew || release_waits_) return;
+  CAIRN_CHECK(unused.first_kept >= released_.first_kept, "released entries are needed again");
   released_ = unused;
   std::optional<trim_log>& trim = store_.out.trim;
   trim = {unused.begin, unused.first_kept, trim.value_or(trim_log{}).seal_through};

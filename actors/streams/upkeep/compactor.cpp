@@ -22,6 +22,7 @@ std::uint64_t compactor::due_ns() const {
 }
 
 result<pace> compactor::step() {
+  CAIRN_CHECK(is_behind(), "no round is due");
   if (!search_ || search_->round() <= files_.content().round) {
     search_.emplace(store_.env, *store_.streams, *store_.log, nullptr, files_.content().round,
                     store_.config.history.key_table_bytes);
@@ -94,6 +95,7 @@ void compactor::report(std::uint64_t in_packs, bool copying) {
     own.report.works = failure_.empty();
     own.report.activity = own.report.works ? "is compacting" : "cannot compact: " + failure_;
   }
+  CAIRN_CHECK(own.report.passed <= in_files, "the files have not passed the reported round");
   for (const raft::node_id node : ledger.update(own, store_.now_ns()))
     store_.out.messages.emplace_back(
         node, wire::encode_copy(wire::copy_request{.compaction = own.report}));

@@ -53,6 +53,13 @@ result<pace> eraser::step() {
   const round ended = *std::exchange(round_, {});
   CAIRN_CHECK(ended.at.index > files_.content().erased.index, "a later round has ended before");
   schedule_.end(store_.now_ns());
+  if (made && ended.at.position != record_offset{}) {
+    CAIRN_CHECK(ended.searched && ended.searched_to >= ended.at.position.value(),
+                "a table is left");
+    CAIRN_CHECK(files_.content().round >= ended.compaction, "compacted records are left");
+    CAIRN_CHECK(files_.content().copied.empty(), "copied files may have dead records");
+    CAIRN_CHECK(files_.is_committed() && !files_.has_obsolete(), "replaced files are left");
+  }
   if (made) files_.apply({.erased = ended.at});
   if (!made && ended.clears_log) drops_seen_.reset();
   return pace::none;

@@ -74,6 +74,7 @@ void erasure_ledger::measure_delay(log_index erased, log_index applied, std::uin
       marks_.empty() || (marks_.size() < k_marks_max && applied > marks_.back().index &&
                          now_ns - marks_.back().at_ns >= pause_ns);
   if (is_due && applied > erased) marks_.push_back({applied, now_ns});
+  CAIRN_CHECK(marks_.empty() || marks_.front().index > erased, "erasure has passed a mark");
   const mark oldest = marks_.empty() ? mark{{}, now_ns} : marks_.front();
   status_.lags_at = oldest.index;
   status_.delay_ms = oldest.earlier_ms + (now_ns - oldest.at_ns) / k_ledger_ns_per_ms;

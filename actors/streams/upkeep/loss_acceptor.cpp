@@ -201,6 +201,7 @@ bool loss_acceptor::keep(storage::run r, byte_span found, rewriter* to) {
 }
 
 status loss_acceptor::accept(const shared_bytes& configuration) {
+  CAIRN_CHECK(state_ != nullptr, "the loss was not assessed");
   if (auto made = files_.disk().env().make_directories(files_.disk().directory()); !made)
     return made;
   if (loss_.cut) {  // its positions will be used again

@@ -80,6 +80,8 @@ void pack_follower::show(std::span<const std::shared_ptr<const v1::PackRow>> row
   counts_.next_position = record_offset(rows.empty() ? 0 : rows.back()->end());
   counts_.lacks_target = counts_.packs != 0 && !store_.config.history.target;
   counts_.local_from = record_offset(local_from());
+  CAIRN_CHECK(local_from() == 0 || shown->packs.back()->info.end >= local_from(),
+              "a pack is missing");
   store_.streams->set_history(std::move(shown), local_from());
   store_.out.cleaned_changed = true;
   if (packs_->objects() == nullptr) return;

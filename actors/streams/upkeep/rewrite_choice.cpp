@@ -29,6 +29,8 @@ rewrite_choice table_layout::choose(bool frees_log) const {
   if (!best) best = choose_old();
   CAIRN_CHECK(!best || best.first == in_log || tables[best.first].cleaned,
               "the log cannot drop those tables");
+  for (std::size_t i = best.first; i < best.end; ++i)
+    CAIRN_CHECK(!tables[i].damaged, "the chosen table {} is damaged", i);
   return best;
 }
 

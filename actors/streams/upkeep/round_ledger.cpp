@@ -51,6 +51,7 @@ std::vector<raft::node_id> round_ledger::update(const own_facts& own, std::uint6
                                    : said.empty() ? "has not begun the round"
                                                   : said});
   }
+  CAIRN_CHECK(progress_.passed <= own.report.passed, "a round would finish without this node");
   status_.is_overdue =
       status_.delay_ms > (own.is_pressing ? k_pressing_round_overdue_ms : k_round_overdue_ms);
   return receivers;
