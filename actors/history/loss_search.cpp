@@ -132,7 +132,8 @@ void loss_search::follow(const stream_state& state, const storage::run& r) {
   const live_range live = liveness(state).of(r);
   if (live) now.intact += live.end - live.first;
   const std::uint64_t first = std::max(before.next_offset, floor.offset);
-  if (r.offset <= first || r.bytes_before <= floor.bytes || r.previous < floor.position) return;
+  if (r.offset <= first || r.previous_end_bytes() <= floor.bytes || r.previous < floor.position)
+    return;
 
   // A lost pack hides the runs that point into earlier ones, so each range on the way counts.
   bool is_lost = false;
