@@ -1,7 +1,10 @@
 #include "proto/backup_page.hpp"
 
 #include "proto/command.hpp"
+#include "proto/lost_records.hpp"
 #include "proto/record_codec.hpp"
+
+#include <map>
 
 namespace cairn::proto {
 namespace {
@@ -131,6 +134,43 @@ record_spread spread_of(const saved_run& r) {
     if (spread.count++ == 0) spread.first = spread.end - 1;
   }
   return spread;
+}
+
+void join_pieces(std::vector<saved_run>& runs) {
+  std::map<std::uint64_t, std::size_t> open;               // places in `runs`, by stream
+  std::map<std::size_t, std::vector<shared_bytes>> tails;  // by place
+  for (saved_run& r : std::exchange(runs, {})) {
+    if (const auto found = open.find(r.stream); found != open.end()) {
+      saved_run& whole = runs[found->second];
+      const std::uint64_t end = whole.offset + whole.count;
+      const std::uint64_t more =
+          std::min(std::max(r.offset + r.count, end) - end, whole.rest_count);
+      const bool follows = r.is_gap() ? r.offset <= end
+                                      : r.offset == end && more == r.count &&
+                                            is_lost(r.bytes.text()) == is_lost(whole.bytes.text());
+      if (follows && more > 0) {
+        std::string skip;
+        put_skip(skip, more);
+        tails[found->second].push_back(r.is_gap() ? shared_bytes::from(std::move(skip)) : r.bytes);
+        whole.count += more;
+        whole.rest_count -= more;
+        whole.sparse |= r.sparse;
+        if (!r.is_gap()) continue;
+      }
+    }
+    if (r.rest_count != 0 && !r.is_gap()) open[r.stream] = runs.size();
+    runs.push_back(std::move(r));
+  }
+  for (const auto& [place, parts] : tails) {
+    std::string all(runs[place].bytes.text());
+    std::size_t size = all.size();
+    for (const shared_bytes& part : parts)
+      size += part.size();
+    all.reserve(size);
+    for (const shared_bytes& part : parts)
+      all += part.text();
+    runs[place].bytes = shared_bytes::from(std::move(all));
+  }
 }
 
 std::size_t saved_bytes(const saved_stream& s) {

@@ -31,6 +31,7 @@ struct saved_run {
   unix_ms time_ms = 0;
   shared_bytes bytes;
   bool sparse = false;  ///< its stream may have gaps; only then may `bytes` have skips or be empty
+  std::uint64_t rest_count = 0;  ///< offsets of its append that follow; not encoded
 
   /// A gap has the position and time of the last run that it replaces. That may be after its page.
   [[nodiscard]] bool is_gap() const { return count > 0 && bytes.empty(); }
@@ -105,6 +106,10 @@ struct record_spread {
   std::uint64_t end = 0;
 };
 [[nodiscard]] record_spread spread_of(const saved_run& r);
+
+/// Makes one run of the pieces of each append, with skips for those that are gaps. The gaps stay
+/// too. Lost records join no others. So a backup does not show where a node has cut its runs.
+void join_pieces(std::vector<saved_run>& runs);
 
 /// An upper bound of the encoded size.
 [[nodiscard]] std::size_t saved_bytes(const saved_stream& s);

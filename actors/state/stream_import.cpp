@@ -154,9 +154,9 @@ append_outcome stream_state::import_runs(const proto::backup_page& page, const c
     r.bytes_before = s.total_bytes;
     s.total_bytes = r.end_bytes();
     r.time_ms = static_cast<std::uint64_t>(s.last_append_ms);
-    r.producer_ms = index_times(s, saved.bytes.span(), r.offset, s.last_append_ms);
     if (saved.sparse) compaction_->restored_gaps(s.id, saved.count - proto::spread_of(saved).end);
     if (!saved.is_gap()) subscriptions_->stored(s.name, r.position, r.count, at.out.changed);
+    cut_run(s, saved.bytes.span(), saved.count, at);
     at.out.changed.push_back(std::hash<std::string_view>{}(s.name));
     touch(s);
   }

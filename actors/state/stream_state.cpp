@@ -10,6 +10,7 @@
 #include "actors/state/transaction_rules.hpp"
 #include "proto/first_release_append.hpp"
 #include "proto/record_codec.hpp"
+#include "proto/record_pieces.hpp"
 #include "storage/base/planted_bug.hpp"
 
 #include <fmt/format.h>
@@ -49,6 +50,21 @@ std::optional<append_outcome> refuse_records(const stream_settings& settings,
                                   "key. Over HTTP, send the header Cairn-Key, or \"key\" in a "
                                   "batch of the type application/vnd.cairn.records+json",
                                   part.stream)};
+}
+
+/// Fills in what is known only when no further write can join a run.
+void finish_runs(byte_span payload, std::span<storage::run> runs) {
+  for (storage::run& r : runs)
+    r.checksum = checksum32(payload.subspan(r.at, r.size));
+  for (; runs.size() > 1; runs = runs.first(runs.size() - 1)) {
+    storage::run& piece = runs.back();
+    if (piece.previous_rest == 0) continue;
+    storage::run& before = runs[runs.size() - 2];
+    CAIRN_CHECK(before.stream == piece.stream && before.at + before.size == piece.at,
+                "the piece at position {} does not continue its append", piece.position);
+    before.rest_bytes = piece.previous_rest = piece.size + piece.rest_bytes;
+    before.rest_count = piece.count + piece.rest_count;
+  }
 }
 
 }  // namespace
@@ -184,8 +200,7 @@ status stream_state::apply(const raft::entry& e, applied_entry& out) {
   const record_offset was_dead_below =
       std::exchange(applied_.dead_below, topics_->dead_below(applied_.first_position));
   CAIRN_CHECK(applied_.dead_below >= was_dead_below, "entry {} revives records", e.index.value());
-  for (storage::run& r : out.runs)
-    r.checksum = checksum32(e.payload.span().subspan(r.at, r.size));
+  finish_runs(e.payload.span(), out.runs);
   if (out.runs.empty()) out.void_bytes = e.size_bytes();
   return {};
 }
@@ -335,6 +350,34 @@ storage::run& stream_state::add_run(byte_span bytes, std::uint64_t position, con
                    .size = bytes.size()});
 }
 
+// The pieces have exactly the bytes of the whole run, so a stream's size does not depend on cuts.
+void stream_state::cut_run(stream& s, byte_span records, std::uint64_t count, const context& at) {
+  for (;;) {
+    storage::run& r = at.out.runs.back();
+    auto front =
+        rules_ < proto::k_cluster_version_pieces
+            ? std::nullopt
+            : proto::end_of_piece(records, r.size - records.size(), storage::k_piece_bytes);
+    if (front && front->count >= count) front.reset();  // malformed; its readers report it
+    r.producer_ms = index_times(s, front ? records.first(front->size) : records,
+                                r.end_offset() - count, static_cast<unix_ms>(r.time_ms));
+    if (!front) return;
+    records = records.subspan(front->size);
+    count -= front->count;
+    r.size -= records.size();
+    r.count -= count;
+    storage::run rest = r;
+    rest.offset = r.end_offset();
+    rest.count = count;
+    rest.position = r.end_position();
+    rest.previous = std::exchange(s.last_position, rest.position);
+    rest.bytes_before = r.end_bytes();
+    rest.at += r.size;
+    rest.size = rest.previous_rest = records.size();
+    at.out.runs.push_back(rest);
+  }
+}
+
 void stream_state::store(stream& s, const proto::command& part, std::uint64_t position,
                          const context& at) {
   storage::run* last = at.out.runs.empty() ? nullptr : &at.out.runs.back();
@@ -365,10 +408,10 @@ void stream_state::store(stream& s, const proto::command& part, std::uint64_t po
     at.out.changed.push_back(std::hash<std::string_view>{}(s.name));
   }
   subscriptions_->stored(s.name, position, part.body().count, at.out.changed);
-  last->producer_ms = index_times(s, part.body().records, s.next_offset, at.entry.timestamp_ms);
   if (s.limited) watch_size(s, last->end_bytes());
   s.next_offset += part.body().count;
   s.total_bytes = last->bytes_before + last->size;
+  cut_run(s, part.body().records, part.body().count, at);
   s.last_append_ms = at.entry.timestamp_ms;
   if (s.limited) at.out.may_expire = true;
   if (s.settings().compact != 0) compaction_->stored(s.id, part.body().records.size());

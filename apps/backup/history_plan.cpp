@@ -79,6 +79,15 @@ public:
 
   status read(const page_handler& take) {
     constexpr std::size_t k_runs_at_once = 1024;  // each may need a block of its own
+    proto::backup_page held;  // the front of an append that goes on in the next page or pack
+    const page_handler join = [&](proto::backup_page& page) {
+      page.runs.insert(page.runs.begin(), held.runs.begin(), held.runs.end());
+      proto::join_pieces(page.runs);
+      const auto open = page.runs.end() - (page.runs.back().rest_count != 0 ? 1 : 0);
+      held.runs.assign(open, page.runs.end());
+      page.runs.erase(open, page.runs.end());
+      return take(page);
+    };
     for (const v1::PackRow& row : packs_) {
       if (auto loaded = load(row, 0); !loaded) return loaded;
       std::erase_if(runs_, [this](const run& r) { return !is_wanted(r); });
@@ -87,12 +96,12 @@ public:
         for (std::uint64_t size = 0;
              count < std::min(rest.size(), k_runs_at_once) && size < proto::k_page_bytes; ++count)
           size += rest[count].size;
-        const auto passed = pass(rest.first(count), take);
+        const auto passed = pass(rest.first(count), join);
         if (!passed) return passed.error();
         rest = rest.subspan(*passed);
       }
     }
-    return {};
+    return take(held);
   }
 
 private:
@@ -193,7 +202,7 @@ private:
       // A copy, or a small run would keep its whole block in memory.
       page.runs.push_back({r.stream, r.offset + r.cut, r.count - r.cut, r.position + r.cut, time_ms,
                            shared_bytes::copy_of(bytes[i].span()),
-                           r.removed_bytes != 0 || sparse_.contains(r.stream)});
+                           r.removed_bytes != 0 || sparse_.contains(r.stream), r.rest_count});
     }
     if (auto taken = take(page); !taken) return taken.error();
     return bytes.size();

@@ -156,7 +156,7 @@ private:
     return {};
   }
 
-  /// A run of the backup becomes exactly one run of the cluster. Gaps may merge.
+  /// A run of the backup comes back from the cluster as exactly one run. Gaps may merge.
   void add_to_digest(std::uint64_t& digest, const proto::saved_run& r) const {
     if (r.is_gap()) return;
     const auto time_ms = static_cast<std::uint64_t>(options_.clamp_times ? 0 : r.time_ms);

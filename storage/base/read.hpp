@@ -53,10 +53,10 @@ struct record_frame {
   unix_ms timestamp_ms = 0;        ///< of all of its records
   term_id term;
   log_index index;
-  shared_bytes payload;      ///< cairn.v1.RecordBatch, checksum verified
-  record_offset position{};  ///< of the first record
-  std::string stream{};      ///< only with log_query and last_query
-  bool continues = false;    ///< its append goes on after it
+  shared_bytes payload;          ///< cairn.v1.RecordBatch, checksum verified
+  record_offset position{};      ///< of the first record
+  std::string stream{};          ///< only with log_query and last_query
+  std::uint32_t rest_count = 0;  ///< offsets of the same append that follow
 };
 
 /// A page of a stream, or of the log. Invariants: an offset of a stream in [start, searched_to)

@@ -11,20 +11,20 @@ constexpr std::array k_run_fields{&run::stream,   &run::offset,       &run::coun
                                   &run::index,    &run::at,           &run::size,    &run::cut};
 
 // A plain list has these only after a mark. Each is a zero in too many bytes, which no number is.
-constexpr std::array k_wide_fields{&run::removed_bytes, &run::gap_span, &run::producer_ms,
-                                   &run::rest_bytes, &run::previous_rest};
+constexpr std::array k_wide_fields{&run::removed_bytes, &run::gap_span,   &run::producer_ms,
+                                   &run::rest_bytes,    &run::rest_count, &run::previous_rest};
 struct list_width {
   std::string_view mark;
   std::size_t wide_fields = 0;  // the first ones
 };
 constexpr list_width k_with_gaps{{"\x80\x00", 2}, 3};
-constexpr list_width k_with_pieces{{"\x80\x80\x00", 3}, 5};
+constexpr list_width k_with_pieces{{"\x80\x80\x00", 3}, k_wide_fields.size()};
 
 // The narrowest, so that older programs read what they could have written.
 list_width width_for(std::span<const run> runs) {
   list_width width;
   for (const run& r : runs) {
-    if ((r.rest_bytes | r.previous_rest) != 0) return k_with_pieces;
+    if ((r.rest_bytes | r.rest_count | r.previous_rest) != 0) return k_with_pieces;
     if ((r.removed_bytes | r.gap_span | r.producer_ms) != 0) width = k_with_gaps;
   }
   return width;
@@ -41,13 +41,13 @@ constexpr std::array k_compact_fields{&run::stream,      &run::size,          &r
                                       &run::index,       &run::position,      &run::at,
                                       &run::count,       &run::term,          &run::cut,
                                       &run::producer_ms, &run::removed_bytes, &run::gap_span,
-                                      &run::rest_bytes,  &run::previous_rest};
+                                      &run::rest_bytes,  &run::rest_count,    &run::previous_rest};
 
 run predict(const run& before, std::uint64_t stream) {
   run r = before;
   r.position = before.end_position();
   r.at += before.size;
-  r.cut = r.removed_bytes = r.gap_span = r.rest_bytes = r.previous_rest = 0;
+  r.cut = r.removed_bytes = r.gap_span = r.rest_bytes = r.rest_count = r.previous_rest = 0;
   r.checksum = 0;
   if (stream != before.stream) return r;
   r.offset += before.count;

@@ -22,7 +22,7 @@ inline constexpr std::uint64_t k_piece_bytes = 32 * 1024;
 ///
 /// A *gap row* stands for consecutive runs of a stream whose records are all removed. It has the
 /// `offset`, `previous`, `previous_rest` and `bytes_before` of the first, and the position, times,
-/// term, index and `rest_bytes` of the last. Its `size` and `cut` are 0. Members merge differently,
+/// term, index and rest of the last. Its `size` and `cut` are 0. Members merge differently,
 /// so it may overlap other rows.
 struct run {
   std::uint64_t stream = 0;    ///< its id
@@ -45,6 +45,7 @@ struct run {
   std::uint64_t producer_ms = 0;    ///< the stream's highest producer time so far; 0: not kept
   // These need proto::k_cluster_version_pieces.
   std::uint64_t rest_bytes = 0;     ///< of the pieces that follow; 0: the append ends here
+  std::uint64_t rest_count = 0;     ///< of their offsets
   std::uint64_t previous_rest = 0;  ///< see previous_end_bytes(); 0: the append starts here
 
   [[nodiscard]] bool is_gap() const { return gap_span != 0; }

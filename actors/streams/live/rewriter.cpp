@@ -65,6 +65,7 @@ bool rewriter::joins_gap(const storage::run& r) {
   gap.offset = front.offset;
   gap.count = r.end_offset() - front.offset;
   gap.previous = front.previous;
+  gap.previous_rest = front.previous_rest;
   gap.bytes_before = front.bytes_before;
   gap.removed_bytes = r.end_bytes() - front.bytes_before;
   gap.gap_span = r.position - front.first_position() + 1;

@@ -24,6 +24,7 @@ bool end_with_stream(const stream_state& state, storage::run& gap) {
   gap.position = s->last_position;
   gap.count = s->next_offset - gap.offset;
   gap.removed_bytes = s->total_bytes - gap.bytes_before;
+  gap.rest_bytes = gap.rest_count = 0;
   gap.time_ms = static_cast<std::uint64_t>(s->last_append_ms);
   return true;
 }

@@ -93,7 +93,8 @@ public:
                          r.position + r.cut,
                          static_cast<unix_ms>(r.time_ms),
                          {},
-                         lacks_records || state.compaction().may_have_gaps(r.stream)});
+                         lacks_records || state.compaction().may_have_gaps(r.stream),
+                         r.rest_count});
     if (is_gap) return 0;
     stored_.push_back(r);
     places_.push_back({page.runs.size() - 1, purged, !is_event && state.find(r.stream) == nullptr});
@@ -194,8 +195,30 @@ private:
     return {};
   }
 
-  // Includes dead runs that are still on disk, because a restore to an earlier time needs them.
+  // A page has whole appends, even if their pieces lie in several tables.
   status save(const saved_runs_query& query, proto::backup_page& page) {
+    if (auto saved = save_runs(query, page); !saved) return saved;
+    std::uint64_t end = 0;
+    for (const proto::saved_run& r : page.runs) {
+      if (!r.is_gap()) end = std::min(query.to, r.position + r.count + r.rest_count);
+    }
+    while (page.end < end) {
+      proto::backup_page more;
+      bytes_ = 0;
+      if (auto saved = save_runs({query.prefix, page.end, end, query.bucket}, more); !saved)
+        return saved;
+      if (more.end <= page.end) break;
+      page.end = more.end;
+      page.cleaned_to = std::max(page.cleaned_to, more.cleaned_to);
+      std::ranges::move(more.runs, std::back_inserter(page.runs));
+      std::ranges::copy(more.marks, std::back_inserter(page.marks));
+    }
+    proto::join_pieces(page.runs);
+    return {};
+  }
+
+  // Includes dead runs that are still on disk, because a restore to an earlier time needs them.
+  status save_runs(const saved_runs_query& query, proto::backup_page& page) {
     const auto [applied, held, round, is_stale] =
         streams_.with_state([this](const stream_state& state, const auto& now) {
           return std::tuple(state.applied(), now, state.compaction().finished_round(),
@@ -221,7 +244,7 @@ private:
     if (is_overtaken(tables.cleaned(table).get(), from, round)) {
       page = {};
       bytes_ = 0;
-      return save(query, page);
+      return save_runs(query, page);
     }
     if (first > page.begin) page.cleaned_to = std::min(first, page.end);
     if (tables.cleaned(table)) page.cleaned_to = page.end;

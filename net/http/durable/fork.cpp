@@ -53,7 +53,7 @@ std::optional<failure> fork_copy::take(const stream_reply& reply) {
   pages_.emplace(x_,
                  read_request{records_query{
                      .stream = fields_.source, .stream_id = source.stream_id, .durable = true}});
-  // The copy is one batch, and each read of it skips the records before its offset.
+  // The copy is one batch.
   if (end - first_.value() > k_batch_records_max) {
     return failure{errc::too_large,
                    fmt::format("a fork copies at most {} records; fork at an earlier offset",
@@ -64,8 +64,7 @@ std::optional<failure> fork_copy::take(const stream_reply& reply) {
 
 std::optional<failure> fork_copy::take(const records_reply& reply) {
   for (const record_frame& frame : reply.frames) {
-    // A sub-offset stays within one append, and therefore within one frame.
-    if (complete() || next_.value() > point_.offset) break;
+    if (complete() || is_past_append_) break;
     // It has no gaps: a stream with a content type takes neither compaction nor transactions.
     proto::record_walk walk(frame, next_);
     const record_offset before = next_;
@@ -73,8 +72,9 @@ std::optional<failure> fork_copy::take(const records_reply& reply) {
       copy(walk.offset(), record);
     if (next_ == before || !walk.ok())
       return failure{errc::corruption, fmt::format("record {} is malformed", next_.value())};
+    is_past_append_ = next_.value() > point_.offset && frame.rest_count == 0;
   }
-  if (!complete() && (reply.frames.empty() || next_.value() > point_.offset)) {
+  if (!complete() && (reply.frames.empty() || is_past_append_)) {
     return failure{errc::invalid_argument,
                    fmt::format("Stream-Fork-Sub-Offset {} is beyond the end of the append",
                                point_.sub_offset)};

@@ -37,6 +37,7 @@ private:
   std::optional<follower> pages_;  // once the source is known
   record_offset next_;
   std::uint64_t sub_left_;
+  bool is_past_append_ = false;  // that of the fork offset, which a sub-offset cannot leave
   client_limit::claim memory_;
 };
 
