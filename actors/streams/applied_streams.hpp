@@ -27,6 +27,17 @@ struct pack_list;
 
 using run_files = std::vector<std::shared_ptr<storage::run_file>>;
 
+/// The first run of a stream that `from` keeps. It is also the first for each higher floor that
+/// keeps it, until a file is rewritten.
+struct first_run {
+  /// By the stream's id and `from.offset`, so that each cursor has an entry.
+  using cache = lru_cache<std::pair<std::uint64_t, std::uint64_t>, first_run>;
+  static constexpr std::uint64_t k_cached_max = 4096;
+
+  storage::run_floor from{};
+  storage::run row{};
+};
+
 /// This node's run tables, by position and without gaps. Readers go through a table_view.
 struct run_tables {
   run_files files;
@@ -35,6 +46,9 @@ struct run_tables {
   /// The tables may lack live runs below this position. `history` has them.
   std::uint64_t local_from = 0;
   std::shared_ptr<const pack_list> history{};  ///< null before a stream_store has loaded
+  /// Starts empty whenever the files or packs change.
+  std::shared_ptr<first_run::cache> first_runs =
+      std::make_shared<first_run::cache>(first_run::k_cached_max);
 
   [[nodiscard]] std::size_t size() const { return files.size() + recent.size(); }
   [[nodiscard]] const storage::run_table& operator[](std::size_t i) const;

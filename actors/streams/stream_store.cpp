@@ -192,11 +192,7 @@ void stream_store::release() {
   catch_up_.report();
   files_.remove_obsolete();
   cleaner_.release_log(eraser_.needs_log_now());
-  std::uint64_t memory_bytes = 0;
-  for (const auto& table : std::views::reverse(files_.tables())) {
-    memory_bytes += table->memory_bytes();
-    if (memory_bytes > store_.config.history.table_memory_bytes) table->unload();
-  }
+  files_.limit_memory(store_.config.history.table_memory_bytes);
 }
 
 std::uint64_t stream_store::due_ns(const upkeep_facts& now) {

@@ -12,6 +12,7 @@ constexpr std::uint64_t k_node_files = 128;
 constexpr std::uint64_t k_files_per_segment = 2;
 /// Sealed segments get 1/16 of all descriptors, and so do health probes.
 constexpr std::uint64_t k_small_share = 16;
+constexpr std::uint64_t k_tables_share = 64;
 /// A socket, and while it connects a second one, or what a name lookup needs.
 constexpr std::uint64_t k_files_per_webhook = 4;
 /// For up to 82 connections to the bucket, and the cache.
@@ -32,11 +33,13 @@ status fit_to_open_files(node_config& config, std::uint64_t open_files_max) {
   const std::uint64_t share = open_files_max / k_small_share;
   auto& segments = config.log.open_segments_max;
   segments = static_cast<std::uint32_t>(std::min<std::uint64_t>(segments, share));
+  auto& tables = config.history.open_tables_max;
+  tables = std::min(tables, open_files_max / k_tables_share);
   auto& http = config.http_limits;
   http.overflow_connections = std::min<std::uint64_t>(http.overflow_connections, share);
   auto& webhooks = config.webhooks.connections_max;
   webhooks = std::min<std::uint64_t>(webhooks, (open_files_max - k_node_files) / k_small_share);
-  const std::uint64_t kept = k_node_files + k_files_per_segment * segments +
+  const std::uint64_t kept = k_node_files + tables + k_files_per_segment * segments +
                              http.overflow_connections + (has_history ? k_history_files : 0) +
                              (config.webhooks.allow.empty() ? 0 : k_files_per_webhook * webhooks);
   http.max_connections = std::min<std::uint64_t>(http.max_connections, open_files_max - kept);

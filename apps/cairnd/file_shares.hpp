@@ -12,8 +12,8 @@ namespace cairn::apps {
 /// A node does not start with fewer.
 inline constexpr std::uint64_t k_open_files_min = 192;
 
-/// Reduces the limits for open segments, webhooks and clients in `config` to fit `open_files_max`
-/// descriptors. unavailable: fewer than k_open_files_min.
+/// Reduces the limits for open segments, tables, webhooks and clients in `config` to fit
+/// `open_files_max` descriptors. unavailable: fewer than k_open_files_min.
 [[nodiscard]] status fit_to_open_files(node_config& config, std::uint64_t open_files_max);
 
 }  // namespace cairn::apps

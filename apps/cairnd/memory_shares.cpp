@@ -134,6 +134,7 @@ void fit_to_memory(node_config& config, const memory_limit& limit) {
   fit(config.limits.group_bytes_max, 32 * k_mib_bytes);
   fit(config.limits.disk_turns, 2);
   fit(config.history.table_memory_bytes, 16 * k_mib_bytes);
+  fit(config.history.table_block_bytes, 4 * k_mib_bytes);
   fit(config.history.key_table_bytes, 16 * k_mib_bytes);
   fit(config.webhooks.body_bytes_max, 64 * k_mib_bytes);
   log_budgets(config, limit);

@@ -57,6 +57,8 @@ actors::log_store_config world::store_config(std::uint64_t index) const {
                     strays ? bucket_->elsewhere() : bucket_, flags.history_after_ms,
                     swarm_.cache_bytes};
   config.history.key_table_bytes = swarm_.key_table_bytes;
+  config.history.table_block_bytes = index * 32 * k_kib_bytes;  // none, or a few blocks
+  config.history.open_tables_max = 2 * index;
   return config;
 }
 

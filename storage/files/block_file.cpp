@@ -53,23 +53,26 @@ status block_writer::finish() {
 }
 
 error block_reader::damage(std::uint64_t at) const {
+  if (kept_ != nullptr) kept_->erase(path_, path_);
   return {errc::corruption, fmt::format("{}: damaged at byte {}", path_, at)};
 }
 
 result<shared_bytes> block_reader::bytes(std::uint64_t at, std::uint64_t size) {
   if (source_ != nullptr) return source_->read(at, size);
+  if (!file_ && kept_ != nullptr) file_ = kept_->find(path_);
   if (!file_) {
     auto opened = env_.open(path_, open_mode::read);
     if (!opened)
       return error{opened.code() == errc::disk_full ? errc::overloaded : errc::corruption,
                    opened.error().detail};
     file_ = std::move(*opened);
+    if (kept_ != nullptr) kept_->put(path_, file_);
   }
   auto owner = std::make_shared_for_overwrite<std::byte[]>(size);
   const mutable_byte_span buffer(owner.get(), size);
   const auto count = cached_only_ ? file_->pread_cached(buffer, at) : file_->pread(buffer, at);
   if (count.code() == errc::would_block) return count.error();
-  if (!count) return error{errc::corruption, count.error().detail};
+  if (!count) return error{damage(at).code, count.error().detail};
   if (*count != size) return damage(at + *count);
   return shared_bytes(std::move(owner), buffer);
 }

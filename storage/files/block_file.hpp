@@ -2,6 +2,7 @@
 // bytes.
 #pragma once
 
+#include "storage/base/lru_cache.hpp"
 #include "storage/files/env.hpp"
 
 #include <memory>
@@ -51,17 +52,26 @@ public:
   [[nodiscard]] virtual result<shared_bytes> read(std::uint64_t at, std::uint64_t size) = 0;
 };
 
+/// Files that stay open between reads, by path. Whoever removes one must erase it here.
+using kept_files = lru_cache<std::string, std::shared_ptr<file>>;
+
 /// Opens the file at the first read. Errors: corruption if it is missing, unreadable or damaged;
 /// overloaded without a free descriptor; would_block only with `cached_only`.
 class block_reader {
 public:
-  /// With a `source`, which must outlive this, `path` is only for messages.
-  block_reader(env& env, std::string path, bool cached_only = false, byte_source* source = nullptr)
-      : env_(env), path_(std::move(path)), cached_only_(cached_only), source_(source) {}
+  /// With a `source`, `path` is only for messages. It and `kept` must outlive this.
+  block_reader(env& env, std::string path, bool cached_only = false, byte_source* source = nullptr,
+               kept_files* kept = nullptr)
+      : env_(env),
+        path_(std::move(path)),
+        cached_only_(cached_only),
+        source_(source),
+        kept_(kept) {}
 
   [[nodiscard]] result<shared_bytes> bytes(std::uint64_t at, std::uint64_t size);
   /// Reads the block that starts at `at`. It must end at or before `end`.
   [[nodiscard]] result<shared_bytes> block(std::uint64_t at, std::uint64_t end);
+  /// Also takes the file out of `kept`, because a repair may replace it.
   [[nodiscard]] error damage(std::uint64_t at) const;
 
 private:
@@ -69,7 +79,8 @@ private:
   const std::string path_;
   const bool cached_only_;
   byte_source* const source_;
-  std::unique_ptr<file> file_;
+  kept_files* const kept_;
+  std::shared_ptr<file> file_;
 };
 
 }  // namespace cairn::storage

@@ -5,6 +5,7 @@
 #include "storage/runs/run_table.hpp"
 
 #include <numeric>
+#include <optional>
 
 namespace cairn::storage {
 namespace {
@@ -14,6 +15,10 @@ constexpr std::size_t k_block_runs = 64;
 constexpr std::uint64_t k_plain_row_bytes = 40;
 /// A thread that serves other clients too decompresses at most this many blocks for one read.
 constexpr std::uint64_t k_quick_blocks_max = 8;
+/// A search adds only its first blocks to the cache, so that a replay displaces little.
+constexpr std::size_t k_cached_blocks_max = 3;
+/// With the cache's own entry.
+constexpr std::uint64_t k_cached_block_bytes = k_block_runs * sizeof(run) + 256;
 
 using run_order = std::vector<std::pair<std::uint64_t, const run*>>;  // with their stream
 
@@ -105,8 +110,11 @@ status write_run_file(block_writer& to, std::span<const run> runs, run_file_info
   return to.finish();
 }
 
-run_file::run_file(env& env, const std::string& directory, const run_file_info& facts)
-    : run_file(env, join_path(directory, facts.name()), facts, nullptr, {}) {}
+run_file::run_file(env& env, const std::string& directory, const run_file_info& facts,
+                   std::shared_ptr<table_cache> cache)
+    : run_file(env, join_path(directory, facts.name()), facts, nullptr, {}) {
+  cache_ = std::move(cache);
+}
 
 run_file::run_file(env& env, std::string name, const run_file_info& facts,
                    std::shared_ptr<byte_source> from, byte_shift shifted)
@@ -117,6 +125,17 @@ run_file::run_file(env& env, std::string name, const run_file_info& facts,
       shift(shifted),
       live_bytes(facts.run_bytes),
       env_(env) {}
+
+void run_file::unload() const {
+  directory_.set({});
+  leave_cache();
+}
+
+void run_file::leave_cache() const {
+  if (!cache_) return;
+  cache_->files.erase(path, path);
+  cache_->blocks.erase({info.number, 0}, {info.number, UINT64_MAX});
+}
 
 bool run_file::decode(std::string_view bytes, std::vector<run>& to) const {
   if (!decode_runs(bytes, to, info.coding())) return false;
@@ -148,8 +167,10 @@ result<std::shared_ptr<const run_file::block_list>> run_file::blocks(bool cached
 
 // The wanted runs are consecutive: those for which neither `before` nor `after` is true.
 template <class Before, class After>
-status run_file::search(bool by_stream, Before before, After after, std::size_t count_max,
-                        bool cached_only, std::vector<run>& to, bool with_gaps) const {
+status run_file::search(table_cache* cache, bool by_stream, Before before, After after,
+                        std::size_t count_max, bool cached_only, std::vector<run>& to,
+                        bool with_gaps) const {
+  if (cache != nullptr) used_ns_.store(env_.monotonic_ns(), std::memory_order_relaxed);
   const auto list = blocks(cached_only);
   if (!list) return list.error();
   const std::size_t half = (*list)->firsts.size() / 2;
@@ -160,18 +181,28 @@ status run_file::search(bool by_stream, Before before, After after, std::size_t 
     if (!after(firsts[0])) to.push_back(firsts[0]);
     return {};
   }
-  block_reader file(env_, path, cached_only, source.get());
-  std::vector<run> block;
-  block.reserve(k_block_runs);
-  for (i -= i > 0 ? 1 : 0; i < half && !after(firsts[i]); ++i) {
-    const auto bytes = file.block(starts[i], starts[i + 1]);
-    if (!bytes) return bytes.error();
-    block.clear();
-    if (!decode(bytes->text(), block) || block.empty() || block[0] != firsts[i])
-      return file.damage(starts[i]);
-    for (const run& r : block) {
-      if (before(r) || after(r) || (!with_gaps && r.is_gap())) continue;
-      to.push_back(r);
+  std::optional<block_reader> file;
+  i -= i > 0 ? 1 : 0;
+  for (const std::size_t cached_end = i + k_cached_blocks_max; i < half && !after(firsts[i]); ++i) {
+    const std::pair key(info.number, starts[i]);
+    table_cache::block block = cache != nullptr ? cache->blocks.find(key) : nullptr;
+    if (!block) {
+      if (!file)
+        file.emplace(env_, path, cached_only, source.get(),
+                     cache != nullptr ? &cache->files : nullptr);
+      const auto bytes = file->block(starts[i], starts[i + 1]);
+      if (!bytes) return bytes.error();
+      auto rows = std::make_shared<std::vector<run>>();
+      rows->reserve(k_block_runs);
+      if (!decode(bytes->text(), *rows) || rows->empty() || rows->front() != firsts[i])
+        return file->damage(starts[i]);
+      block = std::move(rows);
+      if (cache != nullptr && i < cached_end) cache->blocks.put(key, block, k_cached_block_bytes);
+    }
+    for (auto r = std::ranges::partition_point(*block, before); r != block->end() && !after(*r);
+         ++r) {
+      if (before(*r) || (!with_gaps && r->is_gap())) continue;
+      to.push_back(*r);
       if (--count_max == 0) return {};
     }
   }
@@ -184,7 +215,7 @@ status run_file::find(std::uint64_t stream, const run_floor& from, std::size_t c
     return r.stream == stream ? !from.keeps(r) : r.stream < stream;
   };
   const auto after = [&](const run& r) { return r.stream > stream; };
-  return search(true, before, after, count_max, cached_only, to);
+  return search(cache_.get(), true, before, after, count_max, cached_only, to);
 }
 
 status run_file::scan(std::uint64_t position, std::uint64_t time_ms, std::size_t count_max,
@@ -207,19 +238,19 @@ status run_file::scan(std::uint64_t position, std::uint64_t time_ms, std::size_t
     return r.end_position() <= position || r.time_ms < time_ms;
   };
   const auto never = [](const run&) { return false; };
-  return search(false, before, never, count_max, cached_only, to, false);
+  return search(cache_.get(), false, before, never, count_max, cached_only, to, false);
 }
 
 status run_file::scan_rows(std::uint64_t position, std::size_t count_max,
                            std::vector<run>& to) const {
   const auto before = [&](const run& r) { return r.end_position() <= position; };
   const auto never = [](const run&) { return false; };
-  return search(false, before, never, count_max, false, to);
+  return search(nullptr, false, before, never, count_max, false, to);
 }
 
 status run_file::read(std::span<const run> runs, bool cached_only,
                       std::vector<shared_bytes>& to) const {
-  block_reader file(env_, path, cached_only, source.get());
+  block_reader file(env_, path, cached_only, source.get(), cache_ ? &cache_->files : nullptr);
   if (info.compressed()) {
     if (cached_only && compressed_blocks_of(runs) > k_quick_blocks_max)
       return error{errc::would_block, "decompressing may be slow"};
@@ -259,7 +290,7 @@ status run_file::verify() const {
   std::vector<run> runs;
   for (const bool by_stream : {true, false}) {
     runs.clear();
-    if (auto s = search(by_stream, never, never, SIZE_MAX, false, runs); !s) return s;
+    if (auto s = search(nullptr, by_stream, never, never, SIZE_MAX, false, runs); !s) return s;
   }
   for (std::span<const run> rest = runs; info.cleaned && !rest.empty();) {
     std::size_t count = 0;

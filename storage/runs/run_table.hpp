@@ -127,13 +127,29 @@ struct byte_shift {
   std::uint64_t bytes = 0;
 };
 
-/// Keeps no descriptor open. The first run of each block stays in memory after the first use.
+/// What the run files of one directory share. Thread-safe.
+struct table_cache {
+  using block = std::shared_ptr<const std::vector<run>>;
+
+  table_cache(std::uint64_t files_max, std::uint64_t bytes_max)
+      : files(files_max), blocks(bytes_max) {}
+
+  kept_files files;
+  /// Verified and decoded, by the file's number and the block's first byte.
+  lru_cache<std::pair<std::uint64_t, std::uint64_t>, block> blocks;
+};
+
+/// The first run of each block stays in memory after the first use. Only find() and scan() use
+/// cached blocks, so background work neither displaces them nor overlooks damage.
 class run_file final : public run_table {
 public:
-  run_file(env& env, const std::string& directory, const run_file_info& facts);
+  /// Without a `cache`, each call opens the file and reads it.
+  run_file(env& env, const std::string& directory, const run_file_info& facts,
+           std::shared_ptr<table_cache> cache = nullptr);
   /// A file that is not on the disk. Its functions also return the errors of `from`.
   run_file(env& env, std::string name, const run_file_info& facts,
            std::shared_ptr<byte_source> from, byte_shift shifted);
+  ~run_file() override { leave_cache(); }
 
   status find(std::uint64_t stream, const run_floor& from, std::size_t count_max, bool cached_only,
               std::vector<run>& to) const override;
@@ -149,8 +165,10 @@ public:
   [[nodiscard]] status verify() const;
 
   [[nodiscard]] std::uint64_t memory_bytes() const;
-  /// Frees the cached first runs until the next use.
-  void unload() const { directory_.set({}); }
+  /// env::monotonic_ns() at the last search through the cache; 0: there was none.
+  [[nodiscard]] std::uint64_t used_ns() const { return used_ns_; }
+  /// Closes the file, and frees its first runs and its blocks, until the next use.
+  void unload() const;
   /// An estimate of what cleaning would free, from live_bytes.
   [[nodiscard]] std::uint64_t dead_bytes() const;
 
@@ -169,12 +187,17 @@ private:
 
   [[nodiscard]] bool decode(std::string_view bytes, std::vector<run>& to) const;
   [[nodiscard]] result<std::shared_ptr<const block_list>> blocks(bool cached_only) const;
+  void leave_cache() const;
+  /// `cache` may be null.
   template <class Before, class After>
-  [[nodiscard]] status search(bool by_stream, Before before, After after, std::size_t count_max,
-                              bool cached_only, std::vector<run>& to, bool with_gaps = true) const;
+  [[nodiscard]] status search(table_cache* cache, bool by_stream, Before before, After after,
+                              std::size_t count_max, bool cached_only, std::vector<run>& to,
+                              bool with_gaps = true) const;
 
   env& env_;
   mutable latest<block_list> directory_;
+  std::shared_ptr<table_cache> cache_;  // may be null
+  mutable std::atomic<std::uint64_t> used_ns_ = 0;
 };
 
 }  // namespace cairn::storage

@@ -120,6 +120,7 @@ status rewrite_table(env& env, const run_file& table, std::span<const run> runs)
   if (written) written = (*to)->pwrite({&piece, 1}, start);
   if (written) written = (*to)->sync_data();
   if (written) written = env.sync_directory(parent_path(table.path));
+  table.unload();  // it may have a removed file open
   return written;
 }
 

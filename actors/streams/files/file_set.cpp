@@ -74,8 +74,10 @@ void file_set::apply(const file_edit& edit) {
     discard(before.states[i]);
   for (auto file = std::ranges::mismatch(before.copied, manifest_.copied).in1;
        file != before.copied.end(); ++file) {
-    if (std::ranges::count(edit.added, *file) + std::ranges::count(manifest_.copied, *file) == 0)
-      static_cast<void>(disk_.env().remove((*file)->path));
+    if (std::ranges::count(edit.added, *file) + std::ranges::count(manifest_.copied, *file) != 0)
+      continue;
+    (*file)->unload();  // an open file would keep its space
+    static_cast<void>(disk_.env().remove((*file)->path));
   }
   if (readers_ != nullptr) readers_->set_files_round(manifest_.round);
   if (!edit.saved && edit.removed.empty() && edit.added.empty()) return;
@@ -107,6 +109,22 @@ void file_set::remove_obsolete() {
   std::erase_if(old_tables_, [this](const auto& old) {
     return old.use_count() == 1 && disk_.remove(old->path).ok();
   });
+}
+
+void file_set::limit_memory(std::uint64_t bytes_max) const {
+  std::vector<std::tuple<std::uint64_t, std::size_t, std::uint64_t>> loaded;
+  std::uint64_t total_bytes = 0;
+  for (std::size_t i = 0; i < tables().size(); ++i) {
+    const std::uint64_t bytes = tables()[i]->memory_bytes();
+    if (bytes != 0) loaded.emplace_back(tables()[i]->used_ns(), i, bytes);
+    total_bytes += bytes;
+  }
+  if (total_bytes > bytes_max) std::ranges::sort(loaded);
+  for (const auto& [used_ns, i, bytes] : loaded) {
+    if (total_bytes <= bytes_max) break;
+    tables()[i]->unload();
+    total_bytes -= bytes;
+  }
 }
 
 std::size_t file_set::index_of(std::uint64_t position) const {

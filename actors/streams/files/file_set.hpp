@@ -52,8 +52,9 @@ public:
   };
 
   /// Empty. `readers` see each change, and must outlive this; null on a stopped node.
-  file_set(storage::env& env, const std::string& log_directory, applied_streams* readers = nullptr)
-      : disk_(env, log_directory), readers_(readers) {}
+  file_set(storage::env& env, const std::string& log_directory, applied_streams* readers = nullptr,
+           std::shared_ptr<storage::table_cache> cache = nullptr)
+      : disk_(env, log_directory, std::move(cache)), readers_(readers) {}
 
   /// Changes nothing. Errors of stream_files; corruption also if an invariant does not hold.
   [[nodiscard]] result<stored_checkpoint> read() const;
@@ -74,6 +75,8 @@ public:
   /// Removes the replaced files that nobody reads. One that stays is tried again next time.
   /// @pre is_committed()
   void remove_obsolete();
+  /// Unloads the tables that readers have used least recently, until the others fit.
+  void limit_memory(std::uint64_t bytes_max) const;
 
   [[nodiscard]] const stream_files& disk() const { return disk_; }
   [[nodiscard]] const manifest& content() const { return manifest_; }

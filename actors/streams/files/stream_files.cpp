@@ -66,15 +66,18 @@ std::string state_file_info::name() const {
   return fmt::format("{:010}.state", number);
 }
 
-stream_files::stream_files(storage::env& env, const std::string& log_directory)
-    : env_(env), directory_(storage::join_path(log_directory, "streams")) {}
+stream_files::stream_files(storage::env& env, const std::string& log_directory,
+                           std::shared_ptr<storage::table_cache> cache)
+    : env_(env),
+      directory_(storage::join_path(log_directory, "streams")),
+      cache_(std::move(cache)) {}
 
 std::string stream_files::path(const std::string& name) const {
   return storage::join_path(directory_, name);
 }
 
 std::shared_ptr<storage::run_file> stream_files::open(const storage::run_file_info& info) const {
-  return std::make_shared<storage::run_file>(env_, directory_, info);
+  return std::make_shared<storage::run_file>(env_, directory_, info, cache_);
 }
 
 result<shared_bytes> stream_files::manifest_content(const std::string& file_path) const {

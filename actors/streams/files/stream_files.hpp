@@ -46,7 +46,9 @@ struct manifest {
 /// Blocks on the disk. Reads fail like block_reader; writes fail with disk_full or io_error.
 class stream_files {
 public:
-  stream_files(storage::env& env, const std::string& log_directory);
+  /// The run files share `cache`, if there is one.
+  stream_files(storage::env& env, const std::string& log_directory,
+               std::shared_ptr<storage::table_cache> cache = nullptr);
 
   /// From its copy if it is damaged or missing. An empty manifest if there is neither.
   [[nodiscard]] result<manifest> read_manifest() const;
@@ -91,6 +93,7 @@ private:
 
   storage::env& env_;
   const std::string directory_;
+  const std::shared_ptr<storage::table_cache> cache_;
 };
 
 }  // namespace cairn::actors

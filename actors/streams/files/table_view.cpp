@@ -20,6 +20,19 @@ std::size_t table_view::number_of(std::uint64_t position) const {
   return static_cast<std::size_t>(found - packs.begin());
 }
 
+std::size_t table_view::guess_by_time(std::uint64_t time_ms) const {
+  std::size_t low = first_own_;
+  for (std::size_t high = tables_.files.size(); low < high;) {
+    const std::size_t middle = (low + high) / 2;
+    if (tables_.files[middle]->info.last_ms < time_ms) {
+      low = middle + 1;
+    } else {
+      high = middle;
+    }
+  }
+  return low - first_own_ + pack_count_;
+}
+
 std::uint64_t table_view::begin_of(std::size_t table) const {
   if (table < pack_count_) return tables_.history->packs[table]->begin;
   return std::max(tables_[own(table)].begin, packs_end_);

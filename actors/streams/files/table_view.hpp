@@ -20,6 +20,9 @@ public:
   [[nodiscard]] std::size_t pack_count() const { return pack_count_; }
   /// The number of the table that covers `position`.
   [[nodiscard]] std::size_t number_of(std::uint64_t position) const;
+  /// The first of this node's own tables with a run of this time or a later one. Only a guess,
+  /// because restored runs keep their time.
+  [[nodiscard]] std::size_t guess_by_time(std::uint64_t time_ms) const;
   /// The first position after a table; `last_end` for the last one.
   [[nodiscard]] std::uint64_t end_of(std::size_t table, std::uint64_t last_end) const;
   [[nodiscard]] std::uint64_t begin_of(std::size_t table) const;

@@ -117,7 +117,7 @@ private:
     original.set_offset(from.offset);
     original.set_time_ms(r.time_ms);
     original.set_position(r.position);
-    original.set_last_byte(r.end_bytes() - 1);
+    original.set_last_byte(r.append_end_bytes() - 1);
     return {};
   }
 

@@ -10,6 +10,52 @@ namespace cairn::actors {
 using storage::run;
 using storage::run_floor;
 
+namespace {
+
+/// The place of a page's last record, if the records have at least half of their average size.
+run_floor last_of_page(const stream_view& s, run_floor from, const read_page& page) {
+  const std::uint64_t average_bytes = s.total_bytes / (s.info.bounds.next.value() + 1);
+  from.offset += std::min<std::uint64_t>(std::max(page.max_records, 1U) - 1,
+                                         page.max_bytes / (average_bytes / 2 + 1));
+  return from;
+}
+
+/// The own table that has `goal` if the stream has grown evenly since its creation.
+std::size_t guess_table(const table_view& tables, const stream_view& s, const run_floor& goal) {
+  const auto share_of = [](std::uint64_t part, std::uint64_t all) {
+    return part >= all ? 1.0 : static_cast<double>(part) / static_cast<double>(all);
+  };
+  const double share = std::max(share_of(goal.offset, s.info.bounds.next.value() - 1),
+                                share_of(goal.bytes, s.total_bytes));
+  const std::size_t created = tables.guess_by_time(static_cast<std::uint64_t>(s.info.created_ms));
+  const std::uint64_t first = tables.begin_of(created);
+  const auto span = static_cast<double>(s.last_position - std::min(s.last_position, first));
+  return std::max(tables.number_of(first + static_cast<std::uint64_t>(share * span)),
+                  tables.guess_by_time(goal.time_ms));
+}
+
+bool starts_after(const run& r, const run_floor& place) {
+  return place.keeps(r) && r.offset > place.offset;
+}
+
+/// Another thread may have stored `known`, from a later state than `s`.
+bool is_still_first(const first_run& known, const stream_view& s, const run_floor& from) {
+  return known.row.stream == s.id && known.row.first_position() <= s.last_position &&
+         from.keeps(known.row) && from.bytes >= known.from.bytes &&
+         from.time_ms >= known.from.time_ms && from.position >= known.from.position;
+}
+
+/// True if the stream's row shows that it has all its records. The default stream may have migrated
+/// records that are older than itself, and a pack may have holes.
+bool is_above_floor(const stream_view& s) {
+  if (s.floor != run_floor{.time_ms = s.floor.time_ms}) return false;
+  return s.floor.time_ms == 0 ||
+         (std::cmp_less_equal(s.floor.time_ms, s.info.created_ms) &&
+          s.info.name != k_default_stream && table_view(*s.tables).pack_count() == 0);
+}
+
+}  // namespace
+
 stream_view view_of(const stream_state& state, const stream_state::stream& s,
                     std::shared_ptr<const run_tables> tables) {
   const run_floor floor = state.floor_of(s);
@@ -62,7 +108,9 @@ record_frame frame_of(const run& r) {
           term_id(r.term),
           log_index(r.index),
           {},
-          record_offset(r.position + r.cut)};
+          record_offset(r.position + r.cut),
+          {},
+          static_cast<std::uint32_t>(r.rest_count)};
 }
 
 bool start_at_record(record_frame& frame, record_offset from) {
@@ -126,17 +174,24 @@ status run_search::scan_rows(const table_view& tables, std::size_t table, std::u
   return tables.scan_rows(table, position, count_max, runs_);
 }
 
-// Each run names the one before it, so this visits only tables that have the stream. In a long log
-// it also tries others on the way, which turns the walk into a binary search for busy streams. It
-// enters the bucket only if `from` may keep a run there.
-result<run_chain> run_search::locate(const stream_view& s, const run_floor& from) {
+// Each run names the one before it, so this visits only tables that have the stream. It walks back
+// from the page's end if it can guess that table. If not, it tries others on the way, which turns
+// the walk into a binary search for busy streams. It enters the bucket only if `from` may keep a
+// run there.
+result<run_chain> run_search::locate(const stream_view& s, const run_floor& from,
+                                     const read_page* page) {
   CAIRN_CHECK(s.id != 0, "a search in a stream that does not exist");
   const table_view tables(*s.tables);
   run_chain chain;
   table_range range{tables.number_of(from.position), tables.number_of(s.last_position)};
   std::uint64_t position = s.last_position;  // of a run in range.high
   std::uint64_t bytes = s.total_bytes;       // up to its end
-  while (range.high >= range.low) {
+  const run_floor goal = page == nullptr ? from : last_of_page(s, from, *page);
+  // With gaps, offsets do not tell where a page ends.
+  if (page == nullptr || !s.may_have_gaps) {
+    if (auto tried = try_guess(s, goal, range); !tried) return tried.error();
+  }
+  for (const std::size_t start = range.high; range.high >= range.low;) {
     const bool is_pack = range.high < tables.pack_count();
     if (is_pack && (position < from.position || bytes <= from.bytes ||
                     std::cmp_less(s.info.last_append_ms, from.time_ms)))
@@ -156,16 +211,18 @@ result<run_chain> run_search::locate(const stream_view& s, const run_floor& from
     }
     chain.tables.push_back(range.high);
     const run first = runs_[0];
-    if (!from.keeps(first) || first.offset <= from.offset) break;
+    if (!starts_after(first, from)) break;
     position = first.previous;
-    bytes = first.bytes_before;
+    bytes = first.previous_end_bytes();
     range.high = tables.number_of(position);
     if (range.high == chain.tables.back()) continue;
     if (range.high < range.low + 4) continue;
+    const bool in_packs = range.high < tables.pack_count();
+    // The table before the start often ends the search.
+    if (!in_packs && (chain.tables.back() == start || !starts_after(first, goal))) continue;
     const auto skipped =
-        range.high < tables.pack_count()
-            ? result<bool>(narrow_packs(s, from, first.offset - from.offset, range))
-            : narrow_own(s, from, range);
+        in_packs ? result<bool>(narrow_packs(s, from, first.offset - from.offset, range))
+                 : narrow_own(s, goal, range);
     if (!skipped) return skipped.error();
     if (*skipped) chain.tables.clear();
   }
@@ -173,25 +230,47 @@ result<run_chain> run_search::locate(const stream_view& s, const run_floor& from
   return chain;
 }
 
-result<bool> run_search::narrow_own(const stream_view& s, const run_floor& from,
+status run_search::probe(const stream_view& s, std::size_t table, const run_floor& from) {
+  const status found = find(s, table, from, 1);
+  return found.code() == errc::corruption ? status() : found;
+}
+
+status run_search::try_guess(const stream_view& s, const run_floor& goal, table_range& range) {
+  if (goal.offset + 1 >= s.info.bounds.next.value() || goal.producer_ms != 0) return {};
+  const std::size_t guess = std::max(range.low, guess_table(table_view(*s.tables), s, goal));
+  for (std::size_t table = guess; table < std::min(guess + 2, range.high); ++table) {
+    if (auto found = probe(s, table, goal); !found) return found;
+    if (!runs_.empty()) range.high = table;
+  }
+  return {};
+}
+
+result<bool> run_search::narrow_own(const stream_view& s, const run_floor& goal,
                                     table_range& range) {
-  const std::size_t low = std::max(range.low, table_view(*s.tables).pack_count());
+  const std::size_t low = std::max({range.low, range.passed, table_view(*s.tables).pack_count()});
   if (range.high < low + 4) return false;
   const std::size_t middle = (low + range.high) / 2;
-  if (auto found = find(s, middle, {}, 1); !found) return found.error();
+  if (auto found = probe(s, middle, {}); !found) return found.error();
   if (runs_.empty()) return false;
-  const bool is_after = from.keeps(runs_[0]) && runs_[0].offset > from.offset;
-  if (is_after) {
-    range.high = middle;
-  } else {
-    range.raise(table_view(*s.tables), middle, runs_[0]);
-  }
+  const bool is_after = starts_after(runs_[0], goal);
+  (is_after ? range.high : range.passed) = middle;
   return is_after;
 }
 
 result<record_offset> run_search::find_first(const stream_view& s, const run_floor& from) {
   runs_.clear();
   if (from.offset >= s.info.bounds.next.value()) return s.info.bounds.next;
+  // Only the searches for the lowest offset and for a cursor's record repeat. What the bucket has
+  // answered is left out, or an estimate would depend on earlier reads.
+  const bool remembers =
+      disk_ != disk_use::bucket && !s.may_have_holes &&
+      from == run_floor{from.offset, s.floor.bytes, s.floor.time_ms, s.floor.position};
+  const std::pair key(s.id, from.offset);
+  if (const first_run known = remembers ? s.tables->first_runs->find(key) : first_run{};
+      is_still_first(known, s, from)) {
+    runs_.push_back(known.row);
+    return record_offset(std::max(from.offset, known.row.offset));
+  }
   const auto chain = locate(s, from);
   if (!chain) return chain.error();
   runs_.clear();
@@ -200,6 +279,7 @@ result<record_offset> run_search::find_first(const stream_view& s, const run_flo
   }
   if (runs_.empty() && !chain->beyond) return chain->beyond.error();
   if (auto whole = check_no_hole(s, from); !whole) return whole.error();
+  if (remembers && !runs_.empty()) s.tables->first_runs->put(key, {from, runs_[0]});
   return runs_.empty() ? s.info.bounds.next : record_offset(std::max(from.offset, runs_[0].offset));
 }
 
@@ -213,7 +293,7 @@ status run_search::check_no_hole(const stream_view& s, const run_floor& from) {
   const std::uint64_t position = next.cut == 0 ? next.previous : next.position;
   const table_view tables(*s.tables);
   const std::size_t table = tables.number_of(position);
-  if (end <= from.offset || next.bytes_before <= from.bytes || position < from.position ||
+  if (end <= from.offset || next.previous_end_bytes() <= from.bytes || position < from.position ||
       std::cmp_less(s.info.last_append_ms, from.time_ms) || table >= tables.pack_count())
     return {};
   run_search other(disk_, out_);
@@ -230,7 +310,7 @@ status run_search::check_no_hole(const stream_view& s, const run_floor& from) {
 }
 
 status run_search::find_lowest(stream_view& s) {
-  if (s.floor == run_floor{}) return {};
+  if (is_above_floor(s)) return {};
   const auto lowest = find_first(s, s.floor);
   if (!lowest) return lowest.error();
   s.info.bounds.lowest = *lowest;

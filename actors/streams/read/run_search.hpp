@@ -82,8 +82,10 @@ protected:
   /// Likewise with gap rows. It may wait for the disk.
   status scan_rows(const table_view& tables, std::size_t table, std::uint64_t position,
                    std::size_t count_max);
-  /// Gets past packs that are unreadable, or have a hole.
-  result<run_chain> locate(const stream_view& s, const storage::run_floor& from);
+  /// Gets past packs that are unreadable, or have a hole. The chain may end with the first run that
+  /// `from` keeps. With a `page`, it goes on in this node's own tables about as far as that does.
+  result<run_chain> locate(const stream_view& s, const storage::run_floor& from,
+                           const read_page* page = nullptr);
   /// Leaves the first run that `from` keeps in runs_, and returns its first offset or the end.
   /// unavailable: that run may be in an unreadable pack, or in a hole.
   result<record_offset> find_first(const stream_view& s, const storage::run_floor& from);
@@ -132,6 +134,7 @@ private:
     std::size_t high = 0;
     std::size_t probes = 4;
     std::size_t stride = SIZE_MAX;  // of the last probes
+    std::size_t passed = 0;         // own tables below it are not worth a probe
 
     /// `first`, in `table`, is not after the place. A later row may name any run under a gap row as
     /// its previous one.
@@ -146,8 +149,12 @@ private:
                             table_range& range, run_chain& chain);
   /// Fails if the record before runs_, or before the end, is missing although `from` may keep it.
   status check_no_hole(const stream_view& s, const storage::run_floor& from);
+  /// Lowers `range.high` to the table where `goal` is expected, if that proves right.
+  status try_guess(const stream_view& s, const storage::run_floor& goal, table_range& range);
+  /// find() for one run in a table that the read may not need. A damaged one looks empty.
+  status probe(const stream_view& s, std::size_t table, const storage::run_floor& from);
   /// Both return true if they have lowered `range.high`.
-  result<bool> narrow_own(const stream_view& s, const storage::run_floor& from, table_range& range);
+  result<bool> narrow_own(const stream_view& s, const storage::run_floor& goal, table_range& range);
   bool narrow_packs(const stream_view& s, const storage::run_floor& from,
                     std::uint64_t records_between, table_range& range);
 };

@@ -75,7 +75,7 @@ status find_advance(consumer_search& search, const subscription_key& key,
       known->set_offset(live.first);
       known->set_time_ms(r.time_ms);
       known->set_position(r.position);
-      known->set_last_byte(r.end_bytes() - 1);
+      known->set_last_byte(r.append_end_bytes() - 1);
     }
     known->set_count(live.end - known->offset());
     records += live.end - live.first;

@@ -43,7 +43,9 @@ struct store_context {
   const stream_store_config config;
   const std::shared_ptr<applied_streams> streams;
   const std::shared_ptr<const storage::log_reader> log;
-  file_set files{env, config.log_directory, streams.get()};
+  file_set files{env, config.log_directory, streams.get(),
+                 std::make_shared<storage::table_cache>(config.history.open_tables_max,
+                                                        config.history.table_block_bytes)};
   cluster_settings settings = streams->settings();  ///< as of the start of the turn
   std::vector<raft::node_id> peers{};
   std::uint64_t last_request = env.random_u64();

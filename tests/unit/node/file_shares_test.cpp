@@ -24,7 +24,8 @@ TEST_CASE("file shares: clients leave the log, other nodes and probes what they 
     const std::uint64_t clients = http.max_connections + http.overflow_connections;
     CHECK(http.max_connections > 0);
     CHECK(config.log.open_segments_max > 0);
-    CHECK(clients + 2 * config.log.open_segments_max + 128 <= files);
+    CHECK(clients + 2 * config.log.open_segments_max + config.history.open_tables_max + 128 <=
+          files);
   }
 }
 
