@@ -5,6 +5,9 @@
 // full one splits in two by the next bit.
 #pragma once
 
+#include "actors/state/number_sort.hpp"
+#include "storage/base/check.hpp"
+
 #include <algorithm>
 #include <boost/unordered/unordered_flat_set.hpp>
 #include <cstdint>
@@ -54,12 +57,24 @@ public:
   }
 
   /// False: it has an object with this key, and keeps that.
-  bool insert(T* object) {
-    const std::size_t hash = hasher{}(object);
-    if (shards_[number_of(hash)].entries.size() >= k_shard_size) split(hash);
-    const bool added = shards_[number_of(hash)].entries.insert(object).second;
-    size_ += added ? 1 : 0;
-    return added;
+  bool insert(T* object) { return insert_hashed({hasher{}(object), object}); }
+
+  /// Fills one shard after the other. Reorders `all`, whose numbers are the hashes of their keys.
+  /// False: two keys are equal, and some objects were left out. @pre it is empty.
+  [[nodiscard]] bool load(std::span<numbered<T>> all) {
+    CAIRN_CHECK(size_ == 0, "the index has {} keys already", size_);
+    // Shards differ in size. With this margin, few of them have to split.
+    const std::size_t count = std::bit_ceil(all.size() / (k_shard_size * 15 / 16) + 1);
+    if (count > directory_.size()) {
+      directory_.resize(count);
+      std::iota(directory_.begin(), directory_.end(), 0U);
+      shards_.resize(count);
+      std::ranges::generate(shards_, [count] { return empty_shard(count); });
+    }
+    sort_by_number(all, count - 1);
+    return std::ranges::all_of(all, [this](const numbered<T>& one) {
+      return insert_hashed({one.number, one.object});
+    });
   }
 
   void erase(key k) {
@@ -72,6 +87,12 @@ private:
     std::size_t hash;
     key value;
   };
+  /// Becomes an entry without a look at its object.
+  struct hashed_object {
+    std::size_t hash;
+    T* object;
+    explicit operator T*() const { return object; }
+  };
   /// Equals the first entry that may have this hash, without a look at its object.
   struct any_key {
     std::size_t hash;
@@ -80,12 +101,14 @@ private:
     using is_transparent = void;
     std::size_t operator()(const T* object) const { return Keys::hash(Keys::of(*object)); }
     std::size_t operator()(const hashed_key& k) const { return k.hash; }
+    std::size_t operator()(const hashed_object& o) const { return o.hash; }
     std::size_t operator()(any_key k) const { return k.hash; }
   };
   struct equal {
     using is_transparent = void;
     bool operator()(const T* a, const T* b) const { return Keys::of(*a) == Keys::of(*b); }
     bool operator()(const hashed_key& a, const T* b) const { return a.value == Keys::of(*b); }
+    bool operator()(const hashed_object& a, const T* b) const { return (*this)(a.object, b); }
     bool operator()(any_key, const T*) const { return true; }
   };
   using table = boost::unordered_flat_set<T*, hasher, equal>;
@@ -96,6 +119,13 @@ private:
 
   [[nodiscard]] std::size_t number_of(std::size_t hash) const {
     return directory_[hash & (directory_.size() - 1)];
+  }
+
+  bool insert_hashed(const hashed_object& one) {
+    if (shards_[number_of(one.hash)].entries.size() >= k_shard_size) split(one.hash);
+    const bool added = shards_[number_of(one.hash)].entries.insert(one).second;
+    size_ += added ? 1 : 0;
+    return added;
   }
 
   void split(std::size_t hash) {

@@ -38,7 +38,8 @@ public:
 
   /// Adds an empty value if it has none for this id.
   T& operator[](std::uint64_t id) {
-    page& p = pages_[id / k_page_ids];
+    const auto likely = pages_.empty() ? pages_.end() : std::prev(pages_.end());
+    page& p = pages_.try_emplace(likely, id / k_page_ids)->second;
     const auto place = p.values.begin() + p.place_of(id);
     if (p.has(id)) return *place;
     p.flip(id);

@@ -3,6 +3,9 @@
 // through a smaller index of the same kind.
 #pragma once
 
+#include "actors/state/number_sort.hpp"
+#include "storage/base/check.hpp"
+
 #include <algorithm>
 #include <cstdint>
 #include <list>
@@ -21,10 +24,7 @@ namespace cairn::actors {
 /// searched in turn; there is about one for each million names.
 template <class T, std::size_t PageSize = 128, unsigned Height = 3>
 class name_index {
-  struct entry {
-    std::uint64_t digits;  // see page::digits_of()
-    const T* object;
-  };
+  using entry = numbered<const T>;  // with the digits after the `shared` bytes of its page
   /// Has the names from its own up to the next page's. Only the first, named "", may be empty.
   struct page {
     std::string name;
@@ -32,19 +32,12 @@ class name_index {
     std::size_t shared = 0;  // all names that belong here start with the same so many bytes
     typename std::list<page>::iterator self{};
 
-    /// The first eight bytes that tell names apart, as a number with the same order.
-    [[nodiscard]] std::uint64_t digits_of(std::string_view text) const {
-      std::uint64_t digits = 0;
-      for (std::size_t i = shared; i < shared + 8; ++i)
-        digits = digits << 8U | (i < text.size() ? static_cast<unsigned char>(text[i]) : 0U);
-      return digits;
-    }
     /// How many names are below `text`, or with `or_equal`, not above it.
     [[nodiscard]] std::ptrdiff_t count_below(std::string_view text, bool or_equal = false) const {
       for (std::size_t i = 0; i < entries.size(); i += 64 / sizeof(entry))
         __builtin_prefetch(&entries[i]);
-      const auto is_below = [&, digits = digits_of(text)](const entry& e) {
-        if (e.digits != digits) return e.digits < digits;
+      const auto is_below = [&, digits = digits_of(text, shared)](const entry& e) {
+        if (e.number != digits) return e.number < digits;
         return e.object->name.compare(text) < (or_equal ? 1 : 0);
       };
       return std::ranges::partition_point(entries, is_below) - entries.begin();
@@ -97,7 +90,7 @@ public:
     const auto at = page_of(object->name);
     std::vector<entry>& entries = at->entries;
     entries.insert(entries.begin() + at->count_below(object->name),
-                   {at->digits_of(object->name), object});
+                   {digits_of(object->name, at->shared), object});
     ++size_;
     if (entries.size() < PageSize) return;
     const auto half = entries.begin() + PageSize / 2;
@@ -106,6 +99,14 @@ public:
     entries.shrink_to_fit();
     renumber(at);
     renumber(std::next(at));
+  }
+
+  /// Several times faster than inserting each. Reorders and renumbers `all`. @pre it is empty.
+  void load(std::span<numbered<T>> all) {
+    CAIRN_CHECK(size_ == 0, "the index has {} names already", size_);
+    pages_.front().shared = k_unnumbered;
+    append_sorted(all, 0);
+    renumber(std::prev(pages_.end()));
   }
 
   /// @pre it has this object.
@@ -121,6 +122,59 @@ public:
   }
 
 private:
+  static constexpr std::size_t k_unnumbered = SIZE_MAX;  // a page's `shared` while it is loaded
+
+  /// The eight bytes after the first `skipped`, as a number with the same order.
+  [[nodiscard]] static std::uint64_t digits_of(std::string_view text, std::size_t skipped) {
+    std::uint64_t digits = 0;
+    unsigned shift = 64;
+    for (const char byte : text.substr(std::min(skipped, text.size()), 8))
+      digits |= std::uint64_t{static_cast<unsigned char>(byte)} << (shift -= 8);
+    return digits;
+  }
+
+  // In three loops, so that the names of a batch wait for the memory together.
+  template <class Entry>
+  static void set_digits(std::span<Entry> all, std::size_t skipped) {
+    while (!all.empty()) {
+      const auto batch = all.first(std::min<std::size_t>(all.size(), 64));
+      all = all.subspan(batch.size());
+      for (const Entry& e : batch)
+        __builtin_prefetch(&e.object->name);
+      for (const Entry& e : batch)
+        __builtin_prefetch(e.object->name.data());
+      for (Entry& e : batch)
+        e.number = digits_of(e.object->name, skipped);
+    }
+  }
+
+  /// Sorts by eight bytes at a time. Names go to their page while they are still in the cache.
+  /// @pre they are above all in the index, and their first `shared` bytes are equal.
+  void append_sorted(std::span<numbered<T>> all, std::size_t shared) {
+    constexpr std::size_t k_shared_max = 256;  // bounds the recursion
+    if (all.size() > 1 && shared < k_shared_max) {
+      set_digits(all, shared);
+      sort_by_number(all);
+      for (std::size_t first = 0, end = 1; first < all.size(); ++end) {
+        if (end < all.size() && all[end].number == all[first].number) continue;
+        append_sorted(all.subspan(first, end - first), shared + 8);
+        first = end;
+      }
+      return;
+    }
+    if (all.size() > 1)
+      std::ranges::sort(all, {}, [](const auto& e) { return std::string_view(e.object->name); });
+    for (const numbered<T>& e : all) {
+      if (pages_.back().entries.size() == PageSize / 2) {
+        add_page(pages_.end(), {e.object->name, {}, k_unnumbered});
+        pages_.back().entries.reserve(PageSize / 2);
+        renumber(std::prev(pages_.end(), 2));
+      }
+      pages_.back().entries.push_back({0, e.object});
+      ++size_;
+    }
+  }
+
   [[nodiscard]] page_place page_of(std::string_view name) const {
     if constexpr (Height > 1) {
       return above_.floor(name).self;
@@ -145,8 +199,7 @@ private:
         static_cast<std::size_t>(std::ranges::mismatch(low, high).in1 - low.begin());
     if (shared == at->shared) return;
     at->shared = shared;
-    for (entry& e : at->entries)
-      e.digits = at->digits_of(e.object->name);
+    set_digits(std::span(at->entries), shared);
   }
 
   std::list<page> pages_;

@@ -156,13 +156,11 @@ state_rows stream_state::take_changes(bool all) {
 
 void stream_state::restore_stream(std::uint64_t id, varint_reader& from) {
   const std::string_view name = from.text();
-  std::unique_ptr<stream>& s = by_id_[id];
-  if (!s) {  // all but the default stream
-    s = std::make_unique<stream>();
+  stream* s = lookup(id);
+  if (s == nullptr) {  // all but the default stream
+    s = restored_.emplace_back(std::make_unique<stream>()).get();
     s->name = name;
     s->id = id;
-    if (!by_name_.insert(s.get())) return from.fail();
-    ordered_.insert(s.get());
   }
   from.numbers(s->next_offset, s->total_bytes, s->last_position, s->created_ms, s->last_append_ms);
   if (std::min(s->created_ms, s->last_append_ms) < 0 ||
@@ -241,7 +239,38 @@ status stream_state::restore(std::uint64_t key, std::string_view value) {
   return from.ok() && from.empty() ? status() : error{errc::corruption, "malformed row"};
 }
 
-void stream_state::finish_restore() {
+// Rows come in no useful order, and each insertion would wait for the memory several times. So each
+// index is built in its own order.
+status stream_state::index_restored() {
+  std::vector<numbered<stream>> all(restored_.size());
+  const auto number = [&](auto entry_of) {
+    std::ranges::transform(restored_, all.begin(), entry_of);
+  };
+  stream* const first = lookup(k_default_stream);
+  by_name_.erase(first->name);
+  number([](auto& s) { return numbered<stream>{by_name::hash(s->name), s.get()}; });
+  if (!by_name_.load(all) || !by_name_.insert(first))
+    return error{errc::corruption, "two streams have the same name"};
+
+  ordered_.erase(first);
+  number([](auto& s) { return numbered<stream>{0, s.get()}; });  // in the order of their memory
+  ordered_.load(all);
+  ordered_.insert(first);
+
+  number([](auto& s) {
+    stream* const released = s.release();
+    return numbered<stream>{released->id, released};
+  });
+  restored_ = decltype(restored_)();
+  sort_by_number(std::span(all));
+  for (const auto& [id, s] : all)
+    by_id_[id].reset(s);
+  CAIRN_CHECK(by_id_.size() == ordered_.size(), "the row of a stream was loaded twice");
+  return {};
+}
+
+status stream_state::finish_restore() {
+  if (auto indexed = index_restored(); !indexed) return indexed;
   compaction_->finish_restore(
       [this](auto id, const auto& all) { keep_settings(*by_id_.at(id), all); });
   applied_.dead_below = topics_->dead_below(applied_.first_position);
@@ -257,6 +286,7 @@ void stream_state::finish_restore() {
   finish_restore_groups();
   transactions_->finish_restore();
   subscriptions_->finish_restore(*this);
+  return {};
 }
 
 }  // namespace cairn::actors

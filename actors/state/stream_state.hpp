@@ -218,7 +218,9 @@ public:
   /// Loads a row into a new state. Pass the newest checkpoint first, each key only once, and no
   /// deleted rows. corruption: malformed. unsupported: this version does not know its subkind.
   [[nodiscard]] status restore(std::uint64_t key, std::string_view value);
-  void finish_restore();
+  /// Call it once, after the last row. Until it succeeds, the state must not be used. corruption:
+  /// two streams have the same name.
+  [[nodiscard]] status finish_restore();
 
 private:
   struct by_name {
@@ -373,6 +375,7 @@ private:
   void take_streams(state_rows& to);
   void take_cursors(state_rows& to);
   void restore_stream(std::uint64_t id, varint_reader& from);
+  [[nodiscard]] status index_restored();
   [[nodiscard]] status restore_other(std::uint64_t number, varint_reader& from);
 
   applied_point applied_;
@@ -426,6 +429,7 @@ private:
   unix_ms looked_ms_ = 0;
   std::optional<std::uint64_t> uncorrected_id_;  // see correct_queues()
   settings_pool shared_settings_;
+  std::vector<std::unique_ptr<stream>> restored_;  // in no index until finish_restore()
   std::uint64_t removals_ = 0;
   log_index last_error_entry_;
   std::uint64_t revisions_ = 0;

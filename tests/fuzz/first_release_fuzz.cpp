@@ -47,7 +47,7 @@ void try_sessions(byte_span bytes) {
       CAIRN_CHECK(state.restore(key, rows.text()).ok(), "row {} cannot be loaded", key);
     }
   }
-  state.finish_restore();
+  CAIRN_CHECK(state.finish_restore().ok(), "the rows do not fit together");
 }
 
 void try_store(std::vector<std::byte>& bytes) {

@@ -13,8 +13,7 @@ bool restore_rows(cairn::actors::stream_state& state, std::string_view rows) {
     const std::string_view value = from.text();
     if (seen.insert(key).second && !value.empty() && !state.restore(key, value)) return false;
   }
-  state.finish_restore();
-  return true;
+  return state.finish_restore().ok();
 }
 
 extern "C" int stream_state_fuzz(const std::uint8_t* data, std::size_t size) {

@@ -199,7 +199,7 @@ private:
       const std::string_view value = from.text();
       if (seen.insert(key).second && !value.empty() && !state->restore(key, value)) return nullptr;
     }
-    state->finish_restore();
+    if (!state->finish_restore()) return nullptr;
     return state;
   }
 

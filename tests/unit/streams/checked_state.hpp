@@ -20,7 +20,7 @@ inline std::unique_ptr<actors::stream_state> state_of_rows(
     if (seen.insert(key).second && !value.empty()) ok = ok && state->restore(key, value).ok();
   }
   REQUIRE(ok);
-  state->finish_restore();
+  REQUIRE(state->finish_restore().ok());
   return state;
 }
 

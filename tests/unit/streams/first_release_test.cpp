@@ -84,7 +84,7 @@ TEST_CASE("first release: the receipt of a trimmed append is given only for the 
     const std::uint64_t key = rows.number();
     REQUIRE(log.state.restore(key, rows.text()).ok());
   }
-  log.state.finish_restore();
+  REQUIRE(log.state.finish_restore().ok());
 
   const proto::command retry = append_of(who);
   CHECK_FALSE(log.state.is_futile({&retry, 1}));

@@ -60,6 +60,47 @@ TEST_CASE("hash index: hashes with equal low bits are still found") {
   churn_index(5000, SIZE_MAX << 32U);
 }
 
+TEST_CASE("hash index: loading moves nothing, and finds equal keys") {
+  counted_keys::mask = SIZE_MAX;
+  SUBCASE("with hashes that are mixed") {}
+  SUBCASE("with equal low bits") {
+    counted_keys::mask <<= 32U;
+  }
+  constexpr std::size_t k_loaded = 5000;
+  std::vector<std::uint64_t> numbers(2 * k_loaded);
+  std::iota(numbers.begin(), numbers.end(), 0);
+  std::vector<actors::numbered<std::uint64_t>> all;
+  for (std::uint64_t& number : std::span(numbers).first(k_loaded))
+    all.push_back({counted_keys::hash(number), &number});
+  number_index index;
+  counted_keys::hashes = 0;
+  REQUIRE(index.load(all));
+  if (counted_keys::mask == SIZE_MAX) CHECK(counted_keys::hashes == 0);
+  for (std::uint64_t& number : std::span(numbers).last(k_loaded))
+    index.insert(&number);
+  CHECK(index.size() == numbers.size());
+  CHECK(std::ranges::all_of(numbers, [&](auto& number) { return index.find(number) == &number; }));
+  std::uint64_t duplicate = 7;
+  all.push_back({counted_keys::hash(duplicate), &duplicate});
+  CHECK_FALSE(number_index().load(all));
+}
+
+TEST_CASE("number sort: sorts by the bits of its mask, and keeps every element") {
+  std::mt19937_64 random(3);
+  for (const std::uint64_t mask : {0ULL, 1ULL, 0x7ffULL, 0x8000'0f0f'0000'0003ULL, ~0ULL}) {
+    for (const std::size_t size : {0U, 1U, 25U, 5000U}) {
+      std::vector<std::uint64_t> numbers(size);
+      std::vector<actors::numbered<std::uint64_t>> all;
+      all.reserve(size);
+      for (std::uint64_t& number : numbers)
+        all.push_back({number = random(), &number});
+      actors::sort_by_number(std::span(all), mask);
+      CHECK(std::ranges::is_sorted(all, {}, [mask](auto one) { return one.number & mask; }));
+      CHECK(std::ranges::all_of(all, [](auto one) { return (*one.object)++ == one.number; }));
+    }
+  }
+}
+
 TEST_CASE("id table: agrees with a map, for dense and for scattered ids") {
   std::mt19937_64 random(1);
   for (const std::uint64_t spacing : {1ULL, 100ULL, 1ULL << 53U}) {
@@ -96,6 +137,17 @@ TEST_CASE("name index: agrees with a set while it grows and shrinks") {
   };
   actors::name_index<named, 8> index;  // small pages, so that all levels split
   std::map<std::string, named> model;
+  SUBCASE("from nothing") {
+    index.load({});
+  }
+  SUBCASE("after loading") {
+    std::vector<actors::numbered<named>> all;
+    for (int i = 0; i < 3000; ++i) {
+      const std::string name = std::string(i % 50 == 0 ? 300 : 0, 'a') + any_name();
+      if (!model.contains(name)) all.push_back({0, &(model[name] = {name})});
+    }
+    index.load(all);
+  }
   for (int step = 0; step < 30'000; ++step) {
     const std::string name = any_name();
     const auto next = model.lower_bound(name);
