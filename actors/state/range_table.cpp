@@ -70,8 +70,6 @@ void range_table::link(const range& r) {
   if (!keeps_order_ || r.state != v1::PendingRow::READY) queue_of(r).emplace(r.rank, r.id);
   if (keeps_order_ && r.lease != 0) leased_streams_.insert(r.stream);
   if (r.state == v1::PendingRow::LEASED) by_worker_.insert(worker_key_of(r));
-  by_time_.emplace(r.time_ms, r.id);
-  by_stream_.insert({r.stream, r.end, r.id});
   records_ += r.end - r.next;
   if (r.state == v1::PendingRow::READY && !r.alone) ready_records_ += r.end - r.next;
   ++ledger_.count;
@@ -81,8 +79,6 @@ void range_table::unlink(const range& r) {
   if (!keeps_order_ || r.state != v1::PendingRow::READY) queue_of(r).erase({r.rank, r.id});
   if (keeps_order_ && r.lease != 0) leased_streams_.erase(r.stream);
   if (r.state == v1::PendingRow::LEASED) by_worker_.erase(worker_key_of(r));
-  by_time_.erase({r.time_ms, r.id});
-  by_stream_.erase({r.stream, r.end, r.id});
   records_ -= r.end - r.next;
   if (r.state == v1::PendingRow::READY && !r.alone) ready_records_ -= r.end - r.next;
   --ledger_.count;
@@ -101,8 +97,19 @@ void range_table::put(range r) {
   const std::uint64_t stream = r.stream;
   ledger_.touched.push_back(r.id);
   offer_first(stream, false);
-  unlink(*known->second);
-  if (r.next >= r.end) {
+  const range& old = *known->second;
+  unlink(old);
+  // A lease usually changes neither of these two keys.
+  const bool is_empty = r.next >= r.end;
+  if (is_empty || r.time_ms != old.time_ms) {
+    by_time_.erase({old.time_ms, old.id});
+    if (!is_empty) by_time_.emplace(r.time_ms, r.id);
+  }
+  if (is_empty || r.stream != old.stream || r.end != old.end) {
+    by_stream_.erase({old.stream, old.end, old.id});
+    if (!is_empty) by_stream_.insert({r.stream, r.end, r.id});
+  }
+  if (is_empty) {
     if (r.id <= ledger_.saved_id) ledger_.removed.push_back(r.id);
     changed_.erase(r.id);
     ranges_.erase(known);
@@ -117,6 +124,8 @@ void range_table::restore(range r) {
   const std::uint64_t id = r.id;
   const std::uint64_t stream = r.stream;
   offer_first(stream, false);
+  by_time_.emplace(r.time_ms, id);
+  by_stream_.insert({stream, r.end, id});
   link(*(ranges_[id] = std::make_unique<range>(std::move(r))));
   offer_first(stream, true);
 }

@@ -61,21 +61,34 @@ request_id actor_port::describe_settings(bool linearizable, net::completion<sett
   });
 }
 
+// An answer may start the next read, as for each lease of a pull. If those reads are small, a turn
+// of the event loop for each would cost more than they do.
 void actor_port::run_reads() {
-  actors::read_effects out = scheduler_->work();
-  for (auto& asked : out.questions)
-    std::visit([&](auto& question) { pass_on(asked.first, std::move(question)); }, asked.second);
-  if (out.await_beyond)
-    caf::anon_send(backend_.actors().writer(), actors::await_commit{companion_, *out.await_beyond});
-  if (scheduler_->due_ns() < alarm_ns_) {
-    alarm_ns_ = scheduler_->due_ns();
-    backend_.actors().system().clock().schedule_message(
-        caf::actor_clock::time_point(std::chrono::nanoseconds(alarm_ns_)),
-        caf::actor_cast<caf::weak_actor_ptr>(companion_),
-        caf::make_mailbox_element(nullptr, caf::make_message_id(), {}, actors::wait_alarm{}));
+  constexpr std::uint64_t k_turn_bytes_max = 64 * k_kib_bytes;
+  constexpr std::uint64_t k_answer_cost_bytes = k_kib_bytes;
+  for (std::uint64_t bytes = 0; bytes < k_turn_bytes_max;) {
+    actors::read_effects out = scheduler_->work();
+    const bool has_backlog = scheduler_->has_work();
+    for (auto& asked : out.questions)
+      std::visit([&](auto& question) { pass_on(asked.first, std::move(question)); }, asked.second);
+    if (out.await_beyond)
+      caf::anon_send(backend_.actors().writer(),
+                     actors::await_commit{companion_, *out.await_beyond});
+    if (scheduler_->due_ns() < alarm_ns_) {
+      alarm_ns_ = scheduler_->due_ns();
+      backend_.actors().system().clock().schedule_message(
+          caf::actor_clock::time_point(std::chrono::nanoseconds(alarm_ns_)),
+          caf::actor_cast<caf::weak_actor_ptr>(companion_),
+          caf::make_mailbox_element(nullptr, caf::make_message_id(), {}, actors::wait_alarm{}));
+    }
+    for (auto& [id, outcome] : out.answers) {
+      const std::uint64_t payload = actors::payload_bytes(outcome.reply);
+      // The cost of an answer without records is not known.
+      bytes += payload == 0 ? k_turn_bytes_max : payload + k_answer_cost_bytes;
+      finish_read(id, std::move(outcome));
+    }
+    if (has_backlog || out.answers.empty() || !scheduler_->has_work()) return;
   }
-  for (auto& [id, outcome] : out.answers)
-    finish_read(id, std::move(outcome));
 }
 
 void actor_port::finish_read(request_id id, actors::read_outcome outcome) {
