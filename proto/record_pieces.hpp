@@ -13,7 +13,7 @@ struct batch_front {
 };
 
 /// Where a piece ends that has `has_bytes` of earlier records and goes on with `batch`: before the
-/// first record that finds it full, or that would fill one alone. Both sides then have a record.
+/// first record that would end after `full_bytes`, unless the piece has none yet.
 /// Nothing: there is no such record, or malformed bytes come first. Never reads outside.
 [[nodiscard]] inline std::optional<batch_front> end_of_piece(byte_span batch,
                                                              std::uint64_t has_bytes,
@@ -29,7 +29,7 @@ struct batch_front {
     if (tag % 8 != 0) in.bytes(number);
     if (tag == k_skip_tag) front.count += std::min<std::uint64_t>(number, UINT32_MAX);
     if (tag != record_times::k_record_tag || !in.ok()) continue;
-    if (has_record && (has_bytes + front.size >= full_bytes || number >= full_bytes)) return front;
+    if (has_record && has_bytes + batch.size() - in.rest().size() > full_bytes) return front;
     has_record = true;
     ++front.count;
   }

@@ -250,6 +250,8 @@ private:
   [[nodiscard]] std::optional<append_outcome> judge_identity(
       std::span<const proto::command> write) const;
   void store(stream& s, const proto::command& part, std::uint64_t position, const context& at);
+  /// The entry's last run has just got these records of `s`. Cuts it into pieces, and indexes them.
+  void cut_run(stream& s, byte_span records, std::uint64_t count, const context& at);
   static storage::run& add_run(byte_span bytes, std::uint64_t position, const context& at);
   stream& create(std::string_view name, const stream_settings& settings,
                  subject_id owner = k_no_subject);

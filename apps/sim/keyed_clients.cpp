@@ -56,7 +56,7 @@ keyed_clients::batch keyed_clients::draw_batch(std::string stream, bool has_keys
   std::vector<std::uint64_t> values(1 + random_.below(5));
   for (std::uint64_t& value : values)
     value = ++world_.last_value;
-  const std::size_t bytes = k_record_bytes_min + random_.below(200);
+  const record_sizes bytes{k_record_bytes_min + random_.below(200), world_.config.large_one_in};
   return {
       std::move(stream),
       has_keys ? encode_keyed(values, bytes, world_.config.keys) : encode_records(values, bytes),

@@ -3,6 +3,7 @@
 
 #include "proto/record_codec.hpp"
 #include "storage/base/text.hpp"
+#include "storage/runs/run.hpp"
 #include "storage/sim/sim_random.hpp"
 
 #include <cstdint>
@@ -30,13 +31,22 @@ inline constexpr std::string_view k_tombstone_header = "n";
   return {};
 }
 
-/// One record of `size_bytes` (at least k_record_bytes_min) for each value. With `now_ms`, some are
+struct record_sizes {
+  std::size_t usual = k_record_bytes_min;  ///< at least that
+  std::uint64_t large_one_in = 0;          ///< these cut their append into pieces; 0: none
+
+  [[nodiscard]] std::size_t of(std::uint64_t value) const {
+    return large_one_in != 0 && value % large_one_in == 0 ? storage::k_piece_bytes : usual;
+  }
+};
+
+/// One record for each value. With `now_ms`, some are
 /// due soon after it, and a few have a k_due_header that is no time.
 [[nodiscard]] inline shared_bytes encode_records(const std::vector<std::uint64_t>& values,
-                                                 std::size_t size_bytes, unix_ms now_ms = 0) {
+                                                 record_sizes sizes, unix_ms now_ms = 0) {
   proto::batch_encoder encoder;
   for (const std::uint64_t value : values) {
-    std::vector<std::byte> bytes(size_bytes, static_cast<std::byte>(value));
+    std::vector<std::byte> bytes(sizes.of(value), static_cast<std::byte>(value));
     store_le(bytes.data(), value);
     if (now_ms == 0 || value % 23 != 0) {
       encoder.append(bytes, proto::value_kind::bytes);
@@ -52,10 +62,10 @@ inline constexpr std::string_view k_tombstone_header = "n";
 
 /// Likewise, with one of `keys` keys each. Low keys are frequent, and a quarter are tombstones.
 [[nodiscard]] inline shared_bytes encode_keyed(const std::vector<std::uint64_t>& values,
-                                               std::size_t size_bytes, std::uint64_t keys) {
+                                               record_sizes sizes, std::uint64_t keys) {
   proto::batch_encoder encoder;
   for (const std::uint64_t value : values) {
-    std::vector<std::byte> bytes(size_bytes, static_cast<std::byte>(value));
+    std::vector<std::byte> bytes(sizes.of(value), static_cast<std::byte>(value));
     store_le(bytes.data(), value);
     testing::sim_random random(value);
     const std::uint64_t number = random.below(1 + random.below(keys));

@@ -272,6 +272,8 @@ swarm swarm::draw(testing::sim_random& random, std::uint64_t nodes) {
   draw_bucket(s, random);
   draw_mistakes(s, random);
   draw_keys(s, random);
+  // A small disk needs entries that are much smaller than a segment.
+  if (s.small_disks == 0) s.large_one_in = dice(random).sometimes(4, 30, 150);
   return s;
 }
 
@@ -328,6 +330,7 @@ std::string swarm::text() const {
       clients, think_ms, client_timeout_ms, batch_records_max, record_bytes_max,
       conditional_percent, read_percent, linearizable_percent, leader_percent, identity_percent,
       give_up_percent, streams);
+  if (large_one_in != 0) text += fmt::format(" large records 1 in {}", large_one_in);
   if (workers != 0) {
     text += fmt::format("\nworkers {} think {} ms subscriptions {} managed {} ms poison 1 in {}",
                         workers, work_ms, subscriptions, subscribe_ms, poison_one_in);

@@ -92,6 +92,7 @@ struct swarm {
   std::uint64_t client_timeout_ms = 3'000;
   std::uint64_t batch_records_max = 4;
   std::uint64_t record_bytes_max = 200;
+  std::uint64_t large_one_in = 0;           ///< records that fill a run; 0: none
   std::uint64_t conditional_percent = 10;   ///< of appends
   std::uint64_t identity_percent = 0;       ///< of appends have a key or a producer's number
   std::uint64_t give_up_percent = 10;       ///< of these are not retried after a lost response

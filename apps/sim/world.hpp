@@ -54,7 +54,8 @@ struct run_report {
   std::uint64_t copies = 0;  ///< of the streams, to a node that was too far behind
   std::uint64_t packs = 0;
   std::uint64_t reads_ok = 0;
-  std::uint64_t leaders = 0;  ///< terms that had a leader
+  std::uint64_t cuts_read = 0;  ///< frames that ended inside their append
+  std::uint64_t leaders = 0;    ///< terms that had a leader
   std::uint64_t restarts = 0;
   delivery_counts deliveries;
   kafka_counts kafka;

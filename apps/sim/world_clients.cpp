@@ -77,10 +77,11 @@ world::sent_append world::new_append(std::uint64_t id) {
                            : 1 + random_.below(swarm_.batch_records_max));
     for (std::uint64_t& value : part.values)
       value = ++last_value_;
-    owned.emplace_back(
-        stream_name(stream),
-        encode_records(part.values, k_record_bytes_min + random_.below(swarm_.record_bytes_max),
-                       checker_ ? checker_->log_ms() : 0));
+    owned.emplace_back(stream_name(stream),
+                       encode_records(part.values,
+                                      {k_record_bytes_min + random_.below(swarm_.record_bytes_max),
+                                       swarm_.large_one_in},
+                                      checker_ ? checker_->log_ms() : 0));
     write[i].stream = owned.back().first;
     write[i].what = proto::op::append{owned.back().second.span(),
                                       static_cast<std::uint32_t>(part.values.size())};

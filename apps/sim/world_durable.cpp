@@ -32,7 +32,7 @@ void world::use_durable_stream() {
     if (c.is<proto::op::remove>() && random_.coin()) c.durable.emplace();
     return send_as_operator(c);
   }
-  const shared_bytes records = encode_records({++last_value_}, k_record_bytes_min);
+  const shared_bytes records = encode_records({++last_value_}, {});
   const std::string seq = std::to_string(last_value_ + random_.below(50));
   proto::durable_write& write = c.durable.emplace();
   write.creates = (known == nullptr) != random_.one_in(10);

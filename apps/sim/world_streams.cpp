@@ -150,8 +150,10 @@ std::optional<read_call> world::check_read(machine& m, std::uint64_t stream,
     return std::nullopt;
   }
   std::vector<model_record> records;
-  for (const record_frame& frame : page.frames)
+  for (const record_frame& frame : page.frames) {
     add_records(records, frame, name);
+    if (frame.rest_count != 0) ++report_.cuts_read;
+  }
   for (const model_record& record : records) {
     if (record.offset >= *read.end || record != expected->records[record.offset])
       fail(index, fmt::format("{} has a wrong record at offset {}", read.where, record.offset));

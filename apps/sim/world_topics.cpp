@@ -94,7 +94,7 @@ void world::produce(std::uint64_t id) {
     proto::append_identity who = p.who;
     who.seq = b.seq;
     who.continues = &b != &p.open.front();
-    const shared_bytes records = encode_keyed(b.values, k_record_bytes_min, swarm_.keys);
+    const shared_bytes records = encode_keyed(b.values, {}, swarm_.keys);
     const proto::command c{
         .stream = p.stream,
         .what = proto::op::append{records.span(), static_cast<std::uint32_t>(b.values.size())},

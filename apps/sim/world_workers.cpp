@@ -164,7 +164,7 @@ void world::send_acks(const sent_acks& sent, std::uint64_t delay_ns) {
         acks_ended(index, sent, outcome);
       };
       if (sent.value == 0) return m.consumers->send(sent.acks, done);
-      const shared_bytes record = encode_records({sent.value}, k_record_bytes_min);
+      const shared_bytes record = encode_records({sent.value}, {});
       const std::string acks = sent.acks.SerializeAsString();
       proto::command c{.stream = k_results_stream,
                        .what = proto::op::append{record.span(), 1},

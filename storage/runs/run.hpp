@@ -12,8 +12,7 @@ namespace cairn::storage {
 /// The `stream` of runs that hold a command which deleted or trimmed a stream.
 inline constexpr std::uint64_t k_event_stream = 0;
 
-/// From proto::k_cluster_version_pieces, a run ends at the first record border at or after this
-/// size.
+/// A run ends before the record that would make it larger: see proto::end_of_piece().
 inline constexpr std::uint64_t k_piece_bytes = 32 * 1024;
 
 /// The same on every replica, except for `at` and for what the cleaner has cut or removed.

@@ -25,6 +25,7 @@ from harness.uploads import DirectoryTarget, MinioTarget, wait_history
 PATIENCE_S = 180
 ROUND = 15  # records of each protocol between two events
 KEYS = 5
+BATCH = 100  # records of one append, which is stored as several runs
 PAGES = ("/readyz?check=in-sync", "/metrics?node=NODE",
          "/metrics", "/v1/explain", "/v1/actors", "/v1/cluster", "/v1/streams", "/v1/subscriptions", "/v1/samples",
          "/v1/log/records?from=0&limit=20", "/v1/log/last", "/v1/log", "/v1/node", "/v1/settings")
@@ -188,11 +189,11 @@ class AllFeatures(Case):
         wait_until(lambda: numbers() == wanted, PATIENCE_S, lambda: f"{name}: {numbers() ^ wanted}")
 
     def records_of(self, node):
-        """The values in the streams of HTTP and gRPC, read through gRPC."""
+        """The values in the streams of HTTP, gRPC and the large batch, read through gRPC."""
         client = Client(node)
         with client.channel:
             pages = {name: client.read(stream=name, linearizable=True, limit=10_000, max_bytes=4_000_000)
-                     for name in ("http", "grpc")}
+                     for name in ("http", "grpc", "batch")}
         return {name: [json.loads(one.record.value) for one in page.records] for name, page in pages.items()}
 
     def newest_backup_position(self):
@@ -209,6 +210,8 @@ class AllFeatures(Case):
         self.transactor.init_transactions(PATIENCE_S)
         members = [self.kafka.member("group", ["kafka"]) for _ in range(2)]
         wait_shared(members, 1)
+        batch = [value(number) for number in range(BATCH)]
+        Streams(first).append_many({"batch": batch})
 
         self.change_leaders_under_load()
 
@@ -218,6 +221,7 @@ class AllFeatures(Case):
         for member in members:
             member.close()
         sent = {name: [value(number) for number in range(self.counts[name])] for name in ("http", "grpc")}
+        sent["batch"] = batch
         last = Streams(first).log()[-1]["position"]
         for node in self.nodes:
             wait_until(lambda node=node: Streams(node).get("/v1/log")["history"]["local_from"] > last, PATIENCE_S,

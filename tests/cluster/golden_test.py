@@ -144,6 +144,14 @@ def write_gaps(node, name):
     return [("GET", path(name, rest), None, {}) for rest in ("", "/records?from=0", "/records/5")]
 
 
+def write_pieces(node, name):
+    """As write_all_commands(), for an append of several runs. Retention by size ends inside it."""
+    api = Streams(node)
+    api.call("PUT", path(name), {"retention_bytes": 1000}, 201)
+    api.append_many({name: [f"{number:12000}" for number in range(4)]})
+    return [("GET", path(name, rest), None, {}) for rest in ("", "/records?from=earliest", "/records/3")]
+
+
 def write_transactions(node, name):
     """As write_all_commands(), for an aborted and a committed transaction."""
     from harness.kafka.clients import LIMIT_S, confluent_kafka  # only writing an archive needs it
@@ -173,7 +181,7 @@ def write_webhook(node, name):
 
 def write_and_restore(node, prefix, leases, topics):
     """As write_all_commands(), and restores a copy of its streams. Adds to `leases` and `topics`."""
-    requests = write_all_commands(Streams(node), prefix)
+    requests = write_pieces(node, f"large-{prefix}") + write_all_commands(Streams(node), prefix)
     with connect(node) as kafka:
         more, topics[prefix] = write_kafka(node, kafka, f"topic-{prefix}")
     requests += more

@@ -7,7 +7,7 @@ import random
 import time
 
 from harness.case import Case, long, main, wait_until
-from harness.node import Node
+from harness.node import Node, cairn
 from harness.secure import SecureCase, bearer
 from harness.streams import Streams, path
 
@@ -56,6 +56,24 @@ class Protocol(Case):
         self.assertEqual(self.api.values(name), [*values, [4]])
         self.assertEqual(self.call("GET", name.replace("/", "%2F"), 200).json(), [*values, [4]])
         self.assertLessEqual({"content_type": JSON, "closed": True}.items(), self.api.get(path(name)).items())
+
+    def test_a_large_append_stays_one_for_readers_forks_and_retention_also_after_a_restore(self):
+        values = [f"{number:1000}" for number in range(600)]
+        body, start = json.dumps(values).encode(), self.call("PUT", "s", 201, kind=JSON).end
+        ends = [self.call("POST", "s", 204, body, JSON).end for _ in range(2)]
+        for words in (["backup"], ["restore", "--as", "r"]):
+            cairn("-s", self.node.url, *words, self.dir / "backup", "--prefix", "s", check=True)
+        self.call("POST", "s", 204, Closed="true")
+        events = self.call("GET", f"s?offset={start}&live=sse", 200).body
+        self.assertEqual([json.loads(data) for data in data_of(events)], [values, values])
+        self.assertIn(ends[0].encode(), events)
+        for name in "sr":
+            fork = {"Forked_From": f"/v1/stream/{name}", "Fork_Offset": "-1"}
+            self.call("PUT", f"fork-{name}", 400, Fork_Sub_Offset="601", **fork)
+            self.call("PUT", f"fork-{name}", 201, Fork_Sub_Offset="600", **fork)
+            self.assertEqual(self.call("GET", f"fork-{name}", 200).json(), values)
+            self.api.call("PATCH", path(name), {"retention_bytes": 1000}, 200)
+            self.assertEqual(self.api.values(name), values)
 
     def test_a_stream_without_a_type_is_read_as_record_objects(self):
         self.api.append_many({"s": [7, 8]})

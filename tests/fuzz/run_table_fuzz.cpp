@@ -1,6 +1,7 @@
 // Run tables. First the input is the content of a table's blocks, with correct checksums: every use
 // ends with a result or an error. Then it says how to damage a good table, which must be mended.
 #include "proto/record_codec.hpp"
+#include "proto/record_pieces.hpp"
 #include "storage/runs/compressed_records.hpp"
 #include "storage/runs/table_mending.hpp"
 #include "storage/sim/sim_env.hpp"
@@ -51,6 +52,7 @@ void mend_damaged_table(std::string_view input) {
   for (std::size_t i = input.size() % 256; i < runs.size(); i += 5) {
     runs[i].removed_bytes = std::exchange(runs[i].size, 0);
     runs[i].gap_span = 1 + i / 2;
+    if (input.size() % 2 == 0) runs[i].rest_bytes = runs[i].rest_count = runs[i].previous_rest = i;
   }
   storage::run_file_info info{.number = 1, .end = runs.size()};
   const std::string good = storage::encode_table(runs, 0, info);
@@ -85,7 +87,7 @@ void compress_and_read(std::string_view input) {
   for (varint_reader from(input); !from.empty() && runs.size() < 100;) {
     run& r = runs.emplace_back(run{.count = 1, .position = runs.size()});
     from.numbers(r.stream, r.offset, r.previous, r.bytes_before, r.time_ms, r.index, r.cut,
-                 r.removed_bytes, r.producer_ms);
+                 r.removed_bytes, r.producer_ms, r.rest_bytes, r.rest_count, r.previous_rest);
     std::string& text = texts.emplace_back(from.text());
     text.resize(text.size() + 1 + from.number() % 70'000, 'x');
     r.size = text.size();
@@ -128,13 +130,35 @@ void remove_and_cut(std::string_view input) {
               "offsets are lost");
 }
 
+/// The input is a batch, and then gives the values and skips of a good one.
+void cut_into_pieces(std::string_view input) {
+  const std::uint64_t full = 1 + input.size() % 50;
+  const auto any = proto::end_of_piece(as_byte_span(input), 0, full);
+  CAIRN_CHECK(!any || (any->count > 0 && any->size < input.size()), "a piece is empty");
+  std::string batch;
+  for (varint_reader from(input); !from.empty();) {
+    proto::batch_encoder one;
+    one.append(as_byte_span(from.text()), proto::value_kind::bytes);
+    batch += one.finish().payload.text();
+    proto::put_skip(batch, from.number() % 3);
+  }
+  byte_span rest = as_byte_span(batch);
+  while (const auto front = proto::end_of_piece(rest, 0, full)) {
+    const auto count = proto::count_records(rest.first(front->size));
+    CAIRN_CHECK(count && *count == front->count, "a piece does not end at a border");
+    rest = rest.subspan(front->size);
+  }
+}
+
 extern "C" int run_table_fuzz(const std::uint8_t* data, std::size_t size) {
   const std::string_view input = as_text(std::as_bytes(std::span(data, size))).substr(0, 4096);
   use_hostile_table(input, false);
   use_hostile_table(input, true);
   code_again(std::string("\x80\x00", 2) += input, storage::run_coding::plain);
+  code_again(std::string("\x80\x80\x00", 3) += input, storage::run_coding::plain);
   code_again(input, storage::run_coding::compact);
   remove_and_cut(input);
+  cut_into_pieces(input);
   compress_and_read(input);
   mend_damaged_table(input);
   return 0;

@@ -53,6 +53,7 @@ TEST_CASE("cluster: all invariants hold for every seed") {
   std::uint64_t cleanings = 0;
   std::uint64_t copies = 0;
   std::uint64_t packs = 0;
+  std::uint64_t cuts = 0;
   std::array<std::uint64_t, 10> deliveries{};
   std::array<std::uint64_t, 7> kafka{};
   for (std::uint64_t seed = only != 0 ? only : 1; seed <= last; ++seed) {
@@ -64,6 +65,7 @@ TEST_CASE("cluster: all invariants hold for every seed") {
     cleanings += result.report.cleanings;
     copies += result.report.copies;
     packs += result.report.packs;
+    cuts += result.report.cuts_read;
     const sim::delivery_counts& d = result.report.deliveries;
     std::ranges::transform(deliveries,
                            std::array{d.done, d.dead_letters, d.resumed, d.timeouts, d.lost_acks,
@@ -78,8 +80,8 @@ TEST_CASE("cluster: all invariants hold for every seed") {
   }
   MESSAGE(
       fmt::format("{} acknowledged appends, {} of them replayed, {} leaders, {} restarts, {} "
-                  "cleanings, {} copies, {} packs",
-                  appends, replays, leaders, restarts, cleanings, copies, packs));
+                  "cleanings, {} copies, {} packs, {} cuts read",
+                  appends, replays, leaders, restarts, cleanings, copies, packs, cuts));
   MESSAGE(
       fmt::format("done, dead letters, resumed, timeouts, lost acks, acks with appends, seeks, "
                   "redriven, delays, not due: {}",
@@ -90,7 +92,7 @@ TEST_CASE("cluster: all invariants hold for every seed") {
   CHECK(appends > 100);
   CHECK(leaders > 1);
   if (only == 0) CHECK(replays > 0);
-  if (only == 0) CHECK(std::min({cleanings, copies, packs}) > 0);
+  if (only == 0) CHECK(std::min({cleanings, copies, packs, cuts}) > 0);
   if (only == 0) CHECK(std::ranges::min(deliveries) > 0);
   if (only == 0) CHECK(std::ranges::min(kafka) > 0);
 }
