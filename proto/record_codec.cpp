@@ -14,7 +14,6 @@ namespace cairn::proto {
 namespace {
 
 using google::protobuf::internal::WireFormatLite;
-using google::protobuf::io::CodedInputStream;
 using google::protobuf::io::CodedOutputStream;
 
 constexpr std::uint32_t length_tag(std::uint32_t field) {
@@ -94,39 +93,26 @@ std::uint8_t* write_number(std::uint8_t* to, std::uint32_t tag, std::uint64_t nu
 
 // ---- decoding
 
-// Reads the fields of one message. CodedInputStream accepts tags and lengths longer than five
-// bytes. This reader refuses them, as the generated classes do.
+// Reads the fields of one message. It refuses tags and lengths longer than five bytes, as the
+// generated classes do. CodedInputStream accepts them, and costs several calls for each record.
 class field_reader {
 public:
   // `depth_left`: how deeply groups may nest. They occur only as unknown fields.
   field_reader(byte_span bytes, int depth_left)
-      : size_(static_cast<int>(bytes.size())),
-        depth_left_(depth_left),
-        in_(reinterpret_cast<const std::uint8_t*>(bytes.data()), size_) {}
+      : next_(bytes.data()), end_(next_ + bytes.size()), depth_left_(depth_left) {}
 
   // The next tag; 0 at the end or for an invalid tag.
-  std::uint32_t tag() {
-    const int before = in_.CurrentPosition();
-    const auto tag = in_.ReadTag();
-    const int used = in_.CurrentPosition() - before;
-    malformed_ = malformed_ || used > k_varint32_bytes_max || (tag == 0 && used > 0);
-    return malformed_ ? 0 : tag;
+  [[gnu::always_inline]] std::uint32_t tag() {
+    if (next_ == end_) return 0;
+    std::uint64_t number = 0;
+    const auto tag = varint(number, k_varint32_bytes_max) ? static_cast<std::uint32_t>(number) : 0;
+    if (tag == 0) malformed_ = true;
+    return tag;
   }
 
-  bool block(byte_span& out) {
-    int size = 0;
-    const int before = in_.CurrentPosition();
-    if (!in_.ReadVarintSizeAsInt(&size)) return false;
-    if (in_.CurrentPosition() - before > k_varint32_bytes_max) return false;
-    const void* data = nullptr;
-    int available = 0;
-    if (size == 0) {
-      out = {};
-      return true;
-    }
-    if (!in_.GetDirectBufferPointer(&data, &available) || size > available) return false;
-    out = {static_cast<const std::byte*>(data), static_cast<std::size_t>(size)};
-    return in_.Skip(size);
+  [[gnu::always_inline]] bool block(byte_span& out) {
+    std::uint64_t size = 0;
+    return varint(size, k_varint32_bytes_max) && take(size, out);
   }
 
   bool utf8_block(std::string_view& out) {
@@ -137,7 +123,18 @@ public:
                                                                static_cast<int>(out.size()));
   }
 
-  bool varint(std::uint64_t& out) { return in_.ReadVarint64(&out); }
+  [[gnu::always_inline]] bool varint(std::uint64_t& out, unsigned bytes_max = 10) {
+    if (next_ == end_) return false;
+    out = std::to_integer<std::uint64_t>(*next_++);
+    if (out < 0x80) return true;
+    out &= 0x7fU;
+    for (unsigned i = 1; i < bytes_max && next_ != end_; ++i) {
+      const auto byte = std::to_integer<std::uint64_t>(*next_++);
+      out |= (byte & 0x7fU) << (7 * i);
+      if (byte < 0x80) return true;
+    }
+    return false;
+  }
 
   bool flag(bool& out) {
     std::uint64_t number = 0;
@@ -155,9 +152,9 @@ public:
       case WireFormatLite::WIRETYPE_VARINT:
         return varint(ignored);
       case WireFormatLite::WIRETYPE_FIXED64:
-        return in_.Skip(sizeof(std::uint64_t));
+        return take(sizeof(std::uint64_t), ignored_block);
       case WireFormatLite::WIRETYPE_FIXED32:
-        return in_.Skip(sizeof(std::uint32_t));
+        return take(sizeof(std::uint32_t), ignored_block);
       case WireFormatLite::WIRETYPE_LENGTH_DELIMITED:
         return block(ignored_block);
       case WireFormatLite::WIRETYPE_START_GROUP:
@@ -167,13 +164,18 @@ public:
     }
   }
 
-  [[nodiscard]] std::size_t position() const {
-    return static_cast<std::size_t>(in_.CurrentPosition());
-  }
-  [[nodiscard]] bool at_end() const { return !malformed_ && in_.CurrentPosition() == size_; }
+  [[nodiscard]] byte_span rest() const { return {next_, end_}; }
+  [[nodiscard]] bool at_end() const { return !malformed_ && next_ == end_; }
 
 private:
-  static constexpr int k_varint32_bytes_max = 5;
+  static constexpr unsigned k_varint32_bytes_max = 5;
+
+  bool take(std::uint64_t size, byte_span& out) {
+    if (size > static_cast<std::uint64_t>(end_ - next_)) return false;
+    out = {next_, size};
+    next_ += size;
+    return true;
+  }
 
   bool skip_group(std::uint32_t start) {
     if (--depth_left_ < 0) return false;
@@ -189,10 +191,10 @@ private:
     return false;
   }
 
-  int size_;
+  const std::byte* next_;
+  const std::byte* end_;
   int depth_left_;
   bool malformed_ = false;
-  CodedInputStream in_;
 };
 
 // As in the generated classes: 100 levels, one per nested message.
@@ -260,7 +262,7 @@ void header_range::iterator::advance() {
     }
     CAIRN_CHECK(in.block(encoded) && decode_header(encoded, current_),
                 "header range over a record that was not validated");
-    rest_ = rest_.subspan(in.position());
+    rest_ = in.rest();
     at_end_ = false;
     return;
   }
@@ -347,7 +349,7 @@ bool batch_reader::next_encoded(byte_span& encoded, std::uint64_t stop) {
   while (const auto tag = in.tag()) {
     if (tag == k_batch_records_tag) [[likely]] {
       if (!in.block(encoded)) return fail("the record ends after the batch");
-      rest_ = rest_.subspan(in.position());
+      rest_ = in.rest();
       return true;
     }
     if (tag != k_batch_skip_tag) {
@@ -359,7 +361,7 @@ bool batch_reader::next_encoded(byte_span& encoded, std::uint64_t stop) {
       return fail("invalid skip");
     position_ += count;
     if (position_ < stop) continue;
-    rest_ = rest_.subspan(in.position());
+    rest_ = in.rest();
     return false;
   }
   if (!in.at_end()) return fail("no valid field tag");
@@ -382,6 +384,10 @@ bool batch_reader::next(record_view& record) {
 bool batch_reader::skip(std::uint64_t count) {
   byte_span encoded;
   const std::uint64_t stop = position_ + std::min(count, UINT64_MAX - position_);
+  // Nearly every field is a record. This loop passes those without a call.
+  for (field_reader in(rest_, k_batch_depth);
+       position_ < stop && in.tag() == k_batch_records_tag && in.block(encoded); ++position_)
+    rest_ = in.rest();
   for (; position_ < stop; ++position_) {
     if (!next_encoded(encoded, stop)) return position_ >= stop;
   }
