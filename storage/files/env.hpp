@@ -55,6 +55,9 @@ public:
 
   /// Advises the kernel that the cached pages of the file will not be needed soon. Best effort.
   virtual void drop_cache() = 0;
+
+  /// Lets the disk start to read a range that will be needed soon. Best effort; thread-safe.
+  virtual void will_read(std::uint64_t /*position*/, std::uint64_t /*size*/) {}
 };
 
 /// Locks a data directory for one process. Released on destruction or when the process ends.

@@ -158,6 +158,11 @@ public:
 
   void drop_cache() override { ::posix_fadvise(opened_.number(), 0, 0, POSIX_FADV_DONTNEED); }
 
+  void will_read(std::uint64_t position, std::uint64_t size) override {
+    if (size == 0) return;  // it would mean the rest of the file
+    ::posix_fadvise(opened_.number(), to_off(position), to_off(size), POSIX_FADV_WILLNEED);
+  }
+
 private:
   [[nodiscard]] error failure(std::string_view action, int error_number) const {
     return system_error(action, path_, error_number);

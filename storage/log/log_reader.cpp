@@ -10,7 +10,7 @@ namespace cairn::storage {
 
 namespace {
 
-/// Entries [first, last) of one segment, to be read with one pread.
+/// Entries or runs [first, last) of one segment, to be read with one pread.
 struct slice {
   std::uint64_t first = 0;
   std::uint64_t last = 0;
@@ -109,32 +109,64 @@ status read_some(const segment& part, const segment_handles& handles, readable& 
                     into);
 }
 
-/// Takes the runs that are in this segment from the front of `runs`. Reads close neighbours
-/// together.
-status read_runs_of(const segment& part, const segment_handles& handles, std::span<const run>& runs,
-                    bool cached_only, std::vector<shared_bytes>& to) {
-  constexpr std::uint64_t k_gap_bytes_max = 1024;
+/// Where the first of `runs` start in the store: all that are in this segment, and at least one.
+result<std::vector<std::uint64_t>> starts_in(const segment& part, const segment_handles& handles,
+                                             segment_cache& cache, std::span<const run> runs,
+                                             bool cached_only) {
   auto index = handles.search(part.entries.load(std::memory_order_acquire), cached_only);
-  const auto number_of = [&](const run& r) { return r.index - part.header.base_index.value(); };
-  if (number_of(runs[0]) >= index.size()) return error{errc::offset_trimmed, {}};
+  std::shared_ptr<const frame_starts> block;
+  std::uint64_t block_first = UINT64_MAX;
   std::vector<std::uint64_t> starts;
-  while (!runs.empty() && number_of(runs[0]) < index.size()) {
-    starts.clear();
-    std::uint64_t end = 0;
-    for (const run& r : runs) {
-      if (number_of(r) >= index.size()) break;
-      const std::uint64_t start = index.at(number_of(r)).position + k_frame_header_bytes + r.at;
-      if (!starts.empty() && (start < end || start > end + k_gap_bytes_max)) break;
-      starts.push_back(start);
-      end = start + r.size;
+  starts.reserve(runs.size());
+  for (const run& r : runs) {
+    const std::uint64_t number = r.index - part.header.base_index.value();
+    if (number >= index.size()) break;
+    const std::uint64_t place = number % sealed_index::k_block_entries;
+    if (handles.sealed && block_first != number - place) {
+      block_first = number - place;
+      block = cache.starts(part, index, block_first);
     }
-    if (!index.outcome()) return index.outcome();
-    auto owner = std::make_shared_for_overwrite<std::byte[]>(end - starts[0]);
-    const mutable_byte_span buffer(owner.get(), end - starts[0]);
-    const auto count = cached_only ? handles.store->pread_cached(buffer, starts[0])
-                                   : handles.store->pread(buffer, starts[0]);
+    const std::uint64_t frame = block ? (*block)[place] : index.at(number).position;
+    starts.push_back(frame + k_frame_header_bytes + r.at);
+  }
+  if (!index.outcome()) return index.outcome().error();
+  if (starts.empty()) return error{errc::offset_trimmed, {}};
+  return starts;
+}
+
+/// The runs from number `first` on that are close enough for one read.
+slice neighbours(std::span<const run> runs, std::span<const std::uint64_t> starts,
+                 std::size_t first) {
+  constexpr std::uint64_t k_gap_bytes_max = 1024;
+  slice range{first, first, starts[first], starts[first]};
+  for (; range.last < starts.size(); ++range.last) {
+    const std::uint64_t start = starts[range.last];
+    if (start < range.end_bytes || start > range.end_bytes + k_gap_bytes_max) break;
+    range.end_bytes = start + runs[range.last].size;
+  }
+  return range;
+}
+
+/// Lets the disk work on all reads at once. The first needs no notice.
+void announce_runs(file& store, std::span<const run> runs, std::span<const std::uint64_t> starts) {
+  for (slice range = neighbours(runs, starts, 0); range.last < starts.size();) {
+    range = neighbours(runs, starts, range.last);
+    store.will_read(range.begin_bytes, range.end_bytes - range.begin_bytes);
+  }
+}
+
+/// Takes a run from the front of `runs` for each of `starts`.
+status read_runs_at(const segment& part, file& store, std::span<const run>& runs,
+                    std::span<const std::uint64_t> starts, bool cached_only,
+                    std::vector<shared_bytes>& to) {
+  while (!starts.empty()) {
+    const slice range = neighbours(runs, starts, 0);
+    auto owner = std::make_shared_for_overwrite<std::byte[]>(range.end_bytes - starts[0]);
+    const mutable_byte_span buffer(owner.get(), range.end_bytes - starts[0]);
+    const auto count =
+        cached_only ? store.pread_cached(buffer, starts[0]) : store.pread(buffer, starts[0]);
     if (!count) return count.error();
-    for (const std::uint64_t start : starts) {
+    for (const std::uint64_t start : starts.first(range.last)) {
       const run& r = runs[0];
       const byte_span bytes = buffer.subspan(start - starts[0], r.size);
       if (start - starts[0] + r.size > *count || checksum32(bytes) != r.checksum)
@@ -142,6 +174,7 @@ status read_runs_of(const segment& part, const segment_handles& handles, std::sp
       to.emplace_back(owner, bytes);
       runs = runs.subspan(1);
     }
+    starts = starts.subspan(range.last);
   }
   return {};
 }
@@ -235,7 +268,7 @@ result<std::vector<stored_frame>> log_reader::read_entries(log_index from,
 }
 
 status log_reader::read_runs(std::span<const run> runs, bool cached_only,
-                             std::vector<shared_bytes>& to) const {
+                             std::vector<shared_bytes>& to, bool is_cold) const {
   const auto list = shared_->segments();
   while (!runs.empty()) {
     const auto after =
@@ -244,8 +277,11 @@ status log_reader::read_runs(std::span<const run> runs, bool cached_only,
     status done = error{errc::offset_trimmed, {}};
     if (after != list->begin()) {
       const auto& part = *std::prev(after);
-      done = shared_->cache.use(part, cached_only, [&](const segment_handles& handles) {
-        return read_runs_of(*part, handles, runs, cached_only, to);
+      done = shared_->cache.use(part, cached_only, [&](const segment_handles& handles) -> status {
+        const auto starts = starts_in(*part, handles, shared_->cache, runs, cached_only);
+        if (!starts) return starts.error();
+        if (is_cold) announce_runs(*handles.store, runs, *starts);
+        return read_runs_at(*part, *handles.store, runs, *starts, cached_only, to);
       });
     }
     if (done.code() == errc::offset_trimmed)

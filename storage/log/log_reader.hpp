@@ -68,9 +68,9 @@ public:
 
   /// Appends the verified bytes of each run, and stops at the first failure. Errors: unavailable
   /// (the entry has been trimmed), would_block, io_error, corruption. @pre positions rise, and the
-  /// entries are committed.
+  /// entries are committed. `is_cold`: they are probably not in the page cache.
   [[nodiscard]] status read_runs(std::span<const run> runs, bool cached_only,
-                                 std::vector<shared_bytes>& to) const;
+                                 std::vector<shared_bytes>& to, bool is_cold = false) const;
 
 private:
   std::shared_ptr<log_shared> shared_;

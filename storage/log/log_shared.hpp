@@ -3,6 +3,7 @@
 
 #include "storage/base/ids.hpp"
 #include "storage/base/latest.hpp"
+#include "storage/base/lru_cache.hpp"
 #include "storage/base/result.hpp"
 #include "storage/files/env.hpp"
 #include "storage/segment/frame.hpp"
@@ -48,6 +49,9 @@ private:
   std::set<log_index> bases_;  // guarded by mutex_; no more than there are segments
 };
 
+/// Where the frames of one block of a sealed index start. As unverified as that index.
+using frame_starts = std::array<std::uint32_t, sealed_index::k_block_entries>;
+
 /// Keeps only the most recently used sealed segments open, so that a log of thousands of segments
 /// needs few descriptors. Thread-safe.
 class segment_cache {
@@ -55,7 +59,8 @@ public:
   segment_cache(env& env, std::size_t open_max) : env_(env), open_max_(open_max) {}
 
   /// Returns the handles of a segment, and opens them if needed. With `cached_only` it returns
-  /// would_block instead of opening. offset_trimmed: the files have been removed.
+  /// would_block instead of reading or rebuilding the index. offset_trimmed: the files have been
+  /// removed.
   [[nodiscard]] result<std::shared_ptr<segment_handles>> acquire(
       const std::shared_ptr<segment>& target, bool cached_only);
 
@@ -72,6 +77,7 @@ public:
       auto handles = acquire(target, cached_only);
       auto done = handles ? read(**handles) : status(handles.error());
       if (done.code() != errc::corruption && done.code() != errc::io_error) return done;
+      drop_starts(*target);
       if (again || !handles || done.code() == errc::io_error || !target->sealed ||
           (*handles)->around_damage) {
         suspects.add(target->header.base_index);
@@ -95,16 +101,28 @@ public:
   [[nodiscard]] result<located_header> read_header(const std::shared_ptr<segment>& target,
                                                    std::uint64_t number);
 
+  /// The block of a sealed segment's `index` that begins with entry number `first`. It is kept,
+  /// also when the segment is closed, so that a scattered record costs one read instead of two.
+  /// Null: see `index.outcome()`. @pre called within use(), and `index` has all entries.
+  [[nodiscard]] std::shared_ptr<const frame_starts> starts(const segment& part, index_search& index,
+                                                           std::uint64_t first);
+
   suspect_segments suspects;
 
 private:
+  static constexpr std::uint64_t k_start_blocks_max = 10'000;  // about 4 MiB
+
   void evict_beyond_limit();
+  void drop_starts(const segment& part);
 
   env& env_;
   const std::size_t open_max_;
   std::atomic<std::uint64_t> clock_{0};
   std::mutex mutex_;  // guards open_; never held together with a segment's handles_mutex
   std::vector<std::shared_ptr<segment>> open_;
+  // By the segment's base index, and the number of the block's first entry.
+  lru_cache<std::pair<std::uint64_t, std::uint64_t>, std::shared_ptr<const frame_starts>> starts_{
+      k_start_blocks_max};
 };
 
 /// The position after an entry.

@@ -3,11 +3,46 @@
 #include <algorithm>
 
 namespace cairn::storage {
+namespace {
+
+/// Opens only the store, and reads nothing. It leaves all trouble to a thread that may block.
+result<std::shared_ptr<segment_handles>> open_unread(env& env, const segment& target) {
+  if (!target.sealed || target.index_suspect)
+    return error{errc::would_block, "segment has no index"};
+  auto store = env.open(target.store_path, open_mode::read_write);
+  if (!store) return error{errc::would_block, store.error().detail};
+  auto handles = std::make_shared<segment_handles>();
+  handles->store = std::move(*store);
+  handles->sealed = std::make_unique<sealed_index>(env, target.index_path, target.entries.load());
+  return handles;
+}
+
+}  // namespace
+
+std::shared_ptr<const frame_starts> segment_cache::starts(const segment& part, index_search& index,
+                                                          std::uint64_t first) {
+  CAIRN_CHECK(first % sealed_index::k_block_entries == 0, "entry {} begins no block", first);
+  const std::pair key(part.header.base_index.value(), first);
+  if (auto known = starts_.find(key)) return known;
+  auto read = std::make_shared<frame_starts>();
+  for (std::uint64_t i = 0; i < read->size() && first + i < index.size(); ++i)
+    (*read)[i] = index.at(first + i).position;
+  if (!index.outcome()) return nullptr;
+  starts_.put(key, read);
+  return read;
+}
+
+void segment_cache::drop_starts(const segment& part) {
+  const std::uint64_t base = part.header.base_index.value();
+  starts_.erase({base, 0}, {base, UINT64_MAX});
+}
 
 result<std::shared_ptr<segment_handles>> segment_cache::acquire(
     const std::shared_ptr<segment>& target, bool cached_only) {
-  target->last_used.store(clock_.fetch_add(1, std::memory_order_relaxed) + 1,
-                          std::memory_order_relaxed);
+  const auto touch = [&] {
+    target->last_used.store(clock_.fetch_add(1, std::memory_order_relaxed) + 1,
+                            std::memory_order_relaxed);
+  };
   std::shared_ptr<segment_handles> handles;
   {
     std::unique_lock lock(target->handles_mutex, std::defer_lock);
@@ -19,13 +54,14 @@ result<std::shared_ptr<segment_handles>> segment_cache::acquire(
     }
     // The writer owns the active segment's index, so only sealed indexes are ever suspect.
     if (target->handles && !target->index_suspect.load(std::memory_order_relaxed)) {
+      touch();
       return target->handles;
     }
-    if (cached_only) return error{errc::would_block, "segment is not open"};
     if (target->removed) {
+      if (cached_only) return error{errc::would_block, "segment is not open"};
       return error{errc::offset_trimmed, fmt::format("{} has been trimmed", target->store_path)};
     }
-    auto opened = open_sealed_handles(env_, *target);
+    auto opened = cached_only ? open_unread(env_, *target) : open_sealed_handles(env_, *target);
     if (opened.code() == errc::not_found) {
       return error{errc::corruption, fmt::format("{} is missing", target->store_path)};
     }
@@ -35,7 +71,11 @@ result<std::shared_ptr<segment_handles>> segment_cache::acquire(
     target->handles = *opened;
     handles = *opened;
   }
+  // A segment that was cheap to open stays only if its previous use was recent enough. Otherwise a
+  // page across more segments than fit would close each of them just before it is needed again.
+  if (!cached_only) touch();
   adopt(target);
+  touch();
   return handles;
 }
 
@@ -74,6 +114,7 @@ void segment_cache::adopt(const std::shared_ptr<segment>& target) {
 }
 
 void segment_cache::drop(const std::shared_ptr<segment>& target) {
+  drop_starts(*target);  // its entries may be replaced
   {
     const std::lock_guard lock(mutex_);
     std::erase(open_, target);

@@ -9,25 +9,28 @@ namespace cairn::storage {
 
 result<std::unique_ptr<sealed_index>> sealed_index::open(env& env, const std::string& path,
                                                          std::uint64_t count) {
-  const error unusable{errc::not_found, path + ": must be rebuilt from the store"};
-  auto opened = env.open(path, open_mode::read);
-  if (!opened) return unusable;
-  auto made = std::unique_ptr<sealed_index>(new sealed_index(std::move(*opened), path, count));
-  block buffer;
-  for (std::uint64_t number = 0; number * k_block_entries < count; ++number) {
-    const auto entries = made->read_block(number, false, buffer);
-    if (!entries) return unusable;
-    const bool fits =
-        number == 0 ? plausible_index(entries->first(1)) : follows(made->last_, entries->front());
-    if (!fits) return unusable;
-    made->firsts_.push_back(entries->front());
-    made->last_ = entries->back();
-  }
+  auto made = std::make_unique<sealed_index>(env, path, count);
+  if (block buffer; !made->read_block((count - 1) / k_block_entries, false, buffer))
+    return error{errc::not_found, path + ": must be rebuilt from the store"};
   return made;
+}
+
+status sealed_index::open_file(bool cached_only) const {
+  std::unique_lock lock(mutex_, std::try_to_lock);
+  if (!lock && cached_only) return error{errc::would_block, "the index is being opened"};
+  if (!lock) lock.lock();
+  if (file_) return {};
+  auto opened = env_.open(path_, open_mode::read);
+  if (!opened)
+    return error{opened.code() == errc::disk_full ? errc::overloaded : errc::corruption,
+                 opened.error().detail};
+  file_ = std::move(*opened);
+  return {};
 }
 
 result<index_span> sealed_index::read_block(std::uint64_t number, bool cached_only,
                                             block& to) const {
+  if (auto opened = open_file(cached_only); !opened) return opened.error();
   const std::uint64_t first = number * k_block_entries;
   const auto entries = std::span(to).first(std::min(k_block_entries, count_ - first));
   const auto bytes = std::as_writable_bytes(entries);
@@ -35,14 +38,14 @@ result<index_span> sealed_index::read_block(std::uint64_t number, bool cached_on
   const auto count =
       cached_only ? file_->pread_cached(bytes, position) : file_->pread(bytes, position);
   if (count.code() == errc::would_block) return count.error();
-  const auto changed = [&] {
+  const auto damaged = [&] {
     return error{errc::corruption, fmt::format("{}: damaged entry at byte {}", path_, position)};
   };
-  if (!count || *count != bytes.size()) return changed();
-  // While the file is being opened, there is nothing to compare with yet.
-  if (number < firsts_.size() && entries.front() != firsts_[number]) return changed();
+  if (!count || *count != bytes.size()) return damaged();
+  if (entries[0].relative_index != first || (first == 0 && !plausible_index(entries.first(1))))
+    return damaged();
   for (std::size_t i = 1; i < entries.size(); ++i) {
-    if (!follows(entries[i - 1], entries[i])) return changed();
+    if (!follows(entries[i - 1], entries[i])) return damaged();
   }
   return index_span(entries);
 }
@@ -51,11 +54,12 @@ result<std::vector<index_entry>> sealed_index::read_all() const {
   std::vector<index_entry> all;
   all.reserve(count_);
   block buffer;
-  for (std::uint64_t number = 0; number < firsts_.size(); ++number) {
+  for (std::uint64_t number = 0; number * k_block_entries < count_; ++number) {
     const auto entries = read_block(number, false, buffer);
     if (!entries) return entries.error();
     all.insert(all.end(), entries->begin(), entries->end());
   }
+  if (!plausible_index(all)) return error{errc::corruption, path_ + ": entries are out of order"};
   return all;
 }
 
@@ -81,17 +85,16 @@ index_entry index_search::at(std::uint64_t number) {
 }
 
 std::uint64_t index_search::count_to_position(std::uint64_t position) {
-  const auto below = [position](const index_entry& e) { return e.position <= position; };
-  const auto count_in = [&](index_span entries) {
-    return static_cast<std::uint64_t>(std::ranges::partition_point(entries, below) -
-                                      entries.begin());
-  };
-  if (from_ == nullptr) return count_in(entries_);
-  if (count_ == from_->size() && below(from_->last())) return count_;
-  // Find the first block that begins after the target. The answer is in the block before it.
-  const std::uint64_t after = count_in(from_->firsts());
-  if (after == 0 || !load(after - 1)) return 0;
-  return std::min(first_ + count_in(entries_), count_);
+  std::uint64_t low = 0;
+  for (std::uint64_t high = count_; low < high;) {
+    const std::uint64_t middle = (low + high) / 2;
+    if (at(middle).position <= position) {
+      low = middle + 1;
+    } else {
+      high = middle;
+    }
+  }
+  return outcome_ ? low : 0;
 }
 
 }  // namespace cairn::storage

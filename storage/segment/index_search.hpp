@@ -9,46 +9,47 @@
 #include <array>
 #include <cstdint>
 #include <memory>
+#include <mutex>
 #include <string>
 #include <vector>
 
 namespace cairn::storage {
 
-/// The index file of a sealed segment. One entry in 64 stays in memory, so that a search reads one
-/// block of 1 KiB. Thread-safe.
+/// The index file of a sealed segment. It is read and checked in blocks of 1 KiB, so its size does
+/// not matter to a reader. It has no checksum: callers verify what they find in the store.
+/// Thread-safe.
 class sealed_index {
 public:
   static constexpr std::uint64_t k_block_entries = 64;
   using block = std::array<index_entry, k_block_entries>;
 
-  /// Reads the whole file once. not_found: it does not begin with `count` plausible entries, and
-  /// must be rebuilt from the store. @pre count > 0
+  /// Does no I/O: the first read opens the file. `env` must outlive this.
+  sealed_index(env& env, std::string path, std::uint64_t count)
+      : env_(env), path_(std::move(path)), count_(count) {}
+  /// Reads the last block. not_found: the file lacks it, and must be rebuilt from the store.
+  /// @pre count > 0
   [[nodiscard]] static result<std::unique_ptr<sealed_index>> open(env& env, const std::string& path,
                                                                   std::uint64_t count);
 
   [[nodiscard]] std::uint64_t size() const { return count_; }
-  [[nodiscard]] const index_entry& last() const { return last_; }
-  /// The first entry of each block.
-  [[nodiscard]] index_span firsts() const { return firsts_; }
 
-  /// Reads a block into `to` and returns its entries. corruption if they have changed since open();
-  /// would_block only with `cached_only`.
+  /// Reads a block into `to` and returns its entries. corruption if they are missing or
+  /// implausible; overloaded without a descriptor; would_block only with `cached_only`.
   [[nodiscard]] result<index_span> read_block(std::uint64_t number, bool cached_only,
                                               block& to) const;
   [[nodiscard]] result<std::vector<index_entry>> read_all() const;
 
 private:
-  sealed_index(std::unique_ptr<file> file, std::string path, std::uint64_t count)
-      : file_(std::move(file)), path_(std::move(path)), count_(count) {}
+  [[nodiscard]] status open_file(bool cached_only) const;
 
-  std::unique_ptr<file> file_;
-  std::string path_;
-  std::uint64_t count_;
-  index_entry last_;
-  std::vector<index_entry> firsts_;
+  env& env_;
+  const std::string path_;
+  const std::uint64_t count_;
+  mutable std::mutex mutex_;
+  mutable std::unique_ptr<file> file_;  // set once, under mutex_
 };
 
-/// Searches in the first entries of an index. If the file cannot be read, or has changed, every
+/// Searches in the first entries of an index. If the file cannot be read, or is damaged, every
 /// answer is 0 and outcome() says why. Check it before using a result.
 class index_search {
 public:
