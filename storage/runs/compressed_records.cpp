@@ -10,6 +10,7 @@ namespace {
 constexpr unsigned k_place_bits = 16;
 constexpr std::uint64_t k_place_mask = (std::uint64_t{1} << k_place_bits) - 1;
 static_assert(k_compressed_block_bytes <= k_place_mask);
+static_assert(k_piece_bytes <= k_compressed_block_bytes);
 /// In blocks of this size, higher levels gain a few percent and take half as long again.
 constexpr int k_zstd_level = 1;
 
@@ -73,6 +74,11 @@ record_compressor::record_compressor(block_writer& to, std::uint64_t file_number
 }
 
 std::uint64_t record_compressor::add(std::string_view bytes) {
+  // The piece of a large append nearly fills a block. Across two, it would cost a reader both.
+  if (bytes.size() >= k_compressed_block_bytes * 3 / 4 &&
+      bytes.size() <= k_compressed_block_bytes &&
+      block_.size() + bytes.size() > k_compressed_block_bytes)
+    flush();
   const std::uint64_t at = to_.size_bytes() << k_place_bits | block_.size();
   while (!bytes.empty()) {
     const std::string_view piece = bytes.substr(0, k_compressed_block_bytes - block_.size());
@@ -102,10 +108,10 @@ std::uint64_t compressed_blocks_of(std::span<const run> runs) {
   std::uint64_t blocks = 0;
   std::uint64_t last_start = UINT64_MAX;
   for (const run& r : runs) {
-    if (r.is_gap()) continue;
+    if (r.size == 0) continue;
     const std::uint64_t start = r.at >> k_place_bits;
-    blocks +=
-        (start == last_start ? 0 : 1) + ((r.at & k_place_mask) + r.size) / k_compressed_block_bytes;
+    blocks += (start == last_start ? 0 : 1) +
+              ((r.at & k_place_mask) + r.size - 1) / k_compressed_block_bytes;
     last_start = start;
   }
   return blocks;

@@ -14,7 +14,8 @@ constexpr std::size_t k_block_runs = 64;
 /// What a run typically takes in the two lists of a plain table.
 constexpr std::uint64_t k_plain_row_bytes = 40;
 /// A thread that serves other clients too decompresses at most this many blocks for one read.
-constexpr std::uint64_t k_quick_blocks_max = 8;
+/// One step of a replay fits.
+constexpr std::uint64_t k_quick_blocks_max = 10;
 /// A search adds only its first blocks to the cache, so that a replay displaces little.
 constexpr std::size_t k_cached_blocks_max = 3;
 /// With the cache's own entry.

@@ -28,7 +28,7 @@ struct pack_part {
 };
 
 void find_parts(const table_view& tables, const stream_view& s, const storage::run_floor& from,
-                std::size_t count_max, std::vector<pack_part>& parts) {
+                std::size_t count_max, std::span<pack_part> parts) {
   tables.in_parallel(parts.size(), [&](std::size_t i) {
     pack_part& part = parts[i];
     part.outcome = tables.find(part.table, s.id, from, count_max, false, part.runs);
@@ -126,12 +126,16 @@ status run_search::read_packs(const storage::log_reader& log, const stream_view&
   auto& reply = reply_as<records_reply>(out_.reply);
   std::uint64_t next = reply.searched_to.value();
   std::vector<pack_part> parts = packs_of_page(tables, s, chain, next, page);
+  // The search has just been in the first pack, and that often has the whole page.
+  const auto has_all = find_page(s, chain.front(), next, page);
+  if (!has_all) return has_all.error();
+  bool goes_on = take_runs(page, runs_, next) && *has_all;
+  parts[0].runs.swap(runs_);
   const std::size_t count_max = std::min(rows_wanted(page), 64 * k_look_rows / parts.size());
-  find_parts(tables, s, {.offset = next}, count_max, parts);
-  if (!parts[0].outcome) return parts[0].outcome;
+  if (goes_on) find_parts(tables, s, {.offset = next}, count_max, std::span(parts).subspan(1));
 
-  std::size_t used = 0;
-  for (bool goes_on = true; goes_on && used < parts.size() && parts[used].outcome; ++used) {
+  std::size_t used = 1;
+  for (; goes_on && used < parts.size() && parts[used].outcome; ++used) {
     const bool is_whole = parts[used].runs.size() < count_max;
     goes_on = take_runs(page, parts[used].runs, next) && is_whole;
   }

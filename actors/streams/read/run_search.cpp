@@ -34,6 +34,10 @@ std::size_t guess_table(const table_view& tables, const stream_view& s, const ru
                   tables.guess_by_time(goal.time_ms));
 }
 
+std::uint64_t mean_record_bytes(const run& r) {
+  return r.size / std::max<std::uint64_t>(r.count - r.cut, 1);
+}
+
 bool starts_after(const run& r, const run_floor& place) {
   return place.keeps(r) && r.offset > place.offset;
 }
@@ -336,11 +340,14 @@ status run_search::estimate_lowest(stream_view& s) {
 }
 
 bool run_search::take(const read_page& page, const run& r, std::uint64_t records) {
-  if (records_ > 0 && (records_ >= page.max_records || bytes_ + r.size > page.max_bytes))
+  // A page may start and end anywhere in a large append, so its pieces count by their records.
+  const std::uint64_t least_bytes = r.previous_rest != 0 ? mean_record_bytes(r) : r.size;
+  if (records_ > 0 && (records_ >= page.max_records || bytes_ + least_bytes > page.max_bytes))
     return false;
   // Only its bytes tell how many records a run with gaps has left.
   records_ += r.removed_bytes != 0 ? 1 : records;
-  bytes_ += r.size;
+  const bool is_first_piece = bytes_ == 0 && r.rest_bytes != 0;
+  bytes_ += is_first_piece ? std::max<std::uint64_t>(records * mean_record_bytes(r), 1) : r.size;
   return true;
 }
 
@@ -383,6 +390,34 @@ bool run_search::take_runs(const read_page& page, std::vector<run>& rows, std::u
   }
   rows.resize(count);
   return next >= rows_end && next < read_end_ && records_ < std::max(page.max_records, 1U);
+}
+
+// A row may have one record or thousands. So a few rows tell how many the page needs.
+result<bool> run_search::find_page(const stream_view& s, std::size_t table, std::uint64_t next,
+                                   const read_page& page) {
+  constexpr std::size_t k_sample_rows = 12;
+  const auto more_samples = [](std::uint64_t limit, std::uint64_t taken, std::uint64_t sample) {
+    return (limit - std::min(limit, taken + 1)) / std::max<std::uint64_t>(sample, 1);
+  };
+  const std::size_t count_max = rows_wanted(page);
+  for (std::size_t count = std::min(count_max, k_sample_rows);;) {
+    if (auto found = find(s, table, {.offset = next}, count); !found) return found.error();
+    std::uint64_t records = 0;
+    std::uint64_t bytes = 0;
+    for (const run& r : runs_) {
+      const std::uint64_t first = std::max(next, r.offset + r.cut);
+      if (r.is_gap() || (!aborted_.empty() && past_aborted(first) != first)) continue;
+      if (records_ == 0 && first == next && mean_record_bytes(r) > record_bytes_max_)
+        return error{errc::too_large, fmt::format("the records at offset {} have over {} bytes",
+                                                  next, record_bytes_max_)};
+      records += r.removed_bytes != 0 ? 1 : r.end_offset() - first;
+      bytes += first == next ? 0 : r.size;  // little of the first row may count
+    }
+    const std::uint64_t more = std::min(more_samples(page.max_records, records_, records),
+                                        more_samples(page.max_bytes, bytes_, bytes));
+    if (runs_.size() < count || count == count_max || more == 0) return runs_.size() < count;
+    count = std::min<std::uint64_t>(count_max, count * (more + 1));
+  }
 }
 
 std::size_t run_search::rows_wanted(const read_page& page) const {

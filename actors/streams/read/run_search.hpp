@@ -113,6 +113,10 @@ protected:
   bool take_runs(const read_page& page, std::vector<storage::run>& rows, std::uint64_t& next);
   /// How many rows fill the rest of the page, if each has one record, and gaps are between them.
   [[nodiscard]] std::size_t rows_wanted(const read_page& page) const;
+  /// find() from offset `next`, for not many more rows than fill the page. True: the table has no
+  /// others. too_large: see records_query::record_bytes_max.
+  result<bool> find_page(const stream_view& s, std::size_t table, std::uint64_t next,
+                         const read_page& page);
   /// Continues the records_reply (pack_search.cpp). @pre `chain` starts with a pack.
   status read_packs(const storage::log_reader& log, const stream_view& s,
                     std::span<const std::size_t> chain, const read_page& page);
@@ -124,6 +128,7 @@ protected:
   std::uint64_t records_ = 0;  ///< taken so far
   std::uint64_t bytes_ = 0;    ///< likewise
   page_rules rules_;
+  std::uint64_t record_bytes_max_ = UINT64_MAX;
   std::uint64_t read_end_ = UINT64_MAX;  ///< no page of a stream passes this offset
   std::vector<offset_span> aborted_;     ///< rising
 

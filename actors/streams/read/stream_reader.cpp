@@ -156,6 +156,7 @@ public:
     reply_.compact_to = record_offset(s.compact_to);
     rules_ = {s.may_have_gaps, query.needs_record, s.info.purged_offset.value()};
     uncommitted_ = query.uncommitted;
+    record_bytes_max_ = query.record_bytes_max;
     if (!opened) return opened;
     if (s.id == 0) {
       if (const auto* at = std::get_if<record_offset>(&query.page.start))
@@ -178,7 +179,7 @@ public:
       return known;
     reply_.searched_to = record_offset(past_aborted(reply_.start.value()));
     if (reply_.searched_to.value() == read_end_) return {};
-    const auto chain = locate(s, {.offset = reply_.searched_to.value()});
+    const auto chain = locate(s, {.offset = reply_.searched_to.value()}, &query.page);
     if (!chain) return chain.error();
     const std::vector<std::size_t>& tables = chain->tables;
     reply_.uses_bucket = !tables.empty() && tables.front() < table_view(*s.tables).pack_count();
@@ -300,16 +301,18 @@ private:
     std::size_t rows = 0;  // of the current table
     for (bool goes_on = true; goes_on && !chain.empty() && rows < k_look_rows;) {
       const std::size_t table = chain.front();
-      const std::size_t wanted = rows_wanted(page);
-      if (auto found = find(s, table, {.offset = next}, wanted); !found) return found;
+      const auto has_all = find_page(s, table, next, page);
+      if (!has_all) return has_all.error();
       rows += runs_.size();
-      if (runs_.size() < wanted) {
+      if (*has_all) {
         chain = chain.subspan(1);
         rows = 0;
       }
       goes_on = take_runs(page, runs_, next);
       reply_.searched_to = record_offset(next);
       std::vector<shared_bytes> bytes;
+      bytes.reserve(runs_.size());
+      if (reply_.frames.empty()) reply_.frames.reserve(runs_.size());
       const status read = fetch(tables, table, runs_, bytes);
       add_frames(reply_, runs_, bytes, rules_);
       if (read) continue;
@@ -422,6 +425,8 @@ status answer_query(const read_source& source, const set_query& query, read_outc
         bounds = {record_offset(state.floor_of(*s).offset), record_offset(s->next_offset)};
       const bool replaced = place.stream_id != 0 && (s == nullptr || s->id != place.stream_id);
       reply.stable.emplace_back(s == nullptr ? std::uint64_t{0} : state.stable_offset(*s));
+      reply.record_bytes.push_back(
+          s == nullptr ? 0 : s->total_bytes / std::max<std::uint64_t>(s->next_offset, 1));
       const record_offset readable = query.uncommitted ? bounds.next : reply.stable.back();
       if (replaced || place.offset < readable || place.offset > bounds.next)
         reply.ready.push_back(i);
@@ -500,7 +505,7 @@ read_outcome stream_reader::find(const read_request& request) const {
 segment_records stream_reader::fetch(const segment_read& wanted) const {
   std::vector<shared_bytes> bytes;
   const status read = wanted.cleaned ? wanted.cleaned->read(wanted.runs, false, bytes)
-                                     : log_->read_runs(wanted.runs, false, bytes);
+                                     : log_->read_runs(wanted.runs, false, bytes, true);
   if (read || !bytes.empty()) return {.bytes = std::move(bytes)};
   return {read.code(), read.error().detail};
 }
