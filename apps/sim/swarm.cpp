@@ -326,11 +326,11 @@ std::string swarm::text() const {
                       all_percent, down_ms, coup_percent, relay_percent, clock_skew_percent);
   text += fmt::format(
       "\nclients {} think {} ms timeout {} ms batch {} record {} B conditional {} % reads {} % "
-      "linearizable {} % to leader {} % with identity {} % (given up {} %) streams {}",
+      "linearizable {} % to leader {} % with identity {} % (given up {} %) streams {} large 1 in "
+      "{}",
       clients, think_ms, client_timeout_ms, batch_records_max, record_bytes_max,
       conditional_percent, read_percent, linearizable_percent, leader_percent, identity_percent,
-      give_up_percent, streams);
-  if (large_one_in != 0) text += fmt::format(" large records 1 in {}", large_one_in);
+      give_up_percent, streams, large_one_in);
   if (workers != 0) {
     text += fmt::format("\nworkers {} think {} ms subscriptions {} managed {} ms poison 1 in {}",
                         workers, work_ms, subscriptions, subscribe_ms, poison_one_in);

@@ -202,6 +202,7 @@ run_report world::run() {
   report.appends_ok = appends_ok_;
   report.replays = replays_;
   report.cleanings = cleanings_;
+  report.cuts_read = cuts_read_;
   report.copies = copies_;
   report.mishaps = mishaps_;
   if (bucket_) report.packs = bucket_->packs().size();

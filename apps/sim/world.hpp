@@ -426,6 +426,7 @@ private:
   std::map<std::uint64_t, record_offset> deaths_;  // of values: the log's end when first seen dead
   record_offset erased_to_;                        // the highest that any node has named
   std::uint64_t cleanings_ = 0;
+  std::uint64_t cuts_read_ = 0;
   std::uint64_t copies_ = 0;
   std::uint64_t history_time_ = 0;  // logical clock for the histories
   std::uint64_t last_value_ = 0;

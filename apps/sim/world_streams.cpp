@@ -152,7 +152,7 @@ std::optional<read_call> world::check_read(machine& m, std::uint64_t stream,
   std::vector<model_record> records;
   for (const record_frame& frame : page.frames) {
     add_records(records, frame, name);
-    if (frame.rest_count != 0) ++report_.cuts_read;
+    if (frame.rest_count != 0) ++cuts_read_;
   }
   for (const model_record& record : records) {
     if (record.offset >= *read.end || record != expected->records[record.offset])

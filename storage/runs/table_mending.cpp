@@ -12,7 +12,7 @@ namespace cairn::storage {
 namespace {
 
 /// More than a block of runs can have. Bounds the search for the next block after damage.
-constexpr std::uint64_t k_runs_block_bytes_max = 10 * k_kib_bytes;
+constexpr std::uint64_t k_runs_block_bytes_max = 12 * k_kib_bytes;
 
 /// A file that cannot be opened counts as damaged, unless descriptors are short.
 status open_to_check(env& env, const std::string& path, file_remains& into) {
