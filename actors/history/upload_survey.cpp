@@ -19,7 +19,7 @@ status upload_survey::extend(const applied_streams& streams, std::uint64_t end,
       oldest_ms_ = std::min(oldest_ms_, r.time_ms);
       if (r.is_gap()) continue;
       end_ = r.position + r.count;
-      is_full_ = bytes_ >= limits_.bytes;
+      is_full_ = bytes_ >= limits_.bytes && r.rest_count == 0;  // retention drops whole packs
       if (is_full_) return {};
     }
   }

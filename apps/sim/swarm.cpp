@@ -326,8 +326,7 @@ std::string swarm::text() const {
                       all_percent, down_ms, coup_percent, relay_percent, clock_skew_percent);
   text += fmt::format(
       "\nclients {} think {} ms timeout {} ms batch {} record {} B conditional {} % reads {} % "
-      "linearizable {} % to leader {} % with identity {} % (given up {} %) streams {} large 1 in "
-      "{}",
+      "linearizable {} % to leader {} % with identity {} % (given up {} %) streams {} large {}",
       clients, think_ms, client_timeout_ms, batch_records_max, record_bytes_max,
       conditional_percent, read_percent, linearizable_percent, leader_percent, identity_percent,
       give_up_percent, streams, large_one_in);
