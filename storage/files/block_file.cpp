@@ -13,6 +13,9 @@ void put_block(std::string& to, std::string_view content) {
   to += content;
 }
 
+block_writer::block_writer(env& env, std::string path)
+    : block_writer(env, std::move(path), 512 * k_kib_bytes) {}
+
 block_writer::~block_writer() {
   if (file_ && !finished_) static_cast<void>(env_->remove(path_));
 }
@@ -23,11 +26,14 @@ void block_writer::add_block(std::string_view content) {
 }
 
 void block_writer::add_bytes(std::string_view bytes) {
-  buffer_ += bytes;
-  // Sync in pieces: one large sync would delay those of the log.
-  if (buffer_.size() < 4 * k_mib_bytes || env_ == nullptr) return;
-  if (outcome_) outcome_ = flush();
-  buffer_.clear();
+  do {
+    const std::string_view piece = bytes.substr(0, step_bytes_);
+    bytes.remove_prefix(piece.size());
+    buffer_ += piece;
+    if (buffer_.size() < step_bytes_) return;
+    if (outcome_) outcome_ = flush();
+    buffer_.clear();
+  } while (!bytes.empty());
 }
 
 status block_writer::flush() {

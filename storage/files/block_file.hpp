@@ -3,6 +3,7 @@
 #pragma once
 
 #include "storage/base/lru_cache.hpp"
+#include "storage/base/units.hpp"
 #include "storage/files/env.hpp"
 
 #include <memory>
@@ -17,7 +18,14 @@ void put_block(std::string& to, std::string_view content);
 /// Owner: one thread. Removes the file on destruction, unless finish() has succeeded.
 class block_writer {
 public:
-  block_writer(env& env, std::string path) : env_(&env), path_(std::move(path)) {}
+  /// For files of records, whose writer has to keep up with large appends.
+  static constexpr std::size_t k_bulk_step_bytes = 4 * k_mib_bytes;
+
+  /// Syncs in small steps, because each sync of the log waits for the steps in progress.
+  block_writer(env& env, std::string path);
+  /// Syncs whenever `step_bytes` have come together. A block is never divided.
+  block_writer(env& env, std::string path, std::size_t step_bytes)
+      : env_(&env), path_(std::move(path)), step_bytes_(step_bytes) {}
   /// Writes no file. End with take_bytes() instead of finish().
   block_writer() = default;
   ~block_writer();
@@ -37,6 +45,7 @@ private:
 
   env* const env_ = nullptr;
   const std::string path_;
+  const std::size_t step_bytes_ = SIZE_MAX;
   std::unique_ptr<file> file_;
   std::string buffer_;
   std::uint64_t written_ = 0;

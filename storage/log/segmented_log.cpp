@@ -86,6 +86,8 @@ status segmented_log::fence(status failed) {
 status segmented_log::sync() {
   if (auto s = refusal(); !s) return s;
   if (!active_ || active_->durable_bytes == active_->extent.end_bytes) return {};
+  usual_sync_bytes_ =
+      (7 * usual_sync_bytes_ + active_->extent.end_bytes - active_->durable_bytes) / 8;
   if (active_->extent.end_bytes > active_->filled_bytes) {
     if (auto s = fill_ahead(); !s) return fence(s);
   }
@@ -110,6 +112,8 @@ status segmented_log::fill_ahead() {
   const std::uint64_t end = target.extent.end_bytes;
   target.filled_bytes = end;
   if (end - target.durable_bytes >= k_large_sync_bytes || end >= target.allocated_bytes) return {};
+  // Large writes would use up the zeros, and so be written twice.
+  if (usual_sync_bytes_ >= k_large_sync_bytes) return {};
   const std::uint64_t count = std::min(k_fill_ahead_bytes, target.allocated_bytes - end);
   if (auto s = fill_with_zeros(*target.handles->store, end, count); !s) return s;
   target.filled_bytes = end + count;

@@ -280,6 +280,7 @@ private:
   std::vector<stored_config> configs_;  // ascending; only the last before the start matters
   bool configs_changed_ = false;        // the file still lists dropped configurations
   std::uint64_t room_end_ = 0;          // the active segment always takes frames up to here
+  std::uint64_t usual_sync_bytes_ = 0;  // a moving average over about eight syncs
   std::shared_ptr<spare_segments> spares_;
   std::shared_ptr<background_work> background_;
   // Invariant: lowest <= durable_offset_ <= next_offset_.

@@ -16,7 +16,7 @@ constexpr std::uint64_t k_free_spares_min = 8;
 constexpr std::size_t k_zeros_bytes = 256 * k_kib_bytes;
 // Sync in pieces of this size. Syncing a whole file of zeros would delay the log's own syncs by
 // tens of milliseconds.
-constexpr std::uint64_t k_fill_step_bytes = 2 * k_mib_bytes;
+constexpr std::uint64_t k_fill_step_bytes = 512 * k_kib_bytes;
 const std::vector<std::byte> k_zeros(k_zeros_bytes);
 }  // namespace
 

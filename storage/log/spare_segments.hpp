@@ -18,7 +18,7 @@ namespace cairn::storage {
 
 /// For syncs of this size or more, the journal commit of reserved space costs less than zeros
 /// would.
-inline constexpr std::uint64_t k_large_sync_bytes = 256 * k_kib_bytes;
+inline constexpr std::uint64_t k_large_sync_bytes = 64 * k_kib_bytes;
 
 /// Thread-safe.
 class spare_segments {

@@ -21,7 +21,7 @@ rewriter::rewriter(const stream_files& files, std::uint64_t number, std::uint64_
                    bool compress)
     : files_(&files),
       info_{.number = number, .cleaned = true, .begin = begin, .end = begin},
-      to_(files.env(), files.path(info_.name())) {
+      to_(files.env(), files.path(info_.name()), storage::block_writer::k_bulk_step_bytes) {
   if (compress) compressor_.emplace(to_, number);
 }
 

@@ -1,5 +1,6 @@
 #include "storage/log/segmented_log.hpp"
 
+#include "storage/files/block_file.hpp"
 #include "storage/log/background_work.hpp"
 #include "storage/log/log_reader.hpp"
 #include "storage/sim/sim_env.hpp"
@@ -202,6 +203,26 @@ TEST_CASE("segmented log: entries of every kind are read by index, records by of
   CHECK(log->reader()->read_entries(log_index(62), {})->empty());
 }
 
+TEST_CASE("block writer: a large write is synced in steps, like many small ones") {
+  constexpr std::size_t k_step = 1000;
+  std::string bytes;
+  while (bytes.size() < 10 * k_step + 1)
+    bytes += std::to_string(bytes.size());
+  const auto changes_by = [&](std::size_t piece_bytes) {
+    sim_env env(1);
+    REQUIRE(env.make_directories("/d").ok());
+    block_writer to(env, "/d/file", k_step);
+    for (std::size_t at = 0; at < bytes.size(); at += piece_bytes)
+      to.add_bytes(std::string_view(bytes).substr(at, piece_bytes));
+    REQUIRE(to.finish().ok());
+    const auto read = block_reader(env, "/d/file").bytes(0, to.size_bytes());
+    REQUIRE(read.ok());
+    CHECK(std::string(read->text()) == bytes);
+    return env.operations();
+  };
+  CHECK(changes_by(bytes.size()) == changes_by(100));
+}
+
 TEST_CASE(
     "segmented log: no zeros are written ahead of large syncs, and soon again of small ones") {
   sim_env env(1);
@@ -229,12 +250,16 @@ TEST_CASE(
   work();
   CHECK(spares() == 1);
   while (log.segment_count() < 4) {
-    append_one(log, std::string(300 * k_kib_bytes, 'v'));
+    append_one(log, std::string(100 * k_kib_bytes, 'v'));
     work();
   }
   CHECK(spares() == 0);
-  const auto large = changes_by(300 * k_kib_bytes);
-  CHECK(changes_by(100) > large);  // takes zeros along
+  const auto large = changes_by(100 * k_kib_bytes);
+  CHECK(changes_by(100) == large);  // one among large ones
+  int with_zeros = 0;
+  for (int i = 0; i < 4; ++i)
+    with_zeros += changes_by(100) > large ? 1 : 0;
+  CHECK(with_zeros == 1);
   for (int i = 0; i < 100; ++i)
     CHECK(changes_by(4000) == large);
   REQUIRE(log.roll().ok());
