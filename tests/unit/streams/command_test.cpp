@@ -121,6 +121,24 @@ std::string rows_in_recorded_order(actors::stream_state& state) {
   return sorted.blocks.at(0);
 }
 
+TEST_CASE("state rows: two streams with the same name are damage") {
+  const auto load = [](std::initializer_list<std::string_view> names) {
+    actors::stream_state state;
+    std::uint64_t id = 100;
+    for (const std::string_view name : names) {
+      std::string row;
+      put_text(row, name);
+      put_numbers(row, 0, 0, 0, 0, 0);
+      const auto kind = static_cast<unsigned>(actors::row_kind::stream);
+      REQUIRE(state.restore(--id << actors::k_row_kind_bits | kind, row).ok());
+    }
+    return state.finish_restore().code();
+  };
+  CHECK(load({"a", "z"}) == errc::none);
+  CHECK(load({"a", "z", "a"}) == errc::corruption);
+  CHECK(load({"a", k_default_stream}) == errc::corruption);
+}
+
 // The writes named filled_* have values in the fields that their kind ignores.
 TEST_CASE("command: released bytes have their released effect") {
   actors::stream_state state;
