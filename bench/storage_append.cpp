@@ -17,12 +17,13 @@ void keep_segments(storage::segmented_log& log, std::size_t count) {
   must(log.trim_prefix(log.segments()[log.segment_count() - count].base_offset));
 }
 
-/// The baseline: plain pwrite and fdatasync, cycling through a synced, zero-filled file.
+/// The baseline: plain pwrite and fdatasync, cycling through a synced file that is filled with
+/// zeros, or only `reserved`.
 class bare_file {
 public:
-  bare_file(env& env, const std::string& path, std::uint64_t size_bytes)
+  bare_file(env& env, const std::string& path, std::uint64_t size_bytes, bool reserved = false)
       : file_(must(env.open(path, open_mode::create))), size_bytes_(size_bytes) {
-    must(fill_with_zeros(*file_, 0, size_bytes));
+    must(reserved ? file_->allocate(0, size_bytes) : fill_with_zeros(*file_, 0, size_bytes));
     must(file_->sync_data());
   }
 
@@ -102,14 +103,25 @@ void measure_appends(env& env, const scratch_dir& scratch, const storage_options
     progress("{}", name);
     const std::size_t appends = options.smoke ? 5 : c.appends;
     const std::size_t rounds = options.smoke ? 1 : options.rounds;
-    const log_config config;
+    // The log puts large appends into reserved space. Both sides must get such space in each round.
+    const bool reserved = c.batch_bytes >= k_large_sync_bytes;
+    log_config config;
+    if (reserved) config.spare_segments_max = 0;
     const auto payload = noise(c.batch_bytes);
     bare_file bare(env, scratch.path("bare"), config.segment_bytes);
     bench_log log(env, scratch.path("log"), config);
     // A frame has a header besides its batch, so consecutive frames share a disk block. Writes with
     // this stride do the same.
     const std::uint64_t stride = c.batch_bytes + k_frame_header_bytes;
-    side on_bare, on_bare_unaligned, on_log;
+    side on_bare, on_bare_unaligned, on_filled, on_log;
+    const auto run_bare = [&](side& to, std::uint64_t stride_bytes, bool is_new) {
+      std::optional<bare_file> fresh;
+      bare_file& target =
+          is_new ? fresh.emplace(env, scratch.path("fresh"), config.segment_bytes, true) : bare;
+      target.rewind();
+      run_round(to, appends, [&] { target.write(payload.span(), stride_bytes); });
+      if (is_new) remove_tree(scratch.path("fresh"));
+    };
     for (std::size_t i = 0; i < rounds; ++i) {
       must(log.log().roll());
       if (i == 0) log.append(payload), log.commit(), must(log.log().roll());
@@ -117,18 +129,18 @@ void measure_appends(env& env, const scratch_dir& scratch, const storage_options
       log.append(payload);  // do not measure the new segment
       log.commit();
       log.finish_background_work();
-      bare.rewind();
-      run_round(on_bare, appends, [&] { bare.write(payload.span(), c.batch_bytes); });
+      run_bare(on_bare, c.batch_bytes, reserved);
       run_round(on_log, appends, [&] {
         log.append(payload);
         log.commit();
       });
-      bare.rewind();
-      run_round(on_bare_unaligned, appends, [&] { bare.write(payload.span(), stride); });
+      run_bare(on_bare_unaligned, stride, reserved);
+      if (reserved) run_bare(on_filled, c.batch_bytes, false);
       keep_segments(log.log(), 2);
     }
     report(into, name, c.batch_bytes, on_bare, on_log, c.ratio_wanted);
     into.add(name + ", log / bare at the log's stride", ratio(on_bare_unaligned, on_log), "");
+    if (reserved) into.add(name + ", log / bare in a filled file", ratio(on_filled, on_log), "");
     remove_tree(scratch.path("log"));
     remove_tree(scratch.path("bare"));
   }

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures three nodes with a million streams, and compares them with one stream and NATS JetStream.
 
-All parts take about fifteen minutes and 10 GB of disk. docs/performance.md has results.
+All parts take about twenty minutes and 10 GB of disk. docs/performance.md has results.
 """
 
 import argparse
@@ -18,6 +18,7 @@ import subprocess
 import sys
 import threading
 import time
+import uuid
 from collections import Counter
 from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
@@ -133,6 +134,9 @@ def beside_others():
             nats = others.enter_context(running(Nats, options.nats))
             cases["one stream, NATS with syncs"] = lambda: load(nats, "--name", nats.name)
         compare(cases)
+        for count in (1, 16) if options.baseline else ():
+            compare({f"connections: {count}": lambda count=count: load(cluster, connections=count),
+                     f"connections: {count}, baseline": lambda count=count: load(old, connections=count)})
         if options.nats:
             begun = time.monotonic()
             for n in range(100):
@@ -297,7 +301,15 @@ def stalls() -> None:
         beside(f"{fewer:,} streams expire", lambda: await_expiry(port))
 
 
-def growth() -> None:
+def start_time(cluster: Cairn) -> tuple[float, float]:
+    """The seconds until a single node is ready after a clean stop, and its processor time until then."""
+    cluster.stop()
+    begun = time.monotonic()
+    cluster.start()
+    return time.monotonic() - begun, cluster.cpu_seconds()[0]
+
+
+def growth(random_names: bool = False) -> None:
     """One node with ten times the streams. The cost of each further stream should stay the same."""
     total, step = 10 * options.streams, options.streams
     with clusters.running(options, Cairn, options.bin / "cairnd", 1) as cluster:
@@ -305,28 +317,31 @@ def growth() -> None:
         empty_mb = cluster.memory_mb(0)
         for end in range(step, total + 1, step):
             begun, cpu_before = time.monotonic(), cluster.cpu_seconds()[0]
-            create(cluster, "user", range(end - step, end), total)
+            if random_names:
+                send_batches(cluster, ([str(uuid.uuid4()) for _ in range(min(1000, step - first))]
+                                       for first in range(0, step, 1000)))
+            else:
+                create(cluster, "user", range(end - step, end), total)
             memory_mb = cluster.memory_mb(0)
-            show(f"up to {end:,} streams on one node",
+            show(f"up to {end:,} streams{' with random names' if random_names else ''} on one node",
                  f"{time.monotonic() - begun:.1f} s, CPU {1e6 * (cluster.cpu_seconds()[0] - cpu_before) / step:.1f} us "
                  f"each; {memory_mb:.0f} MB, {1e6 * (memory_mb - empty_mb) / end:.0f} B each")
             if end not in (step, total):
                 continue
-            cluster.stop()
-            begun = time.monotonic()
-            cluster.start()
-            show("  start after a clean stop", f"{time.monotonic() - begun:.1f} s")
+            seconds, cpu = map(statistics.median, zip(*(start_time(cluster) for _ in range(options.rounds))))
+            show("  start after a clean stop", f"{seconds:.2f} s, CPU {cpu:.2f} s")
 
 
 if __name__ == "__main__":
     parts = {"one": beside_others, "keys": keys, "cleaning": cleaning, "million": million,
-             "first": first_appends, "spread": spread, "stalls": stalls, "growth": growth}
+             "first": first_appends, "spread": spread, "stalls": stalls, "growth": growth,
+             "random": lambda: growth(random_names=True)}
     parser = argparse.ArgumentParser(description=__doc__)
     clusters.add_directory_options(parser)
     parser.add_argument("--nats", default=shutil.which("nats-server"), help="nats-server 2.10 or newer")
     parser.add_argument("--baseline", help="another cairnd to compare with")
     parser.add_argument("--streams", type=int, default=1_000_000,
-                        help="at least 10,000; stalls creates 90 %% of them, and growth ten times as many")
+                        help="at least 10,000; stalls creates 90 %% of them, growth and random ten times as many")
     parser.add_argument("--seconds", type=float, default=3, help="duration of each measurement")
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--only", nargs="+", choices=parts, default=parts, help="run only these parts")

@@ -17,7 +17,7 @@ Row = dict[str, Any]
 MIB = 1 << 20
 FILL_BYTES = 256 * 1024  # the size of the writes that fill a spare segment
 SIZES = (100, 16384)
-BATCH_SIZES = (256, 16384)
+BATCHES = ((1000, 256), (4096, 256), (64, 16384))  # records and their size; the last two make 1 MiB
 CONNECTIONS = (1, 16, 256)
 WRITERS = 3
 
@@ -94,10 +94,11 @@ def one_round(run: Any, bare: Any, pool: ProcessPoolExecutor, files: list[Path])
             note(f"Cairn, {case}, appends/s; of bare request + round trip + sync of three", rate,
                  1e6 / (1e6 / limit + trip_us + sync_us))
     disk = note("disk, three writers that sync each MiB, MB/s in all", syncs(MIB, WRITERS) * MIB / 1e6)
-    for size in BATCH_SIZES:
+    for count, size in BATCHES:
         connections, more = run.batch_arguments(cairn, size)
+        more["records-a-request"] = count
         rate = run.load(cairn, more.pop("work"), connections, bytes=size, **more)["per_s"]
-        note(f"Cairn, batches of {report.size_text(size)}, MB/s on all nodes; of the disk",
+        note(f"Cairn, batches of {count:,} x {report.size_text(size)}, MB/s on all nodes; of the disk",
              rate * size * cairn.count / 1e6, disk)
     return rows
 
