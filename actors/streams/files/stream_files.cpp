@@ -259,7 +259,8 @@ result<std::unique_ptr<stream_state>> stream_files::read_state(
   if (!read) return read.error();
   if (!states.empty() && state->applied().entry.index != states.back().index)
     return error{errc::corruption, path(states.back().name()) + ": belongs to another checkpoint"};
-  state->finish_restore();
+  if (const status done = state->finish_restore(); !done)
+    return error{done.code(), directory_ + ": " + done.error().detail};
   return state;
 }
 
