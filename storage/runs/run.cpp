@@ -1,6 +1,7 @@
 #include "storage/runs/run.hpp"
 
 #include <array>
+#include <bit>
 #include <tuple>
 
 namespace cairn::storage {
@@ -33,6 +34,14 @@ list_width width_for(std::span<const run> runs) {
 // Small negative differences become small numbers.
 std::uint64_t zigzag(std::uint64_t difference) {
   return (difference << 1) ^ (0 - (difference >> 63));
+}
+
+// Most take one byte. Searches spend much of their time here.
+std::uint64_t take_difference(varint_reader& from) {
+  const bool is_short = !from.empty() && static_cast<unsigned char>(from.rest()[0]) < 0x80;
+  const std::uint64_t coded =
+      is_short ? static_cast<unsigned char>(from.bytes(1)[0]) : from.number();
+  return (coded >> 1) ^ (0 - (coded & 1));
 }
 
 // Those that are most often wrongly predicted come first, so that their bits fit in one byte.
@@ -81,15 +90,12 @@ bool decode_compact(std::string_view bytes, std::vector<run>& to) {
   for (run r; !from.empty(); to.push_back(r)) {
     const std::uint64_t differing = from.number();
     if (differing >> k_compact_fields.size() != 0) return false;
-    const auto difference = [&](std::size_t i) -> std::uint64_t {
-      const std::uint64_t coded = (differing >> i & 1) != 0 ? from.number() : 0;
-      return (coded >> 1) ^ (0 - (coded & 1));
-    };
-    const std::uint64_t stream = r.stream + difference(0);
+    const std::uint64_t stream = r.stream + ((differing & 1) != 0 ? take_difference(from) : 0);
     r = predict(r, stream);
     r.stream = stream;
-    for (std::size_t i = 1; i < k_compact_fields.size(); ++i)
-      r.*k_compact_fields[i] += difference(i);
+    for (std::uint64_t left = differing & ~std::uint64_t{1}; left != 0; left &= left - 1)
+      r.*k_compact_fields[static_cast<std::size_t>(std::countr_zero(left))] +=
+          take_difference(from);
   }
   return from.ok();
 }
@@ -111,7 +117,7 @@ void encode_runs(std::string& to, std::span<const run> runs, run_coding coding) 
   }
 }
 
-bool decode_runs(std::string_view bytes, std::vector<run>& to, run_coding coding) {
+[[gnu::flatten]] bool decode_runs(std::string_view bytes, std::vector<run>& to, run_coding coding) {
   if (coding == run_coding::compact) return decode_compact(bytes, to);
   list_width width;
   for (const list_width& known : {k_with_gaps, k_with_pieces}) {
@@ -119,14 +125,9 @@ bool decode_runs(std::string_view bytes, std::vector<run>& to, run_coding coding
   }
   varint_reader from(bytes.substr(width.mark.size()));
   for (run r; !from.empty(); to.push_back(r)) {
-    const auto read = [&](const auto& fields) {
-      for (const auto field : fields) {
-        const std::uint64_t coded = from.number();
-        r.*field += (coded >> 1) ^ (0 - (coded & 1));
-      }
-    };
-    read(k_run_fields);
-    read(std::span(k_wide_fields).first(width.wide_fields));
+    std::apply([&](auto... field) { ((r.*field += take_difference(from)), ...); }, k_run_fields);
+    for (const auto field : std::span(k_wide_fields).first(width.wide_fields))
+      r.*field += take_difference(from);
     r.checksum = r.is_gap() ? 0 : from.fixed<std::uint32_t>();
   }
   return from.ok();

@@ -19,6 +19,7 @@ public:
       : run_search(source.disk, out), streams_(source.streams), log_(source.log), query_(query) {}
 
   status answer() {
+    wanted_.reserve(std::min<std::size_t>(query_.max_records, k_look_rows));
     const bool is_stale =
         streams_.with_state([this](const stream_state& state, const auto& tables) {
           tables_ = tables;
@@ -39,7 +40,7 @@ private:
   /// A step takes no more streams from the bucket, where each may cost a request.
   static constexpr std::size_t k_remote_streams_max = 128;
   /// Runs whose positions are this close are found with one scan.
-  static constexpr std::uint64_t k_near_positions = 64;
+  static constexpr std::uint64_t k_near_positions = 16;
 
   struct wanted_record {
     stream_view stream;
@@ -124,9 +125,12 @@ private:
              (*end)->run.position < std::min(last + k_near_positions, first + k_look_rows))
         last = (*end++)->run.position;
       found.clear();
-      if (auto read = tables.scan(part.table, first, 0, last - first + 1, false, found); !read)
-        return read;
-      for (; next != end; ++next) {
+      // A run may take many positions, so their number alone could ask for far too many rows.
+      const std::uint64_t rows =
+          std::min(last - first + 1, 2 * static_cast<std::uint64_t>(end - next));
+      if (auto read = tables.scan(part.table, first, 0, rows, false, found); !read) return read;
+      if (found.size() == rows) last = std::max(first, found.back().position);
+      for (; next != end && (*next)->run.position <= last; ++next) {
         storage::run& wanted = (*next)->run;
         const auto r =
             std::ranges::lower_bound(found, wanted.position, {}, &storage::run::position);
@@ -215,20 +219,19 @@ private:
   /// Keeps the streams that have a record, as far as their runs fit into the step.
   status choose_runs() {
     const read_page limits{.max_records = query_.max_records, .max_bytes = query_.max_bytes};
-    std::vector<wanted_record> chosen;
-    chosen.reserve(wanted_.size());
+    std::size_t count = 0;
     for (wanted_record& one : wanted_) {
       const auto found = find_record(one);
       if (!found) return found.error();
       if (!*found) continue;
       if (!take(limits, one.run, 1)) {
-        CAIRN_CHECK(!chosen.empty(), "the first record of a step always fits");
-        reply_.resume_after = chosen.back().stream.info.name;
+        CAIRN_CHECK(count > 0, "the first record of a step always fits");
+        reply_.resume_after = wanted_[count - 1].stream.info.name;
         break;
       }
-      chosen.push_back(std::move(one));
+      if (wanted_record& place = wanted_[count++]; &place != &one) place = std::move(one);
     }
-    wanted_ = std::move(chosen);
+    wanted_.resize(count);
     return {};
   }
 
@@ -246,6 +249,7 @@ private:
   }
 
   status cut_records() {
+    reply_.frames.reserve(wanted_.size());
     for (wanted_record& one : wanted_) {
       record_frame whole = frame_of(one.run);
       whole.payload = std::move(one.bytes);

@@ -20,16 +20,18 @@ status answer_query(const read_source& source, const list_query& query, read_out
   std::string from =
       std::max(query.prefix, passed.empty() ? query.after + '\x01' : std::string(passed) + '\x7f');
   std::string last;
-  for (;;) {
+  // The views after the first of a group are wasted, so the steps start small again there.
+  for (std::size_t step = 32;;) {
     std::vector<stream_view> views;
     source.streams.with_state([&](const stream_state& state, const auto& tables) {
       for (auto it = state.streams().lower_bound(std::string_view(from));
            it != state.streams().end(); ++it) {
-        if (!(*it)->name.starts_with(query.prefix) || views.size() == 32) break;
+        if (!(*it)->name.starts_with(query.prefix) || views.size() == step) break;
         views.push_back(view_of(state, **it, tables));
       }
     });
     if (views.empty()) return {};
+    step = std::min<std::size_t>(2 * step, 32);
     for (stream_view& s : views) {
       if (s.info.name < from) continue;
       from = s.info.name + '\x01';
@@ -41,6 +43,7 @@ status answer_query(const read_source& source, const list_query& query, read_out
       if (const auto group = group_in_list(query, s.info.name); !group.empty()) {
         last = reply.groups.emplace_back(group);
         from = last + '\x7f';
+        step = 1;
         continue;
       }
       if (auto found = lowest.estimate_lowest(s); !found) return found;
