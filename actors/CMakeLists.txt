@@ -43,7 +43,9 @@ cairn_library(streams
     streams/read/consumer_search.cpp
     streams/read/kafka_lists.cpp
     streams/read/last_search.cpp streams/read/list_search.cpp
+    streams/read/log_search.cpp
     streams/read/pack_search.cpp
+    streams/read/prefix_scan.cpp
     streams/read/redrive_search.cpp
     streams/read/run_search.cpp
     streams/read/stream_backup.cpp

@@ -2,6 +2,7 @@
 
 #include "actors/state/selected_streams.hpp"
 #include "actors/state/transaction_table.hpp"
+#include "actors/streams/read/prefix_scan.hpp"
 
 namespace cairn::actors {
 namespace {
@@ -107,11 +108,19 @@ result<std::uint64_t> consumer_search::scan(const v1::SubscriptionSettings& sele
   std::uint64_t next = *start;
   const std::size_t first_table = tables.number_of(next);
   std::size_t fetched_to = first_table + 1;
-  // Starts small, because the first run is often all that the visitor wants.
-  for (std::size_t seen = 0, step = 16; next < where.end && seen < runs_max;
-       step = std::min(4 * step, k_look_rows)) {
+  prefix_scan rows(streams_, tables,
+                   {.prefix = selection.prefix(),
+                    .from = next,
+                    .end = where.end,
+                    .from_ms = where.from_ms,
+                    .with_gaps = where.with_gaps,
+                    .work_max = runs_max},
+                   disk_, out_);
+  while (rows.goes_on()) {
     const std::size_t table = tables.number_of(next);
-    if (disk_ == disk_use::bucket && table >= fetched_to && table < tables.pack_count()) {
+    const std::size_t seen = rows.work();
+    if (disk_ == disk_use::bucket && !rows.jumps() && table >= fetched_to &&
+        table < tables.pack_count()) {
       if (table >= first_table + k_scan_packs_max) break;
       // As many as the rest of this scan can take, if they are like those before.
       const std::size_t more =
@@ -120,24 +129,20 @@ result<std::uint64_t> consumer_search::scan(const v1::SubscriptionSettings& sele
                              tables.number_of(where.end) + 1, tables.pack_count()});
       fetch_first_runs(tables, table, fetched_to);
     }
-    const status read = where.with_gaps ? scan_rows(tables, table, next, step)
-                                        : scan_table(tables, table, next, where.from_ms, step);
+    const status read = rows.step();
     // A pack that cannot be read must not hide those before it.
     if (read.code() == errc::unavailable && next > where.from) break;
     if (!read) return read.error();
-    seen += runs_.size() + 1;
-    const std::uint64_t from = next;
-    next = tables.end_of(table, where.end);
-    if (runs_.size() == step) next = std::min(next, runs_.back().end_position());
+    const std::uint64_t from = std::exchange(next, rows.position());
     const bool stopped = with_state([&](const stream_state& state) {
-      for (const storage::run& r : runs_) {
-        if (r.position >= std::min(next, where.end)) break;
+      for (const storage::run& r : rows.runs()) {
         scanned_ms_ = r.time_ms;
         const stream_state::stream* const s = state.find(r.stream);
         if (s == nullptr || !proto::selects(selection, s->name)) continue;
         live_range live = liveness(state).of(r);
         if (!live && !(where.with_gaps && live.needs_row() && r.first_position() >= where.from))
           continue;
+        rows.count_match();
         live.first = std::max(live.first, r.offset + from - std::min(from, r.position));
         if (visit(state, r, live)) continue;
         next = std::max(from, r.position);

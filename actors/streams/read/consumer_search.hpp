@@ -65,7 +65,7 @@ public:
     });
   }
 
-  /// Visits the selected records of the stretch in order, or those in its first `runs_max` runs.
+  /// Visits the selected records of the stretch in order, for the work of `runs_max` runs.
   /// Returns the position to go on from. The records of a single stream come as one, and then
   /// `where.end` may rise to the end of the log.
   result<std::uint64_t> scan(const v1::SubscriptionSettings& selection, log_stretch& where,

@@ -46,6 +46,12 @@ struct run_chain {
 /// Where a committed read of the log ends for this prefix.
 [[nodiscard]] record_offset stable_position(const stream_state& state, std::string_view prefix);
 
+/// The time at which a page starts; 0: it starts elsewhere.
+[[nodiscard]] inline std::uint64_t wanted_ms(const read_page& page) {
+  const auto* const at = std::get_if<start_at_time>(&page.start);
+  return at == nullptr ? 0 : static_cast<std::uint64_t>(std::max<unix_ms>(at->time_ms, 0));
+}
+
 /// The run's description for a reader, without its payload.
 [[nodiscard]] record_frame frame_of(const storage::run& r);
 /// Cuts off a frame's front if `from` is in a gap. False: it has no record from there on.

@@ -3,6 +3,7 @@
 #include "actors/state/compaction_table.hpp"
 #include "actors/state/transaction_table.hpp"
 #include "actors/streams/read/consumer_search.hpp"
+#include "actors/streams/read/log_search.hpp"
 #include "actors/streams/read/run_search.hpp"
 #include "proto/lost_records.hpp"
 #include "proto/record_walk.hpp"
@@ -12,27 +13,6 @@ namespace {
 
 using storage::run;
 using storage::run_floor;
-
-constexpr std::uint64_t k_search_bytes_max = 64 * k_mib_bytes;
-
-/// Adds a run to a read of the log, unless it has no record left, or is an event of a stream
-/// without the prefix.
-void add_log_frame(records_reply& reply, std::string_view prefix, run r, shared_bytes bytes,
-                   run_label label) {
-  if (r.stream == storage::k_event_stream) {
-    std::vector<proto::command> event;
-    if (byte_span all = bytes.span();
-        !proto::next_write(all, event) || !prefix_selects(prefix, event[0].stream))
-      return;
-    label.stream = event[0].stream;
-  }
-  cut_to(label.wanted, r, bytes);
-  if (r.is_gap()) return;
-  record_frame& frame = reply.frames.emplace_back(frame_of(r));
-  frame.payload = std::move(bytes);
-  frame.stream = std::move(label.stream);
-  if (label.may_have_gaps && !start_at_record(frame, frame.base_offset)) reply.frames.pop_back();
-}
 
 /// Ends a page before the first lost records, or fails it if it starts with them.
 void stop_at_loss(records_reply& reply, read_outcome& out) {
@@ -133,8 +113,8 @@ status open_stream(const applied_streams& streams, wanted_stream wanted, opened_
   return {};
 }
 
-/// Reads one page of a stream, or of the log. Invariant: `searched_to` passes an offset of a stream
-/// only with a run, a gap row or an aborted range that has it, also if the read then fails.
+/// Reads one page of a stream. Invariant: `searched_to` passes an offset only with a run, a gap row
+/// or an aborted range that has it, also if the read then fails.
 class page_search : run_search {
 public:
   page_search(const read_source& source, read_outcome& out)
@@ -197,42 +177,6 @@ public:
                              reply_.start.value())};
   }
 
-  status answer(const log_query& query) {
-    const auto held = source_.streams.with_state([&](const stream_state& state, const auto& now) {
-      reply_.bounds = {state.dead_below(), state.applied().next_position};
-      reply_.stable = stable_position(state, query.prefix);
-      round_ = state.compaction().finished_round();
-      is_stale_ = source_.streams.is_stale(state);
-      return now;
-    });
-    const table_view tables(*held);
-    out_.applied_to = reply_.bounds.next;
-    const record_offset end = reply_.stable;
-    if (auto found = set_start(query.page.start, "position", false); !found) return found;
-    record_offset& next = reply_.searched_to = std::max(reply_.start, reply_.bounds.lowest);
-    for (std::uint64_t searched = 0, rows = 0;
-         next < end && reply_.frames.empty() && searched < k_search_bytes_max;) {
-      if (cached_only_ && rows >= k_look_rows)
-        return error{errc::would_block, "the search may be slow"};
-      const std::size_t table = tables.number_of(next.value());
-      if (auto found = scan_table(tables, table, next.value(), wanted_ms(query.page), k_look_rows);
-          !found)
-        return found;
-      std::erase_if(runs_, [&](const run& r) { return r.position >= end.value(); });
-      rows += runs_.size();
-      for (const run& r : runs_)
-        searched += r.size + sizeof(run);
-      const record_offset table_end(std::min(tables.end_of(table, end.value()), end.value()));
-      const record_offset from =
-          std::exchange(next, runs_.size() < k_look_rows
-                                  ? table_end
-                                  : record_offset(runs_.back().position + runs_.back().count));
-      if (auto read = read_matching(query, tables, table, from.value()); !read) return read;
-      if (is_outdated_) return is_stale_ ? status(stale_files()) : status();
-    }
-    return {};
-  }
-
 private:
   /// Call it once the lowest offset is known, because the stable one is never below that.
   record_offset readable_end() {
@@ -249,14 +193,14 @@ private:
     if (!std::holds_alternative<start_at_time>(query.page.start)) {
       const read_start start =
           s.cursors.empty() ? query.page.start : read_start(s.cursors[0].offset);
-      const status set = set_start(start, "offset", query.needs_record);
+      const status set = set_start(start, query.needs_record);
       if (!set || !s.info.estimated) return set;
       // The lowest offset matters only if the start is below it, and then it is the next live one.
       from.offset = std::max(from.offset, reply_.start.value());
       const auto first = find_first(s, from);
       if (!first) return first.error();
       if (*first != reply_.start) reply_.bounds.lowest = *first;
-      return set_start(start, "offset", query.needs_record);
+      return set_start(start, query.needs_record);
     }
     from.time_ms = std::max(from.time_ms, wanted_ms(query.page));
     const auto first = find_first(s, from);
@@ -265,7 +209,7 @@ private:
     return {};
   }
 
-  status set_start(const read_start& asked, std::string_view unit, bool needs_record) {
+  status set_start(const read_start& asked, bool needs_record) {
     const auto [lowest, next] = reply_.bounds;
     const record_offset end = readable_end();
     record_offset& start = reply_.start = lowest;
@@ -278,13 +222,9 @@ private:
                    fmt::format("offset {} cannot be read until the transaction at offset {} ends",
                                start.value(), end.value())};
     }
-    return error{errc::offset_not_written, fmt::format("{} {} is not written yet; the end is {}",
-                                                       unit, start.value(), next.value())};
-  }
-
-  [[nodiscard]] static std::uint64_t wanted_ms(const read_page& page) {
-    const auto* const at = std::get_if<start_at_time>(&page.start);
-    return at == nullptr ? 0 : static_cast<std::uint64_t>(std::max<unix_ms>(at->time_ms, 0));
+    return error{
+        errc::offset_not_written,
+        fmt::format("offset {} is not written yet; the end is {}", start.value(), next.value())};
   }
 
   /// Appends the records of `runs` to `bytes`, as far as this read may fetch them itself.
@@ -327,59 +267,9 @@ private:
     return {};
   }
 
-  /// Adds the live runs in runs_ whose stream has the prefix.
-  status read_matching(const log_query& query, const table_view& tables, std::size_t table,
-                       std::uint64_t from) {
-    std::vector<run> chosen;
-    std::vector<run_label> labels;
-    source_.streams.with_state([&](const stream_state& state, const auto&) {
-      for (const run& r : runs_) {
-        const auto* const s = state.find(r.stream);
-        if (s != nullptr && !prefix_selects(query.prefix, s->name)) continue;
-        live_range wanted = liveness(state).of(r);
-        wanted.first = std::max(wanted.first, r.offset + std::max(from, r.position) - r.position);
-        if (!wanted) continue;
-        const bool has_gaps = s != nullptr && state.compaction().may_have_gaps(s->id);
-        // The state forgets what a finished round has removed, but `tables` may still have it.
-        is_outdated_ = has_gaps && (is_stale_ || state.compaction().finished_round() != round_);
-        if (is_outdated_ || !take(query.page, r, wanted.end - wanted.first)) {
-          reply_.searched_to = record_offset(std::max(r.position, from));
-          break;
-        }
-        chosen.push_back(r);
-        labels.push_back({s == nullptr ? "" : s->name, wanted, has_gaps || r.removed_bytes != 0});
-      }
-    });
-    std::vector<shared_bytes> bytes;
-    // Only its bytes tell whether an event matches. Reading those in front belongs to the search,
-    // so that what is left to a segment yields a frame, unless it is purged.
-    const auto records = std::ranges::find_if(
-        chosen, [](const run& r) { return r.stream != storage::k_event_stream; });
-    status read = tables.read(source_.log, table, {chosen.begin(), records}, cached_only_, bytes);
-    const bool has_events = read.ok();
-    if (has_events) read = fetch(tables, table, {records, chosen.end()}, bytes);
-    for (std::size_t i = 0; i < bytes.size(); ++i)
-      add_log_frame(reply_, query.prefix, chosen[i], bytes[i], std::move(labels[i]));
-    if (reply_.frames.empty()) records_ = bytes_ = 0;  // none had anything to show
-    if (read) return read;
-    out_.last_position = record_offset(chosen[bytes.size()].position);
-    if (has_events && read.code() == errc::would_block && reply_.frames.empty()) {
-      labels.erase(labels.begin(), labels.begin() + (records - chosen.begin()));
-      out_.unread = std::make_shared<unread_runs>(unread_runs{
-          {tables.cleaned(table), {records, chosen.end()}}, std::move(labels), query.prefix});
-    } else {
-      reply_.searched_to = out_.last_position;
-    }
-    return read;
-  }
-
   const read_source& source_;
   records_reply& reply_ = out_.reply.emplace<records_reply>();
   bool uncommitted_ = false;
-  // For the log: the finished round and the files when it took the tables.
-  std::uint64_t round_ = 0;
-  bool is_stale_ = false;
-  bool is_outdated_ = false;  // the next run needs newer tables
 };
 
 status answer_query(const read_source& source, const stream_query& query, read_outcome& out) {
@@ -449,7 +339,7 @@ status route_query(const read_source& source, [[maybe_unused]] const Query& quer
   if (is_slow && source.disk == disk_use::nothing)
     return error{errc::would_block, "the read may be slow"};
   status done;
-  if constexpr (k_is_query_of<Query, records_query, log_query>) {
+  if constexpr (k_is_query_of<Query, records_query>) {
     done = page_search(source, out).answer(query);
   } else if constexpr (requires { answer_query(source, query, out); }) {
     done = answer_query(source, query, out);
@@ -526,7 +416,7 @@ void add_records(read_outcome& outcome, segment_records records) {
   } else {
     CAIRN_CHECK(unread->labels.size() == runs.size(), "each run of the log needs a label");
     for (std::size_t i = 0; i < count; ++i)
-      add_log_frame(reply, unread->prefix, runs[i], std::move(records.bytes[i]), unread->labels[i]);
+      add_log_frame(reply, runs[i], std::move(records.bytes[i]), unread->labels[i]);
     if (count < runs.size()) reply.searched_to = record_offset(runs[count].position);
   }
   if (count > 0) finish_page(reply, unread->rules.needs_record, outcome);

@@ -49,7 +49,6 @@ struct page_rules {
 struct unread_runs {
   segment_read read;
   std::vector<run_label> labels{};  ///< of each run, in a read of the log
-  std::string prefix{};             ///< likewise
   page_rules rules{};               ///< in a read of a stream
 };
 

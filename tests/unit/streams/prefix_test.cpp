@@ -1,0 +1,185 @@
+// A reader of a rare prefix jumps, and gets what a scan would have found.
+#include "actors/streams/read/prefix_scan.hpp"
+#include "tests/unit/streams/modelled_stream.hpp"
+#include "tests/unit/streams/subscribed_state.hpp"
+
+namespace cairn::testing::prefix_test {
+namespace {
+
+using actors::read_outcome;
+using positions = std::vector<std::uint64_t>;
+
+struct passage {
+  positions found;
+  std::uint64_t work = 0;
+  bool jumped = false;
+};
+
+/// The streams that start with "s", among many others.
+struct crowded_log : gap_reads_test::modelled_stream {
+  /// 50 runs in each entry.
+  void crowd(std::uint64_t entries) {
+    std::vector<std::string> names(50);
+    std::vector<proto::command> parts(names.size());
+    for (std::size_t i = 0; i < names.size(); ++i) {
+      names[i] = fmt::format("other/{}", i);
+      parts[i] = records_for(names[i], 40);
+    }
+    for (; entries > 0; --entries)
+      commit(entry_of_write(parts, log->log().next_index(), record_offset(size()), env.now_ms()));
+  }
+
+  void change(sim_random& dice) {
+    const std::string name = fmt::format("{}/{}", dice.below(4) == 0 ? "t" : "s", dice.below(4));
+    const std::uint64_t kind = dice.below(12);
+    const actors::stream_view view = actors::view_of(*log->streams(), std::string_view(name));
+    if (kind == 0) return write({.stream = name, .what = proto::op::remove{}});
+    if (kind == 1)
+      return write({.stream = name, .what = proto::op::trim{view.info.bounds.next.value() / 2}});
+    if (kind == 2) return end(dice.below(2) == 0);
+    if (kind == 3) return fork_from(view.id);
+    for (std::uint64_t i = 1 + dice.below(6); i > 0; --i) {
+      if (kind < 8) {
+        append(std::string(1, static_cast<char>('a' + dice.below(9))), kind % 2 == 0);
+      } else {
+        write(append_of("\x0a\x03\x0a\x01x\x0a\x03\x0a\x01y", name, 2));
+      }
+    }
+  }
+
+  void fork_from(std::uint64_t source) {
+    const std::string name = fmt::format("s/fork/{}", size());
+    proto::command c = append_of("\x0a\x03\x0a\x01x", name);
+    c.durable = {.creates = true, .content_type = "text/plain", .fork = {source}};
+    write(c);
+  }
+
+  [[nodiscard]] std::uint64_t size() const { return log->log().next_offset().value(); }
+
+  /// The live runs and the events. A reader that wants no runs never jumps.
+  [[nodiscard]] passage pass(actors::prefix_scan::options wanted) const {
+    wanted.end = size();
+    wanted.with_events = true;
+    const auto held = log->streams()->tables();
+    const actors::table_view tables(*held);
+    passage all;
+    for (read_outcome out; wanted.from < wanted.end;) {
+      actors::prefix_scan rows(*log->streams(), tables, wanted, actors::disk_use::bucket, out);
+      const auto take = [&](const actors::stream_state& state, const auto&) {
+        for (const storage::run& r : rows.runs()) {
+          const auto* const s = state.find(r.stream);
+          if (s != nullptr && !prefix_selects(wanted.prefix, s->name)) continue;
+          if (!actors::liveness(state).of(r)) continue;
+          REQUIRE(tables.number_of(r.position) == rows.table());
+          rows.count_match();
+          all.found.push_back(r.position);
+        }
+      };
+      while (rows.goes_on()) {
+        REQUIRE(rows.step().ok());
+        log->streams()->with_state(take);
+      }
+      REQUIRE(rows.position() > wanted.from);
+      wanted.from = rows.position();
+      all.work += rows.work();
+      all.jumped = all.jumped || rows.jumps();
+    }
+    return all;
+  }
+
+  /// The frames of the streams with the prefix `shown`, in all pages.
+  [[nodiscard]] positions pages(log_query query, std::string_view shown, bool is_cold) {
+    env.set_reads_cached(!is_cold);
+    positions all;
+    for (bool more = true; more;) {
+      const read_outcome got = ask_cold({query});
+      REQUIRE_MESSAGE(got.code == errc::none, got.detail);
+      const auto& reply = got.as<records_reply>();
+      for (const record_frame& frame : reply.frames) {
+        if (frame.stream.starts_with(shown)) all.push_back(frame.position.value());
+      }
+      more = reply.searched_to < reply.stable;
+      REQUIRE((!more || reply.searched_to > reply.start));
+      query.page.start = reply.searched_to;
+    }
+    env.set_reads_cached(true);
+    return all;
+  }
+
+  void compare(sim_random& dice) {
+    for (const std::string_view prefix : {"s", "s/1", "s~", "none"}) {
+      CAPTURE(std::string(prefix));
+      const std::uint64_t from = dice.below(size() / 2);
+      const std::uint64_t from_ms =
+          dice.below(3) == 0 ? static_cast<std::uint64_t>(env.now_ms()) - dice.below(90'000) : 0;
+      actors::prefix_scan::options wanted{.prefix = prefix,
+                                          .from = from,
+                                          .from_ms = from_ms,
+                                          .work_max = 2000 + dice.below(30'000)};
+      const passage jump = pass(wanted);
+      wanted.runs_wanted = 0;
+      const passage scan = pass(wanted);
+      REQUIRE(!scan.jumped);
+      REQUIRE(jump.found == scan.found);
+      if (jump.jumped) ++jumps;
+    }
+    const positions expected = pages({"", {record_offset(0), 100'000}}, "s", false);
+    REQUIRE(pages({"s", {record_offset(0), 20}}, "", false) == expected);
+    REQUIRE(pages({"s", {record_offset(0), 100}}, "", true) == expected);
+  }
+
+  int jumps = 0;
+};
+
+TEST_CASE("prefix: a jump finds what a scan finds, on the disk and in the bucket") {
+  for (std::uint64_t seed = 1; seed <= 4; ++seed) {
+    CAPTURE(seed);
+    sim_random dice(seed);
+    crowded_log node;
+    for (int round = 0; round < 3; ++round) {
+      for (int i = 0; i < 25; ++i) {
+        node.change(dice);
+        node.crowd(dice.below(12) == 0 ? 15 : dice.below(2));
+      }
+      node.begin_round();
+      node.compare(dice);
+      node.finish_round(seed % 2 == 0);
+      node.compare(dice);
+    }
+    CHECK(node.jumps >= 8);
+    CHECK(node.target->packs().empty() == (seed % 2 == 1));
+  }
+}
+
+TEST_CASE("prefix: the work for a rare one does not grow with the other streams") {
+  crowded_log node;
+  const std::string creation = creation_of("sub", to_prefix_s()).SerializeAsString();
+  node.write({.what = proto::op::consumer{creation}});
+  for (int i = 0; i < 5; ++i) {
+    node.write(append_of("x", "s/rare"));
+    node.crowd(60);
+  }
+  constexpr std::uint64_t k_rows = 15'000;
+  const passage rare = node.pass({.prefix = "s/", .work_max = k_rows});
+  CHECK(rare.found.size() == 5);
+  CHECK(rare.work < k_rows / 20);
+  CHECK(!node.pass({.prefix = "other/", .work_max = k_rows}).jumped);
+  CHECK(!node.pass({.prefix = "s/", .from = node.size() - 1000, .work_max = k_rows}).jumped);
+
+  // Once the files are open, a gateway thread answers in one step.
+  const actors::stream_reader reader(node.log->streams(), node.log->reader());
+  for (const bool cached_only : {false, true}) {
+    const read_outcome page = reader.read({log_query{"s/"}}, cached_only);
+    REQUIRE_MESSAGE(page.code == errc::none, page.detail);
+    CHECK(page.as<records_reply>().frames.size() == 5);
+    CHECK(page.as<records_reply>().searched_to.value() == node.size());
+    const read_outcome work = reader.read({work_query{{"sub"}}}, cached_only);
+    REQUIRE_MESSAGE(work.code == errc::none, work.detail);
+    const v1::Advance& advance = work.as<consumers_reply>().consumers->work().advance();
+    REQUIRE(advance.records_size() == 1);
+    CHECK(advance.records(0).count() == 5);
+  }
+}
+
+}  // namespace
+}  // namespace cairn::testing::prefix_test
