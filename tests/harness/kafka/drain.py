@@ -16,7 +16,8 @@ def drain(kafka: Connection, topic: str, partitions: int, each: int = MIB, total
     """Fetches a topic without gaps to its end, with these limits. Yields the bytes of each response's batches."""
     places = [{"index": index, "offset": 0, "max_bytes": each} for index in range(partitions)]
     while True:
-        answers = kafka.call(FETCH, topics=[{"name": topic, "partitions": places}], max_bytes=total).topics[0].partitions
+        response = kafka.call(FETCH, topics=[{"name": topic, "partitions": places}], max_bytes=total)
+        answers = response.topics[0].partitions
         for answer in answers:
             assert answer.error == Error.NONE, answer
             at = 0
