@@ -361,11 +361,12 @@ class Nats(Cluster):
         routes = ", ".join(f'"nats://{peer_host}:{port}"' for port in self.peer)
         sync = f"sync_interval: {self.sync_interval}" if self.sync_interval else ""
         for index in range(nodes):
+            cluster = (f'cluster {{ name: bench, listen: "{HOST}:{self.peer[index]}", routes: [{routes}]\n'
+                       f' advertise: "{peer_host}:{self.peer[index]}" }}\n')
             (self.work / f"n{index + 1}.conf").write_text(
                 f'server_name: n{index + 1}\nlisten: "{HOST}:{self.client[index]}"\n'
                 f'jetstream {{ store_dir: "{self.work / f"n{index + 1}"}"\n {sync}\n max_file_store: 64GB }}\n'
-                f'cluster {{ name: bench, listen: "{HOST}:{self.peer[index]}", routes: [{routes}]\n'
-                f' advertise: "{peer_host}:{self.peer[index]}" }}\n')
+                + (cluster if nodes > 1 else ""))
 
     def client_port(self, index):
         return self.client[index]
@@ -383,6 +384,8 @@ class Nats(Cluster):
 
     def leader(self):
         info = self.info()
+        if info and self.count == 1:
+            return 0
         name = info and info.get("cluster", {}).get("leader")
         return int(name[1:]) - 1 if name else None
 
@@ -390,7 +393,7 @@ class Nats(Cluster):
         if self.info() is None:
             nats_request(self.client[0], f"$JS.API.STREAM.CREATE.{STREAM}",
                          {"name": STREAM, "subjects": [f"{STREAM}.>"], "num_replicas": self.count,
-                          "storage": "file", "retention": "limits"})
+                          "storage": "file", "retention": "limits", "allow_direct": True})
         info = self.info()
         replicas = (info or {}).get("cluster", {}).get("replicas", [])
         return len(replicas) == self.count - 1 and all(r.get("current") for r in replicas) and self.leader() is not None

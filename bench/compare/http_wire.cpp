@@ -204,6 +204,31 @@ private:
   pages pages_;
 };
 
+class cairn_lookup : public http_wire {
+public:
+  explicit cairn_lookup(const work_plan& plan) : plan_(plan), picker_(plan) {}
+  void ask(std::string& out) override {
+    if (plan_.streams == 0) {
+      out += fmt::format("GET /v1/streams/{}/records/{} HTTP/1.1\r\n", plan_.name, picker_.next());
+    } else {
+      out += fmt::format("GET /v1/streams/{}{}/records?limit={} HTTP/1.1\r\n", plan_.name,
+                         picker_.next(), plan_.records_a_request);
+      out += "Accept: application/x-ndjson\r\n";
+    }
+    out += "Host: 127.0.0.1\r\n\r\n";
+  }
+
+protected:
+  std::uint64_t records_in(std::string_view body) override {
+    if (plan_.streams == 0) return 1;
+    return static_cast<std::uint64_t>(std::count(body.begin(), body.end(), '\n'));
+  }
+
+private:
+  work_plan plan_;
+  lookup_picker picker_;
+};
+
 /// One put per record, or transactions of puts. Every record has a unique key.
 class etcd_append : public http_wire {
 public:
@@ -287,6 +312,7 @@ std::unique_ptr<wire> make_http_wire(const work_plan& plan, shared_state& shared
     return std::make_unique<etcd_append>(plan, shared);
   }
   if (plan.work == work_kind::work) return std::make_unique<cairn_work>(plan);
+  if (plan.work == work_kind::lookup) return std::make_unique<cairn_lookup>(plan);
   if (reads) return std::make_unique<cairn_read>(plan, index, count);
   return std::make_unique<cairn_append>(plan, shared);
 }

@@ -24,6 +24,7 @@ const std::map<std::string, peer_kind> k_peers{
 const std::map<std::string, work_kind> k_works{{"append", work_kind::append},
                                                {"batch", work_kind::batch},
                                                {"read", work_kind::read},
+                                               {"lookup", work_kind::lookup},
                                                {"work", work_kind::work}};
 
 result<sockaddr_in> address_of(const std::string& text) {
@@ -78,7 +79,7 @@ int main(int argc, char** argv) {
       ->required()
       ->transform(CLI::CheckedTransformer(k_peers));
   app.add_option("--work", plan.work.work,
-                 "append, batch, read, or work on the subscription --name")
+                 "append, batch, read, lookup, or work on the subscription --name")
       ->transform(CLI::CheckedTransformer(k_works));
   app.add_option("--address", addresses, "IPv4 address and port; several are used in turn")
       ->required();
@@ -86,7 +87,7 @@ int main(int argc, char** argv) {
   app.add_flag("--keyed", plan.work.keyed,
                "Cairn: send idempotency keys, numbered from --first-key");
   app.add_option("--streams", plan.work.streams,
-                 "Cairn: append to NAME0, NAME1 and so on, in a scattered order");
+                 "use NAME0, NAME1 and so on, in a scattered order; NATS: subjects, in turn");
   app.add_option("--connections", plan.connections, "")->check(CLI::Range(1, 10000));
   app.add_option("--in-flight", plan.in_flight, "requests per connection; above 1 only for NATS")
       ->check(CLI::Range(1, 100000));
@@ -120,6 +121,11 @@ int main(int argc, char** argv) {
   }
   if (plan.rate > 0 && plan.work.work != work_kind::append && plan.work.work != work_kind::batch) {
     fmt::print(stderr, "compare_load: --rate works only with --work append or batch\n");
+    return 2;
+  }
+  if (plan.work.work == work_kind::lookup &&
+      (plan.work.peer == peer_kind::etcd || (plan.work.end == 0 && plan.work.streams == 0))) {
+    fmt::print(stderr, "compare_load: --work lookup needs Cairn or NATS, and --end or --streams\n");
     return 2;
   }
   auto metrics = run_load(plan, shared);

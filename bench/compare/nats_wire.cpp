@@ -8,6 +8,7 @@
 #include <charconv>
 #include <fmt/format.h>
 #include <unistd.h>
+#include <utility>
 
 namespace cairn::bench {
 
@@ -107,12 +108,17 @@ private:
 
 class nats_append : public nats_wire {
 public:
-  nats_append(const work_plan& plan, std::uint32_t index) : nats_wire(index) {
+  nats_append(const work_plan& plan, std::uint32_t index)
+      : nats_wire(index), subjects_(plan.streams) {
     const auto record = record_of(plan.record_bytes);
-    request_ =
-        fmt::format("PUB {}.records {} {}\r\n{}\r\n", plan.name, inbox(), record.size(), record);
+    head_ = fmt::format("PUB {}.{}", plan.name, subjects_ > 0 ? "" : "records");
+    rest_ = fmt::format(" {} {}\r\n{}\r\n", inbox(), record.size(), record);
   }
-  void ask(std::string& out) override { out += request_; }
+  void ask(std::string& out) override {
+    out += head_;
+    if (subjects_ > 0) out += std::to_string(asked_++ % subjects_);
+    out += rest_;
+  }
 
 protected:
   void take(const nats_message& message, heard& all) override {
@@ -125,7 +131,44 @@ protected:
   }
 
 private:
-  std::string request_;
+  std::uint64_t subjects_;
+  std::uint64_t asked_ = 0;
+  std::string head_;
+  std::string rest_;
+};
+
+/// Direct gets: of one record by its sequence number, or of a subject's records in one batch.
+class nats_lookup : public nats_wire {
+public:
+  nats_lookup(const work_plan& plan, std::uint32_t index)
+      : nats_wire(index), plan_(plan), picker_(plan) {}
+
+  void ask(std::string& out) override {
+    const auto body = plan_.streams == 0
+                          ? fmt::format(R"({{"seq":{}}})", picker_.next() + 1)
+                          : fmt::format(R"({{"seq":1,"next_by_subj":"{}.{}","batch":{}}})",
+                                        plan_.name, picker_.next(), plan_.records_a_request);
+    fmt::format_to(std::back_inserter(out), "PUB $JS.API.DIRECT.GET.{} {} {}\r\n{}\r\n", plan_.name,
+                   inbox(), body.size(), body);
+  }
+
+protected:
+  void take(const nats_message& message, heard& all) override {
+    if (!message.payload.empty()) {
+      ++received_;
+      if (plan_.streams > 0) return;
+    } else if (!message.headers.starts_with("NATS/1.0 204")) {  // 204 ends a batch
+      received_ = 0;
+      return refuse(message.headers, all);
+    }
+    ++all.answers;
+    all.records += std::exchange(received_, 0U);
+  }
+
+private:
+  work_plan plan_;
+  lookup_picker picker_;
+  std::uint64_t received_ = 0;  // they count only with the whole answer
 };
 
 /// A consumer in memory, without acknowledgements; a request asks for one page.
@@ -232,6 +275,7 @@ std::unique_ptr<wire> make_nats_wire(const work_plan& plan, std::uint32_t index,
                                      std::uint32_t count) {
   if (plan.work == work_kind::read) return std::make_unique<nats_read>(plan, index, count);
   if (plan.work == work_kind::work) return std::make_unique<nats_work>(plan, index);
+  if (plan.work == work_kind::lookup) return std::make_unique<nats_lookup>(plan, index);
   return std::make_unique<nats_append>(plan, index);
 }
 

@@ -20,11 +20,11 @@ from pathlib import Path
 
 sys.path[0] = str(Path(__file__).resolve().parents[1])  # as for the benchmarks in that folder
 
-from compare import clusters, failover, latency, limits, report, slow_leader
+from compare import clusters, failover, latency, limits, lookups, report, slow_leader
 from compare.report import say
 from harness.case import cache_dir
 
-MODULES = {"latency": latency, "slow-leader": slow_leader, "limits": limits}
+MODULES = {"latency": latency, "slow-leader": slow_leader, "limits": limits, "lookups": lookups}
 PARTS = ["single", "switches", "batch", "read", "disk", "failover", "idle", *MODULES]
 BATCH_SIZES = [256, 1024, 16384]
 READ_BYTES = 256
@@ -280,6 +280,10 @@ def parse():
     parser.add_argument("--delays", default="0,1,10", help="latency: one-way delays between the nodes, in ms")
     parser.add_argument("--latency-connections", type=int, default=256, help="latency: connections for all rates")
     parser.add_argument("--slow-seconds", type=float, default=12, help="slow-leader: seconds of load on the slow disk")
+    parser.add_argument("--lookup-records", type=int, default=10_000_000,
+                        help="lookups: read single records out of this many; 0: skip that")
+    parser.add_argument("--entities", type=int, default=100_000,
+                        help="lookups: read whole entities out of this many; 0: skip that")
     parser.add_argument("--kills", type=int, default=5, help="how often to kill the leader")
     parser.add_argument("--cairn-nodes", type=int, default=3, help="size of Cairn's cluster; 1 omits replication")
     parser.add_argument("--etcd", help="path of etcd")
@@ -295,12 +299,14 @@ def parse():
         options.seconds, options.rounds, options.kills, options.warm_up = 1, 1, 1, 0.3
         options.read_records, options.disk_records, options.idle_seconds = 100_000, 20_000, 2
         options.connections, options.sizes = "1,64", "100,16384"
+        options.lookup_records, options.entities = 100_000, 1000
     if options.smoke:
         options.peers, options.only, options.cairn_nodes = "cairn", ",".join(set(PARTS) - {"failover"}), 1
         options.connections, options.idle_seconds = "1,8", 0.05
         options.delays, options.latency_connections, options.slow_seconds = "1", 8, 0
         options.seconds, options.rounds, options.warm_up = 0.05, 1, 0.02
         options.read_records, options.disk_records = 5000, 1000
+        options.lookup_records, options.entities = 5000, 50
     for key in ("connections", "sizes"):
         setattr(options, key, [int(x) for x in getattr(options, key).split(",")])
     if options.cases and not re.fullmatch(r"\d+:\d+(,\d+:\d+)*", options.cases):

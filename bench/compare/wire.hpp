@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <random>
 #include <string>
 #include <string_view>
 
@@ -19,6 +20,9 @@ enum class work_kind : std::uint8_t {
   /// Pulls `records_a_request` records from the subscription or consumer `name`, and waits for the
   /// confirmation of their ack.
   work,
+  /// A random one of the records [0, end). With `streams`: the first `records_a_request` records of
+  /// a random stream. Not for etcd.
+  lookup,
 };
 
 /// The workload, which is the same for all connections.
@@ -27,7 +31,7 @@ struct work_plan {
   work_kind work = work_kind::append;
   std::string name = "default";  ///< stream name
   bool keyed = false;            ///< Cairn: each append has a new idempotency key
-  std::uint64_t streams = 0;     ///< Cairn: spread single appends over NAME0, NAME1 and so on
+  std::uint64_t streams = 0;     ///< use NAME0, NAME1 and so on; NATS: the subjects NAME.0, ...
   std::uint32_t record_bytes = 100;
   std::uint32_t records_a_request = 1;
   std::uint64_t end = 0;  ///< read the records [0, end)
@@ -82,6 +86,20 @@ struct read_share {
   const auto piece = plan.end / count;
   return {piece * index, index + 1 == count ? plan.end : piece * (index + 1)};
 }
+
+/// Picks the stream or the record of each lookup. The picks differ from run to run, because a
+/// repeated sequence would find its records in the server's caches.
+class lookup_picker {
+public:
+  /// @pre `plan.streams` or `plan.end` is above 0.
+  explicit lookup_picker(const work_plan& plan)
+      : count_(plan.streams > 0 ? plan.streams : plan.end) {}
+  [[nodiscard]] std::uint64_t next() { return random_() % count_; }
+
+private:
+  std::uint64_t count_;
+  std::mt19937_64 random_{std::random_device{}()};
+};
 
 /// A fixed JSON text of `bytes` bytes.
 [[nodiscard]] std::string record_of(std::uint32_t bytes);

@@ -146,3 +146,26 @@ TEST_CASE("readers split the log and detect the end of their range") {
   CHECK(feed(*talk, "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\na\n", 50, out).records == 1);
   CHECK(talk->finished());
 }
+
+TEST_CASE("a NATS direct get ends with its record, or with the end of its batch") {
+  constexpr std::string_view k_record = "HMSG _INBOX.1.0 1 12 13\r\nNATS/1.0\r\n\r\nx\r\n";
+  auto plan = plan_of(peer_kind::nats, work_kind::lookup);
+  plan.end = 1;
+  auto talk = make_nats_wire(plan, 0, 1);
+  std::string out;
+  talk->ask(out);
+  CHECK(out.ends_with("{\"seq\":1}\r\n"));
+  CHECK(feed(*talk, k_record, 1, out).records == 1);
+  CHECK(feed(*talk, "HMSG _INBOX.1.0 1 16 16\r\nNATS/1.0 404\r\n\r\n\r\n", 1, out).refusals == 1);
+
+  plan.streams = 1;
+  plan.records_a_request = 2;
+  talk = make_nats_wire(plan, 0, 1);
+  talk->ask(out);
+  CHECK(out.ends_with("\"next_by_subj\":\"load.0\",\"batch\":2}\r\n"));
+  CHECK(feed(*talk, k_record, 1, out).answers == 0);
+  CHECK(feed(*talk, k_record, 1, out).answers == 0);
+  const auto all = feed(*talk, "HMSG _INBOX.1.0 1 20 20\r\nNATS/1.0 204 EOB\r\n\r\n\r\n", 1, out);
+  CHECK(all.answers == 1);
+  CHECK(all.records == 2);
+}
