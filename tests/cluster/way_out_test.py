@@ -19,6 +19,7 @@ from harness.streams import Streams, path
 PATIENCE_S = 60
 DISK_MB = 6
 SMALL = ("--segment-bytes", "131072")
+RESERVE_PAGES = 120  # what appends must leave free: ten eighths of three such segments
 LARGE = "x" * 20_000
 LONG = "n" * 190  # a long name makes a command large, so that few of them fill the reserve
 
@@ -111,10 +112,11 @@ class WayOut(Case):
         # The cleaner may free more than the reserve. A node with room may write a checkpoint when it stops.
         while append_until_refused(Streams(node.wait_idle()), "big", LARGE):
             pass
-        free = free_pages(node)
+        # A new leader extends the log if that needs none of the reserve, even where a large record does not fit.
+        free = min(free_pages(node), RESERVE_PAGES)
         for i in range(6):
             restart(node, gracefully=i % 2 == 0)
-        self.assertGreaterEqual(free_pages(node), free - 2, "restarts take pages")
+        self.assertGreaterEqual(free_pages(node), free - 2, "restarts take pages of the reserve")
         use_up_the_reserve(node)
         api = Streams(node)
         api.call("DELETE", path("tiny"), status=204)
