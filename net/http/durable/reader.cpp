@@ -191,6 +191,18 @@ void durable_reader::ask() {
               });
 }
 
+/// Responses and events have whole appends: those that end in the page, or else its only one.
+record_offset end_of_appends(const records_reply& page) {
+  if (page.frames.empty()) return page.searched_to;
+  const auto end_of = [](const record_frame& f) {
+    return f.base_offset.plus(f.record_count).plus(f.rest_count);
+  };
+  const record_offset last = end_of(page.frames.back());
+  if (last <= page.searched_to) return page.searched_to;
+  const auto first = std::ranges::find(page.frames, last, end_of);
+  return first == page.frames.begin() ? last : first->base_offset;
+}
+
 void durable_reader::on_records(const records_reply& reply, record_offset asked_at) {
   renew();
   if (sent_bytes_ > 0 && next() != asked_at) return x_.break_off();  // it was removed
@@ -341,18 +353,6 @@ void durable_reader::drain(exchange&) {
   x_.cancel();
   if (mode_ == mode::events) return x_.finish_stream();
   begin_page(next());
-}
-
-/// Responses and events have whole appends: those that end in the page, or else its only one.
-record_offset end_of_appends(const records_reply& page) {
-  if (page.frames.empty()) return page.searched_to;
-  const auto end_of = [](const record_frame& f) {
-    return f.base_offset.plus(f.record_count).plus(f.rest_count);
-  };
-  const record_offset last = end_of(page.frames.back());
-  if (last <= page.searched_to) return page.searched_to;
-  const auto first = std::ranges::find(page.frames, last, end_of);
-  return first == page.frames.begin() ? last : first->base_offset;
 }
 
 }  // namespace
