@@ -1,5 +1,6 @@
 #include "storage/log/log_scrubber.hpp"
 
+#include "storage/base/units.hpp"
 #include "storage/log/damaged_log.hpp"
 #include "storage/log/log_shared.hpp"
 #include "storage/log/segmented_log.hpp"
@@ -24,6 +25,16 @@ check_limit published_part(const log_shared& shared, const segment& part, const 
   return {extent, whole && !shared.unopened};
 }
 
+/// A check must see the disk, not old pages of the cache. But it may take many minutes, and readers
+/// should not miss the cache for that long.
+void reload_from_disk(file& store, std::uint64_t size_bytes) {
+  constexpr std::uint64_t k_burst_bytes_max = 64 * k_mib_bytes;
+  constexpr std::uint64_t k_notice_bytes = 128 * k_kib_bytes;  // Linux may shorten a larger one
+  store.drop_cache();
+  for (std::uint64_t at = 0; at < std::min(size_bytes, k_burst_bytes_max); at += k_notice_bytes)
+    store.will_read(at, k_notice_bytes);
+}
+
 }  // namespace
 
 log_scrubber::log_scrubber(std::shared_ptr<log_shared> shared) : shared_(std::move(shared)) {}
@@ -46,7 +57,7 @@ std::unique_ptr<segment_check> log_scrubber::check(log_index from,
       if (skipped && !removed(*part)) skipped(*part, store.error());
       continue;
     }
-    if (part->sealed) (*store)->drop_cache();  // check the disk, not the page cache
+    if (part->sealed) reload_from_disk(**store, limit.extent.end_bytes);
     return std::make_unique<segment_check>(part, std::move(*store), limit);
   }
   return nullptr;
