@@ -122,11 +122,14 @@ result<std::vector<std::uint64_t>> starts_in(const segment& part, const segment_
     const std::uint64_t number = r.index - part.header.base_index.value();
     if (number >= index.size()) break;
     const std::uint64_t place = number % sealed_index::k_block_entries;
-    if (handles.sealed && block_first != number - place) {
+    // Consecutive entries share their reads of the index, so they go to its file. Then a replay
+    // displaces little from the cache, and still finds an index that needs to be rebuilt.
+    const bool is_next = !starts.empty() && runs[starts.size() - 1].index + 1 == r.index;
+    if (handles.sealed && !is_next && block_first != number - place) {
       block_first = number - place;
       block = cache.starts(part, index, block_first);
     }
-    const std::uint64_t frame = block ? (*block)[place] : index.at(number).position;
+    const std::uint64_t frame = block && !is_next ? (*block)[place] : index.at(number).position;
     starts.push_back(frame + k_frame_header_bytes + r.at);
   }
   if (!index.outcome()) return index.outcome().error();
