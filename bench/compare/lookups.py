@@ -50,14 +50,25 @@ def measure_row(run: Any, what: str, records: int, entities: int) -> None:
         run.create(name, 1).start()
         fill(run, run.clusters[name], records, entities)
 
-    def one(name: str) -> Row:
+    def one(name: str, reads: int) -> Row:
         found = run.load(run.clusters[name], "lookup", CONNECTIONS, end=records, streams=entities,
-                         **{"records-a-request": each})
-        if found["records"] != each * found["requests"]:
+                         limit=reads, seconds=3600, **{"warm-up": 0, "records-a-request": each})
+        if found["records"] != each * reads:
             raise clusters.Trouble(f"{report.LABELS[name]}: expected {each} records in each answer: {found}")
         return {**found, "per_s": found["per_s"] / each, "cpu_us": found["cpu_us"] * each}
 
-    rounds = [{name: one(name) for name in names} for _ in range(1 + run.options.rounds)][1:]  # the first fills caches
+    def warm_up(name: str) -> int:
+        """Returns about how many reads fit into a round."""
+        reads = 2 * CONNECTIONS
+        one(name, reads)  # the first reads may load files
+        while one(name, reads)["seconds"] < 0.7 * run.options.seconds:
+            reads *= 2
+        return reads
+
+    # A read can take longer than a round. Stopping by the clock would miss the unfinished ones, and their work would
+    # slow down the next system. So each round has a fixed number of reads.
+    counts = {name: warm_up(name) for name in names}
+    rounds = [{name: one(name, counts[name]) for name in names} for _ in range(run.options.rounds)]
     run.add_rows("lookups", what, {name: [results[name] for results in rounds] for name in names})
     run.stop_all()
 
