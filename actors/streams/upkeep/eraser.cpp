@@ -29,13 +29,22 @@ void eraser::look() {
   }
   const streams_summary now = store_.streams->summary();
   const applied_point& at = now.applied;
-  if (round_ || !is_due(at)) return;
-  schedule_.begin(store_.now_ns());
-  round_ = round{{at.entry.index, at.next_position, at.timestamp_ms}, files_.content().last_number};
-  round_->compaction = now.round;
-  round_->clears_log = std::exchange(drops_seen_, files_.changes().drops) != files_.changes().drops;
-  // An error text may quote a record that has died in the bucket, or before the last round.
-  round_->clears_log |= now.last_error_entry > files_.content().erased.index;
+  if (!round_ && is_due(at)) {
+    schedule_.begin(store_.now_ns());
+    round_ =
+        round{{at.entry.index, at.next_position, at.timestamp_ms}, files_.content().last_number};
+    round_->compaction = now.round;
+    round_->clears_log =
+        std::exchange(drops_seen_, files_.changes().drops) != files_.changes().drops;
+    // An error text may quote a record that has died in the bucket, or before the last round.
+    round_->clears_log |= now.last_error_entry > files_.content().erased.index;
+  }
+  // New files may still get replaced records, and compaction skips a stream that is then deleted.
+  // So the search takes all files that exist when compaction has passed.
+  if (round_ && files_.content().round < round_->compaction) {
+    round_->last_number = UINT64_MAX;
+    round_->searched_to = 0;
+  }
 }
 
 // After a failure, the next round starts anew. It then also covers what has died meanwhile.
@@ -69,6 +78,7 @@ result<eraser::progress> eraser::advance(round& now) {
   if (now.at.position == record_offset{}) return progress::done;
   if (!files_.content().copied.empty()) return progress::waits;
   if (files_.content().round < now.compaction) return progress::waits;
+  now.last_number = std::min(now.last_number, files_.content().last_number);
   if (now.searched_to < now.at.position.value()) return clear_next_table(now);
   if (now.clears_log && !planted(77)) {
     if (auto cleared = clear_log(now); !cleared || *cleared != progress::done) return cleared;

@@ -287,6 +287,26 @@ TEST_CASE("compactor: the deadline for erasure starts a round, and erases what t
   CHECK_FALSE(s.disk_has("a secret"));
 }
 
+TEST_CASE("compactor: erasure takes the replaced records of a stream that a round has lost") {
+  on_disk s(actors::history_config{.erase_within_ms = 120'000});
+  s.put({"a"}, "a secret");
+  for (int i = 0; i < 16; ++i)
+    s.write(append_of(std::string(4000, 'x'), i < 3 ? "other" : "junk"));
+  s.delete_junk();
+  for (int i = 0; i < 50; ++i) {  // more tables than one step of the search reads
+    REQUIRE(s.store->save().ok());
+    s.put({i == 0 ? "a" : std::to_string(i)});
+  }
+  s.lead();
+  static_cast<void>(s.store->work());  // erasure begins, and then the cleaner moves the secret
+  REQUIRE(as_text(s.env.bytes(s.first_file(".cleaned"))).find("a secret") != std::string::npos);
+  s.write({.stream = "kept", .what = proto::op::remove{}});
+  for (int i = 0; i < 39 && s.store->counts().erasure.erased_to.value() == 0; ++i)
+    s.pass(1, false);
+  REQUIRE(s.store->counts().erasure.erased_to.value() > 0);
+  CHECK_FALSE(s.disk_has("a secret"));
+}
+
 TEST_CASE("compactor: packs are compacted during uploads, faults and restarts") {
   with_bucket s;
   s.history.key_table_bytes = 1024;
