@@ -41,6 +41,15 @@ std::vector<std::uint64_t> seeds_that_failed() {
   return seeds;
 }
 
+// Few drawn swarms deliver a record so soon that it is not due yet.
+void with_prompt_workers(sim::swarm& s) {
+  s = {};
+  s.clients = 2;
+  s.workers = s.subscriptions = 3;
+  s.work_ms = 100;
+  s.subscribe_ms = 300;
+}
+
 }  // namespace
 
 TEST_CASE("cluster: all invariants hold for every seed") {
@@ -56,8 +65,9 @@ TEST_CASE("cluster: all invariants hold for every seed") {
   std::uint64_t cuts = 0;
   std::array<std::uint64_t, 10> deliveries{};
   std::array<std::uint64_t, 7> kafka{};
-  for (std::uint64_t seed = only != 0 ? only : 1; seed <= last; ++seed) {
-    const sim::seed_result result = sim::run_seed(seed);
+  for (std::uint64_t seed = only; seed <= last; ++seed) {  // 0 stands for a chosen swarm
+    const sim::seed_result result =
+        seed == 0 ? sim::run_seed(1, 0, with_prompt_workers) : sim::run_seed(seed);
     appends += result.report.appends_ok;
     restarts += result.report.restarts;
     leaders += result.report.leaders;
@@ -134,10 +144,11 @@ TEST_CASE("cluster: a seed that failed once does not fail again") {
   for (const std::uint64_t seed : seeds_that_failed()) {
     const sim::seed_result result = sim::run_seed(seed);
     CHECK_MESSAGE(result.ok(), sim::failure_text(seed, 0, result));
-    // Older seeds failed without keys, then also without Kafka, workers or Durable Streams.
+    // Older seeds failed without large records, then also without keys, Kafka, workers or Durable
+    // Streams.
     sim::swarm older = result.config;
-    for (std::uint64_t* const clients :
-         {&older.keyed_ms, &older.topic_ms, &older.workers, &older.durable_ms}) {
+    for (std::uint64_t* const clients : {&older.large_one_in, &older.keyed_ms, &older.topic_ms,
+                                         &older.workers, &older.durable_ms}) {
       if (std::exchange(*clients, 0) == 0) continue;
       const auto plain = sim::run_seed(seed, 0, [&older](sim::swarm& s) { s = older; });
       CHECK_MESSAGE(plain.ok(), sim::failure_text(seed, 0, plain));
