@@ -150,7 +150,11 @@ status catch_up_copy::take(const wire::copy_answer& answer) {
     writer_->add(r, r.bytes.text());
   ask(answer.next);
   const bool complete = answer.next == request_.end;
-  if (!complete && writer_->plain_bytes() < store_.file_bytes_max()) return {};
+  // The cluster's retention drops whole files, and must not take only the front of an append.
+  const bool is_in_append = std::ranges::any_of(*runs, [&](const live_run& r) {
+    return !r.is_gap() && r.end_position() + r.rest_count > answer.next;
+  });
+  if (!complete && (is_in_append || writer_->plain_bytes() < store_.file_bytes_max())) return {};
   const auto made = std::exchange(writer_, {})->finish(answer.next);
   if (!made) return made.error();
   file_edit edit{

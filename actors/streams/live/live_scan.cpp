@@ -99,15 +99,19 @@ void live_scan::choose_live(std::uint64_t bytes_max, std::uint64_t& end) {
     const liveness live(state);
     const bool is_stale = streams_.is_stale(state);
     std::uint64_t bytes = 0;
+    std::uint64_t append_end = 0;  // a full step goes on to it, so that a copied file can end there
     for (const storage::run& r : rows_) {
-      if (bytes_max != 0 && bytes >= bytes_max) end = std::min(end, r.position);
+      if (bytes_max != 0 && bytes >= bytes_max && r.position >= append_end)
+        end = std::min(end, r.position);
       if (r.position >= end) break;
       live_range range = live.of(r);
       if (is_stale) range.purged_below = 0;  // the files may still have the deleted values
       if (!range.needs_row() || (wanted_ && !wanted_(r))) continue;
       runs_.push_back({r, range, state.topics().spared_from(r.stream).has_value()});
       totals_.can_expire = totals_.can_expire || live.can_expire(r);
-      if (range) bytes += r.size;
+      if (!range) continue;
+      bytes += r.size;
+      append_end = r.end_position() + r.rest_count;
     }
   });
 }

@@ -159,6 +159,38 @@ TEST_CASE("cuts: a read loads one piece, while backups and retention see whole a
   }
 }
 
+TEST_CASE("cuts: the files of a member that has caught up end with whole appends") {
+  stored_streams leader{actors::history_config{}};
+  // The first answer reaches its limit of rows inside an append, and the next its limit of bytes.
+  const std::string small = records_of(1, 500);
+  const std::string large = records_of(120);
+  std::string writes;
+  for (int i = 0; i < 1000; ++i)
+    writes += write_of(append_of(small, i % 2 == 0 ? "a" : "b")).payload.text();
+  writes += write_of(append_of(large, "kept", 120)).payload.text();
+  leader.commit({log_index(2),
+                 term_id(1),
+                 raft::entry_kind::data,
+                 0,
+                 1120,
+                 {},
+                 leader.env.now_ms(),
+                 shared_bytes::from(std::move(writes))});
+  for (int i = 0; i < 2; ++i)
+    leader.write(append_of(large, "kept", 120));
+  REQUIRE(leader.store->save().ok());
+
+  stored_streams member;
+  member.store->catch_up(offer_of(leader));
+  member.work(60, &leader);
+  REQUIRE(member.copied);
+  const auto tables = member.log->streams()->tables();
+  numbers ends;
+  for (const auto& file : tables->files)
+    ends.push_back(file->info.end);
+  CHECK(ends == numbers{1240, 1360});
+}
+
 TEST_CASE("cuts: in a backup, a run ends with its append, whichever pieces are gaps") {
   for (std::uint64_t dead = 1; dead < 7; ++dead) {
     const auto is_dead = [dead](const run&, std::uint64_t offset, const proto::record_view&) {
