@@ -1,9 +1,19 @@
 #!/usr/bin/env python3
 """Measures how the cost of a read depends on the way in which its records were written.
 
-Each shape compares hard cases with an easy one, which comes first. A line shows one node's processor time for a read,
-its ratio to the easy case within each round, and the node's read calls with their bytes. The files are in the page
+Each part compares hard cases with an easy one, which comes first. The columns are per read: the node's processor time,
+its ratio to the easy case, the node's read system calls, and the bytes that they return. The files are in the page
 cache. Every answer is checked. docs/performance.md has results.
+
+  batches      one record, a page, and the last ten records of a large append
+  compressed   the same in compressed segments
+  scattered    a stream whose records lie among those of 10,000 streams
+  segments     a page that crosses 100 segments
+  leases       a pull of 100 records in 100 leases
+  prefix       a read of the log with a prefix that few records match
+  retention    polls and lists of streams with retention_ms
+  last         the last records of 100,000 streams, written in name order
+  last-random  the same, written in random order
 """
 
 import argparse
@@ -347,9 +357,9 @@ if __name__ == "__main__":
         "last": partial(last_records, shuffled=False), "last-random": partial(last_records, shuffled=True)}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     clusters.add_directory_options(parser)
-    parser.add_argument("--seconds", type=float, default=0.04, help="of each case in a round; at least one read")
-    parser.add_argument("--rounds", type=int, default=5, help="after one to warm up; medians are reported")
-    parser.add_argument("--only", nargs="+", choices=shapes, default=shapes, help="run only these shapes")
+    parser.add_argument("--seconds", type=float, default=0.04, help="duration of each case in a round")
+    parser.add_argument("--rounds", type=int, default=5, help="rounds after the warm-up; medians are reported")
+    parser.add_argument("--only", nargs="+", choices=shapes, default=shapes, help="run only these parts")
     parser.add_argument("--smoke", action="store_true", help="only check that it runs, with a fiftieth of the data")
     options = parser.parse_args()
     if options.smoke:

@@ -341,7 +341,7 @@ if __name__ == "__main__":
     parser.add_argument("--nats", default=shutil.which("nats-server"), help="nats-server 2.10 or newer")
     parser.add_argument("--baseline", help="another cairnd to compare with")
     parser.add_argument("--streams", type=int, default=1_000_000,
-                        help="at least 10,000; stalls creates 90 %% of them, growth and random ten times as many")
+                        help="at least 10,000; 'stalls' creates 90 %% as many, 'growth' and 'random' ten times as many")
     parser.add_argument("--seconds", type=float, default=3, help="duration of each measurement")
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--only", nargs="+", choices=parts, default=parts, help="run only these parts")

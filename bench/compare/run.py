@@ -281,9 +281,9 @@ def parse():
     parser.add_argument("--latency-connections", type=int, default=256, help="latency: connections for all rates")
     parser.add_argument("--slow-seconds", type=float, default=12, help="slow-leader: seconds of load on the slow disk")
     parser.add_argument("--lookup-records", type=int, default=10_000_000,
-                        help="lookups: read single records out of this many; 0: skip that")
+                        help="lookups: records in the stream for single-record reads; 0 skips this case")
     parser.add_argument("--entities", type=int, default=100_000,
-                        help="lookups: read whole entities out of this many; 0: skip that")
+                        help="lookups: number of entities (streams or NATS subjects) of 100 records; 0 skips this case")
     parser.add_argument("--kills", type=int, default=5, help="how often to kill the leader")
     parser.add_argument("--cairn-nodes", type=int, default=3, help="size of Cairn's cluster; 1 omits replication")
     parser.add_argument("--etcd", help="path of etcd")
