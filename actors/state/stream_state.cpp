@@ -352,7 +352,13 @@ storage::run& stream_state::add_run(byte_span bytes, std::uint64_t position, con
 
 // The pieces have exactly the bytes of the whole run, so a stream's size does not depend on cuts.
 void stream_state::cut_run(stream& s, byte_span records, std::uint64_t count, const context& at) {
+  // The entry has left the cache during its sync, and a walk would wait for each record in turn.
+  const bool are_small = records.size() < count * 2048;
   for (;;) {
+    if (are_small && records.size() > storage::k_piece_bytes) {
+      for (std::size_t i = 0; i < storage::k_piece_bytes; i += 64)
+        __builtin_prefetch(&records[i], 0, 2);
+    }
     storage::run& r = at.out.runs.back();
     auto front =
         rules_ < proto::k_cluster_version_pieces
