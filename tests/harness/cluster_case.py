@@ -18,6 +18,8 @@ DOCUMENTED = {("POST", 201), ("POST", 412), ("POST", 429), ("POST", 503), ("POST
 RSS_KEPT_MB_MAX = 96
 # Two descriptors for each of 64 cached segments (storage/log/segmented_log.hpp), plus a few for the active segment.
 SEGMENT_FILES_MAX = 2 * 64 + 6
+# Run tables and cleaned segments that stay open after a read (actors/streams/history_config.hpp).
+TABLE_FILES_MAX = 64
 # The number of the load's keep-alive connections varies.
 OTHER_FILES_KEPT_MAX = 16
 CRASHES = ("check failed", "Sanitizer", "runtime error", "terminate called", "Assertion")
@@ -141,6 +143,7 @@ class ClusterCase(Case):
             def back():
                 present = usage(node)
                 return (present["segment_files"] <= SEGMENT_FILES_MAX and
+                        present["table_files"] <= TABLE_FILES_MAX and
                         present["other_files"] <= base["other_files"] + OTHER_FILES_KEPT_MAX and
                         present["threads"] <= base["threads"] + 4 and
                         present["rss_mb"] <= base["rss_mb"] + RSS_KEPT_MB_MAX)
@@ -167,8 +170,9 @@ class ClusterCase(Case):
 def usage(node):
     files = node.descriptors()
     segments = sum(name.endswith((".store", ".index", ".spare")) for name in files)
-    return {"segment_files": segments, "other_files": len(files) - segments, "threads": node.threads(),
-            "rss_mb": node.rss_bytes() >> 20}
+    tables = sum(name.endswith((".runs", ".cleaned")) for name in files)
+    return {"segment_files": segments, "table_files": tables, "other_files": len(files) - segments - tables,
+            "threads": node.threads(), "rss_mb": node.rss_bytes() >> 20}
 
 
 def say(text):
