@@ -16,10 +16,6 @@ constexpr std::uint64_t k_search_steps_per_job = 16;
 /// No limit, because each step of a scan costs a request to the bucket.
 constexpr std::uint64_t k_pack_step_bytes = UINT64_MAX;
 
-pack_span span_of(const v1::PackRow& pack) {
-  return {pack.begin(), pack.end()};
-}
-
 // The stream_store shows readers a new pack a moment after the state has it.
 bool readers_use_old_packs(const stream_state& state,
                            const std::shared_ptr<const run_tables>& shown) {
@@ -171,9 +167,10 @@ maybe_command bucket_leader::choose_job(const history_facts& now) {
   if (!uploads || !swept_last_) {
     swept_last_ = true;
     if (maybe_command swept = sweep(now)) return swept;
-    if (maybe_command compacted = compact(now)) return compacted;
+    if (auto command = act_on(now, job_kind::compact, compactor_.advance(now.head))) return command;
   }
   if (!uploads) return tidy(now);
+  CAIRN_CHECK(now.upload->first == now.packs_end, "the upload does not follow the last pack");
   swept_last_ = false;
   return begin_job(now, job_kind::upload, *now.upload);
 }
@@ -200,29 +197,22 @@ maybe_command bucket_leader::mend_losses(const history_facts& now) {
     return begin_job(now, job_kind::upload, span_of(*still_here));
   if (!still_here && !now.upload) uploads_.trouble.clear();
   if (!tenure_.may_drop() || tenure_.is_contested()) return std::nullopt;
-
-  search_step searched = losses_.advance(missing, now.head);
-  has_more_ |= searched.has_more;
-  if (searched.job) return begin_job(now, job_kind::give_up, *searched.job);
-  return std::move(searched.report);
+  return act_on(now, job_kind::give_up, losses_.advance(missing, now.head));
 }
 
-maybe_command bucket_leader::compact(const history_facts& now) {
-  search_step searched = compactor_.advance(now.head);
+maybe_command bucket_leader::act_on(const history_facts& now, job_kind kind, search_step searched) {
   has_more_ |= searched.has_more;
-  if (searched.job) return begin_job(now, job_kind::compact, *searched.job);
+  if (searched.job) return begin_job(now, kind, *searched.job);
   return std::move(searched.report);
 }
 
 maybe_command bucket_leader::sweep(const history_facts& now) {
   search_step swept = sweep_->advance(node_.env.now_ms(), now_ns());
-  has_more_ |= swept.has_more;
-  if (swept.job) return begin_job(now, job_kind::sweep, *swept.job);
   if (swept.report && now.has_catalogs() && !has_no_other_packs()) {
     swept.report->mutable_swept()->clear_erased_index();
     swept.report->mutable_swept()->clear_erased_position();
   }
-  return std::move(swept.report);
+  return act_on(now, job_kind::sweep, std::move(swept));
 }
 
 // A sweep has read only the packs that the state names. Any other may have erased records.
@@ -260,6 +250,7 @@ maybe_command bucket_leader::tidy(const history_facts& now) {
 maybe_command bucket_leader::begin_job(const history_facts& now, job_kind kind,
                                        pack_span positions) {
   if (!now.has_catalogs() && !tenure_.look(bucket_tenure::scope::catalogs)) return std::nullopt;
+  CAIRN_CHECK(!job_, "job {} has not ended", job_->row.job());
   own_job& job = job_.emplace(own_job{kind});
   job.row.set_job(kind == job_kind::catalog ? tenure_.catalog_job() : now.head.last_job() + 1);
   job.row.set_token(node_.env.random_u64() >> 2U | k_pack_token_bit);
@@ -275,6 +266,7 @@ maybe_command bucket_leader::begin_job(const history_facts& now, job_kind kind,
 
 maybe_command bucket_leader::advance_job(const history_facts& now, own_job& job,
                                          history_effects& out) {
+  CAIRN_CHECK(job.row.token() == now.head.open_token(), "job {} is not open", job.row.job());
   if (job.verified) return job.commit;
   if (!job.commit) {
     if (job.kind == job_kind::upload && files_are_behind(now)) return std::nullopt;
@@ -301,6 +293,7 @@ maybe_command bucket_leader::advance_job(const history_facts& now, own_job& job,
     upload_failed(now, job, sent.error());
     return std::nullopt;
   }
+  CAIRN_CHECK(job.commit.has_value(), "job {} was not built", job.row.job());
   job.verified = true;
   if (planted(79) && job.kind != job_kind::upload && !job.bytes.empty()) {
     for (const pack_row& old : node_.packs_in(job.row.begin(), job.row.end()))
@@ -313,7 +306,6 @@ maybe_command bucket_leader::advance_job(const history_facts& now, own_job& job,
 }
 
 status bucket_leader::build(const history_facts& now, own_job& job, history_effects& out) {
-  CAIRN_CHECK(job.row.token() == now.head.open_token(), "job {} is not open", job.row.job());
   if (job.kind == job_kind::catalog) {
     job.bytes = catalogs_.build(now.head, *job.commit.emplace().mutable_catalog());
     return {};

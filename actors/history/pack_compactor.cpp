@@ -3,6 +3,7 @@
 namespace cairn::actors {
 
 search_step pack_compactor::advance(const v1::HistoryRow& head) {
+  CAIRN_CHECK(head.open_token() == 0, "job {} is still open", head.last_job());
   const std::uint64_t round = node_.streams->summary().round;
   const std::uint64_t passed = node_.with_state(round_of_packs);
   // A later round takes records from this node's files that the search needs for their keys.
@@ -25,7 +26,7 @@ search_step pack_compactor::advance(const v1::HistoryRow& head) {
   }
   if (const auto position = search_->next_rewrite()) {
     const pack_row pack = node_.packs_in(*position, *position + 1).at(0);
-    return {.job = pack_span{pack->begin(), pack->end()}};
+    return {.job = span_of(*pack)};
   }
   if (!search_->is_done()) {
     if (const status read = search_->advance(); !read) failed(read.error());

@@ -218,7 +218,9 @@ public:
   /// Loads a row into a new state. Pass the newest checkpoint first, each key only once, and no
   /// deleted rows. corruption: malformed. unsupported: this version does not know its subkind.
   [[nodiscard]] status restore(std::uint64_t key, std::string_view value);
-  void finish_restore();
+  /// Call it once, after the last row. Until it succeeds, the state must not be used. corruption:
+  /// two streams have the same name.
+  [[nodiscard]] status finish_restore();
 
 private:
   struct by_name {
@@ -248,6 +250,8 @@ private:
   [[nodiscard]] std::optional<append_outcome> judge_identity(
       std::span<const proto::command> write) const;
   void store(stream& s, const proto::command& part, std::uint64_t position, const context& at);
+  /// The entry's last run has just got these records of `s`. Cuts it into pieces, and indexes them.
+  void cut_run(stream& s, byte_span records, std::uint64_t count, const context& at);
   static storage::run& add_run(byte_span bytes, std::uint64_t position, const context& at);
   stream& create(std::string_view name, const stream_settings& settings,
                  subject_id owner = k_no_subject);
@@ -373,6 +377,7 @@ private:
   void take_streams(state_rows& to);
   void take_cursors(state_rows& to);
   void restore_stream(std::uint64_t id, varint_reader& from);
+  [[nodiscard]] status index_restored();
   [[nodiscard]] status restore_other(std::uint64_t number, varint_reader& from);
 
   applied_point applied_;
@@ -426,6 +431,7 @@ private:
   unix_ms looked_ms_ = 0;
   std::optional<std::uint64_t> uncorrected_id_;  // see correct_queues()
   settings_pool shared_settings_;
+  std::vector<std::unique_ptr<stream>> restored_;  // in no index until finish_restore()
   std::uint64_t removals_ = 0;
   log_index last_error_entry_;
   std::uint64_t revisions_ = 0;

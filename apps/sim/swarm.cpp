@@ -272,6 +272,8 @@ swarm swarm::draw(testing::sim_random& random, std::uint64_t nodes) {
   draw_bucket(s, random);
   draw_mistakes(s, random);
   draw_keys(s, random);
+  // A small disk needs entries that are much smaller than a segment.
+  if (s.small_disks == 0) s.large_one_in = dice(random).sometimes(4, 30, 150);
   return s;
 }
 
@@ -324,10 +326,10 @@ std::string swarm::text() const {
                       all_percent, down_ms, coup_percent, relay_percent, clock_skew_percent);
   text += fmt::format(
       "\nclients {} think {} ms timeout {} ms batch {} record {} B conditional {} % reads {} % "
-      "linearizable {} % to leader {} % with identity {} % (given up {} %) streams {}",
+      "linearizable {} % to leader {} % with identity {} % (given up {} %) streams {} large {}",
       clients, think_ms, client_timeout_ms, batch_records_max, record_bytes_max,
       conditional_percent, read_percent, linearizable_percent, leader_percent, identity_percent,
-      give_up_percent, streams);
+      give_up_percent, streams, large_one_in);
   if (workers != 0) {
     text += fmt::format("\nworkers {} think {} ms subscriptions {} managed {} ms poison 1 in {}",
                         workers, work_ms, subscriptions, subscribe_ms, poison_one_in);

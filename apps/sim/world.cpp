@@ -57,6 +57,8 @@ actors::log_store_config world::store_config(std::uint64_t index) const {
                     strays ? bucket_->elsewhere() : bucket_, flags.history_after_ms,
                     swarm_.cache_bytes};
   config.history.key_table_bytes = swarm_.key_table_bytes;
+  config.history.table_block_bytes = index * 32 * k_kib_bytes;  // none, or a few blocks
+  config.history.open_tables_max = 2 * index;
   return config;
 }
 
@@ -200,6 +202,7 @@ run_report world::run() {
   report.appends_ok = appends_ok_;
   report.replays = replays_;
   report.cleanings = cleanings_;
+  report.cuts_read = cuts_read_;
   report.copies = copies_;
   report.mishaps = mishaps_;
   if (bucket_) report.packs = bucket_->packs().size();

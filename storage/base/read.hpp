@@ -53,9 +53,10 @@ struct record_frame {
   unix_ms timestamp_ms = 0;        ///< of all of its records
   term_id term;
   log_index index;
-  shared_bytes payload;      ///< cairn.v1.RecordBatch, checksum verified
-  record_offset position{};  ///< of the first record
-  std::string stream{};      ///< only with log_query and last_query
+  shared_bytes payload;          ///< cairn.v1.RecordBatch, checksum verified
+  record_offset position{};      ///< of the first record
+  std::string stream{};          ///< only with log_query and last_query
+  std::uint32_t rest_count = 0;  ///< offsets of the same append that follow
 };
 
 /// A page of a stream, or of the log. Invariants: an offset of a stream in [start, searched_to)
@@ -94,6 +95,9 @@ struct records_query {
   /// that still has forks fails with stream_deleted.
   bool durable = false;
   bool uncommitted = false;  ///< also read from the stable offset on; never aborted records
+  /// If the records of the first frame are larger than this on average, the read may fail with
+  /// too_large instead of loading them.
+  std::uint64_t record_bytes_max = UINT64_MAX;
   bool operator==(const records_query&) const = default;
 };
 
@@ -138,6 +142,7 @@ struct set_reply {
   std::vector<std::size_t> ready{};
   std::vector<log_range> ends{};        ///< of each place's stream. Its lowest offset may be higher
   std::vector<record_offset> stable{};  ///< likewise
+  std::vector<std::uint64_t> record_bytes{};  ///< likewise: the mean of all that it ever had
 };
 
 /// Which streams of a set have something to read. Reads no records.

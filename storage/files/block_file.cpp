@@ -13,6 +13,9 @@ void put_block(std::string& to, std::string_view content) {
   to += content;
 }
 
+block_writer::block_writer(env& env, std::string path)
+    : block_writer(env, std::move(path), 512 * k_kib_bytes) {}
+
 block_writer::~block_writer() {
   if (file_ && !finished_) static_cast<void>(env_->remove(path_));
 }
@@ -23,11 +26,14 @@ void block_writer::add_block(std::string_view content) {
 }
 
 void block_writer::add_bytes(std::string_view bytes) {
-  buffer_ += bytes;
-  // Sync in pieces: one large sync would delay those of the log.
-  if (buffer_.size() < 4 * k_mib_bytes || env_ == nullptr) return;
-  if (outcome_) outcome_ = flush();
-  buffer_.clear();
+  do {
+    const std::string_view piece = bytes.substr(0, step_bytes_);
+    bytes.remove_prefix(piece.size());
+    buffer_ += piece;
+    if (buffer_.size() < step_bytes_) return;
+    if (outcome_) outcome_ = flush();
+    buffer_.clear();
+  } while (!bytes.empty());
 }
 
 status block_writer::flush() {
@@ -53,23 +59,26 @@ status block_writer::finish() {
 }
 
 error block_reader::damage(std::uint64_t at) const {
+  if (kept_ != nullptr) kept_->erase(path_, path_);
   return {errc::corruption, fmt::format("{}: damaged at byte {}", path_, at)};
 }
 
 result<shared_bytes> block_reader::bytes(std::uint64_t at, std::uint64_t size) {
   if (source_ != nullptr) return source_->read(at, size);
+  if (!file_ && kept_ != nullptr) file_ = kept_->find(path_);
   if (!file_) {
     auto opened = env_.open(path_, open_mode::read);
     if (!opened)
       return error{opened.code() == errc::disk_full ? errc::overloaded : errc::corruption,
                    opened.error().detail};
     file_ = std::move(*opened);
+    if (kept_ != nullptr) kept_->put(path_, file_);
   }
   auto owner = std::make_shared_for_overwrite<std::byte[]>(size);
   const mutable_byte_span buffer(owner.get(), size);
   const auto count = cached_only_ ? file_->pread_cached(buffer, at) : file_->pread(buffer, at);
   if (count.code() == errc::would_block) return count.error();
-  if (!count) return error{errc::corruption, count.error().detail};
+  if (!count) return error{damage(at).code, count.error().detail};
   if (*count != size) return damage(at + *count);
   return shared_bytes(std::move(owner), buffer);
 }

@@ -2,6 +2,8 @@
 // bytes.
 #pragma once
 
+#include "storage/base/lru_cache.hpp"
+#include "storage/base/units.hpp"
 #include "storage/files/env.hpp"
 
 #include <memory>
@@ -16,7 +18,14 @@ void put_block(std::string& to, std::string_view content);
 /// Owner: one thread. Removes the file on destruction, unless finish() has succeeded.
 class block_writer {
 public:
-  block_writer(env& env, std::string path) : env_(&env), path_(std::move(path)) {}
+  /// For files of records, whose writer has to keep up with large appends.
+  static constexpr std::size_t k_bulk_step_bytes = 4 * k_mib_bytes;
+
+  /// Syncs in small steps, because each sync of the log waits for the steps in progress.
+  block_writer(env& env, std::string path);
+  /// Syncs whenever `step_bytes` have come together. A block is never divided.
+  block_writer(env& env, std::string path, std::size_t step_bytes)
+      : env_(&env), path_(std::move(path)), step_bytes_(step_bytes) {}
   /// Writes no file. End with take_bytes() instead of finish().
   block_writer() = default;
   ~block_writer();
@@ -36,6 +45,7 @@ private:
 
   env* const env_ = nullptr;
   const std::string path_;
+  const std::size_t step_bytes_ = SIZE_MAX;
   std::unique_ptr<file> file_;
   std::string buffer_;
   std::uint64_t written_ = 0;
@@ -51,17 +61,26 @@ public:
   [[nodiscard]] virtual result<shared_bytes> read(std::uint64_t at, std::uint64_t size) = 0;
 };
 
+/// Files that stay open between reads, by path. Whoever removes one must erase it here.
+using kept_files = lru_cache<std::string, std::shared_ptr<file>>;
+
 /// Opens the file at the first read. Errors: corruption if it is missing, unreadable or damaged;
 /// overloaded without a free descriptor; would_block only with `cached_only`.
 class block_reader {
 public:
-  /// With a `source`, which must outlive this, `path` is only for messages.
-  block_reader(env& env, std::string path, bool cached_only = false, byte_source* source = nullptr)
-      : env_(env), path_(std::move(path)), cached_only_(cached_only), source_(source) {}
+  /// With a `source`, `path` is only for messages. It and `kept` must outlive this.
+  block_reader(env& env, std::string path, bool cached_only = false, byte_source* source = nullptr,
+               kept_files* kept = nullptr)
+      : env_(env),
+        path_(std::move(path)),
+        cached_only_(cached_only),
+        source_(source),
+        kept_(kept) {}
 
   [[nodiscard]] result<shared_bytes> bytes(std::uint64_t at, std::uint64_t size);
   /// Reads the block that starts at `at`. It must end at or before `end`.
   [[nodiscard]] result<shared_bytes> block(std::uint64_t at, std::uint64_t end);
+  /// Also takes the file out of `kept`, because a repair may replace it.
   [[nodiscard]] error damage(std::uint64_t at) const;
 
 private:
@@ -69,7 +88,8 @@ private:
   const std::string path_;
   const bool cached_only_;
   byte_source* const source_;
-  std::unique_ptr<file> file_;
+  kept_files* const kept_;
+  std::shared_ptr<file> file_;
 };
 
 }  // namespace cairn::storage

@@ -44,6 +44,7 @@ void catch_up_copy::stop() {
 
 void catch_up_copy::report() {
   CAIRN_CHECK(files_.is_committed(), "the log would be reset before the copy is durable");
+  CAIRN_CHECK(!done_to_ || *done_to_ <= files_.saved().entry.index, "no checkpoint has the copy");
   if (done_to_) store_.out.copied = copy_ended{*std::exchange(done_to_, {}), true};
 }
 
@@ -149,18 +150,24 @@ status catch_up_copy::take(const wire::copy_answer& answer) {
     writer_->add(r, r.bytes.text());
   ask(answer.next);
   const bool complete = answer.next == request_.end;
-  if (!complete && writer_->plain_bytes() < store_.file_bytes_max()) return {};
+  // The cluster's retention drops whole files, and must not take only the front of an append.
+  const bool is_in_append = std::ranges::any_of(*runs, [&](const live_run& r) {
+    return !r.is_gap() && r.end_position() + r.rest_count > answer.next;
+  });
+  if (!complete && (is_in_append || writer_->plain_bytes() < store_.file_bytes_max())) return {};
   const auto made = std::exchange(writer_, {})->finish(answer.next);
   if (!made) return made.error();
   file_edit edit{
       .copied = copied_, .whole_at = whole_at_, .copied_origin = origin_, .copied_round = round_};
   edit.copied->push_back(*made);
   files_.apply(edit);
+  CAIRN_CHECK(files_.content().whole_at >= answer.applied, "holes would go unnoticed");
   return complete ? finish() : status();
 }
 
 // The copy is committed, so readers may see it at once, although the log is still behind.
 status catch_up_copy::finish() {
+  CAIRN_CHECK(!writer_ && !state_writer_, "a file of the copy is unfinished");
   auto state = files_.disk().read_state({&state_, 1});
   if (!state) return state.error();
   const applied_point at = (*state)->applied();

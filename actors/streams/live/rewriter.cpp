@@ -21,7 +21,7 @@ rewriter::rewriter(const stream_files& files, std::uint64_t number, std::uint64_
                    bool compress)
     : files_(&files),
       info_{.number = number, .cleaned = true, .begin = begin, .end = begin},
-      to_(files.env(), files.path(info_.name())) {
+      to_(files.env(), files.path(info_.name()), storage::block_writer::k_bulk_step_bytes) {
   if (compress) compressor_.emplace(to_, number);
 }
 
@@ -65,6 +65,7 @@ bool rewriter::joins_gap(const storage::run& r) {
   gap.offset = front.offset;
   gap.count = r.end_offset() - front.offset;
   gap.previous = front.previous;
+  gap.previous_rest = front.previous_rest;
   gap.bytes_before = front.bytes_before;
   gap.removed_bytes = r.end_bytes() - front.bytes_before;
   gap.gap_span = r.position - front.first_position() + 1;

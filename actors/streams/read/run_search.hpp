@@ -46,6 +46,12 @@ struct run_chain {
 /// Where a committed read of the log ends for this prefix.
 [[nodiscard]] record_offset stable_position(const stream_state& state, std::string_view prefix);
 
+/// The time at which a page starts; 0: it starts elsewhere.
+[[nodiscard]] inline std::uint64_t wanted_ms(const read_page& page) {
+  const auto* const at = std::get_if<start_at_time>(&page.start);
+  return at == nullptr ? 0 : static_cast<std::uint64_t>(std::max<unix_ms>(at->time_ms, 0));
+}
+
 /// The run's description for a reader, without its payload.
 [[nodiscard]] record_frame frame_of(const storage::run& r);
 /// Cuts off a frame's front if `from` is in a gap. False: it has no record from there on.
@@ -82,8 +88,10 @@ protected:
   /// Likewise with gap rows. It may wait for the disk.
   status scan_rows(const table_view& tables, std::size_t table, std::uint64_t position,
                    std::size_t count_max);
-  /// Gets past packs that are unreadable, or have a hole.
-  result<run_chain> locate(const stream_view& s, const storage::run_floor& from);
+  /// Gets past packs that are unreadable, or have a hole. The chain may end with the first run that
+  /// `from` keeps. With a `page`, it goes on in this node's own tables about as far as that does.
+  result<run_chain> locate(const stream_view& s, const storage::run_floor& from,
+                           const read_page* page = nullptr);
   /// Leaves the first run that `from` keeps in runs_, and returns its first offset or the end.
   /// unavailable: that run may be in an unreadable pack, or in a hole.
   result<record_offset> find_first(const stream_view& s, const storage::run_floor& from);
@@ -111,6 +119,10 @@ protected:
   bool take_runs(const read_page& page, std::vector<storage::run>& rows, std::uint64_t& next);
   /// How many rows fill the rest of the page, if each has one record, and gaps are between them.
   [[nodiscard]] std::size_t rows_wanted(const read_page& page) const;
+  /// find() from offset `next`, for not many more rows than fill the page. True: the table has no
+  /// others. too_large: see records_query::record_bytes_max.
+  result<bool> find_page(const stream_view& s, std::size_t table, std::uint64_t next,
+                         const read_page& page);
   /// Continues the records_reply (pack_search.cpp). @pre `chain` starts with a pack.
   status read_packs(const storage::log_reader& log, const stream_view& s,
                     std::span<const std::size_t> chain, const read_page& page);
@@ -122,6 +134,7 @@ protected:
   std::uint64_t records_ = 0;  ///< taken so far
   std::uint64_t bytes_ = 0;    ///< likewise
   page_rules rules_;
+  std::uint64_t record_bytes_max_ = UINT64_MAX;
   std::uint64_t read_end_ = UINT64_MAX;  ///< no page of a stream passes this offset
   std::vector<offset_span> aborted_;     ///< rising
 
@@ -132,6 +145,7 @@ private:
     std::size_t high = 0;
     std::size_t probes = 4;
     std::size_t stride = SIZE_MAX;  // of the last probes
+    std::size_t passed = 0;         // own tables below it are not worth a probe
 
     /// `first`, in `table`, is not after the place. A later row may name any run under a gap row as
     /// its previous one.
@@ -146,8 +160,12 @@ private:
                             table_range& range, run_chain& chain);
   /// Fails if the record before runs_, or before the end, is missing although `from` may keep it.
   status check_no_hole(const stream_view& s, const storage::run_floor& from);
+  /// Lowers `range.high` to the table where `goal` is expected, if that proves right.
+  status try_guess(const stream_view& s, const storage::run_floor& goal, table_range& range);
+  /// find() for one run in a table that the read may not need. A damaged one looks empty.
+  status probe(const stream_view& s, std::size_t table, const storage::run_floor& from);
   /// Both return true if they have lowered `range.high`.
-  result<bool> narrow_own(const stream_view& s, const storage::run_floor& from, table_range& range);
+  result<bool> narrow_own(const stream_view& s, const storage::run_floor& goal, table_range& range);
   bool narrow_packs(const stream_view& s, const storage::run_floor& from,
                     std::uint64_t records_between, table_range& range);
 };

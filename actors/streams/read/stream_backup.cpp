@@ -93,7 +93,8 @@ public:
                          r.position + r.cut,
                          static_cast<unix_ms>(r.time_ms),
                          {},
-                         lacks_records || state.compaction().may_have_gaps(r.stream)});
+                         lacks_records || state.compaction().may_have_gaps(r.stream),
+                         r.rest_count});
     if (is_gap) return 0;
     stored_.push_back(r);
     places_.push_back({page.runs.size() - 1, purged, !is_event && state.find(r.stream) == nullptr});
@@ -109,12 +110,9 @@ public:
       proto::saved_run& r = page.runs[at.number];
       r.bytes = std::move(bytes[i]);
       if (at.is_deleted) r.sparse |= proto::spread_of(r).count != r.count;
-      if (r.offset >= at.purged_offset) continue;
-      const auto left =
-          proto::remove_records(r.bytes, [&](std::uint64_t n, const proto::record_view& record) {
-            return record.tombstone && record.key && r.offset + n < at.purged_offset;
-          });
-      if (left && *left == 0) r.bytes = {};
+      run row = stored_[i];
+      const live_range all{r.offset, row.end_offset(), false, at.purged_offset};
+      if (all) cut_to(all, row, r.bytes);  // takes only the purged tombstones
     }
   }
 
@@ -197,8 +195,30 @@ private:
     return {};
   }
 
-  // Includes dead runs that are still on disk, because a restore to an earlier time needs them.
+  // A page has whole appends, even if their pieces lie in several tables.
   status save(const saved_runs_query& query, proto::backup_page& page) {
+    if (auto saved = save_runs(query, page); !saved) return saved;
+    std::uint64_t end = 0;
+    for (const proto::saved_run& r : page.runs) {
+      if (!r.is_gap()) end = std::min(query.to, r.position + r.count + r.rest_count);
+    }
+    while (page.end < end) {
+      proto::backup_page more;
+      bytes_ = 0;
+      if (auto saved = save_runs({query.prefix, page.end, end, query.bucket}, more); !saved)
+        return saved;
+      if (more.end <= page.end) break;
+      page.end = more.end;
+      page.cleaned_to = std::max(page.cleaned_to, more.cleaned_to);
+      std::ranges::move(more.runs, std::back_inserter(page.runs));
+      std::ranges::copy(more.marks, std::back_inserter(page.marks));
+    }
+    proto::join_pieces(page.runs);
+    return {};
+  }
+
+  // Includes dead runs that are still on disk, because a restore to an earlier time needs them.
+  status save_runs(const saved_runs_query& query, proto::backup_page& page) {
     const auto [applied, held, round, is_stale] =
         streams_.with_state([this](const stream_state& state, const auto& now) {
           return std::tuple(state.applied(), now, state.compaction().finished_round(),
@@ -224,7 +244,7 @@ private:
     if (is_overtaken(tables.cleaned(table).get(), from, round)) {
       page = {};
       bytes_ = 0;
-      return save(query, page);
+      return save_runs(query, page);
     }
     if (first > page.begin) page.cleaned_to = std::min(first, page.end);
     if (tables.cleaned(table)) page.cleaned_to = page.end;

@@ -29,36 +29,48 @@ void eraser::look() {
   }
   const streams_summary now = store_.streams->summary();
   const applied_point& at = now.applied;
-  if (round_ || !is_due(at)) return;
-  schedule_.begin(store_.now_ns());
-  round_ = round{{at.entry.index, at.next_position, at.timestamp_ms}, files_.content().last_number};
-  round_->compaction = now.round;
-  round_->clears_log = std::exchange(drops_seen_, files_.changes().drops) != files_.changes().drops;
-  // An error text may quote a record that has died in the bucket, or before the last round.
-  round_->clears_log |= now.last_error_entry > files_.content().erased.index;
+  if (!round_ && is_due(at)) {
+    schedule_.begin(store_.now_ns());
+    round_ =
+        round{{at.entry.index, at.next_position, at.timestamp_ms}, files_.content().last_number};
+    round_->compaction = now.round;
+    round_->clears_log =
+        std::exchange(drops_seen_, files_.changes().drops) != files_.changes().drops;
+    // An error text may quote a record that has died in the bucket, or before the last round.
+    round_->clears_log |= now.last_error_entry > files_.content().erased.index;
+  }
+  // New files may still get replaced records, and compaction skips a stream that is then deleted.
+  // So the search takes all files that exist when compaction has passed.
+  if (round_ && files_.content().round < round_->compaction) {
+    round_->last_number = UINT64_MAX;
+    round_->searched_to = 0;
+  }
 }
 
 // After a failure, the next round starts anew. It then also covers what has died meanwhile.
 result<pace> eraser::step() {
   CAIRN_CHECK(round_.has_value(), "no round is running");
   const auto made = advance(*round_);
-  if (made.code() == errc::io_error) return made.error();
-  if (made.code() == errc::disk_full) {
-    if (auto dropped = scrubber_.drop_second_copies(); !dropped) return dropped.error();
-  }
-  const std::uint64_t now_ns = store_.now_ns();
   if (made && *made == progress::works) return is_urgent() ? pace::none : pace::reclaim;
+  const std::uint64_t now_ns = store_.now_ns();
   round_->next_ns = now_ns + schedule_.wait_ns(now_ns);
   if (made && *made == progress::waits) return pace::none;
+  const status settled =
+      cleaner_.settle("erase dead records", made ? status() : made.error(), failure_);
+  if (!settled) return settled.error();
 
   const round ended = *std::exchange(round_, {});
   CAIRN_CHECK(ended.at.index > files_.content().erased.index, "a later round has ended before");
-  schedule_.end(now_ns);
+  schedule_.end(store_.now_ns());
+  if (made && ended.at.position != record_offset{}) {
+    CAIRN_CHECK(ended.searched && ended.searched_to >= ended.at.position.value(),
+                "a table is left");
+    CAIRN_CHECK(files_.content().round >= ended.compaction, "compacted records are left");
+    CAIRN_CHECK(files_.content().copied.empty(), "copied files may have dead records");
+    CAIRN_CHECK(files_.is_committed() && !files_.has_obsolete(), "replaced files are left");
+  }
   if (made) files_.apply({.erased = ended.at});
   if (!made && ended.clears_log) drops_seen_.reset();
-  if (!made && failure_ != made.error().detail)
-    store_.tell(stream_event::kind::trouble, "cannot erase dead records: " + made.error().detail);
-  failure_ = made ? "" : made.error().detail;
   return pace::none;
 }
 
@@ -66,6 +78,7 @@ result<eraser::progress> eraser::advance(round& now) {
   if (now.at.position == record_offset{}) return progress::done;
   if (!files_.content().copied.empty()) return progress::waits;
   if (files_.content().round < now.compaction) return progress::waits;
+  now.last_number = std::min(now.last_number, files_.content().last_number);
   if (now.searched_to < now.at.position.value()) return clear_next_table(now);
   if (now.clears_log && !planted(77)) {
     if (auto cleared = clear_log(now); !cleared || *cleared != progress::done) return cleared;
@@ -156,12 +169,8 @@ result<eraser::progress> eraser::clear_log(round& now) {
 
 // Rewrites about one segment's worth of these tables.
 status eraser::rewrite(std::size_t first, std::size_t end) {
-  if (const status& health = scrubber_.health(*files_.tables()[first]); !health)
-    return error{errc::unavailable, health.error().detail};
   const table_layout layout = cleaner_.layout();
-  const rewrite_choice choice = layout.one_segment({first, end});
-  if (layout.has_room_for(choice)) return cleaner_.rewrite(layout, choice);
-  return error{errc::disk_full, "the disk has no room for the live records of a segment"};
+  return cleaner_.rewrite(layout, layout.if_room({first, end}));
 }
 
 bool eraser::erases_error_texts() const {
