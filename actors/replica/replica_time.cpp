@@ -110,7 +110,9 @@ void replica::watch_expiry() {
   if (waiting_.size() + open_items_ >= config_.forwarded_items_max / 8) return;
   if (now_ns < no_expiry_until_ns_) return;
   const unix_ms leads_since_ms = time.settled_ms - static_cast<unix_ms>(led_ns / 1'000'000);
-  const auto submit = [this](const proto::command& c) {
+  const auto submit = [&](const proto::command& c) {
+    // A late message may lower the estimate while the command waits for its entry.
+    clock_.stamped(time.log_ms);
     append_item item = proto::encode_write({&c, 1});
     item.deadline_ns = now_.monotonic_ns + hold_ns();
     wait({{}, std::move(item)});

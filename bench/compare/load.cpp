@@ -87,7 +87,7 @@ int main(int argc, char** argv) {
   app.add_flag("--keyed", plan.work.keyed,
                "Cairn: send idempotency keys, numbered from --first-key");
   app.add_option("--streams", plan.work.streams,
-                 "use NAME0, NAME1 and so on, in a scattered order; NATS: subjects, in turn");
+                 "number of streams (NAME0, NAME1, ...); for NATS, of subjects");
   app.add_option("--connections", plan.connections, "")->check(CLI::Range(1, 10000));
   app.add_option("--in-flight", plan.in_flight, "requests per connection; above 1 only for NATS")
       ->check(CLI::Range(1, 100000));

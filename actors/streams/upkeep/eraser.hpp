@@ -51,7 +51,7 @@ private:
   /// Erases what was dead at one entry.
   struct round {
     erased_point at;
-    std::uint64_t last_number = 0;  // of the files that existed then
+    std::uint64_t last_number = 0;  // of the files when compaction had passed
     bool clears_log = false;        // the log may have dead records
     std::uint64_t searched_to = 0;  // no cleaned segment below this position has any, or `searched`
     status searched{};              // says why one still has
