@@ -160,8 +160,8 @@ class WayOut(Case):
         disk = self.enterContext(tmpfs(self.dir / "disk", 32))
         node = self.enterContext(Node(disk / "n1", log=self.dir / "node.log")).start()
         api = Streams(node)
-        for _ in range(60):
-            api.append("big", 10 * LARGE)
+        for _ in range(300):
+            api.append("big", 2 * LARGE)  # a node prepares no file for much larger syncs
         node.wait_idle()  # checkpoints that end later would free some space
         self.assertTrue(list(node.directory.rglob("*.spare")))
         fill_with_other_file(disk)
