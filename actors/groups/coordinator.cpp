@@ -7,6 +7,17 @@
 #include <utility>
 
 namespace cairn::groups {
+namespace {
+
+std::optional<std::int32_t> stored_number_of(const group& g, const table_reader& read) {
+  std::optional<std::int32_t> number;
+  read([&](const actors::group_table& table) {
+    if (const auto* const stored = table.find(g.id())) number = stored->row.generation().number();
+  });
+  return number;
+}
+
+}  // namespace
 
 coordinator::coordinator(table_reader stored, const limits& limit)
     : stored_(std::move(stored)), context_{.limit = limit} {}
@@ -105,6 +116,7 @@ void coordinator::serve(call_id id, const v1::GroupCall& call) {
     fresh.set_owner(call.subject());
     g = &groups_.try_emplace(call.group(), context_, fresh).first->second;
   }
+  if (call.has_heartbeat()) g->follow_stored(stored_number_of(*g, stored_).value_or(0));
   g->call(id, call);
   if (call.has_check_commit()) context_.out.answers.back().second.set_term(term_.value());
   settle(*g);
@@ -155,10 +167,7 @@ void coordinator::store_ended(const append_outcome& outcome) {
   const auto flight = stores_.extract(outcome.id);
   if (flight.empty()) return;
   group& g = *flight.mapped();
-  std::optional<std::int32_t> number;
-  stored_([&](const actors::group_table& table) {
-    if (const auto* const stored = table.find(g.id())) number = stored->row.generation().number();
-  });
+  const std::optional<std::int32_t> number = stored_number_of(g, stored_);
   v1::KafkaAnswer answer;
   if (outcome.code != errc::none || !answer.ParseFromString(outcome.answer)) {
     const bool is_full = outcome.code == errc::limit_reached;

@@ -310,6 +310,13 @@ void group::store_ended(v1::GroupError error, const std::string& why,
   }
 }
 
+// The store of an earlier tenure in this term may be committed after the barrier.
+void group::follow_stored(std::int32_t stored_number) {
+  if (state_ != v1::GROUP_STABLE || storing_ || stored_number <= number_) return;
+  number_ = stored_number;
+  rebalance("a later generation is stored");
+}
+
 // --- descriptions --------------------------------------------------------------------------------
 
 bool group::is_idle() const {

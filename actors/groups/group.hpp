@@ -58,6 +58,8 @@ public:
   /// `stored_number` is the generation in this node's state.
   void store_ended(v1::GroupError error, const std::string& why,
                    std::optional<std::int32_t> stored_number);
+  /// Rebalances a stable group if the state has a later generation.
+  void follow_stored(std::int32_t stored_number);
 
   /// True if it has nothing that the state lacks.
   [[nodiscard]] bool is_idle() const;

@@ -136,6 +136,25 @@ TEST_CASE("coordinator: it goes on above a generation that another has stored") 
   CHECK(rig.stored().number() == 41);
 }
 
+TEST_CASE("coordinator: a stable group notices the late store of an earlier tenure") {
+  group_rig rig;
+  consumer a{"a"};
+  rig.stabilise({&a});
+  rig.holds_log = true;
+  rig.wait(10'001);
+  rig.core.set_seat(groups::seat::nobody, rig.term, 7);
+  const append_item emptied = rig.end_store(errc::unavailable);
+  rig.holds_log = false;
+  rig.core.set_seat(groups::seat::self, rig.term, 8);
+  REQUIRE(rig.heartbeat(a) == 0);
+  rig.apply(emptied);
+  REQUIRE(rig.stored().members().empty());
+  CHECK(rig.heartbeat(a) == v1::GROUP_ILLEGAL_GENERATION);
+  rig.stabilise({&a});
+  CHECK(rig.stored().number() == 3);
+  CHECK(rig.stored().members_size() == 1);
+}
+
 TEST_CASE("coordinator: two in one term cannot store different generations with one number") {
   group_rig rig;
   consumer a{"a"};
