@@ -14,6 +14,12 @@ namespace {
 using storage::run;
 using storage::run_floor;
 
+/// Where a page leaves records to a segment, it ends, and the rest is searched again. With a few
+/// runs in each of many tables, that cost would be quadratic. So the thread that waits for these
+/// tables reads such *scattered* runs too.
+constexpr std::size_t k_scattered_tables_min = 8;
+constexpr std::size_t k_scattered_runs_max = 8;
+
 /// Ends a page before the first lost records, or fails it if it starts with them.
 void stop_at_loss(records_reply& reply, read_outcome& out) {
   auto& frames = reply.frames;
@@ -229,9 +235,10 @@ private:
 
   /// Appends the records of `runs` to `bytes`, as far as this read may fetch them itself.
   status fetch(const table_view& tables, std::size_t table, std::span<const run> runs,
-               std::vector<shared_bytes>& bytes) const {
+               bool are_scattered, std::vector<shared_bytes>& bytes) const {
     if (runs.empty()) return {};
-    if (disk_ == disk_use::tables) return error{errc::would_block, "left to the segment"};
+    if (disk_ == disk_use::tables && !are_scattered)
+      return error{errc::would_block, "left to the segment"};
     return tables.read(source_.log, table, runs, cached_only_, bytes);
   }
 
@@ -239,6 +246,8 @@ private:
     const table_view tables(*s.tables);
     std::uint64_t next = reply_.searched_to.value();
     std::size_t rows = 0;  // of the current table
+    const bool is_wide =
+        std::min<std::size_t>(chain.size(), page.max_records) >= k_scattered_tables_min;
     for (bool goes_on = true; goes_on && !chain.empty() && rows < k_look_rows;) {
       const std::size_t table = chain.front();
       const auto has_all = find_page(s, table, next, page);
@@ -253,7 +262,13 @@ private:
       std::vector<shared_bytes> bytes;
       bytes.reserve(runs_.size());
       if (reply_.frames.empty()) reply_.frames.reserve(runs_.size());
-      const status read = fetch(tables, table, runs_, bytes);
+      const bool are_scattered = is_wide && runs_.size() <= k_scattered_runs_max;
+      const status read = fetch(tables, table, runs_, are_scattered, bytes);
+      if (are_scattered && read.code() == errc::would_block) {
+        reply_.frames.clear();  // a thread that may wait starts again
+        reply_.searched_to = reply_.start;
+        return read;
+      }
       add_frames(reply_, runs_, bytes, rules_);
       if (read) continue;
       out_.last_position = record_offset(runs_[bytes.size()].position);

@@ -94,8 +94,8 @@ public:
   [[nodiscard]] read_outcome read(const read_request& request, bool cached_only) const;
   /// Like read(), but it also waits for the bucket. unavailable: that has failed.
   [[nodiscard]] read_outcome read_history(const read_request& request) const;
-  /// The first part of a read that may wait for the disk. Like read(), but it leaves the records of
-  /// streams to fetch(): it then returns would_block and `unread`. Backup pages are read whole.
+  /// The first part of a read that may wait for the disk. Like read(), but it leaves records to
+  /// fetch(), with would_block and `unread`. It reads backup pages and scattered records itself.
   [[nodiscard]] read_outcome find(const read_request& request) const;
   /// The second part. Waits for the disk.
   [[nodiscard]] segment_records fetch(const segment_read& wanted) const;

@@ -97,5 +97,53 @@ TEST_CASE("page cost: more segments than stay open take one step, and few are op
   CHECK(s.env.faults_left() == 4);
 }
 
+constexpr std::size_t k_tables = 20;
+
+void fill_tables(stored_streams& s, int runs_in_each) {
+  for (std::size_t i = 0; i < k_tables; ++i) {
+    s.fill(runs_in_each, 1);
+    s.seal();
+    REQUIRE(s.store->save().ok());
+  }
+  REQUIRE(s.has(s.kept));
+}
+
+TEST_CASE("page cost: cold records that are scattered over many tables take one step") {
+  stored_streams s;
+  fill_tables(s, 1);
+  const read_request request{records_query{.stream = "kept"}};
+  for (const unsigned first_cold : {1U, 5U}) {
+    s.env.fail(sim_op::read, first_cold, errc::would_block, ".store");
+    const auto quick = reader_for(s).read(request, true);
+    CHECK(quick.code == errc::would_block);
+    CHECK(quick.unread == nullptr);
+  }
+  s.env.set_reads_cached(false);
+  const auto got = reader_for(s).find(request);
+  REQUIRE(got.code == errc::none);
+  std::string all;
+  for (const record_frame& frame : got.as<records_reply>().frames)
+    all += frame.payload.text();
+  CHECK(all == s.kept);
+}
+
+TEST_CASE("page cost: a scattered page ends before a failed read") {
+  stored_streams s;
+  fill_tables(s, 1);
+  s.env.fail(sim_op::read, 5, errc::io_error, ".store");
+  const auto got = reader_for(s).find({records_query{.stream = "kept"}});
+  REQUIRE(got.code == errc::none);
+  CHECK(got.as<records_reply>().frames.size() == 4);
+  CHECK(got.as<records_reply>().searched_to == record_offset(4));
+}
+
+TEST_CASE("page cost: many cold runs of one table are left to their segment") {
+  stored_streams s;
+  fill_tables(s, 9);
+  const auto got = reader_for(s).find({records_query{.stream = "kept"}});
+  REQUIRE(got.unread != nullptr);
+  CHECK(got.unread->read.runs.size() == 9);
+}
+
 }  // namespace
 }  // namespace cairn::testing::page_cost_test
