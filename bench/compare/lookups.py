@@ -6,6 +6,7 @@ Both systems serve these reads from one replica, so each has one node. NATS does
 """
 
 import json
+from contextlib import suppress
 from functools import partial
 from typing import Any
 
@@ -42,6 +43,16 @@ def fill(run: Any, cluster: Any, records: int, entities: int) -> None:
     cluster.members[0].wait_listening().wait_idle()
 
 
+def cache_files(cluster: Any) -> None:
+    """Some kernels drop idle pages within a minute. That would slow down only the system that was filled first."""
+    for path in cluster.work.rglob("*"):
+        if not path.is_file():
+            continue
+        with suppress(FileNotFoundError), path.open("rb") as file:
+            while file.read(1 << 20):
+                pass
+
+
 def measure_row(run: Any, what: str, records: int, entities: int) -> None:
     each = ENTITY_RECORDS if entities else 1
     names = [name for name in ("cairn", "baseline", "nats-lazy") if name in run.peers]
@@ -59,6 +70,7 @@ def measure_row(run: Any, what: str, records: int, entities: int) -> None:
 
     def warm_up(name: str) -> int:
         """Returns about how many reads fit into a round."""
+        cache_files(run.clusters[name])
         reads = 2 * CONNECTIONS
         one(name, reads)  # the first reads may load files
         while one(name, reads)["seconds"] < 0.7 * run.options.seconds:
@@ -68,8 +80,11 @@ def measure_row(run: Any, what: str, records: int, entities: int) -> None:
     # A read can take longer than a round. Stopping by the clock would miss the unfinished ones, and their work would
     # slow down the next system. So each round has a fixed number of reads.
     counts = {name: warm_up(name) for name in names}
-    rounds = [{name: one(name, counts[name]) for name in names} for _ in range(run.options.rounds)]
-    run.add_rows("lookups", what, {name: [results[name] for results in rounds] for name in names})
+    rounds: dict[str, list[Row]] = {name: [] for name in names}
+    for name in names * run.options.rounds:
+        cache_files(run.clusters[name])
+        rounds[name].append(one(name, counts[name]))
+    run.add_rows("lookups", what, rounds)
     run.stop_all()
 
 
