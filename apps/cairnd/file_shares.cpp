@@ -13,8 +13,6 @@ constexpr std::uint64_t k_files_per_segment = 2;
 /// Sealed segments get 1/16 of all descriptors, and so do health probes.
 constexpr std::uint64_t k_small_share = 16;
 constexpr std::uint64_t k_tables_share = 64;
-/// One page of a small stream may need every table.
-constexpr std::uint64_t k_open_tables_max = 1024;
 /// A socket, and while it connects a second one, or what a name lookup needs.
 constexpr std::uint64_t k_files_per_webhook = 4;
 /// For up to 82 connections to the bucket, and the cache.
@@ -36,7 +34,7 @@ status fit_to_open_files(node_config& config, std::uint64_t open_files_max) {
   auto& segments = config.log.open_segments_max;
   segments = static_cast<std::uint32_t>(std::min<std::uint64_t>(segments, share));
   auto& tables = config.history.open_tables_max;
-  tables = std::min(k_open_tables_max, open_files_max / k_tables_share);
+  tables = std::min(tables, open_files_max / k_tables_share);
   auto& http = config.http_limits;
   http.overflow_connections = std::min<std::uint64_t>(http.overflow_connections, share);
   auto& webhooks = config.webhooks.connections_max;

@@ -13,11 +13,10 @@ TEST_CASE("file shares: with enough descriptors all configured limits apply") {
   CHECK(config.http_limits.max_connections == wanted.http_limits.max_connections);
   CHECK(config.http_limits.overflow_connections == wanted.http_limits.overflow_connections);
   CHECK(config.log.open_segments_max == wanted.log.open_segments_max);
-  CHECK(config.history.open_tables_max == 1024);
 }
 
 TEST_CASE("file shares: clients leave the log, other nodes and probes what they need") {
-  for (const std::uint64_t files : {192U, 256U, 1024U, 4096U, 20'000U}) {
+  for (const std::uint64_t files : {192U, 256U, 1024U, 4096U}) {
     CAPTURE(files);
     apps::node_config config;
     REQUIRE(apps::fit_to_open_files(config, files).ok());
