@@ -150,7 +150,8 @@ std::optional<append_outcome> stream_state::refuse_streams(std::uint64_t more,
                     streams_max_);
 }
 
-status stream_state::apply(const raft::entry& e, applied_entry& out) {
+status stream_state::apply(const raft::entry& e, applied_entry& out,
+                           const std::function<void()>& after_write) {
   const auto unreadable = [&e] {
     return error{
         errc::unsupported,
@@ -195,6 +196,7 @@ status stream_state::apply(const raft::entry& e, applied_entry& out) {
       out.void_bytes += at.bytes.size();
     for (const proto::command& part : write_)
       at.position += part.positions();
+    if (after_write) after_write();
   }
   if (at.position != e.next_offset().value()) return unreadable();
   const record_offset was_dead_below =

@@ -20,6 +20,7 @@
 #include "storage/base/topic.hpp"
 #include "storage/runs/run.hpp"
 
+#include <functional>
 #include <memory>
 
 namespace cairn::v1 {
@@ -113,8 +114,10 @@ public:
   ~stream_state();
 
   /// Applies the next committed entry, and replaces the content of `out`. unsupported: this version
-  /// cannot read it; the state must not be used further.
-  [[nodiscard]] status apply(const raft::entry& e, applied_entry& out);
+  /// cannot read it; the state must not be used further. `after_write` lets a checker look at the
+  /// state between the entry's writes.
+  [[nodiscard]] status apply(const raft::entry& e, applied_entry& out,
+                             const std::function<void()>& after_write = {});
   /// True if the write is a duplicate, or its expected offset has passed: its records are not
   /// needed.
   [[nodiscard]] bool is_futile(std::span<const proto::command> write) const;
@@ -172,7 +175,7 @@ public:
   [[nodiscard]] const identity_table& identities() const { return identities_; }
 
   /// Every run below this position is dead. From there to applied().first_position, only spared
-  /// topics have live ones: see topic_table. Never falls.
+  /// topics have live ones: see topic_table. Rises only at the end of an entry, and never falls.
   [[nodiscard]] record_offset dead_below() const { return applied_.dead_below; }
   /// The last entry that may have a worker's error text, of those applied since loading.
   [[nodiscard]] log_index last_error_entry() const { return last_error_entry_; }

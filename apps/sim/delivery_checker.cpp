@@ -19,6 +19,11 @@ v1::ConsumerCommand parsed_command(std::string_view body) {
   return c;
 }
 
+std::string text_of_answer(const std::string& bytes) {
+  v1::ConsumerAnswer answer;
+  return answer.ParseFromString(bytes) ? answer.ShortDebugString() : "(of another kind)";
+}
+
 }  // namespace
 
 void delivery_checker::violate(std::string why) {
@@ -32,26 +37,25 @@ void delivery_checker::violate(const account& a, std::uint64_t stream, std::uint
 }
 
 void delivery_checker::apply(const raft::entry& e) {
-  if (e.record_count == 0) {
-    model_.apply(e);
-    if (const status done = state_.apply(e, applied_); !done) violate(done.error().detail);
-    return;
-  }
+  if (e.record_count == 0) model_.apply(e);
   raft::entry one = e;
   std::vector<proto::command> write;
-  for (byte_span rest = e.payload.span(); !rest.empty();) {
+  byte_span rest = e.payload.span();
+  const status done = state_.apply(e, applied_, [&] {
     const std::size_t from = e.payload.size() - rest.size();
     CAIRN_CHECK(proto::next_write(rest, write), "entry {} is malformed", e.index.value());
     one.payload = e.payload.slice(from, e.payload.size() - rest.size() - from);
     one.record_count = 0;
     for (const proto::command& part : write)
       one.record_count += part.positions();
-    apply_write(one, write);
+    follow_write(one, write);
     one.base_offset = one.next_offset();
-  }
+  });
+  if (!done) violate(done.error().detail);
 }
 
-void delivery_checker::apply_write(const raft::entry& e, const std::vector<proto::command>& write) {
+void delivery_checker::follow_write(const raft::entry& e,
+                                    const std::vector<proto::command>& write) {
   write_ = write.data();
   position_ = e.base_offset.value();
   time_ms_ = static_cast<std::uint64_t>(e.timestamp_ms);
@@ -66,11 +70,10 @@ void delivery_checker::apply_write(const raft::entry& e, const std::vector<proto
   if (has_acks && refusal_of(c, true) != errc::none) admitted.record_count = 0;
   model_.apply(admitted);
   const bool stored = take_new_records(write);
-  if (const status done = state_.apply(e, applied_); !done) return violate(done.error().detail);
+  const append_outcome& outcome = applied_.outcomes.back();
   for (const proto::command& part : write) {
-    if (applied_.outcomes.at(0).code == errc::none) notes_.take(part);
+    if (outcome.code == errc::none) notes_.take(part);
   }
-  const append_outcome& outcome = applied_.outcomes.at(0);
   if (outcome.code == errc::none && !outcome.answer.empty())
     answers_.emplace(e.index, outcome.answer);
   if (consumer == nullptr && !has_acks) return;
@@ -315,8 +318,13 @@ bool delivery_checker::is_drained(bool or_parked) {
 
 void delivery_checker::saw_outcome(const append_outcome& outcome) {
   if (outcome.code != errc::none || outcome.replayed || outcome.answer.empty()) return;
-  if (!answers_.contains({outcome.index, outcome.answer}))
-    violate(fmt::format("an answer differs from those of entry {}", outcome.index.value()));
+  if (answers_.contains({outcome.index, outcome.answer})) return;
+  std::string known;
+  for (const auto& [index, answer] : answers_) {
+    if (index == outcome.index) known += "\n  " + text_of_answer(answer);
+  }
+  violate(fmt::format("the answer {} is not among those of entry {}:{}",
+                      text_of_answer(outcome.answer), outcome.index.value(), known));
 }
 
 void delivery_checker::saw_lease(const leased_records& got) {

@@ -1,8 +1,8 @@
 // Checks the guarantees of subscriptions (docs/subscriptions.md) against the committed log.
 //
 // It keeps a naive account of every unfinished record and every lease, and schedules nothing. The
-// answers to most commands reach no client, so it applies the log to a real state of its own, one
-// write at a time, and judges each answer and the rows that are left.
+// answers to most commands reach no client, so it applies the log to a real state of its own.
+// After each write, it judges the answer and the rows that are left.
 #pragma once
 
 #include "actors/state/stream_state.hpp"
@@ -86,7 +86,8 @@ private:
   };
 
   // delivery_checker.cpp
-  void apply_write(const raft::entry& e, const std::vector<proto::command>& write);
+  /// The state has just applied this write. `e` holds it alone.
+  void follow_write(const raft::entry& e, const std::vector<proto::command>& write);
   /// Gives the subscriptions what the model has stored. False: nothing.
   bool take_new_records(const std::vector<proto::command>& write);
   void follow(const v1::ConsumerCommand& c, const append_outcome& outcome);
