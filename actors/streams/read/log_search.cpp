@@ -165,10 +165,17 @@ private:
     std::vector<storage::run> runs = std::exchange(chosen_, {});
     std::vector<run_label> labels = std::exchange(labels_, {});
     std::vector<shared_bytes> bytes;
+    const bool are_scattered = jumps_ && take_scattered(runs.size());
+    const bool waits = disk_ >= (are_scattered ? disk_use::tables : disk_use::records);
     // A jump takes what the page cache has, because a segment would end the page.
     status read = disk_ == disk_use::tables && !jumps_
                       ? status(error{errc::would_block, "left to the segment"})
-                      : tables.read(source_.log, table_, runs, disk_ < disk_use::records, bytes);
+                      : tables.read(source_.log, table_, runs, !waits, bytes);
+    if (are_scattered && starts_again(read)) {
+      reply_.frames.clear();
+      reply_.searched_to = std::max(reply_.start, reply_.bounds.lowest);
+      return read;
+    }
     const std::size_t count = bytes.size();
     for (std::size_t i = 0; i < count; ++i)
       add_log_frame(reply_, runs[i], std::move(bytes[i]), std::move(labels[i]));

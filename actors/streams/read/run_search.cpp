@@ -339,6 +339,21 @@ status run_search::estimate_lowest(stream_view& s) {
   return {};
 }
 
+bool run_search::take_scattered(std::size_t runs) {
+  constexpr std::size_t k_table_runs_max = 8;
+  constexpr std::size_t k_page_runs_max = 256;  // others wait for this thread, followers too
+  if (runs > k_table_runs_max || scattered_runs_ + runs > k_page_runs_max) return false;
+  scattered_runs_ += runs;
+  return true;
+}
+
+// A failed read makes the kernel load its range. So a page that just ended here would be followed
+// by one that gets a single table further.
+bool run_search::starts_again(const status& read) const {
+  constexpr std::uint64_t k_dropped_bytes_max = 256 * k_kib_bytes;
+  return read.code() == errc::would_block && bytes_ <= k_dropped_bytes_max;
+}
+
 bool run_search::take(const read_page& page, const run& r, std::uint64_t records) {
   // A page may start and end anywhere in a large append, so its pieces count by their records.
   const std::uint64_t least_bytes = r.previous_rest != 0 ? mean_record_bytes(r) : r.size;

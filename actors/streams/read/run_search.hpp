@@ -123,6 +123,13 @@ protected:
   /// others. too_large: see records_query::record_bytes_max.
   result<bool> find_page(const stream_view& s, std::size_t table, std::uint64_t next,
                          const read_page& page);
+  /// For a page that spans many tables: true if it reads so many `runs` of one table itself. Where
+  /// a page leaves records to a segment, it ends, and the rest is searched again. With a few runs
+  /// in each table, that cost would be quadratic.
+  bool take_scattered(std::size_t runs);
+  /// True if the page is dropped after this `read` of scattered runs. A thread that may wait then
+  /// starts again.
+  [[nodiscard]] bool starts_again(const status& read) const;
   /// Continues the records_reply (pack_search.cpp). @pre `chain` starts with a pack.
   status read_packs(const storage::log_reader& log, const stream_view& s,
                     std::span<const std::size_t> chain, const read_page& page);
@@ -131,8 +138,9 @@ protected:
   const bool cached_only_;
   read_outcome& out_;
   std::vector<storage::run> runs_;
-  std::uint64_t records_ = 0;  ///< taken so far
-  std::uint64_t bytes_ = 0;    ///< likewise
+  std::uint64_t records_ = 0;       ///< taken so far
+  std::uint64_t bytes_ = 0;         ///< likewise
+  std::size_t scattered_runs_ = 0;  ///< likewise
   page_rules rules_;
   std::uint64_t record_bytes_max_ = UINT64_MAX;
   std::uint64_t read_end_ = UINT64_MAX;  ///< no page of a stream passes this offset

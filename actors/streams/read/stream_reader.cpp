@@ -14,11 +14,8 @@ namespace {
 using storage::run;
 using storage::run_floor;
 
-/// Where a page leaves records to a segment, it ends, and the rest is searched again. With a few
-/// runs in each of many tables, that cost would be quadratic. So the thread that waits for these
-/// tables reads such *scattered* runs too.
+/// See run_search::take_scattered().
 constexpr std::size_t k_scattered_tables_min = 8;
-constexpr std::size_t k_scattered_runs_max = 8;
 
 /// Ends a page before the first lost records, or fails it if it starts with them.
 void stop_at_loss(records_reply& reply, read_outcome& out) {
@@ -262,10 +259,10 @@ private:
       std::vector<shared_bytes> bytes;
       bytes.reserve(runs_.size());
       if (reply_.frames.empty()) reply_.frames.reserve(runs_.size());
-      const bool are_scattered = is_wide && runs_.size() <= k_scattered_runs_max;
+      const bool are_scattered = is_wide && take_scattered(runs_.size());
       const status read = fetch(tables, table, runs_, are_scattered, bytes);
-      if (are_scattered && read.code() == errc::would_block) {
-        reply_.frames.clear();  // a thread that may wait starts again
+      if (are_scattered && starts_again(read)) {
+        reply_.frames.clear();
         reply_.searched_to = reply_.start;
         return read;
       }

@@ -137,6 +137,35 @@ TEST_CASE("page cost: a scattered page ends before a failed read") {
   CHECK(got.as<records_reply>().searched_to == record_offset(4));
 }
 
+TEST_CASE("page cost: one step waits for a limited number of scattered runs") {
+  stored_streams s;
+  fill_tables(s, 8);
+  fill_tables(s, 8);
+  const auto got =
+      reader_for(s).find({records_query{.stream = "kept", .page = {record_offset(0), 1000}}});
+  REQUIRE(got.code == errc::none);
+  CHECK(got.as<records_reply>().frames.size() == 256);
+  CHECK(got.as<records_reply>().searched_to == record_offset(256));
+}
+
+TEST_CASE("page cost: much that the page cache has is served before a cold scattered record") {
+  stored_streams s;
+  append_large_batch(s);
+  s.fill(1, 1);
+  for (std::size_t i = 0; i < k_tables; ++i) {
+    s.seal();
+    REQUIRE(s.store->save().ok());
+    s.fill(1, 1);
+  }
+  const read_request request{records_query{.stream = "kept", .page = {record_offset(0), 10'000}}};
+  const std::uint64_t all = reader_for(s).read(request, false).as<records_reply>().frames.size();
+  s.env.fail(sim_op::read, k_tables, errc::would_block, ".store");
+  const auto got = reader_for(s).read(request, true);
+  REQUIRE(got.code == errc::none);
+  CHECK(got.as<records_reply>().searched_to.value() >= k_batch_records);
+  CHECK(got.as<records_reply>().frames.size() < all);
+}
+
 TEST_CASE("page cost: many cold runs of one table are left to their segment") {
   stored_streams s;
   fill_tables(s, 9);

@@ -181,5 +181,24 @@ TEST_CASE("prefix: the work for a rare one does not grow with the other streams"
   }
 }
 
+TEST_CASE("prefix: cold records of a rare one take one step") {
+  crowded_log node;
+  for (int i = 0; i < 5; ++i) {
+    node.crowd(60);
+    node.write(append_of("x", "s/rare"));
+  }
+  const actors::stream_reader reader(node.log->streams(), node.log->reader());
+  const read_request request{log_query{"s/"}};
+  REQUIRE(reader.read(request, false).code == errc::none);
+  node.env.fail(sim_op::read, 3, errc::would_block, ".store");
+  const read_outcome quick = reader.read(request, true);
+  CHECK(quick.code == errc::would_block);
+  CHECK(quick.unread == nullptr);
+  node.env.set_reads_cached(false);
+  const read_outcome page = reader.find(request);
+  REQUIRE_MESSAGE(page.code == errc::none, page.detail);
+  CHECK(page.as<records_reply>().frames.size() == 5);
+}
+
 }  // namespace
 }  // namespace cairn::testing::prefix_test
