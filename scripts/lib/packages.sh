@@ -32,7 +32,8 @@ readonly packages_clang=(
 )
 # For benchmarks, and the plots of bench/compare. etcd and NATS come from fetch_peers (debs.sh).
 readonly packages_bench=(
-  wrk nghttp2-client python3-matplotlib
+  # Without munkres, apt chooses SciPy for matplotlib, and that needs a Boost that conflicts with ours.
+  wrk nghttp2-client python3-munkres python3-matplotlib
 )
 # For scripts/test --compose on a machine without a container engine.
 readonly packages_compose=(
