@@ -40,6 +40,14 @@ cairn_protos(api_generated proto/cairn/v1/api proto/cairn/v1/consumers_api
   grpc/health/v1/health grpc/reflection/v1/reflection grpc/reflection/v1alpha/reflection)
 target_link_libraries(cairn_api_generated PUBLIC cairn::proto_generated)
 
+# An object file, because the linker would not take it from an archive: nothing calls it.
+add_library(cairn_early_statics OBJECT EXCLUDE_FROM_ALL early_statics.cpp)
+target_link_libraries(cairn_early_statics PRIVATE protobuf::libprotobuf)
+if(cairn_sanitizer STREQUAL "thread")
+  target_link_libraries(cairn_proto_generated INTERFACE
+    cairn_early_statics $<TARGET_OBJECTS:cairn_early_statics>)
+endif()
+
 cairn_library(proto
   SRCS backup_page.cpp cluster_context.cpp cluster_requests.cpp command.cpp record_codec.cpp
     settings_codec.cpp subscriptions.cpp topic_policy.cpp topics.cpp

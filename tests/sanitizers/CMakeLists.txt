@@ -1,3 +1,6 @@
+cairn_test(early_statics_test SRCS early_statics_test.cpp
+  DEPS cairn::proto_generated SANITIZE thread TIER long LABELS statics)
+
 # Real nodes under a sanitizer. The tests get this build's cairnd, and the release build's other programs.
 if(NOT CAIRN_SANITIZE)
   return()
