@@ -37,13 +37,6 @@ readable whole_part(const segment& part, const segment_handles& handles, bool ca
   return {handles.search(count, cached_only), part.end_bytes.load(std::memory_order_relaxed)};
 }
 
-/// How many entries, from the front, end at or before `limit_bytes`.
-std::uint64_t count_ending_by(readable& from, std::uint64_t limit_bytes) {
-  if (from.end_bytes <= limit_bytes) return from.index.size();
-  const std::uint64_t begin_by = from.index.count_to_position(limit_bytes);
-  return begin_by == 0 ? 0 : begin_by - 1;
-}
-
 /// `head`: the bytes found in place of a header, if known.
 error bad_frame(const segment& part, std::uint64_t position, byte_span head = {}) {
   const auto unknown = unknown_in_frame(head, part.header.identity);
@@ -83,7 +76,7 @@ status read_slice(const segment& part, file& store, const slice& range, bool cac
 }
 
 /// Reads as many of the entries [first, last) as fit in `bytes_max`, and at least one if `into` is
-/// empty. @pre first < from.index.size()
+/// empty. @pre first < last, and first < from.index.size()
 status read_some(const segment& part, const segment_handles& handles, readable& from,
                  std::uint64_t first, std::uint64_t last, std::uint64_t bytes_max,
                  const read_limits& limits, std::vector<stored_frame>& into) {
@@ -92,11 +85,15 @@ status read_some(const segment& part, const segment_handles& handles, readable& 
   const auto end_of = [&](std::uint64_t count) {
     return count < index.size() ? index.at(count).position : from.end_bytes;
   };
-  last = std::min(last, index.size());
+  bytes_max = std::min(bytes_max, from.end_bytes);  // so that no sum overflows
+  // Each entry takes at least a header, and the first may exceed the limit. With this bound, the
+  // search does not grow with the segment.
+  last = std::min({last, index.size(), first + 1 + bytes_max / k_frame_header_bytes});
   std::uint64_t end = end_of(last);
-  if (end > begin + bytes_max || last <= first) {
-    last = std::min(last, count_ending_by(from, begin + bytes_max));
-    if (last <= first) last = into.empty() ? first + 1 : first;
+  if (end > begin + bytes_max) {
+    const std::uint64_t begun = index.count_to_position(begin + bytes_max, first + 1, last);
+    if (!index.outcome()) return index.outcome();
+    last = std::max(begun - 1, into.empty() ? first + 1 : first);
     end = end_of(last);
   }
   if (!index.outcome()) return index.outcome();
@@ -244,7 +241,7 @@ result<std::vector<stored_frame>> log_reader::read_entries(log_index from,
       *list, from, {}, [](const auto& part) { return part->header.base_index; });
   std::uint64_t bytes_left = limits.bytes_max;
   log_index next = from;
-  for (auto it = after - 1; it != list->end(); ++it) {
+  for (auto it = after - 1; it != list->end() && (*it)->header.base_index <= next; ++it) {
     const auto& part = *it;
     const std::size_t before = frames.size();
     auto done =

@@ -84,9 +84,10 @@ index_entry index_search::at(std::uint64_t number) {
   return entries_[number - first_];
 }
 
-std::uint64_t index_search::count_to_position(std::uint64_t position) {
-  std::uint64_t low = 0;
-  for (std::uint64_t high = count_; low < high;) {
+std::uint64_t index_search::count_to_position(std::uint64_t position, std::uint64_t low,
+                                              std::uint64_t high) {
+  CAIRN_CHECK(low <= high && high <= count_, "entries {} to {} of {}", low, high, count_);
+  while (low < high) {
     const std::uint64_t middle = (low + high) / 2;
     if (at(middle).position <= position) {
       low = middle + 1;

@@ -64,8 +64,10 @@ public:
   /// @pre number < size()
   [[nodiscard]] index_entry at(std::uint64_t number);
 
-  /// How many entries begin at or before `position`.
-  [[nodiscard]] std::uint64_t count_to_position(std::uint64_t position);
+  /// How many entries begin at or before `position`, clamped to [low, high]. Looks only at the
+  /// entries between these. @pre low <= high <= size()
+  [[nodiscard]] std::uint64_t count_to_position(std::uint64_t position, std::uint64_t low,
+                                                std::uint64_t high);
 
   [[nodiscard]] const status& outcome() const { return outcome_; }
 

@@ -23,7 +23,8 @@ void search(byte_span bytes) {
   [[maybe_unused]] const bool plausible = storage::plausible_index(entries);
   storage::index_search index(entries);
   for (const std::uint64_t key : {0ULL, 1ULL, 64ULL, 1000ULL, 0xffffffffULL, 0x100000000ULL}) {
-    CAIRN_CHECK(index.count_to_position(key) <= entries.size(), "beyond the end");
+    CAIRN_CHECK(index.count_to_position(key, 0, entries.size()) <= entries.size(),
+                "beyond the end");
   }
 }
 

@@ -70,7 +70,11 @@ TEST_CASE("index: a search in a file answers as one in memory does") {
         index_search disk(**file, shown, i % 2 == 0);
         for (int again = 0; again < 2; ++again) {
           const std::uint64_t position = random.below(entries.back().position + 100ULL);
-          REQUIRE(disk.count_to_position(position) == memory.count_to_position(position));
+          const std::uint64_t begun = memory.count_to_position(position, 0, shown);
+          REQUIRE(disk.count_to_position(position, 0, shown) == begun);
+          const std::uint64_t high = random.below(shown + 1);
+          const std::uint64_t low = random.below(high + 1);
+          REQUIRE(disk.count_to_position(position, low, high) == std::clamp(begun, low, high));
           if (shown == 0) continue;
           const auto number = random.below(shown);
           REQUIRE(disk.at(number) == entries[number]);
@@ -99,7 +103,7 @@ TEST_CASE("index: a search that cannot read its file says so, and waits for no d
   env.set_bad_range("/index", 700 * sizeof(index_entry), 1);
   CHECK(patient.at(701) == entries[701]);  // has read it already
   index_search late(**file, entries.size(), false);
-  CHECK(late.count_to_position(entries[700].position) == 0);
+  CHECK(late.count_to_position(entries[700].position, 0, entries.size()) == 0);
   CHECK(late.outcome().code() == errc::corruption);
 }
 
@@ -131,4 +135,56 @@ TEST_CASE("index: whatever happens to it under an open log, reads continue and i
     REQUIRE(log.h.acknowledge());
     log.h.check_everything();
   }
+}
+
+TEST_CASE("index: a short read of entries looks only at its own part of a large index") {
+  constexpr std::size_t k_entries = 1000;
+  sim_env env(1);
+  auto config = small_config();
+  config.segment_bytes = k_mib_bytes;
+  config.index_bytes = 2 * k_entries * sizeof(index_entry);
+  log_harness h(env, config, 1);
+  REQUIRE(h.open());
+  for (std::size_t i = 0; i < k_entries; ++i)
+    REQUIRE(h.append_one("x"));
+  REQUIRE(h.roll());
+  REQUIRE(h.append_one("seals the first segment"));
+  REQUIRE(h.acknowledge());
+  h.work();
+  h.check_everything();
+
+  // A read that met this damage would rebuild the file.
+  for (const std::size_t far : {250U, 500U})
+    env.flip_bit(index_path(1), far * sizeof(index_entry) + 8 + 3, 7);
+  const auto damaged = env.bytes(index_path(1));
+  const std::uint64_t stride = storage::frame_stride_bytes(1);
+  for (const std::uint64_t from : {1U, 380U, 900U}) {
+    for (std::uint64_t bytes = 0; bytes <= 10 * stride; ++bytes) {
+      const auto frames = h.log().reader()->read_entries(log_index(from), {.bytes_max = bytes});
+      REQUIRE(frames.ok());
+      REQUIRE(frames->size() == std::max<std::uint64_t>(bytes / stride, 1));
+    }
+  }
+  CHECK(env.bytes(index_path(1)) == damaged);
+}
+
+TEST_CASE("index: a read of entries that fills its limit does not open the next segment") {
+  indexed_log log;
+  REQUIRE(log.h.close());
+  REQUIRE(log.h.open());
+  const auto reader = log.h.log().reader();
+  const auto first = reader->read_entries(log_index(1), {.bytes_max = 1});
+  REQUIRE(first.ok());
+  log.env.erase_file(store_path(log.h.log().segments()[1].base_index.value()));
+  const auto frames =
+      reader->read_entries(log_index(1), {.bytes_max = first->front().header.stride_bytes() + 1});
+  REQUIRE(frames.ok());
+  CHECK(frames->size() == 1);
+}
+
+TEST_CASE("index: a read of entries with the largest limit returns all") {
+  indexed_log log;
+  const auto frames = log.h.log().reader()->read_entries(log_index(1), {.bytes_max = UINT64_MAX});
+  REQUIRE(frames.ok());
+  CHECK(frames->size() == log.h.entries().size());
 }
