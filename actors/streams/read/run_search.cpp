@@ -348,7 +348,8 @@ bool run_search::take_scattered(std::size_t runs) {
 }
 
 // A failed read makes the kernel load its range. So a page that just ended here would be followed
-// by one that gets a single table further.
+// by one that gets a single table further. Only a page above the step of HTTP and gRPC keeps its
+// cached start, which would cost too much to read twice.
 bool run_search::starts_again(const status& read) const {
   constexpr std::uint64_t k_dropped_bytes_max = 256 * k_kib_bytes;
   return read.code() == errc::would_block && bytes_ <= k_dropped_bytes_max;

@@ -123,9 +123,9 @@ protected:
   /// others. too_large: see records_query::record_bytes_max.
   result<bool> find_page(const stream_view& s, std::size_t table, std::uint64_t next,
                          const read_page& page);
-  /// For a page that spans many tables: true if it reads so many `runs` of one table itself. Where
-  /// a page leaves records to a segment, it ends, and the rest is searched again. With a few runs
-  /// in each table, that cost would be quadratic.
+  /// For a page that spans many tables: true if this search reads these `runs` of one table
+  /// itself, and counts them against its limit. Where a page leaves records to a segment, it ends,
+  /// and the rest is searched again. With a few runs in each table, that cost would be quadratic.
   bool take_scattered(std::size_t runs);
   /// True if the page is dropped after this `read` of scattered runs. A thread that may wait then
   /// starts again.

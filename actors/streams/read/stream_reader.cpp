@@ -14,7 +14,7 @@ namespace {
 using storage::run;
 using storage::run_floor;
 
-/// See run_search::take_scattered().
+/// A page must span this many tables for its runs to count as scattered.
 constexpr std::size_t k_scattered_tables_min = 8;
 
 /// Ends a page before the first lost records, or fails it if it starts with them.
