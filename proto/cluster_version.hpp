@@ -26,7 +26,9 @@ inline constexpr std::uint32_t k_cluster_version_daily_use = 8;
 inline constexpr std::uint32_t k_cluster_version_gaps = 9;
 /// Large appends are stored as several runs.
 inline constexpr std::uint32_t k_cluster_version_pieces = 10;
+/// New members, backups and recoveries have whole transactions; one stream holds up no round.
+inline constexpr std::uint32_t k_cluster_version_whole_copies = 11;
 /// This program supports all versions up to this one.
-inline constexpr std::uint32_t k_cluster_version_max = 10;
+inline constexpr std::uint32_t k_cluster_version_max = 11;
 
 }  // namespace cairn::proto
