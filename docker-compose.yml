@@ -7,7 +7,7 @@
 # sets the first three numbers of the subnet, and CAIRN_PORTS_AT the host address of the ports. If that is 0.0.0.0,
 # Kafka clients are told 127.0.0.1, unless you set CAIRN_KAFKA_HOST to a name of the host.
 #
-# --insecure: no TLS and no authentication, so keep the ports on this machine. See docs/security.md.
+# --insecure: no TLS and no authentication, so keep the ports on this machine. See docs/operate/deploy.md.
 name: cairn
 
 x-node: &node

@@ -1,4 +1,4 @@
-# Benchmarks. docs/performance.md has their commands and results. The tests here only check that
+# Benchmarks. docs/internals/performance.md has their commands and results. The tests here only check that
 # they run; none asserts a time.
 function(cairn_smoke_test name)
   cairn_add_test(${name}_smoke COMMAND ${ARGN} TIER long LABELS bench TIMEOUT 300)

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Measures transactions and compaction, and what they cost streams that use neither.
 
-Needs about 10 GB of disk; --size 0.1 takes a tenth of the keys. docs/performance.md has results.
+Needs about 10 GB of disk; --size 0.1 takes a tenth of the keys. docs/internals/performance.md has results.
 """
 
 import argparse

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Measures the Kafka port of three nodes, beside Cairn's HTTP port and three brokers of Apache Kafka.
 
-Most records have 256 bytes. Takes about five minutes and 15 GB of disk. docs/performance.md has results.
+Most records have 256 bytes. Takes about five minutes and 15 GB of disk. docs/internals/performance.md has results.
 """
 
 import argparse

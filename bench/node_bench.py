@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Compares one node with a bare HTTP server in one run, with the same load generator (wrk).
 
-Compare only ratios within a run; see docs/performance.md. Exits with 77 if wrk is not installed.
+Compare only ratios within a run; see docs/internals/performance.md. Exits with 77 if wrk is not installed.
 """
 
 import argparse

@@ -3,7 +3,7 @@
 
 Each part compares hard cases with an easy one, which comes first. The columns are per read: the node's processor time,
 its ratio to the easy case, the node's read system calls, and the bytes that they return. The files are in the page
-cache. Every answer is checked. docs/performance.md has results.
+cache. Every answer is checked. docs/internals/performance.md has results.
 
   batches      one record, a page, and the last ten records of a large append
   compressed   the same in compressed segments

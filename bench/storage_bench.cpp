@@ -1,4 +1,5 @@
-// storage_bench: compares the storage engine with bare system calls. See docs/performance.md.
+// storage_bench: compares the storage engine with bare system calls. See
+// docs/internals/performance.md.
 
 #include "bench/storage_bench.hpp"
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures three nodes with a million streams, and compares them with one stream and NATS JetStream.
 
-All parts take about twenty minutes and 10 GB of disk. docs/performance.md has results.
+All parts take about twenty minutes and 10 GB of disk. docs/internals/performance.md has results.
 """
 
 import argparse

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures subscriptions on three nodes, beside a pull consumer of NATS JetStream with syncs and confirmed acks.
 
-Takes about ten minutes. docs/performance.md has results.
+Takes about ten minutes. docs/internals/performance.md has results.
 """
 
 import argparse

@@ -1,5 +1,5 @@
-# Tests and their tiers (docs/testing.md). A test is in the tier `quick`, `default` or `long`, and has that
-# label. The target TIER_tier builds what the tier and those before it need.
+# Tests and their tiers (docs/internals/testing.md). A test is in the tier `quick`, `default` or `long`, and
+# has that label. The target TIER_tier builds what the tier and those before it need.
 add_custom_target(quick_tier)
 add_custom_target(default_tier)
 add_custom_target(long_tier)

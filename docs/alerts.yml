@@ -9,7 +9,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} does not answer"
-          what_to_do: "Check the node's log and restart it. If its disk is lost, see docs/cluster.md."
+          what_to_do: "Check the node's log and restart it. If its disk is lost, see docs/runbooks/node_down.md."
       - alert: CairnNoLeader
         expr: sum by (log) (cairn_raft_leads) == 0 or absent(cairn_raft_leads)
         for: 10s
@@ -42,7 +42,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "1 % of the appends take longer than {{ $value }} s"
-          what_to_do: "Group this query by stage to find the cause (docs/metrics.md)."
+          what_to_do: "Group this query by stage to find the cause (docs/operate/monitor.md)."
       - alert: CairnDiskSlow
         expr: histogram_quantile(0.99, sum by (le, instance) (rate(cairn_log_sync_seconds_bucket[5m]))) > 0.1
         for: 5m
@@ -85,41 +85,41 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} finds no recent backup in its target"
-          what_to_do: "Look for 'backup to' in the node's log, or run 'cairn backup TARGET' to see the error (docs/backup.md)."
+          what_to_do: "Look for 'backup to' in the node's log, or run 'cairn backup TARGET' to see the error (docs/operate/backup.md)."
       - alert: CairnCompactionOverdue
         expr: cairn_compaction_overdue == 1
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "Compaction waits for {{ $labels.peer }}, as {{ $labels.instance }} sees it; tombstones and aborted ranges pile up"
-          what_to_do: "Start or remove that member. If it runs, compaction.waits_for in GET /v1/log has the reason (docs/compaction.md)."
+          what_to_do: "Start or remove that member. If it runs, compaction.waits_for in GET /v1/log has the reason (docs/reference/retention.md)."
       - alert: CairnErasureLags
         expr: cairn_erasure_delay_seconds > cairn_erasure_deadline_seconds * 2 / 3
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "Erasure has lagged for {{ $value | humanizeDuration }}, as {{ $labels.instance }} sees it, and may miss its deadline"
-          what_to_do: "erasure_waits_for in GET /v1/log names the members and the reasons (docs/compression_and_erasure.md)."
+          what_to_do: "erasure_waits_for in GET /v1/log names the members and the reasons (docs/operate/erase.md)."
       - alert: CairnHistoryLags
         expr: cairn_history_delay_seconds > 3600
         labels: {severity: warning}
         annotations:
           summary: "Uploads to the bucket have been behind for {{ $value | humanizeDuration }}, as {{ $labels.instance }} sees it"
-          what_to_do: "Old records stay on the nodes' disks: watch the free space. Check the bucket and the network to it (docs/history.md)."
+          what_to_do: "Old records stay on the nodes' disks: watch the free space. Check the bucket and the network to it (docs/runbooks/bucket.md)."
       - alert: CairnHistoryTrouble
         expr: cairn_history_trouble == 1
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has trouble with the history in the bucket"
-          what_to_do: "history.trouble in that node's GET /v1/log gives the reason (docs/history.md)."
+          what_to_do: "history.trouble in that node's GET /v1/log gives the reason (docs/runbooks/bucket.md)."
       - alert: CairnSettingsConflict
         expr: cairn_settings_conflicts > 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} sees flags that differ between the nodes, or that a cluster setting beats"
-          what_to_do: "'cairn settings' names the nodes and the flags (docs/settings.md)."
+          what_to_do: "'cairn settings' names the nodes and the flags (docs/reference/cluster.md)."
       # Only the leader's values count: a follower that is cut off shows a lag that does not exist.
       - alert: CairnSubscriptionNearRetention
         expr: max without (instance, pod) (cairn_subscription_lag_seconds / cairn_subscription_retention_seconds and on (job, instance) cairn_raft_leads == 1) > 0.8
@@ -163,7 +163,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
-          what_to_do: "Replace its files (docs/security.md). The node needs no restart."
+          what_to_do: "Replace its files (docs/operate/certificates.md). The node needs no restart."
       - alert: CairnSecurityFilesRefused
         expr: cairn_security_reload_failing > 0
         for: 2m

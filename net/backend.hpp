@@ -75,7 +75,7 @@ struct erasure_description {
   std::vector<std::pair<std::string, std::string>> waits;  ///< nodes, each with the reason
 };
 
-/// See docs/compaction.md.
+/// See docs/reference/retention.md.
 struct compaction_description {
   std::uint64_t round = 0;
   std::uint64_t finished_round = 0;
@@ -84,7 +84,7 @@ struct compaction_description {
   std::vector<std::pair<std::string, std::string>> waits{};  ///< nodes, each with the reason
 };
 
-/// See docs/history.md.
+/// See docs/reference/bucket.md.
 struct history_description {
   std::string target;
   record_offset next_position;

@@ -1,6 +1,6 @@
 #pragma once
 // All limits and timeouts of the gateway. The defaults are part of the HTTP API; a node with little
-// memory lowers some (docs/memory.md), and so do tests.
+// memory lowers some (docs/internals/memory.md), and so do tests.
 
 #include "storage/base/units.hpp"
 

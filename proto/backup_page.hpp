@@ -1,5 +1,5 @@
 // A page of streams and records. Nodes export pages, backups store them, and restore commands carry
-// them into the log. See docs/formats/backup.md.
+// them into the log. See docs/internals/formats/backup.md.
 #pragma once
 
 #include "storage/base/result.hpp"

@@ -1,5 +1,5 @@
 #pragma once
-// Cluster versions say what nodes may write and send; docs/upgrades.md lists them. A cluster's
+// Cluster versions say what nodes may write and send; UPGRADING.md lists them. A cluster's
 // version is part of its configuration, so it rises by a log entry.
 
 #include <cstdint>

@@ -1,5 +1,6 @@
 // Commands: what data entries carry. A command is a header, followed by its records if it is an
-// append. Every replica applies them in order (actors/state). Layout in docs/formats/record.md.
+// append. Every replica applies them in order (actors/state). Layout in
+// docs/internals/formats/record.md.
 //
 // To a reader of cairn.v1.RecordBatch a header is an unknown field. So consecutive appends form one
 // batch without a copy.

@@ -1,6 +1,6 @@
-// Appends that were migrated from the first release (docs/formats/first_release.md). Their leader
-// has judged their identities already, by other limits. They decode as op::append. Needs cluster
-// version 3.
+// Appends that were migrated from the first release (docs/internals/formats/first_release.md).
+// Their leader has judged their identities already, by other limits. They decode as op::append.
+// Needs cluster version 3.
 #pragma once
 
 #include "proto/command.hpp"

@@ -1,5 +1,6 @@
 // Stand-ins for records that are lost. They keep the offsets of a stream dense, so the cleaner,
-// copies and backups treat them as records. Readers get an error. See docs/formats/record.md.
+// copies and backups treat them as records. Readers get an error. See
+// docs/internals/formats/record.md.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
 // How subscriptions, cursors on the log and topics travel in the pages of a backup. Thread-safe.
-// See docs/formats/backup.md.
+// See docs/internals/formats/backup.md.
 #pragma once
 
 #include "proto/backup_page.hpp"

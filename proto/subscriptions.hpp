@@ -1,5 +1,5 @@
 // The limits of subscriptions, the meaning of their settings, and lease ids. Thread-safe.
-// See docs/subscriptions.md.
+// See docs/reference/subscriptions.md.
 #pragma once
 
 #include "proto/cairn/v1/consumer.pb.h"

@@ -1,4 +1,4 @@
-// The names and limits of Kafka topics and consumer groups. See docs/kafka.md.
+// The names and limits of Kafka topics and consumer groups. See docs/reference/kafka.md.
 #pragma once
 
 #include "proto/cairn/v1/kafka.pb.h"

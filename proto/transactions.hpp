@@ -1,4 +1,4 @@
-// The names and limits of Kafka's transactions. See docs/transactions.md.
+// The names and limits of Kafka's transactions. See docs/reference/kafka.md.
 #pragma once
 
 #include "proto/cairn/v1/transaction.pb.h"

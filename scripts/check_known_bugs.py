@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks that docs/known_bugs.md names tests that exist.
+"""Checks that docs/internals/known_bugs.md names tests that exist.
 
 usage: check_known_bugs.py [ROOT]
 
@@ -17,7 +17,7 @@ PLANTED = "sim/planted_bug_test.cpp"
 
 def problems(root):
     numbers = []
-    for line in (root / "docs/known_bugs.md").read_text().splitlines():
+    for line in (root / "docs/internals/known_bugs.md").read_text().splitlines():
         row = re.match(r"\| (\d+) \| [^|]+ \| (.+) \|$", line)
         if not row:
             continue

@@ -1,4 +1,4 @@
-// The ClusterActor's part in rolling upgrades (docs/adr/0055-cluster-versions.md).
+// The ClusterActor's part in rolling upgrades (docs/internals/adr/0055-cluster-versions.md).
 #include "actors/cluster/cluster_actor.hpp"
 
 #include <algorithm>

@@ -13,7 +13,7 @@
 
 namespace cairn::actors {
 
-/// Cluster versions of a node (docs/upgrades.md).
+/// Cluster versions of a node (UPGRADING.md).
 struct version_settings {
   std::uint32_t known = proto::k_cluster_version_first;  ///< from the data directory
   std::uint32_t max = proto::k_cluster_version_first;    ///< the highest that this node allows

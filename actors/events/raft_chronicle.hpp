@@ -1,7 +1,7 @@
 #pragma once
 // Keeps what operators want to know about a Raft group: latest contacts, leaders, and causes of
-// elections. Also creates the events for it (docs/events.md). Adds the times, as the core has no
-// clock.
+// elections. Also creates the events for it (docs/reference/diagnostics.md). Adds the times, as the
+// core has no clock.
 
 #include "actors/events/node_events.hpp"
 #include "actors/events/raft_peers.hpp"

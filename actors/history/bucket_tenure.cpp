@@ -202,7 +202,7 @@ status bucket_tenure::check_place(bool lacks_owner, bool may_lag) const {
       errc::locked,
       fmt::format(
           "{} and some packs are missing. Check --history-target. If it is right, "
-          "see 'A lost pack' in history.md, or run 'cairn history takeover' to upload there",
+          "see docs/runbooks/bucket.md, or run 'cairn history takeover' to upload there",
           node_.bucket.objects().describe(lacks_owner ? k_owner_name : name_of(head_.catalog())))};
 }
 

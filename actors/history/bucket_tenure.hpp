@@ -10,7 +10,7 @@
 //
 // A deposed leader takes its successor's catalog for a foreign one. That does no harm: it stops
 // deleting, and the state refuses its commands, because they name the last job that it has seen.
-// See docs/adr/0091-history-in-a-bucket.md.
+// See docs/internals/adr/0091-history-in-a-bucket.md.
 #pragma once
 
 #include "actors/history/bucket_listing.hpp"

@@ -1,6 +1,6 @@
 // A catalog is an object that names all packs of a cluster. It shows a copy of the cluster that
 // another one uses the bucket, and lets a recovery or a restore find the packs without the log. See
-// docs/formats/history.md.
+// docs/internals/formats/history.md.
 #pragma once
 
 #include "actors/state/history_table.hpp"

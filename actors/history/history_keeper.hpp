@@ -1,7 +1,7 @@
 // Moves old records to the bucket, and keeps the bucket tidy. Every member finds the records that
 // are due, and confirms new packs. On the leader, a bucket_leader does the rest. No CAF and no
 // threads, so both the HistoryActor and the simulator can drive it. See
-// docs/adr/0091-history-in-a-bucket.md.
+// docs/internals/adr/0091-history-in-a-bucket.md.
 //
 // It acts only on applied state, never on the outcome of a command. So a lost answer, a crash or a
 // deposed leader can repeat or waste work, but cannot remove an object that is needed.

@@ -1,7 +1,7 @@
 #pragma once
-// InspectActor: answers operators' questions about a node (docs/protocol/peer.md). They come
-// from consoles and other members over peer links, and from the gateway's ports. A question for
-// another member is forwarded once.
+// InspectActor: answers operators' questions about a node (docs/internals/protocol/peer.md). They
+// come from consoles and other members over peer links, and from the gateway's ports. A question
+// for another member is forwarded once.
 //
 // It runs on a scheduler thread and never blocks: it asks other actors, and a question stays open
 // until the answer arrives or its deadline passes. Appends never involve this actor.

@@ -1,8 +1,8 @@
 #pragma once
 // The CAF part of a lane: an actor system whose middleman carries the lane's envelopes. Each lane
 // has its own system, because BASP keeps one connection per node and heartbeats must not wait
-// behind bulk data (docs/adr/0022). BASP does not listen or dial; net/peer provides connections,
-// see attach().
+// behind bulk data (docs/internals/adr/0022). BASP does not listen or dial; net/peer provides
+// connections, see attach().
 
 #include "actors/peer/peer_frame.hpp"
 #include "actors/peer/peer_hub.hpp"

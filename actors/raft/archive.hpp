@@ -1,6 +1,7 @@
 #pragma once
 // Serializes a core's state (core::save, core::load), inputs and outputs (archive_fields.hpp).
-// Reading and writing share one field list, so they always match. Layout: docs/formats/recorder.md.
+// Reading and writing share one field list, so they always match. Layout:
+// docs/internals/formats/recorder.md.
 //
 // An archive is an image_writer, image_reader or image_hash. pass(archive, x, y, ...) visits
 // values. A struct lists its fields in a static or free function `fields(archive, x)`. Only the

@@ -56,7 +56,7 @@ struct member_change {
 /// The final configuration after a joint one. @pre `from.joint()`.
 [[nodiscard]] configuration joint_left(const configuration& from);
 
-/// The payload of a config entry: layout in docs/protocol/raft.md.
+/// The payload of a config entry: layout in docs/internals/protocol/raft.md.
 [[nodiscard]] shared_bytes encode(const configuration& config);
 /// invalid_argument: the bytes are malformed, or the configuration is invalid.
 [[nodiscard]] result<configuration> decode_configuration(const shared_bytes& payload);

@@ -1,7 +1,7 @@
 #pragma once
 // The Raft core: a state machine without clock, thread, file, socket or random device. ready.hpp
-// has the contract and the driving loop; docs/protocol/raft.md describes what it does beyond the
-// paper.
+// has the contract and the driving loop; docs/internals/protocol/raft.md describes what it does
+// beyond the paper.
 //
 // One file per kind of message: core_election (votes), core_append (follower's side of the log),
 // core_replication (leader's side), core_snapshot, core_read, core_membership. core_image saves and

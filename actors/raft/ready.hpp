@@ -13,7 +13,7 @@
 //
 // Messages that depend on a write stay inside the core until its persist_done, so a driver cannot
 // send them too early, and replies from an outdated term are dropped there
-// (docs/adr/0021-raft-messages-wait-in-core.md).
+// (docs/internals/adr/0021-raft-messages-wait-in-core.md).
 
 #include "actors/raft/messages.hpp"
 #include "storage/base/errc.hpp"

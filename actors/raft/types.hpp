@@ -36,7 +36,7 @@ inline constexpr std::uint64_t k_entry_overhead_bytes = 64;
   return log_index(index.value() - 1);
 }
 
-/// The numbers are those of the frame kinds on disk (docs/formats/segment.md).
+/// The numbers are those of the frame kinds on disk (docs/internals/formats/segment.md).
 enum class entry_kind : std::uint8_t { data = 1, no_op = 2, config = 3, control = 4 };
 
 /// An entry's coordinates: two entries with the same ones are the same entry (paper 5.3).

@@ -1,6 +1,6 @@
 #pragma once
-// Encodes and decodes flight recorder dumps (docs/formats/recorder.md). Pure: callers access the
-// files.
+// Encodes and decodes flight recorder dumps (docs/internals/formats/recorder.md). Pure: callers
+// access the files.
 
 #include "actors/raft/core.hpp"
 #include "actors/recorder/flight_recorder.hpp"

@@ -7,7 +7,7 @@
 // overwritten, except the one with the latest change of role, term or leader: a busy leader fills
 // the ring in half a minute, but the latest election is what operators ask about. Record data is
 // never kept, only its size, because the core does not depend on it. Layout:
-// docs/formats/recorder.md.
+// docs/internals/formats/recorder.md.
 //
 // Apart from a short list per image, memory is only allocated at the start.
 

@@ -1,5 +1,5 @@
 // Disk space on the leader: reserves it ahead, and decides what is still written on a full disk.
-// See docs/adr/0061-a-way-out-of-a-full-disk.md.
+// See docs/internals/adr/0061-a-way-out-of-a-full-disk.md.
 
 #include "actors/raft/quorum.hpp"
 #include "actors/replica/replica.hpp"

@@ -1,5 +1,5 @@
 // How far each stream is compacted, and the rounds that take it further. A part of stream_state.
-// It knows no keys. See docs/adr/0093-gaps-and-compaction.md.
+// It knows no keys. See docs/internals/adr/0093-gaps-and-compaction.md.
 #pragma once
 
 #include "actors/state/expiry_time.hpp"

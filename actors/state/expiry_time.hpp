@@ -1,5 +1,5 @@
 #pragma once
-// What a leader knows about the age of a timestamp. See docs/adr/0025-the-logs-time.md.
+// What a leader knows about the age of a timestamp. See docs/internals/adr/0025-the-logs-time.md.
 
 #include "storage/base/ids.hpp"
 

@@ -1,5 +1,5 @@
 // The rules for identities that were migrated from the first release. See
-// docs/formats/first_release.md.
+// docs/internals/formats/first_release.md.
 #include "actors/state/stream_state.hpp"
 #include "proto/first_release_append.hpp"
 

@@ -1,5 +1,5 @@
 // Which object in the bucket holds which positions, and which objects may be deleted. A part of
-// stream_state. See docs/adr/0091-history-in-a-bucket.md.
+// stream_state. See docs/internals/adr/0091-history-in-a-bucket.md.
 //
 // Invariants: the packs cover the positions below end() without a gap. Each job makes at most one
 // object, which is either open, in use or trash, and moves only in that order. So an object that

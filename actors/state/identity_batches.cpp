@@ -1,4 +1,4 @@
-// The rules for Kafka's producers, whose numbers count records. See docs/kafka.md.
+// The rules for Kafka's producers, whose numbers count records. See docs/reference/kafka.md.
 #include "actors/state/identity_table.hpp"
 #include "storage/base/planted_bug.hpp"
 

@@ -1,5 +1,5 @@
 // Recognises appends that are already in the log: the state behind Idempotency-Key and
-// Cairn-Producer-*. The rules are in docs/append_once.md.
+// Cairn-Producer-*. The rules are in docs/reference/appends.md.
 #pragma once
 
 #include "actors/state/producer_fences.hpp"

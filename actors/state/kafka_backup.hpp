@@ -1,5 +1,5 @@
 // Copies Kafka's topics and committed offsets between the state and the pages of a backup. Pure.
-// See docs/formats/backup.md.
+// See docs/internals/formats/backup.md.
 #pragma once
 
 #include "actors/state/stream_state.hpp"

@@ -1,5 +1,5 @@
-// Control entries: the leader's decisions about retention and rules. docs/formats/segment.md has
-// the layout.
+// Control entries: the leader's decisions about retention and rules.
+// docs/internals/formats/segment.md has the layout.
 #pragma once
 
 #include "actors/raft/types.hpp"

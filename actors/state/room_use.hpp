@@ -1,6 +1,7 @@
 #pragma once
 // What a write is good for. On a full disk, that decides how far it may go into the reserve. Each
-// use stops where the next one still has room. See docs/adr/0061-a-way-out-of-a-full-disk.md.
+// use stops where the next one still has room. See
+// docs/internals/adr/0061-a-way-out-of-a-full-disk.md.
 
 #include <cstdint>
 

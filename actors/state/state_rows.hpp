@@ -1,5 +1,5 @@
 // The state on disk is a set of rows. A checkpoint writes only those that have changed.
-// docs/formats/streams.md.
+// docs/internals/formats/streams.md.
 #pragma once
 
 #include "storage/base/varint.hpp"

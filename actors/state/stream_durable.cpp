@@ -1,4 +1,4 @@
-// The rules of the Durable Streams protocol. See docs/adr/0042-durable-streams.md.
+// The rules of the Durable Streams protocol. See docs/internals/adr/0042-durable-streams.md.
 #include "actors/state/stream_state.hpp"
 #include "proto/record_codec.hpp"
 #include "storage/base/text.hpp"

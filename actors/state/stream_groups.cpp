@@ -1,5 +1,5 @@
 // Applies the commands about Kafka's consumer groups, and passes the end of a transaction on to
-// groups and readers. See docs/formats/kafka.md.
+// groups and readers. See docs/internals/formats/kafka.md.
 #include "actors/state/group_table.hpp"
 #include "actors/state/stream_state.hpp"
 #include "actors/state/subscription_table.hpp"

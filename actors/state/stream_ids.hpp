@@ -1,6 +1,6 @@
 // Keeps stream ids unique after a restore or a recovery. The cluster that was lost may have given
 // out ids that this log has never seen, and readers still hold them. So the log skips far ahead.
-// See docs/formats/streams.md.
+// See docs/internals/formats/streams.md.
 #pragma once
 
 #include "proto/backup_page.hpp"

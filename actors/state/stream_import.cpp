@@ -1,4 +1,4 @@
-// Applies restore commands. See docs/adr/0060-backups.md.
+// Applies restore commands. See docs/internals/adr/0060-backups.md.
 #include "actors/state/compaction_table.hpp"
 #include "actors/state/group_table.hpp"
 #include "actors/state/kafka_backup.hpp"

@@ -1,4 +1,4 @@
-// Decides which records and streams have expired. See docs/adr/0025-the-logs-time.md.
+// Decides which records and streams have expired. See docs/internals/adr/0025-the-logs-time.md.
 #include "actors/state/stream_state.hpp"
 #include "actors/state/topic_table.hpp"
 

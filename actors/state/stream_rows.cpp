@@ -1,4 +1,4 @@
-// Saves and restores the state as rows. See docs/formats/streams.md.
+// Saves and restores the state as rows. See docs/internals/formats/streams.md.
 #include "actors/state/compaction_table.hpp"
 #include "actors/state/group_table.hpp"
 #include "actors/state/history_table.hpp"

@@ -1,6 +1,6 @@
 // The state built from committed entries: streams, cursors, subscriptions, topics, groups,
 // defaults, keys and producers. It depends on the log alone, so every replica gives a write the
-// same outcome. docs/adr/0040-streams.md.
+// same outcome. docs/internals/adr/0040-streams.md.
 //
 // Retention is computed on demand: floor_of() says which runs of a stream are live, and nothing
 // happens when one expires.

@@ -1,4 +1,5 @@
-// Applies the commands about Kafka topics, and passes the others on. See docs/formats/kafka.md.
+// Applies the commands about Kafka topics, and passes the others on. See
+// docs/internals/formats/kafka.md.
 #include "actors/state/compaction_table.hpp"
 #include "actors/state/stream_state.hpp"
 #include "actors/state/topic_table.hpp"

@@ -1,5 +1,5 @@
 // One subscription: the scheduler that decides which records each worker gets. It runs when a
-// command is applied, so all replicas decide alike. See docs/adr/0070-subscriptions.md.
+// command is applied, so all replicas decide alike. See docs/internals/adr/0070-subscriptions.md.
 //
 // Invariant: a selected record before position() is finished unless a range holds it, and no record
 // at or after position() has been delivered since the last seek. Records older than from_ms() count

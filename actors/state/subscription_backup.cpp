@@ -1,5 +1,5 @@
 // Lists the ranges of subscriptions for a backup, and takes them from a restore.
-// See docs/adr/0060-backups.md.
+// See docs/internals/adr/0060-backups.md.
 #include "actors/state/stream_state.hpp"
 #include "actors/state/subscription_table.hpp"
 #include "proto/saved_consumers.hpp"

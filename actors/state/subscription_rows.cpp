@@ -1,4 +1,4 @@
-// Saves and restores subscriptions as checkpoint rows. See docs/formats/subscriptions.md.
+// Saves and restores subscriptions as checkpoint rows. See docs/internals/formats/subscriptions.md.
 #include "actors/state/stream_state.hpp"
 #include "actors/state/subscription_table.hpp"
 

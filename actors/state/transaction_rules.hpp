@@ -1,5 +1,5 @@
 // What the commands of Kafka's transactions do to the transaction_table. Streams, cursors and
-// readers are left to stream_state. Pure. See docs/formats/transactions.md.
+// readers are left to stream_state. Pure. See docs/internals/formats/transactions.md.
 #pragma once
 
 #include "actors/state/room_use.hpp"

@@ -1,5 +1,6 @@
 // Kafka's transactional ids, what their open transactions hold, and the aborted ranges. A part of
-// stream_state. transaction_rules.hpp decides what changes it. docs/adr/0094-transactions.md.
+// stream_state. transaction_rules.hpp decides what changes it.
+// docs/internals/adr/0094-transactions.md.
 #pragma once
 
 #include "actors/state/expiry_time.hpp"

@@ -1,6 +1,6 @@
 // Decides when the leader begins and finishes rounds of compaction. The stream_store and the
 // history_keeper tell it how far the work is, and the replica writes its commands. See
-// docs/adr/0093-gaps-and-compaction.md.
+// docs/internals/adr/0093-gaps-and-compaction.md.
 #pragma once
 
 #include "actors/state/expiry_time.hpp"

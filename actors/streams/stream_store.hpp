@@ -1,6 +1,6 @@
 // Keeps the streams of one log on disk: writes checkpoints, cleans, compresses and erases, and
 // copies from other members what this node lacks or has lost. No CAF and no threads, so both the
-// StreamsActor and the simulator can drive it. See docs/adr/0040-streams.md.
+// StreamsActor and the simulator can drive it. See docs/internals/adr/0040-streams.md.
 //
 //   store.receive(...); store.catch_up(...);   // as many as there are
 //   stream_effects out = store.work();         // again at out.due_ns, or when a checkpoint is due

@@ -1,5 +1,6 @@
 #pragma once
-// Runs the write path with few thread wake-ups (docs/adr/0008-actors-on-the-write-path.md).
+// Runs the write path with few thread wake-ups
+// (docs/internals/adr/0008-actors-on-the-write-path.md).
 //
 // A *strand* runs its jobs in order, one at a time, on any thread of a pool. Waking a thread costs
 // more than most jobs. So a thread that posts to an idle strand *keeps* that strand, and runs it

@@ -1,5 +1,5 @@
 // Copying state and records from another member <-> peer envelopes (cairn.v1.CopyRequest and
-// CopyAnswer). docs/protocol/peer.md.
+// CopyAnswer). docs/internals/protocol/peer.md.
 #pragma once
 
 #include "actors/raft/types.hpp"

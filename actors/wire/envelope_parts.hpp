@@ -1,5 +1,6 @@
 #pragma once
-// An envelope has a Protobuf head and a body of concatenated payloads. See docs/protocol/peer.md.
+// An envelope has a Protobuf head and a body of concatenated payloads. See
+// docs/internals/protocol/peer.md.
 //
 // Encoders stay within these limits. Decoders check them before any allocation that grows with the
 // input.

@@ -1,6 +1,6 @@
 #pragma once
 // Replacing damaged entries from another replica <-> peer envelopes (cairn.v1.RepairRequest and
-// RepairAnswer) that name the log, see docs/adr/0026-damaged-frames-are-fetched.md.
+// RepairAnswer) that name the log, see docs/internals/adr/0026-damaged-frames-are-fetched.md.
 
 #include "actors/raft/types.hpp"
 #include "actors/wire/envelope_parts.hpp"

@@ -1,5 +1,6 @@
-// The backups in a target: manifests, and the pieces that they share. docs/formats/backup.md.
-// All functions block, and may fail with the errors of the target.
+// The backups in a target: manifests, and the pieces that they share.
+// docs/internals/formats/backup.md. All functions block, and may fail with the errors of the
+// target.
 #pragma once
 
 #include "apps/backup/target.hpp"

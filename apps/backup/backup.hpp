@@ -1,4 +1,4 @@
-// Takes a backup of a running cluster. docs/adr/0060-backups.md.
+// Takes a backup of a running cluster. docs/internals/adr/0060-backups.md.
 #pragma once
 
 #include "apps/backup/kafka.hpp"

@@ -1,5 +1,5 @@
 // The part of a restore that brings back subscriptions and cursors on the log. Private to this
-// folder. See docs/adr/0060-backups.md.
+// folder. See docs/internals/adr/0060-backups.md.
 #pragma once
 
 #include "apps/backup/restore.hpp"

@@ -1,4 +1,4 @@
-// The subscriptions and cursors on the log, as a backup has them. docs/formats/backup.md.
+// The subscriptions and cursors on the log, as a backup has them. docs/internals/formats/backup.md.
 #pragma once
 
 #include "apps/backup/archive.hpp"

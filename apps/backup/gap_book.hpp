@@ -1,5 +1,5 @@
 // What a chain of backups must know about compaction and transactions. Both change what copied
-// records mean. See docs/formats/backup.md.
+// records mean. See docs/internals/formats/backup.md.
 #pragma once
 
 #include "proto/backup_page.hpp"

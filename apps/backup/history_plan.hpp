@@ -1,5 +1,5 @@
 // Plans a restore from the catalogs and packs that a cluster has left in its --history-target. It
-// only lists and reads there. See docs/backup.md.
+// only lists and reads there. See docs/reference/backup.md.
 #pragma once
 
 #include "apps/backup/restore.hpp"

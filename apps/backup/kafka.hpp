@@ -1,4 +1,4 @@
-// Kafka's topics and committed offsets, as a backup has them. docs/formats/backup.md.
+// Kafka's topics and committed offsets, as a backup has them. docs/internals/formats/backup.md.
 #pragma once
 
 #include "apps/backup/consumers.hpp"

@@ -1,4 +1,4 @@
-// cairn backup and cairn restore. docs/backup.md.
+// cairn backup and cairn restore. docs/reference/backup.md.
 #include "apps/backup/history_plan.hpp"
 #include "apps/cairn/backup_link.hpp"
 #include "apps/cairn/commands.hpp"

@@ -1,6 +1,6 @@
 #pragma once
-// Finds the delimiter and the names of a CSV file (docs/appending.md). A stored record cannot be
-// corrected, so a start that can be read in two ways is an error. Pure.
+// Finds the delimiter and the names of a CSV file (docs/reference/input.md). A stored record cannot
+// be corrected, so a start that can be read in two ways is an error. Pure.
 
 #include "apps/cairn/csv_row.hpp"
 #include "storage/base/result.hpp"

@@ -1,5 +1,5 @@
 #pragma once
-// Commands and options of the first release (docs/upgrades.md). They belong to no group, which
+// Commands and options of the first release (UPGRADING.md). They belong to no group, which
 // hides them from the help, from completion and from suggestions.
 
 #include "apps/cairn/append_session.hpp"

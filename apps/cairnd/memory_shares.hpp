@@ -1,5 +1,5 @@
 // Finds how much memory the process may use, and lowers the node's own budgets to fit. Limits of
-// replicated state never depend on it. See docs/memory.md.
+// replicated state never depend on it. See docs/internals/memory.md.
 #pragma once
 
 #include "apps/config/node_config.hpp"

@@ -1,6 +1,6 @@
 #pragma once
 // Lifecycle events of a node's process: started, ready or not and why, stopping. Actors report the
-// other events (docs/events.md).
+// other events (docs/reference/diagnostics.md).
 
 #include "actors/events/node_events.hpp"
 #include "storage/base/cluster_settings.hpp"

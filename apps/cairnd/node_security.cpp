@@ -113,13 +113,13 @@ result<node_security> start_security(const node_config& config, node_registry& r
     log_warning(log_component::node)
         .say(
             "--auth-policy without TLS: tokens travel in plain text, and anyone who reaches the "
-            "peer port can join as a node. See docs/security.md.");
+            "peer port can join as a node. See docs/operate/deploy.md.");
   }
   if (!config.has_auth() && std::ranges::count(config.web.origins, "*") > 0) {
     log_warning(log_component::node)
         .say(
             "--cors-origin '*' without authentication: every web page that is opened in a browser "
-            "that reaches this node can read and change all data. See docs/security.md.");
+            "that reaches this node can read and change all data. See docs/operate/deploy.md.");
   }
   if (parts.empty()) return made;
   auto& failing =

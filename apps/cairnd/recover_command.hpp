@@ -1,5 +1,6 @@
 #pragma once
-// `cairnd recover`: continues with one node after a majority is lost (docs/cluster.md).
+// `cairnd recover`: continues with one node after a majority is lost
+// (docs/runbooks/majority_lost.md).
 
 namespace cairn::apps {
 

@@ -208,7 +208,7 @@ status check_security(const node_config& config) {
     return bad(flag + to_text(address),
                fmt::format("other machines can reach this address, so it needs TLS and "
                            "authentication. Run 'cairn certs init' and 'cairn certs node {} HOST', "
-                           "then add --certs-dir certs (see docs/security.md). If you trust "
+                           "then add --certs-dir certs (see docs/operate/deploy.md). If you trust "
                            "everyone on the network, add --insecure instead",
                            config.node_id));
   }

@@ -1,6 +1,6 @@
 #pragma once
-// The real inspector: links to a node as an observer (docs/protocol/peer.md), and to another one if
-// that fails.
+// The real inspector: links to a node as an observer (docs/internals/protocol/peer.md), and to
+// another one if that fails.
 
 #include "apps/console/inspector.hpp"
 #include "net/tls/credentials.hpp"

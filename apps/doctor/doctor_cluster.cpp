@@ -201,7 +201,7 @@ void check_certificates(const scrape& of, std::vector<finding>& into) {
   if (!own || !of.find("cairn_auth_refusals_total")) {
     into.push_back({"security", weight::note,
                     fmt::format("{} runs without {}.", of.node, own ? "a policy" : "TLS"),
-                    "If others can reach it, see /usr/share/doc/cairn/security.md."});
+                    "If others can reach it, see /usr/share/doc/cairn/operate/deploy.md."});
   }
   if (const auto other = of.find("cairn_tls_expiry_timestamp_seconds", "certificate=\"public\"")) {
     const auto left_s = *other - static_cast<double>(wall_clock_ms()) / 1000;
@@ -217,7 +217,7 @@ void check_certificates(const scrape& of, std::vector<finding>& into) {
       "certificates", left_s < k_expiry_warning_s,
       fmt::format("The {} of {} {} {}.", *ca <= *own ? "CA" : "certificate", of.node,
                   left_s < 0 ? "has been expired for" : "expires in", seconds_text(left_s)),
-      *ca <= *own ? "Rotate the CA: see /usr/share/doc/cairn/security.md."
+      *ca <= *own ? "Rotate the CA: see /usr/share/doc/cairn/operate/certificates.md."
                   : fmt::format("Run 'cairn certs node {} --renew' and copy the files.", of.node)));
 }
 
@@ -254,7 +254,7 @@ void check_history(const scrape& of, net::log_client& node, std::vector<finding>
     into.push_back({"history", weight::bad,
                     fmt::format("{} has trouble with the bucket{}{}.", of.node,
                                 cause.empty() ? "" : ": ", cause),
-                    "See /usr/share/doc/cairn/history.md."});
+                    "See /usr/share/doc/cairn/runbooks/bucket.md."});
   } else if (delay_s > k_upload_delay_s_max) {
     into.push_back({"history", weight::bad,
                     fmt::format("{} sees uploads to the bucket behind for {}.", of.node,
@@ -270,11 +270,11 @@ void check_history(const scrape& of, net::log_client& node, std::vector<finding>
 void check_compaction(json::object rounds, std::vector<finding>& into) {
   const double delay_s = static_cast<double>(number_of(rounds, "delay_ms").value_or(0)) / 1000;
   for (const auto& wait : objects_in(rounds, "waits_for")) {
-    into.push_back(
-        {"compaction", rounds["overdue"] == true ? weight::bad : weight::note,
-         fmt::format("Compaction has waited for {}: {} {}.", seconds_text(delay_s),
-                     text_in(wait, "node"), text_in(wait, "reason")),
-         "If that member is down, start it or remove it. See /usr/share/doc/cairn/compaction.md."});
+    into.push_back({"compaction", rounds["overdue"] == true ? weight::bad : weight::note,
+                    fmt::format("Compaction has waited for {}: {} {}.", seconds_text(delay_s),
+                                text_in(wait, "node"), text_in(wait, "reason")),
+                    "If that member is down, start it or remove it. See "
+                    "/usr/share/doc/cairn/reference/retention.md."});
   }
 }
 
@@ -293,7 +293,7 @@ void check_upkeep(net::log_client& client, std::vector<finding>& into) {
     into.push_back({"packs", weight::bad,
                     fmt::format("The bucket is missing {}.", count_of(*missing, "pack")),
                     "After a recovery, run 'cairn history takeover'. Otherwise see "
-                    "/usr/share/doc/cairn/history.md."});
+                    "/usr/share/doc/cairn/runbooks/bucket.md."});
   }
   if (const auto unknown = number_of(history, "unknown"); unknown > 0U) {
     const bool erases = number_of(*log, "erase_within_ms") > 0U;
@@ -340,7 +340,7 @@ void check_streams(net::log_client& client, bool spares_topics, std::vector<find
     into.push_back({"timestamps", weight::note,
                     fmt::format("The log's timestamps are {} ahead of this machine's clock.",
                                 seconds_text(ahead_s)),
-                    "This affects restores: see /usr/share/doc/cairn/backup.md."});
+                    "This affects restores: see /usr/share/doc/cairn/reference/backup.md."});
   }
   if (count == 0) return;
   if (count > names.size()) names.push_back(fmt::format("{} more", count - names.size()));

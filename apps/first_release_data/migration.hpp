@@ -1,5 +1,5 @@
-// Migrates a log directory of the first release. docs/formats/first_release.md has the steps.
-// The functions block on the disk. Those that write need the lock of the data directory.
+// Migrates a log directory of the first release. docs/internals/formats/first_release.md has the
+// steps. The functions block on the disk. Those that write need the lock of the data directory.
 #pragma once
 
 #include "storage/log/segmented_log.hpp"

@@ -1,5 +1,5 @@
-// Parsers for the files of the first release (docs/formats/first_release.md). Pure. They return
-// nothing if the bytes are damaged or malformed. Results point into the input.
+// Parsers for the files of the first release (docs/internals/formats/first_release.md). Pure. They
+// return nothing if the bytes are damaged or malformed. Results point into the input.
 #pragma once
 
 #include "proto/command.hpp"

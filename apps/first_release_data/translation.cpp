@@ -10,7 +10,8 @@
 namespace cairn::first_release {
 namespace {
 
-// The rows are those of cluster version 2 (docs/formats/streams.md), which every release loads.
+// The rows are those of cluster version 2 (docs/internals/formats/streams.md), which every release
+// loads.
 constexpr std::uint64_t k_default_stream_id = 1;
 constexpr std::size_t k_receipts_per_row = 64;
 constexpr unix_ms k_key_age_ms = 86'400'000;

@@ -1,5 +1,5 @@
 #pragma once
-// Formats lines of the node's own log as text or JSON (docs/logging.md).
+// Formats lines of the node's own log as text or JSON (docs/reference/diagnostics.md).
 
 #include "storage/base/ids.hpp"
 #include "storage/base/log_line.hpp"

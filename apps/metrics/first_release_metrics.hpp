@@ -1,5 +1,5 @@
 #pragma once
-// The names that metrics had in the first release (docs/upgrades.md).
+// The names that metrics had in the first release (UPGRADING.md).
 
 #include "apps/metrics/node_metrics.hpp"
 

@@ -1,5 +1,5 @@
 #pragma once
-// The node's metrics, except those of the gateway (docs/metrics.md).
+// The node's metrics, except those of the gateway (docs/reference/metrics.md).
 
 #include "actors/cluster/cluster_view.hpp"
 #include "actors/events/node_events.hpp"

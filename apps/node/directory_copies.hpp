@@ -1,7 +1,7 @@
 // Restores the small files of a data directory from their second copies.
 //
 // Programs of cluster version 2 change these files without their copies. So a copy is only trusted
-// once the directory has version 3, which they refuse. See docs/adr/0028-two-copies.md.
+// once the directory has version 3, which they refuse. See docs/internals/adr/0028-two-copies.md.
 #pragma once
 
 #include "storage/files/env.hpp"

@@ -59,7 +59,7 @@ actor_settings::actor_settings() {
   set("caf.scheduler.max-threads", 2);
   set("caf.logger.console.verbosity", "quiet");
   set("caf.logger.file.verbosity", "quiet");
-  // Mailbox and timing metrics for our own actors only (docs/metrics.md).
+  // Mailbox and timing metrics for our own actors only (docs/reference/metrics.md).
   set("caf.metrics-filters.actors.includes", std::vector<std::string>{"cairn.*"});
 }
 

@@ -1,6 +1,6 @@
 #pragma once
 // Flight recorder dumps that a node writes after a failure, to DIR/recorder-<UTC>.dump
-// (docs/recorder.md).
+// (docs/internals/recorder.md).
 
 #include "actors/events/node_events.hpp"
 #include "actors/inspect/inspect_actor.hpp"

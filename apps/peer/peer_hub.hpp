@@ -56,9 +56,9 @@ struct peer_identity {
 };
 
 struct peer_hub_config {
-  /// This process is an observer, not a node (docs/protocol/peer.md). It does not listen, makes up
-  /// an id, and can only send `inspect` and receive `inspect_answer`. cluster_id, listen_host,
-  /// listen_port, advertise and refuse are then ignored.
+  /// This process is an observer, not a node (docs/internals/protocol/peer.md). It does not listen,
+  /// makes up an id, and can only send `inspect` and receive `inspect_answer`. cluster_id,
+  /// listen_host, listen_port, advertise and refuse are then ignored.
   bool observes = false;
   std::string node_id;
   std::string data_id;

@@ -1,7 +1,7 @@
 # Checks client histories. Depends only on the guarantees of a log, not on Cairn.
 cairn_library(history_checker SRCS history_checker.cpp DEPS fmt::fmt)
 
-# Whole clusters in one thread (docs/simulation.md).
+# Whole clusters in one thread (docs/internals/simulation.md).
 cairn_library(sim
   SRCS
     bucket_advice.cpp

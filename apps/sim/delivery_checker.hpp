@@ -1,4 +1,5 @@
-// Checks the guarantees of subscriptions (docs/subscriptions.md) against the committed log.
+// Checks the guarantees of subscriptions (docs/reference/subscriptions.md) against the committed
+// log.
 //
 // It keeps a naive account of every unfinished record and every lease, and schedules nothing. The
 // answers to most commands reach no client, so it applies the log to a real state of its own.

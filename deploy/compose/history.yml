@@ -1,4 +1,4 @@
-# Adds MinIO to the three nodes, which move records there after a minute (docs/history.md). Only for trying it out.
+# Adds MinIO to the three nodes, which move records there after a minute (docs/operate/bucket.md). Only for trying it out.
 #
 #   export CAIRN_MINIO_IMAGE=YOUR_IMAGE
 #   docker compose -f docker-compose.yml -f deploy/compose/history.yml up --build

@@ -1,5 +1,6 @@
 #pragma once
-// Keeps the keys of an identity provider up to date, on a thread of its own (docs/security.md).
+// Keeps the keys of an identity provider up to date, on a thread of its own
+// (docs/reference/security.md).
 //
 // Only a good answer replaces keys. The last one is saved, so that neither an outage of the
 // provider nor a restart during one locks anybody out.

@@ -1,5 +1,6 @@
 #pragma once
-// The policy file: who may do what to which streams (docs/security.md). Immutable once parsed.
+// The policy file: who may do what to which streams (docs/reference/security.md). Immutable once
+// parsed.
 
 #include "storage/base/result.hpp"
 

@@ -1,6 +1,6 @@
 #pragma once
 // The rows of a policy file, in the forms of CSV that spreadsheets and editors write
-// (docs/security.md). Thread-safe.
+// (docs/reference/security.md). Thread-safe.
 //
 // A row never spans lines, and what is skipped cannot be a rule. So no stray quote or misspelt
 // first row makes a rule disappear.

@@ -5,8 +5,8 @@ cairn_library(net_client
   DEPS cairn::base cairn::net_text cairn::net_tls fmt::fmt cairn::json OpenSSL::SSL
     simdjson::simdjson Threads::Threads)
 
-# The installed client (docs/client.md): the same objects as a shared library. Its users do not link
-# with Boost, OpenSSL or simdjson.
+# The installed client (docs/reference/cpp_client.md): the same objects as a shared library. Its users do not
+# link with Boost, OpenSSL or simdjson.
 add_library(cairn_client SHARED $<TARGET_OBJECTS:cairn_net_client>)
 target_link_libraries(cairn_client PUBLIC fmt::fmt PRIVATE cairn::net_client)
 target_link_options(cairn_client PRIVATE LINKER:--as-needed)

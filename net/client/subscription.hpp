@@ -1,6 +1,6 @@
 #pragma once
 // Subscriptions: workers share the records of many streams, in order for each stream.
-// docs/subscriptions.md has the guarantees, defaults and limits.
+// docs/reference/subscriptions.md has the guarantees, defaults and limits.
 
 #include "net/client/log_client.hpp"
 

@@ -1,5 +1,5 @@
 #pragma once
-// gRPC on a port of the gateway (docs/grpc.md).
+// gRPC on a port of the gateway (docs/reference/grpc.md).
 
 #include "net/loop/gateway.hpp"
 

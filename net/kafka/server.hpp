@@ -1,4 +1,4 @@
-// Kafka's protocol on a port of the gateway (docs/kafka.md).
+// Kafka's protocol on a port of the gateway (docs/reference/kafka.md).
 #pragma once
 
 #include "net/loop/gateway.hpp"

@@ -51,7 +51,7 @@ inline constexpr std::size_t k_peer_refusals = 17;
 
 /// Capabilities of the sender of a hello. Unknown bits are ignored.
 enum peer_capability : std::uint32_t {
-  /// An observer, which is not a node: it only asks questions (docs/protocol/peer.md).
+  /// An observer, which is not a node: it only asks questions (docs/internals/protocol/peer.md).
   k_peer_observer = 1,
   /// A node that supports observers. Older ones would mistake an observer for a node that joins.
   k_peer_takes_observers = 2,

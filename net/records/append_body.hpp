@@ -46,7 +46,7 @@ inline constexpr std::size_t k_header_name_bytes_max = 128;
 /// value is what its kind says. invalid_argument, too_large; callers add the name of the input.
 [[nodiscard]] status check_record(const proto::new_record& record, std::uint64_t max_record_bytes);
 
-/// Parses a complete body, as docs/appending.md describes.
+/// Parses a complete body, as docs/reference/input.md describes.
 /// - JSON is kept byte for byte, once it is UTF-8 without a byte order mark. It must be one RFC
 /// 8259
 ///   value without lone surrogates, at most k_json_depth_max levels deep. Names may repeat; numbers

@@ -19,7 +19,7 @@ namespace cairn::net {
 /// - JSON values are copied byte for byte, except that line ends between tokens become spaces, as
 ///   NDJSON and server-sent events require. Text becomes a JSON string, bytes `value_base64`.
 /// - Keys that are not UTF-8 become `key_base64`, and such header values go to `headers_base64`.
-/// - What only Kafka clients store is shown as docs/formats/record.md says.
+/// - What only Kafka clients store is shown as docs/internals/formats/record.md says.
 ///
 /// Not thread-safe: caches the formatted timestamp, which all records of a frame share.
 class record_formatter {

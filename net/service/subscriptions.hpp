@@ -1,5 +1,5 @@
 // Subscriptions, for every protocol. Each function checks its input and the caller's permissions,
-// and then calls `done` or request::fail(), now or later. See docs/subscriptions.md.
+// and then calls `done` or request::fail(), now or later. See docs/reference/subscriptions.md.
 //
 // Every request needs `read` on all streams that the subscription may select. Changes, resumes,
 // seeks and redrives need `manage` on them too.

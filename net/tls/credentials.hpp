@@ -1,5 +1,6 @@
 #pragma once
-// The certificate, key and trusted CAs of a process, for all its ports (docs/security.md).
+// The certificate, key and trusted CAs of a process, for all its ports
+// (docs/reference/security.md).
 
 #include "net/tls/certificate.hpp"
 #include "net/tls/watched_files.hpp"

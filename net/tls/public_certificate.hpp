@@ -1,5 +1,5 @@
 #pragma once
-// A second certificate for the client ports, usually from a public CA (docs/security.md).
+// A second certificate for the client ports, usually from a public CA (docs/reference/security.md).
 
 #include "storage/base/result.hpp"
 

@@ -1,7 +1,7 @@
 #pragma once
-// Traces of sampled appends (docs/tracing.md). A gateway only notes when an append begins and ends.
-// Afterwards one thread asks the leader for the timestamps of the entry, and another sends the
-// spans. If they fall behind, traces are dropped; an append never waits for them.
+// Traces of sampled appends (docs/reference/diagnostics.md). A gateway only notes when an append
+// begins and ends. Afterwards one thread asks the leader for the timestamps of the entry, and
+// another sends the spans. If they fall behind, traces are dropped; an append never waits for them.
 
 #include "net/backend.hpp"
 #include "storage/base/result.hpp"

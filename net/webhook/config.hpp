@@ -1,4 +1,4 @@
-// A node's settings for webhooks. See docs/webhooks.md.
+// A node's settings for webhooks. See docs/reference/webhooks.md.
 #pragma once
 
 #include "net/webhook/allow_list.hpp"

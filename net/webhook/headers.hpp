@@ -1,6 +1,7 @@
 // The headers that a user adds to a webhook, and the form in which they are stored. Pure.
 //
-// That form is in logs and backups, so it never changes: see docs/formats/subscriptions.md.
+// That form is in logs and backups, so it never changes: see
+// docs/internals/formats/subscriptions.md.
 #pragma once
 
 #include "net/outbound/client.hpp"

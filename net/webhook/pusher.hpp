@@ -1,4 +1,4 @@
-// The thread that delivers webhooks while its node is the leader. See docs/webhooks.md.
+// The thread that delivers webhooks while its node is the leader. See docs/reference/webhooks.md.
 #pragma once
 
 #include "net/webhook/rules.hpp"

@@ -98,7 +98,7 @@ require_debian() {
   - containers: 'docker compose up --build' starts three nodes
   - the tar archive, which runs on any Linux with glibc 2.36 or newer
   - CMake, with your own CAF and Boost
-See 'Other systems' in docs/operations.md."
+See 'Other systems' in docs/start/install.md."
 }
 
 install_packages() { # GROUP...

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The reverse proxies of docs/proxies.md, for their tests. Their packages would start services.
+# The reverse proxies of docs/operate/proxies.md, for their tests. Their packages would start services.
 # Needs common.sh and debs.sh.
 
 fetch_proxies() {

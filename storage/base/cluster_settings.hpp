@@ -1,5 +1,5 @@
 // The settings that decide what a cluster deletes, and how their values follow from the members'
-// flags. Pure. See docs/adr/0092-cluster-settings.md.
+// flags. Pure. See docs/internals/adr/0092-cluster-settings.md.
 #pragma once
 
 #include "storage/base/result.hpp"

@@ -1,4 +1,4 @@
-// What the Durable Streams protocol adds to a stream. See docs/durable_streams.md.
+// What the Durable Streams protocol adds to a stream. See docs/reference/durable_streams.md.
 #pragma once
 
 #include "storage/base/ids.hpp"

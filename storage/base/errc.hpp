@@ -38,7 +38,7 @@ enum class errc : std::uint8_t {
   locked = 14,       ///< another process owns the data directory
   // The write may or may not have happened: retry only with the same idempotency key.
   outcome_unknown = 20,
-  // The append's identity conflicts with earlier appends: see docs/append_once.md.
+  // The append's identity conflicts with earlier appends: see docs/reference/appends.md.
   key_reused = 21,        ///< the key or number belongs to another body: choose another
   sequence_gap = 22,      ///< an append of the producer is missing before this one: send it first
   producer_fenced = 23,   ///< the producer has a newer epoch: stop

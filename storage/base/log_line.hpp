@@ -22,7 +22,7 @@
 
 namespace cairn {
 
-/// The source of a line. Each component has its own level; see docs/logging.md.
+/// The source of a line. Each component has its own level; see docs/reference/diagnostics.md.
 enum class log_component : std::uint8_t {
   node,        ///< start, end, configuration, data directory
   raft,        ///< elections, leadership, followers, the group's configuration

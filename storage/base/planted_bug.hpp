@@ -1,7 +1,7 @@
 #pragma once
 // Deliberate bugs for a test build, to prove that the simulator and the checkers detect them. The
-// numbers refer to the list of known bugs in docs/protocol/raft.md. In production builds, every use
-// of planted() is compiled away.
+// numbers refer to the list of known bugs in docs/internals/protocol/raft.md. In production builds,
+// every use of planted() is compiled away.
 
 namespace cairn {
 

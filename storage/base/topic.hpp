@@ -1,5 +1,5 @@
 // Kafka topics as streams, and the reads about topics and consumer groups. Partition 0 of the topic
-// T is the stream T, and partition N is the stream T~N. See docs/adr/0080-kafka.md.
+// T is the stream T, and partition N is the stream T~N. See docs/internals/adr/0080-kafka.md.
 #pragma once
 
 #include "storage/base/answer_memory.hpp"

@@ -1,5 +1,5 @@
 // The second copy of a file whose content cannot be derived: `<path>.copy`. It is written after the
-// file, and read only if the file is damaged or missing. See docs/adr/0028-two-copies.md.
+// file, and read only if the file is damaged or missing. See docs/internals/adr/0028-two-copies.md.
 #pragma once
 
 #include "storage/files/env.hpp"

@@ -1,7 +1,7 @@
 #pragma once
 // A small value that is replaced atomically and durably: two slots, each with sequence number and
 // checksum. A save writes one, syncs, and then writes the other, so that a torn write leaves the
-// older value and bit rot in one slot does no harm. Layout in docs/formats/hard_state.md.
+// older value and bit rot in one slot does no harm. Layout in docs/internals/formats/hard_state.md.
 
 #include "storage/base/bytes.hpp"
 #include "storage/base/result.hpp"

@@ -12,7 +12,7 @@ namespace cairn::storage {
 
 namespace {
 
-// Byte positions of the fields, see docs/formats/hard_state.md.
+// Byte positions of the fields, see docs/internals/formats/hard_state.md.
 constexpr std::uint64_t k_magic = 0x4746434e52494143;  // "CAIRNCFG"
 constexpr std::uint32_t k_version = 1;
 constexpr std::size_t k_at_version = 8;

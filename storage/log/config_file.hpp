@@ -1,6 +1,6 @@
 #pragma once
 // The file "log.configs", which holds the configurations of a log's Raft group. See
-// docs/formats/hard_state.md.
+// docs/internals/formats/hard_state.md.
 //
 // A configuration is written here, durably, before its entry goes into the log. So the file lists
 // at least the configuration entries of the log, and recovery looks up those few instead of reading

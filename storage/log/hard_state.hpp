@@ -1,7 +1,7 @@
 #pragma once
 // State that a replica must persist before it responds, apart from the log itself (Raft
 // dissertation, figure 3.1). Kept in two alternating checksummed slots; see
-// docs/formats/hard_state.md.
+// docs/internals/formats/hard_state.md.
 
 #include "storage/base/ids.hpp"
 #include "storage/base/result.hpp"

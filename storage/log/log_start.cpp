@@ -4,7 +4,7 @@ namespace cairn::storage {
 
 namespace {
 
-// Byte positions of the fields, see docs/formats/hard_state.md.
+// Byte positions of the fields, see docs/internals/formats/hard_state.md.
 constexpr std::size_t k_at_lowest = 0;
 constexpr std::size_t k_at_start_version = 8;
 constexpr std::size_t k_at_flags = 12;

@@ -1,5 +1,6 @@
 #pragma once
-// The value of the file "log.start": where the log begins. See docs/formats/hard_state.md.
+// The value of the file "log.start": where the log begins. See
+// docs/internals/formats/hard_state.md.
 
 #include "storage/base/bytes.hpp"
 #include "storage/base/ids.hpp"

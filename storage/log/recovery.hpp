@@ -1,7 +1,7 @@
 #pragma once
 // Recovers a log directory at startup. A bad frame is a torn write, and is removed, if nothing
 // proves that it was ever durable. Any other bad frame is damage, and the log does not open
-// (docs/adr/0003).
+// (docs/internals/adr/0003).
 
 #include "storage/log/durable_mark.hpp"
 #include "storage/log/segmented_log.hpp"

@@ -1,6 +1,6 @@
 // The records of a compressed segment: the bytes of its runs, cut into blocks of one zstd frame
 // each. A run's `at` names its first block and its place in it, so a read needs no other index.
-// See docs/formats/streams.md.
+// See docs/internals/formats/streams.md.
 #pragma once
 
 #include "storage/base/units.hpp"

@@ -1,4 +1,4 @@
-// A run: consecutive records of one stream within one entry. See docs/formats/streams.md.
+// A run: consecutive records of one stream within one entry. See docs/internals/formats/streams.md.
 #pragma once
 
 #include "storage/base/varint.hpp"

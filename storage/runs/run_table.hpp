@@ -1,6 +1,6 @@
 // Run tables find records: (stream, offset) or position -> run. Each covers a range of positions.
 // The newest one is in memory; the others are files that never change. See
-// docs/adr/0040-streams.md.
+// docs/internals/adr/0040-streams.md.
 #pragma once
 
 #include "storage/base/latest.hpp"

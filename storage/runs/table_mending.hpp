@@ -1,6 +1,7 @@
 // Mends the table of a run file. Its runs are on the disk three times: in the file's two sorted
 // lists, and in the file's copy, which holds the first list. The bytes of a table follow from its
-// runs, so it is rewritten in place, also while others read it. See docs/formats/streams.md.
+// runs, so it is rewritten in place, also while others read it. See
+// docs/internals/formats/streams.md.
 //
 // Errors of all functions: corruption as stated; disk_full (also without a free descriptor);
 // io_error.

@@ -8,7 +8,7 @@ namespace cairn::storage {
 
 namespace {
 
-// Byte positions of the fields, see docs/formats/segment.md.
+// Byte positions of the fields, see docs/internals/formats/segment.md.
 constexpr std::size_t k_frame_at_checksum = 0;
 constexpr std::size_t k_frame_at_payload_bytes = 8;
 constexpr std::size_t k_frame_at_record_count = 12;

@@ -1,5 +1,5 @@
 #pragma once
-// Frames: a frame stores one Raft entry. Layout in docs/formats/segment.md.
+// Frames: a frame stores one Raft entry. Layout in docs/internals/formats/segment.md.
 //
 // A frame has two checksums. `payload_checksum` is computed once, when the batch is created, and is
 // the same on every replica. `header_checksum` covers the rest of the header, including the payload

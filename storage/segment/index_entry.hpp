@@ -1,5 +1,5 @@
 #pragma once
-// Entries of an index file, docs/formats/segment.md. Searches are in index_search.hpp.
+// Entries of an index file, docs/internals/formats/segment.md. Searches are in index_search.hpp.
 
 #include "storage/segment/store_header.hpp"
 

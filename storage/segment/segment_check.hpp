@@ -4,7 +4,7 @@
 // Repair uses the neighbouring frames and another replica's copy: committed entries with the same
 // index are the same everywhere. A frame is identical on every replica except for per-file fields
 // (identity and header checksum), so it is rewritten in place.
-// docs/adr/0026-damaged-frames-are-fetched.md.
+// docs/internals/adr/0026-damaged-frames-are-fetched.md.
 
 #include "storage/files/env.hpp"
 #include "storage/files/file_window.hpp"

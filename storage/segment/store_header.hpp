@@ -1,5 +1,5 @@
 #pragma once
-// The header of a store file, docs/formats/segment.md.
+// The header of a store file, docs/internals/formats/segment.md.
 
 #include "storage/base/bytes.hpp"
 #include "storage/base/ids.hpp"

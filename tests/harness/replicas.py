@@ -1,4 +1,4 @@
-"""Reads the frames on a replica's disk without using Cairn's own code (docs/formats/segment.md)."""
+"""Reads the frames on a replica's disk without using Cairn's own code (docs/internals/formats/segment.md)."""
 
 import ctypes
 import hashlib

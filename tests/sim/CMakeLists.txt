@@ -11,7 +11,7 @@ cairn_test(cluster_sim_tests KIND hot
   SRCS cluster_test.cpp
   DEPS cairn::sim SANITIZE address LABELS sim TIMEOUT 900 ${seeds})
 
-# Known bugs that can be switched on (storage/base/planted_bug.hpp, docs/known_bugs.md), which the
+# Known bugs that can be switched on (storage/base/planted_bug.hpp, docs/internals/known_bugs.md), which the
 # simulator must find. The sources that have one are compiled once more; as objects they come before
 # the archives, of which the linker then takes all other sources. Not under sanitizers, where it would
 # prove nothing more.

@@ -1,6 +1,6 @@
 // Whole clusters under faults, one for each seed: `cairn sim` as a test. A failing seed is repeated
 // with  cairn sim --seed N  or  CAIRN_SIM_SEED=N cluster_sim_tests,  and becomes a scripted case
-// (docs/simulation.md). CAIRN_SIM_SEEDS sets how many are tried.
+// (docs/internals/simulation.md). CAIRN_SIM_SEEDS sets how many are tried.
 
 #include "apps/sim/run.hpp"
 #include "tests/support/paths.hpp"

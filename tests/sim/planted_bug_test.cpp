@@ -1,5 +1,6 @@
-// Real systems have shipped these bugs (the numbers are those of docs/known_bugs.md). Each is
-// planted in turn, in a swarm that favours its circumstances, and must be seen within a few seeds.
+// Real systems have shipped these bugs (the numbers are those of docs/internals/known_bugs.md).
+// Each is planted in turn, in a swarm that favours its circumstances, and must be seen within a few
+// seeds.
 
 #include "storage/base/planted_bug.hpp"
 

@@ -1,4 +1,4 @@
-# The browser console in chromium, against real nodes (docs/ui.md).
+# The browser console in chromium, against real nodes (docs/operate/consoles.md).
 
 # Skipped unless scripts/setup --test has fetched what it needs.
 function(cairn_ui_test name command)

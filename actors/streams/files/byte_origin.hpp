@@ -1,7 +1,7 @@
 // A member that was migrated from the first release counts the bytes of `default` from the start of
 // its own log. Runs that are counted from another origin than the state would make
 // `retention_bytes` remove the wrong records, so copies never mix the two. See
-// docs/adr/0065-the-first-release-is-translated.md.
+// docs/internals/adr/0065-the-first-release-is-translated.md.
 #pragma once
 
 #include "actors/state/stream_state.hpp"

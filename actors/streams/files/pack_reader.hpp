@@ -1,4 +1,4 @@
-// Opens packs: compressed segments in the bucket. See docs/formats/history.md.
+// Opens packs: compressed segments in the bucket. See docs/internals/formats/history.md.
 #pragma once
 
 #include "actors/streams/applied_streams.hpp"

@@ -1,5 +1,5 @@
 // The files in `<log>/streams`: the manifest, state files and run files. See
-// docs/formats/streams.md.
+// docs/internals/formats/streams.md.
 #pragma once
 
 #include "actors/streams/applied_streams.hpp"

@@ -1,6 +1,6 @@
 // The list of streams in a catalog: what a restore needs besides the packs, which have only ids.
 // Appends and the passing of time do not change it, so it is seldom stored again. See
-// docs/formats/backup.md.
+// docs/internals/formats/backup.md.
 #pragma once
 
 #include "actors/streams/applied_streams.hpp"

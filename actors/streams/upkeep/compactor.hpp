@@ -1,6 +1,6 @@
 // Takes this node's files through the rounds of compaction: finds the dead records, rewrites the
 // tables that have any, and reports. One pass covers all rounds that have begun. A restart loses
-// only the search. See docs/adr/0093-gaps-and-compaction.md.
+// only the search. See docs/internals/adr/0093-gaps-and-compaction.md.
 //
 // Invariant: it reports a round only when the durable manifest names no record that died in it.
 #pragma once

@@ -1,7 +1,7 @@
 // Erases dead records within a deadline, however few they are. A round rewrites the cleaned
 // segments that have any. If a record has died at all, it also moves the whole log into cleaned
 // segments, because refused and repeated appends leave copies there that no table lists. See
-// docs/adr/0090-compression-and-erasure.md.
+// docs/internals/adr/0090-compression-and-erasure.md.
 //
 // Invariant: manifest::erased rises only when no file has a record that was dead there, even after
 // a power cut.

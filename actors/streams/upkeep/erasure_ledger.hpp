@@ -1,6 +1,6 @@
 // Knows how far each member has erased its dead records, and so how far the cluster has. Members
 // tell each other directly, so every node can say what erasure waits for. See
-// docs/adr/0090-compression-and-erasure.md.
+// docs/internals/adr/0090-compression-and-erasure.md.
 #pragma once
 
 #include "actors/streams/stream_messages.hpp"

@@ -1,6 +1,6 @@
 // Gives up the damaged records of a stopped node, and saves all others. Lost records get stand-ins
 // (proto/lost_records.hpp). A damaged log is moved to cleaned segments as a whole, so no member
-// ever has to apply a damaged entry. See docs/adr/0028-two-copies.md.
+// ever has to apply a damaged entry. See docs/internals/adr/0028-two-copies.md.
 #pragma once
 
 #include "actors/state/stream_state.hpp"

@@ -1,5 +1,5 @@
 // Finds damage in the stream files, keeps second copies of state files and run tables, and rebuilds
-// damaged tables without another member. See docs/adr/0028-two-copies.md.
+// damaged tables without another member. See docs/internals/adr/0028-two-copies.md.
 //
 // Invariant: the second copy of a damaged file is never dropped.
 #pragma once

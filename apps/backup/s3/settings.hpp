@@ -1,5 +1,5 @@
 // Reads the AWS_ variables and the profile, with the precedence of AWS's own clients.
-// docs/backup.md lists them. Uses no network.
+// docs/reference/backup.md lists them. Uses no network.
 #pragma once
 
 #include "net/outbound/url.hpp"

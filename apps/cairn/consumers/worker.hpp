@@ -1,5 +1,6 @@
 #pragma once
-// The loop of `cairn work`: pulls records, runs the command for each, and acks. See docs/work.md.
+// The loop of `cairn work`: pulls records, runs the command for each, and acks. See
+// docs/build/workers.md.
 
 #include "apps/cairn/consumers/job.hpp"
 #include "apps/cairn/context.hpp"

@@ -1,4 +1,4 @@
-# Three nodes with TLS. The subject "admin" may do everything. docs/kubernetes.md shows how to make the Secret.
+# Three nodes with TLS. The subject "admin" may do everything. docs/operate/kubernetes.md shows how to make the Secret.
 tls:
   secretName: cairn-tls
 auth:

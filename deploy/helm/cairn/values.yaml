@@ -1,6 +1,6 @@
 # Three nodes without TLS, for the pods of one namespace. See also values-single.yaml and values-tls.yaml.
 
-# 1 to 9. Remove members before you lower it: see docs/kubernetes.md.
+# 1 to 9. Remove members before you lower it: see docs/operate/kubernetes.md.
 replicas: 3
 
 image:
@@ -18,7 +18,7 @@ resources:
 
 # More flags of cairnd, such as --election-ms=1000.
 args: []
-# More variables, volumes and mounts, written as in a pod. docs/kubernetes.md has examples for backups.
+# More variables, volumes and mounts, written as in a pod. docs/operate/kubernetes.md has examples for backups.
 env: []
 envFrom: []
 volumes: []
@@ -60,14 +60,14 @@ auth:
 kafka:
   enabled: false
 
-# See docs/webhooks.md. They are off while "allow" is empty.
+# See docs/build/webhooks.md. They are off while "allow" is empty.
 webhooks:
   # Hosts that may receive them. For a Service, list its name and the network of its address.
   allow: []
   # A Secret with the key file under the name "key". Changes need no restart.
   keySecret: ""
 
-# Moves old records to a bucket (docs/history.md). The credentials are the same as for backups.
+# Moves old records to a bucket (docs/operate/bucket.md). The credentials are the same as for backups.
 history:
   target: "" # s3://BUCKET/PATH, or a directory on a volume that all pods share. Empty: off
   after: "" # the age at which records move; 1d if empty

@@ -1,4 +1,4 @@
-// Writes each answer into a stream of its own. See docs/durable_streams.md.
+// Writes each answer into a stream of its own. See docs/build/browsers.md.
 import { randomUUID } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { createServer } from "node:http";

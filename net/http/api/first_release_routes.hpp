@@ -1,5 +1,5 @@
 #pragma once
-// The routes under /v1/logs, for clients of the first release (docs/upgrades.md). They run today's
+// The routes under /v1/logs, for clients of the first release (UPGRADING.md). They run today's
 // handlers on the stream with the log's name.
 
 #include "net/http/route.hpp"

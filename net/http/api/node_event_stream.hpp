@@ -1,6 +1,6 @@
 #pragma once
-// Live node events as server-sent events (docs/events.md), from one node or merged from all
-// members.
+// Live node events as server-sent events (docs/reference/diagnostics.md), from one node or merged
+// from all members.
 //
 // Fetches one page of events per node, and the next only after the client has read it. A slow
 // client costs one page per node here, and nothing on the other nodes. A `gap` event reports events

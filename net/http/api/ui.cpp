@@ -1,4 +1,5 @@
-// The files of the browser console (docs/ui.md). They hold no data, so they need no permission.
+// The files of the browser console (docs/operate/consoles.md). They hold no data, so they need no
+// permission.
 #include "net/http/accept.hpp"
 #include "net/http/api/handlers.hpp"
 #include "net/http/web_access.hpp"

@@ -1,5 +1,6 @@
 #pragma once
-// The handlers of the Durable Streams protocol (docs/durable_streams.md), for the route table.
+// The handlers of the Durable Streams protocol (docs/reference/durable_streams.md), for the route
+// table.
 
 #include "net/http/exchange.hpp"
 

@@ -1,4 +1,4 @@
-// Offsets and headers of the Durable Streams protocol (docs/durable_streams.md).
+// Offsets and headers of the Durable Streams protocol (docs/reference/durable_streams.md).
 #pragma once
 
 #include "net/http/exchange.hpp"

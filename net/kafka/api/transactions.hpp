@@ -1,4 +1,4 @@
-// What the calls of a transactional producer share. See docs/transactions.md.
+// What the calls of a transactional producer share. See docs/reference/kafka.md.
 #pragma once
 
 #include "net/kafka/api/names.hpp"

@@ -1,4 +1,4 @@
-// Elections, one test per claim. "Bug" numbers are those of docs/known_bugs.md.
+// Elections, one test per claim. "Bug" numbers are those of docs/internals/known_bugs.md.
 
 #include "tests/unit/raft/group.hpp"
 

@@ -273,7 +273,7 @@ TEST_CASE(
   CHECK(decode(groups(100)).has_value());
 }
 
-TEST_CASE("batch_encoder: writes the example of docs/formats/record.md") {
+TEST_CASE("batch_encoder: writes the example of docs/internals/formats/record.md") {
   const std::vector<plain_record> records{{"hi", "k", {{"a", "b"}}, value_kind::text, ""},
                                           {"7", std::nullopt, {}, value_kind::json, ""}};
   CHECK(encode(records) ==
