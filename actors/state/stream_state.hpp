@@ -168,7 +168,7 @@ public:
   [[nodiscard]] const compaction_table& compaction() const { return *compaction_; }
   /// Only for compaction_table::set_round_ranges().
   [[nodiscard]] compaction_table& compaction() { return *compaction_; }
-  /// Fills in `compacted_offset`, `purged_offset` and `awaits_compact`.
+  /// Fills in `compacted_offset`, `purged_offset`, `awaits_compact` and `live_bytes`.
   void describe_compaction(const stream& s, stream_info& to) const;
   [[nodiscard]] const history_table& history() const { return *history_; }
   [[nodiscard]] const set_values& set_settings() const { return settings_.values(); }

@@ -76,6 +76,7 @@ void stream_state::describe_compaction(const stream& s, stream_info& to) const {
   const compaction_offsets offsets = compaction_->of(s.id);
   to.compacted_offset = record_offset(offsets.compacted_offset);
   to.purged_offset = record_offset(offsets.purged_offset);
+  to.live_bytes = compaction_->stored_bytes(s.id);
   to.awaits_compact = s.settings().compact == 0 &&
                       proto::has_policy(topics_->row_of(*this, s.name).get(), "compact");
 }

@@ -123,6 +123,8 @@ struct stream_info {
   record_offset purged_offset{};     ///< below it, tombstones are gone
   /// Its topic had Kafka's policy `compact` before compaction existed, and has not opted in.
   bool awaits_compact = false;
+  /// With the setting compact: an estimate of what compaction has left. It may exceed `bytes`.
+  std::optional<std::uint64_t> live_bytes{};
 };
 
 struct cursor_info {

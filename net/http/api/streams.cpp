@@ -32,6 +32,7 @@ void append_stream(std::string& out, const stream_info& stream, const backend& n
   member(out, "lowest_offset", stream.bounds.lowest.value());
   member(out, "next_offset", stream.bounds.next.value());
   member(out, "bytes", stream.bytes);
+  if (stream.live_bytes) member(out, "live_bytes", std::min(*stream.live_bytes, stream.bytes));
   if (stream.estimated) member(out, "estimated", true);
   member(out, "compacted_offset", stream.compacted_offset.value());
   member(out, "purged_offset", stream.purged_offset.value());
