@@ -37,7 +37,6 @@ cairn_library(streams
     streams/files/table_view.cpp
     streams/live/seen_keys.cpp
     streams/live/live_scan.cpp
-    streams/live/liveness.cpp
     streams/live/stream_holes.cpp
     streams/read/consumer_lists.cpp
     streams/read/consumer_search.cpp
@@ -67,7 +66,7 @@ cairn_library(streams
   PLANTED state/identity_batches.cpp state/stream_commands.cpp state/stream_groups.cpp
     state/stream_state.cpp state/subscription.cpp state/subscription_leases.cpp
     state/compaction_table.cpp state/transaction_table.cpp
-    streams/applied_streams.cpp
+    streams/applied_streams.cpp streams/live/liveness.cpp
     streams/live/dead_search.cpp
     streams/live/rewriter.cpp
     streams/upkeep/eraser.cpp

@@ -4,6 +4,7 @@
 #include "actors/state/stream_state.hpp"
 #include "actors/state/transaction_table.hpp"
 #include "storage/base/checksum.hpp"
+#include "storage/base/planted_bug.hpp"
 
 namespace cairn::actors {
 namespace {
@@ -21,13 +22,56 @@ void make_gap(storage::run& r, shared_bytes& bytes) {
 
 }  // namespace
 
+live_range stream_liveness::live_part(const storage::run& r) const {
+  live_range range = liveness::of(r, floor);
+  if (!range) return range;
+  range.is_gap = past_dead(range.first) != range.first;
+  range.purged_below = purged_below;
+  return range;
+}
+
+std::uint64_t stream_liveness::past_dead(std::uint64_t offset) const {
+  for (auto span = std::ranges::upper_bound(dead, offset, {}, &offset_span::end);
+       span != dead.end() && span->first <= offset; ++span)
+    offset = span->end;
+  return offset;
+}
+
+std::optional<offset_span> liveness::next_dead(std::uint64_t id, std::uint64_t offset) const {
+  return state_.transactions().aborted().next(id, offset);
+}
+
+stream_liveness liveness::of_stream(std::uint64_t id, const storage::run_floor& floor) const {
+  stream_liveness known{floor, state_.compaction().of(id).purged_offset};
+  copy_dead(id, 0, 0, known);
+  known.has_dead = known.known_to != UINT64_MAX;
+  return known;
+}
+
+void liveness::copy_dead(std::uint64_t id, std::uint64_t from, std::size_t count_max,
+                         stream_liveness& to) const {
+  to.dead.clear();
+  auto span = planted(90) ? std::nullopt : next_dead(id, from);
+  for (; span && to.dead.size() < count_max; span = next_dead(id, span->end))
+    to.dead.push_back(*span);
+  to.known_to = span ? span->first : UINT64_MAX;
+}
+
 live_range liveness::of(const storage::run& r) const {
   if (r.stream == storage::k_event_stream) return of(r, state_.floor_of_events());
   const auto* const s = state_.find(r.stream);
-  live_range range = s == nullptr ? live_range{} : of(r, state_.floor_of(*s));
+  return s == nullptr ? live_range{} : above(state_.floor_of(*s), r);
+}
+
+live_range liveness::without_floor(const storage::run& r) const {
+  return above({}, r);
+}
+
+live_range liveness::above(const storage::run_floor& floor, const storage::run& r) const {
+  live_range range = of(r, floor);
   if (!range) return range;
-  // A run is wholly inside or outside a transaction.
-  range.is_gap = state_.transactions().aborted().contains(r.stream, range.first);
+  const auto span = next_dead(r.stream, range.first);
+  range.is_gap = span && span->first <= range.first;
   range.purged_below = state_.compaction().of(r.stream).purged_offset;
   return range;
 }

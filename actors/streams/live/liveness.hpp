@@ -1,14 +1,16 @@
-// The one rule for which stored records are live. The cleaner, erasure, copies, packs and reads of
-// the log all ask here, mostly through a live_scan.
+// The one rule for which stored records are live. The cleaner, erasure, copies, packs, backups and
+// all reads ask here.
 //
 // A new reason for a record to be dead is stored in the applied state, which then raises
 // stream_state::removals(). If it takes the oldest records of a stream, it becomes part of
-// stream_state::floor_of(), and that is all. Any other goes into liveness::of(run), and leaves
-// gaps. Replaced records are the exception: the state has no keys, so see live_scan::remove_if().
+// stream_state::floor_of(), and that is all. One that takes whole runs goes into next_dead(), and
+// leaves gaps. Replaced records are the exception: the state has no keys, so see
+// live_scan::remove_if().
 //
 // Invariants: members with the same entry applied agree, and a dead record stays dead.
 #pragma once
 
+#include "actors/state/transaction_ranges.hpp"
 #include "proto/record_codec.hpp"
 #include "storage/base/bytes.hpp"
 #include "storage/runs/run.hpp"
@@ -32,6 +34,21 @@ struct live_range {
   explicit operator bool() const { return needs_row() && !is_gap; }
 };
 
+/// What is dead in one stream, copied for a reader that then holds no lock. A stream can have very
+/// many dead spans, so this has only those that liveness::copy_dead() was last asked for.
+struct stream_liveness {
+  storage::run_floor floor{};
+  std::uint64_t purged_below = 0;       ///< as in live_range
+  bool has_dead = false;                ///< the stream has a dead span, in `dead` or not
+  std::vector<offset_span> dead{};      ///< rising
+  std::uint64_t known_to = UINT64_MAX;  ///< where the next span after `dead` begins
+
+  /// As liveness::of(). @pre a span that has the run is in `dead`.
+  [[nodiscard]] live_range live_part(const storage::run& r) const;
+  /// The first offset from this one on that is not in `dead`.
+  [[nodiscard]] std::uint64_t past_dead(std::uint64_t offset) const;
+};
+
 /// Pure, and cheap to make. Use it only while `state` does not change.
 class liveness {
 public:
@@ -39,16 +56,29 @@ public:
 
   /// @pre the run is applied.
   [[nodiscard]] live_range of(const storage::run& r) const;
-  /// The same for a reader that has copied the floor of the run's stream, and holds no lock. It
-  /// knows nothing of aborts and purges.
+  /// The same as if the stream had no floor, and also if it is deleted. For backups, which keep
+  /// trimmed and expired records for a restore to an earlier time.
+  [[nodiscard]] live_range without_floor(const storage::run& r) const;
+  /// Only what this floor takes.
   [[nodiscard]] static live_range of(const storage::run& r, const storage::run_floor& floor) {
     if (!floor.keeps(r)) return {};
     return {std::max(floor.offset, r.offset + r.cut), r.end_offset(), r.is_gap()};
   }
+  /// Without any dead span yet. `floor` is that of the stream.
+  [[nodiscard]] stream_liveness of_stream(std::uint64_t id, const storage::run_floor& floor) const;
+  /// Replaces the spans in `to` with the stream's first ones that end after offset `from`.
+  void copy_dead(std::uint64_t id, std::uint64_t from, std::size_t count_max,
+                 stream_liveness& to) const;
+  /// The stream's first *dead span* that ends after `offset`: whole runs that are dead wherever the
+  /// floor is, because they were aborted. It is forgotten once no file has them.
+  [[nodiscard]] std::optional<offset_span> next_dead(std::uint64_t id,
+                                                     std::uint64_t offset = 0) const;
   /// True if the stream's retention may take the run without a rise of stream_state::removals().
   [[nodiscard]] bool can_expire(const storage::run& r) const;
 
 private:
+  [[nodiscard]] live_range above(const storage::run_floor& floor, const storage::run& r) const;
+
   const stream_state& state_;
 };
 

@@ -148,7 +148,7 @@ private:
       const auto first_later = find_first(s, {.position = position});
       if (!first_later) return first_later.error();
       end = std::min(end, first_later->value());
-    } else if (one.run.stream == s.id && one.run.end_offset() == end && !s.has_aborted) {
+    } else if (one.run.stream == s.id && one.run.end_offset() == end && !s.has_dead) {
       one.offset = end - 1;  // compaction keeps a stream's last record
       return static_cast<bool>(liveness::of(one.run, s.floor));
     }
@@ -174,12 +174,12 @@ private:
       if (!live) return live.error();
       const std::uint64_t last = live->value();
       if (*live >= s.info.stable_offset || (last >= end && !is_first)) return false;
-      if (auto known = learn_aborted(streams_, s, last, 1); !known) return known.error();
-      if (!aborted_.empty() && aborted_[0].first <= last) {
-        end = std::min(end, aborted_[0].first);
+      if (auto known = learn_dead(streams_, s, last, 1); !known) return known.error();
+      if (s.past_dead(last) != last) {
+        end = std::min(end, s.dead[0].first);
         continue;
       }
-      if (s.has_aborted) {  // the tables may be newer now
+      if (s.has_dead) {  // the tables may be newer now
         if (const auto again = find_first(s, from); !again) return again.error();
       }
       if (runs_.empty()) return false;
@@ -193,9 +193,8 @@ private:
 
   /// Sets `is_read` if the run has a live record at or below offset `last`, or is malformed.
   status read_last_record(wanted_record& one, std::uint64_t last) {
-    live_range range = liveness::of(one.run, one.stream.floor);
+    const live_range range = one.stream.live_part(one.run);
     if (!range) return {};
-    range.purged_below = one.stream.info.purged_offset.value();
     const table_view tables(*one.stream.tables);
     out_.last_position = record_offset(one.run.position);
     std::vector<shared_bytes> bytes;

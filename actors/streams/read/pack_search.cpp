@@ -129,7 +129,7 @@ status run_search::read_packs(const storage::log_reader& log, const stream_view&
   // The search has just been in the first pack, and that often has the whole page.
   const auto has_all = find_page(s, chain.front(), next, page);
   if (!has_all) return has_all.error();
-  bool goes_on = take_runs(page, runs_, next) && *has_all;
+  bool goes_on = take_runs(s, page, runs_, next) && *has_all;
   parts[0].runs.swap(runs_);
   const std::size_t count_max = std::min(rows_wanted(page), 64 * k_look_rows / parts.size());
   if (goes_on) find_parts(tables, s, {.offset = next}, count_max, std::span(parts).subspan(1));
@@ -137,7 +137,7 @@ status run_search::read_packs(const storage::log_reader& log, const stream_view&
   std::size_t used = 1;
   for (; goes_on && used < parts.size() && parts[used].outcome; ++used) {
     const bool is_whole = parts[used].runs.size() < count_max;
-    goes_on = take_runs(page, parts[used].runs, next) && is_whole;
+    goes_on = take_runs(s, page, parts[used].runs, next) && is_whole;
   }
   reply.searched_to = record_offset(next);
   parts.resize(used);

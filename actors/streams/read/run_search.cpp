@@ -63,7 +63,8 @@ bool is_above_floor(const stream_view& s) {
 stream_view view_of(const stream_state& state, const stream_state::stream& s,
                     std::shared_ptr<const run_tables> tables) {
   const run_floor floor = state.floor_of(s);
-  stream_view view{{s.name,
+  stream_view view{liveness(state).of_stream(s.id, floor),
+                   {s.name,
                     {record_offset(floor.offset), record_offset(s.next_offset)},
                     s.total_bytes,
                     s.created_ms,
@@ -74,13 +75,11 @@ stream_view view_of(const stream_state& state, const stream_state::stream& s,
                    s.id,
                    s.total_bytes,
                    s.last_position,
-                   floor,
                    std::move(tables),
                    state.history().head().may_have_holes()};
   view.info.stable_offset = record_offset(state.stable_offset(s));
   state.describe_compaction(s, view.info);
   view.may_have_gaps = state.compaction().may_have_gaps(s.id);
-  view.has_aborted = view.may_have_gaps && state.transactions().aborted().next(s.id).has_value();
   return view;
 }
 
@@ -367,33 +366,22 @@ bool run_search::take(const read_page& page, const run& r, std::uint64_t records
   return true;
 }
 
-status run_search::learn_aborted(const applied_streams& streams, stream_view& s, std::uint64_t from,
-                                 std::size_t count_max) {
-  aborted_.clear();
-  if (!s.has_aborted) return {};
+status run_search::learn_dead(const applied_streams& streams, stream_view& s, std::uint64_t from,
+                              std::size_t count_max) {
+  if (!s.has_dead) return {};
   return streams.with_state([&](const stream_state& state, const auto& tables) -> status {
     if (state.find(s.id) == nullptr)
       return error{errc::unavailable,
                    fmt::format("stream '{}' was deleted during the read; try again", s.info.name)};
     if (streams.is_stale(state)) return stale_files();
     s.tables = tables;
-    const transaction_ranges& all = state.transactions().aborted();
-    auto span = all.next(s.id, from);
-    for (; span && aborted_.size() < count_max; span = all.next(s.id, span->end))
-      aborted_.push_back(*span);
-    if (span) read_end_ = std::min(read_end_, span->first);
+    liveness(state).copy_dead(s.id, from, count_max, s);
     return {};
   });
 }
 
-std::uint64_t run_search::past_aborted(std::uint64_t offset) const {
-  for (auto span = std::ranges::upper_bound(aborted_, offset, {}, &offset_span::end);
-       span != aborted_.end() && span->first <= offset; ++span)
-    offset = span->end;
-  return std::min(offset, read_end_);
-}
-
-bool run_search::take_runs(const read_page& page, std::vector<run>& rows, std::uint64_t& next) {
+bool run_search::take_runs(const stream_view& s, const read_page& page, std::vector<run>& rows,
+                           std::uint64_t& next) {
   const std::uint64_t rows_end = rows.empty() ? next : rows.back().end_offset();
   std::size_t count = 0;
   for (const run& r : rows) {
@@ -401,7 +389,7 @@ bool run_search::take_runs(const read_page& page, std::vector<run>& rows, std::u
     // Only a row that has the offset can pass it. That may be a later one, as gap rows overlap.
     if (r.end_offset() <= next || r.offset + r.cut > next) continue;
     if (!r.is_gap() && (r.end_offset() > read_end_ || !take(page, r, r.end_offset() - next))) break;
-    next = past_aborted(r.end_offset());
+    next = std::min(s.past_dead(r.end_offset()), read_end_);
     if (!r.is_gap()) rows[count++] = r;
   }
   rows.resize(count);
@@ -422,7 +410,7 @@ result<bool> run_search::find_page(const stream_view& s, std::size_t table, std:
     std::uint64_t bytes = 0;
     for (const run& r : runs_) {
       const std::uint64_t first = std::max(next, r.offset + r.cut);
-      if (r.is_gap() || (!aborted_.empty() && past_aborted(first) != first)) continue;
+      if (r.is_gap() || (s.has_dead && std::min(s.past_dead(first), read_end_) != first)) continue;
       if (records_ == 0 && first == next && mean_record_bytes(r) > record_bytes_max_)
         return error{errc::too_large, fmt::format("the records at offset {} have over {} bytes",
                                                   next, record_bytes_max_)};

@@ -2,23 +2,20 @@
 #pragma once
 
 #include "actors/state/stream_state.hpp"
-#include "actors/state/transaction_ranges.hpp"
 #include "actors/streams/files/table_view.hpp"
 #include "actors/streams/read/stream_reader.hpp"
 
 namespace cairn::actors {
 
 /// A copy of a stream's row. Its lowest offset and bytes are not known yet.
-struct stream_view {
+struct stream_view : stream_liveness {
   stream_info info;
   std::uint64_t id = 0;
   std::uint64_t total_bytes = 0;
   std::uint64_t last_position = 0;
-  storage::run_floor floor;
   std::shared_ptr<const run_tables> tables;
   bool may_have_holes = false;  ///< a rebuilt pack may lack live runs
   bool may_have_gaps = false;
-  bool has_aborted = false;  ///< `tables` may still have aborted runs: see learn_aborted()
 };
 
 /// The tables that have a stream's first runs from some place on.
@@ -107,16 +104,14 @@ protected:
 
   /// Counts a run against the limits. False: the reply is full without it.
   bool take(const read_page& page, const storage::run& r, std::uint64_t records);
-  /// Copies the stream's first aborted ranges from offset `from` on, and lowers read_end_ to the
-  /// first that it leaves out. Also renews `s.tables`: a range is forgotten once no file has its
-  /// records, so both must be of the same moment. unavailable: the stream is gone.
-  status learn_aborted(const applied_streams& streams, stream_view& s, std::uint64_t from,
-                       std::size_t count_max);
-  /// The first offset from this one on that is not in aborted_; at most read_end_.
-  [[nodiscard]] std::uint64_t past_aborted(std::uint64_t offset) const;
+  /// Calls liveness::copy_dead() for `s`, and renews `s.tables`: a span is forgotten once no file
+  /// has its records, so both must be of the same moment. unavailable: the stream is gone.
+  static status learn_dead(const applied_streams& streams, stream_view& s, std::uint64_t from,
+                           std::size_t count_max);
   /// Advances offset `next` over `rows`, and leaves in them the runs to read. False: the page is
   /// full or at its end, or no row has offset `next`.
-  bool take_runs(const read_page& page, std::vector<storage::run>& rows, std::uint64_t& next);
+  bool take_runs(const stream_view& s, const read_page& page, std::vector<storage::run>& rows,
+                 std::uint64_t& next);
   /// How many rows fill the rest of the page, if each has one record, and gaps are between them.
   [[nodiscard]] std::size_t rows_wanted(const read_page& page) const;
   /// find() from offset `next`, for not many more rows than fill the page. True: the table has no
@@ -144,7 +139,6 @@ protected:
   page_rules rules_;
   std::uint64_t record_bytes_max_ = UINT64_MAX;
   std::uint64_t read_end_ = UINT64_MAX;  ///< no page of a stream passes this offset
-  std::vector<offset_span> aborted_;     ///< rising
 
 private:
   /// The tables in which a search may still end. The stream has a run in `high`.

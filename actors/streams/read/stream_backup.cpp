@@ -83,8 +83,9 @@ public:
   /// Returns how many bytes it has.
   std::uint64_t add(const stream_state& state, const run& r, proto::backup_page& page) {
     const bool is_event = r.stream == storage::k_event_stream;
-    const bool is_gap = r.is_gap() || state.transactions().aborted().contains(r.stream, r.offset);
-    const std::uint64_t purged = state.compaction().of(r.stream).purged_offset;
+    const live_range range = liveness(state).without_floor(r);
+    const bool is_gap = range.is_gap;
+    const std::uint64_t purged = range.purged_below;
     const bool lacks_records = is_gap || r.removed_bytes != 0 || r.offset < purged;
     if (lacks_records && marked_.insert(r.stream).second) save_mark(state, r.stream, page);
     page.runs.push_back({is_event ? r.previous : r.stream,

@@ -39,8 +39,8 @@ void add_to_list(const stream_state& state, const stream_state::stream& s, strea
   row.settings = s.settings();
   row.created_ms = s.created_ms;
   save_mark(state, s.id, to.page);
-  const transaction_ranges& aborted = state.transactions().aborted();
-  for (auto range = aborted.next(s.id); range; range = aborted.next(s.id, range->end))
+  const liveness live(state);
+  for (auto range = live.next_dead(s.id); range; range = live.next_dead(s.id, range->end))
     to.page.aborted.push_back({s.id, range->first, range->end});
   const transaction_ranges& open = state.transactions().open_ranges();
   if (is_packed(state, state.transactions().first_open_position(s.id))) {

@@ -137,7 +137,7 @@ public:
     reply_.closed = s.info.durable.closed;
     reply_.stable = s.info.stable_offset;
     reply_.compact_to = record_offset(s.compact_to);
-    rules_ = {s.may_have_gaps, query.needs_record, s.info.purged_offset.value()};
+    rules_ = {s.may_have_gaps, query.needs_record, s.purged_below};
     uncommitted_ = query.uncommitted;
     record_bytes_max_ = query.record_bytes_max;
     if (!opened) return opened;
@@ -156,11 +156,11 @@ public:
     reply_.searched_to = reply_.start;
     read_end_ = readable_end().value();
     if (reply_.start.value() >= read_end_) return {};
-    if (auto known =
-            learn_aborted(source_.streams, s, reply_.start.value(), rows_wanted(query.page));
+    if (auto known = learn_dead(source_.streams, s, reply_.start.value(), rows_wanted(query.page));
         !known)
       return known;
-    reply_.searched_to = record_offset(past_aborted(reply_.start.value()));
+    read_end_ = std::min(read_end_, s.known_to);
+    reply_.searched_to = record_offset(std::min(s.past_dead(reply_.start.value()), read_end_));
     if (reply_.searched_to.value() == read_end_) return {};
     const auto chain = locate(s, {.offset = reply_.searched_to.value()}, &query.page);
     if (!chain) return chain.error();
@@ -254,7 +254,7 @@ private:
         chain = chain.subspan(1);
         rows = 0;
       }
-      goes_on = take_runs(page, runs_, next);
+      goes_on = take_runs(s, page, runs_, next);
       reply_.searched_to = record_offset(next);
       std::vector<shared_bytes> bytes;
       bytes.reserve(runs_.size());
