@@ -2,6 +2,7 @@
 
 #include "actors/state/compaction_table.hpp"
 #include "actors/state/stream_state.hpp"
+#include "actors/state/transaction_ranges.hpp"
 #include "proto/subscriptions.hpp"
 #include "storage/base/checksum.hpp"
 
@@ -56,7 +57,8 @@ range_table::queue& range_table::queue_of(const range& r) {
 void range_table::offer_first(std::uint64_t stream, bool offers) {
   if (!keeps_order_ || is_leased(stream)) return;
   const range* const r = first_of(stream);
-  if (r == nullptr || r->state != v1::PendingRow::READY) return;
+  if (r == nullptr || r->state != v1::PendingRow::READY || held_back_.contains({stream, r->id}))
+    return;
   if (offers) {
     queue_of(*r).emplace(r->rank, r->id);
   } else {
@@ -67,21 +69,26 @@ void range_table::offer_first(std::uint64_t stream, bool offers) {
 void range_table::link(const range& r) {
   CAIRN_CHECK(r.is_valid(), "range {} of stream {} is invalid: offsets {} to {}, state {}", r.id,
               r.stream, r.next, r.end, index(r.state));
+  records_ += r.end - r.next;
+  ++ledger_.count;
+  if (r.state == v1::PendingRow::READY && r.next >= leasable_end(r.stream)) {
+    held_back_.insert({r.stream, r.id});
+    return;
+  }
   if (!keeps_order_ || r.state != v1::PendingRow::READY) queue_of(r).emplace(r.rank, r.id);
   if (keeps_order_ && r.lease != 0) leased_streams_.insert(r.stream);
   if (r.state == v1::PendingRow::LEASED) by_worker_.insert(worker_key_of(r));
-  records_ += r.end - r.next;
   if (r.state == v1::PendingRow::READY && !r.alone) ready_records_ += r.end - r.next;
-  ++ledger_.count;
 }
 
 void range_table::unlink(const range& r) {
+  records_ -= r.end - r.next;
+  --ledger_.count;
+  if (held_back_.erase({r.stream, r.id}) != 0) return;
   if (!keeps_order_ || r.state != v1::PendingRow::READY) queue_of(r).erase({r.rank, r.id});
   if (keeps_order_ && r.lease != 0) leased_streams_.erase(r.stream);
   if (r.state == v1::PendingRow::LEASED) by_worker_.erase(worker_key_of(r));
-  records_ -= r.end - r.next;
   if (r.state == v1::PendingRow::READY && !r.alone) ready_records_ -= r.end - r.next;
-  --ledger_.count;
 }
 
 void range_table::put(range r) {
@@ -171,6 +178,20 @@ std::vector<std::uint64_t> range_table::of_stream(std::uint64_t stream) const {
        it != by_stream_.end() && (*it)[0] == stream; ++it)
     ids.push_back((*it)[2]);
   return ids;
+}
+
+std::vector<std::uint64_t> range_table::held_back(std::uint64_t stream) const {
+  std::vector<std::uint64_t> ids;
+  for (auto it = held_back_.lower_bound({stream, 0}); it != held_back_.end() && (*it)[0] == stream;
+       ++it)
+    ids.push_back((*it)[1]);
+  return ids;
+}
+
+// Not the stable offset, which also moves with the floor, and so without notice.
+std::uint64_t range_table::leasable_end(std::uint64_t stream) const {
+  const auto first = open_.next(stream);
+  return first ? first->first : UINT64_MAX;
 }
 
 std::size_t range_table::room() const {

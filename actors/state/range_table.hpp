@@ -12,6 +12,7 @@
 namespace cairn::actors {
 
 class stream_state;
+class transaction_ranges;
 
 using range_state = v1::PendingRow::State;
 
@@ -68,18 +69,22 @@ struct range_ledger {
 /// Pure. Owner: one thread at a time. A pointer to a range is valid until the range is removed.
 ///
 /// Invariant: a ready range is in in(READY) or in suspects() exactly if it may be leased. With
-/// `keeps_order`, that is only the first range of a stream without a lease.
+/// `keeps_order`, that is only the first range of a stream without a lease. A ready range that
+/// begins at or after leasable_end() is *held back*, and in no queue. That is derived, not stored:
+/// when a transaction ends, the owner must put() the ranges that it no longer holds back.
 class range_table {
 public:
   /// (rank or time, id)
   using queue = std::set<std::pair<std::uint64_t, std::uint64_t>>;
 
-  /// `ledger` outlives it.
-  range_table(range_ledger& ledger, bool keeps_order)
-      : ledger_(ledger), keeps_order_(keeps_order) {}
+  /// `ledger` and the ranges of `open` transactions outlive it.
+  range_table(range_ledger& ledger, const transaction_ranges& open, bool keeps_order)
+      : ledger_(ledger), open_(open), keeps_order_(keeps_order) {}
 
   /// Adds or replaces a range, or removes it if it is empty. Gives it an id if it has none.
   void put(range r);
+  /// The id that put() has given out last.
+  [[nodiscard]] std::uint64_t last_id() const { return ledger_.last_id; }
   void clear();
 
   /// Null: there is none.
@@ -93,6 +98,10 @@ public:
   [[nodiscard]] const range* leased_to(std::string_view worker, std::uint64_t except = 0) const;
   /// The ids of the stream's ranges, by offset.
   [[nodiscard]] std::vector<std::uint64_t> of_stream(std::uint64_t stream) const;
+  /// The ids of those that were held back when they were last put.
+  [[nodiscard]] std::vector<std::uint64_t> held_back(std::uint64_t stream) const;
+  /// The stream's first offset in an open transaction, or else UINT64_MAX.
+  [[nodiscard]] std::uint64_t leasable_end(std::uint64_t stream) const;
   [[nodiscard]] const queue& in(range_state state) const { return by_state_.at(index(state)); }
   [[nodiscard]] const queue& suspects() const { return suspects_; }
   [[nodiscard]] const queue& by_time() const { return by_time_; }
@@ -126,6 +135,7 @@ private:
   void unlink(const range& r);
 
   range_ledger& ledger_;
+  const transaction_ranges& open_;
   const bool keeps_order_;
   // Quick to grow: it has at most k_ranges_max entries, and hashes only their ids.
   boost::unordered_flat_map<std::uint64_t, std::unique_ptr<range>> ranges_;
@@ -135,6 +145,7 @@ private:
   std::set<std::array<std::uint64_t, 4>> by_worker_;         // leased: (its hash, !alone, rank, id)
   boost::unordered_flat_set<std::uint64_t> leased_streams_;  // only with keeps_order_
   std::set<std::array<std::uint64_t, 3>> by_stream_;         // (stream, end, id)
+  std::set<std::array<std::uint64_t, 2>> held_back_;         // (stream, id)
   std::uint64_t records_ = 0;
   std::uint64_t ready_records_ = 0;
   boost::unordered_flat_set<std::uint64_t> changed_;  // only ranges that exist

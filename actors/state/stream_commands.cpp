@@ -217,7 +217,7 @@ void stream_state::remove(stream& s, const context& at) {
   const std::uint64_t id = s.id;
   const bool held_readers = transactions_->first_open_position(id).has_value();
   transactions_->stream_removed(id);
-  if (held_readers) subscriptions_->released(s.name, at.out.changed);
+  if (held_readers) subscriptions_->released(s.name, id, at.position, at.out.changed);
   subscriptions_->removed(s.name, id, s.next_offset, true, at.out.changed);
   for (auto it = cursors_.lower_bound({id, {}}); it != cursors_.end() && it->first.first == id;
        it = cursors_.erase(it)) {

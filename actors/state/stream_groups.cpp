@@ -134,7 +134,7 @@ append_outcome stream_state::apply_transaction(std::string_view body, const cont
     if (!part.has_first_position()) continue;
     if (!c.end().commits()) ++removals_;
     at.out.changed.push_back(std::hash<std::string_view>{}(s->name));
-    subscriptions_->released(s->name, at.out.changed);
+    subscriptions_->released(s->name, s->id, at.position, at.out.changed);
   }
   done.outcome.answer = done.answer.SerializeAsString();
   return std::move(done.outcome);

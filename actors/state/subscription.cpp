@@ -3,6 +3,7 @@
 
 #include "actors/state/selected_streams.hpp"
 #include "actors/state/stream_state.hpp"
+#include "actors/state/transaction_table.hpp"
 #include "storage/base/invalid.hpp"
 #include "storage/base/planted_bug.hpp"
 #include "storage/base/text.hpp"
@@ -46,7 +47,7 @@ subscription::subscription(std::uint64_t number, v1::SubscriptionRow row,
       streams_(streams),
       appends_(appends),
       appends_seen_(appends.records),
-      ranges_(ledger, keeps_order() && !planted(67)) {}
+      ranges_(ledger, streams.transactions().open_ranges(), keeps_order() && !planted(67)) {}
 
 std::int64_t subscription::unscanned() const {
   return static_cast<std::int64_t>(static_cast<std::uint64_t>(row_.unscanned()) + appends_.records -
@@ -248,9 +249,12 @@ void subscription::advance(const v1::Advance& by, const consumer_step& at) {
 const range* subscription::range_before(const v1::Advance::Records& records) const {
   const range* const last = ranges_.last_of(records.stream_id());
   if (last == nullptr || (last->redriven && !planted(87))) return nullptr;
-  const bool joins = keeps_order() ? !planted(67)
-                                   : last->state == v1::PendingRow::READY && !last->alone &&
-                                         last->end == records.offset();
+  // Nothing behind an open record is finished. A range for each gap there could use up the room.
+  const bool follows =
+      last->end == records.offset() || last->end > ranges_.leasable_end(last->stream);
+  const bool joins = keeps_order()
+                         ? !planted(67)
+                         : last->state == v1::PendingRow::READY && !last->alone && follows;
   return joins ? last : nullptr;
 }
 
@@ -310,6 +314,21 @@ void subscription::make_ready(range r) {
   r.due_ms =
       r.alone ? static_cast<std::uint64_t>(streams_.applied().timestamp_ms) + k_suspect_wait_ms : 0;
   ranges_.put(std::move(r));
+}
+
+// A lease would find the aborted records gone too, but until then they would count in the lag.
+void subscription::release(std::uint64_t stream) {
+  constexpr int k_spans_max = 64;  // applying depends on it
+  for (const std::uint64_t number : ranges_.held_back(stream)) {
+    range r = *ranges_.find(number);
+    if (r.next >= ranges_.leasable_end(stream)) continue;
+    for (int i = 0; i < k_spans_max && r.next < r.end; ++i) {
+      const auto span = streams_.transactions().aborted().next(stream, r.next);
+      if (!span || span->first > r.next) break;
+      row_.set_expired(row_.expired() + pass(r, span->end));
+    }
+    make_ready(std::move(r));
+  }
 }
 
 // After a trim, a worker may still finish the records that it holds.

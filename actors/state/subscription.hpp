@@ -4,6 +4,9 @@
 // Invariant: a selected record before position() is finished unless a range holds it, and no record
 // at or after position() has been delivered since the last seek. Records older than from_ms() count
 // as before it. With `order: stream`, all ranges of a stream but the last are redriven.
+//
+// From k_cluster_version_whole_copies, the position of a prefix passes open transactions. Ranges
+// then have open records, but no lease reaches the first of them in its stream.
 #pragma once
 
 #include "actors/state/range_table.hpp"
@@ -90,6 +93,8 @@ public:
   void take_count(const v1::ConsumerCommand::Counted& counted, const consumer_step& at);
   /// The stream's records before `offset` no longer exist. With `deleted`, leases on them end too.
   void forget_records(std::uint64_t stream, std::uint64_t offset, bool deleted);
+  /// A transaction with records in this stream has ended.
+  void release(std::uint64_t stream);
   /// A selected record has died. A last error from before k_cluster_version_settings may quote it.
   void forget_unplaced_error();
 

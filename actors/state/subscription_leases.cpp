@@ -69,7 +69,7 @@ std::uint64_t subscription::split(range& r, std::uint64_t offset) {
   pass(rest, offset);
   r.end = offset;
   make_ready(std::move(rest));
-  return ranges_.in(PendingRow::READY).rbegin()->second;
+  return ranges_.last_id();
 }
 
 std::list<std::uint64_t> subscription::take_named(const v1::ConsumerCommand::Lease& wanted) {
@@ -171,10 +171,11 @@ void subscription::lease(const v1::ConsumerCommand::Lease& wanted, const consume
     // The state knows only the average size. The node that answers gives back what does not fit.
     const std::uint64_t average = std::max<std::uint64_t>(s.total_bytes / s.next_offset, 1);
     const std::uint64_t fitting = (proto::k_pull_bytes_max - record_bytes + average - 1) / average;
+    const std::uint64_t end = std::min(r.end, ranges_.leasable_end(r.stream));
+    CAIRN_CHECK(r.next < end, "range {} is offered behind an open transaction", r.id);
     const std::uint64_t count =
-        r.next < r.careful_end
-            ? 1
-            : std::min({std::uint64_t{wanted.records()}, r.end - r.next, fitting});
+        r.next < r.careful_end ? 1
+                               : std::min({std::uint64_t{wanted.records()}, end - r.next, fitting});
     const std::uint64_t rest = lease_front(std::move(r), count, wanted, at);
     if (chooses) named.push_back(rest);
     answer_bytes += k_grant_bytes + s.name.size();

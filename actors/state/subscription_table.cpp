@@ -274,10 +274,15 @@ void subscription_table::stored(std::string_view stream, std::uint64_t position,
   });
 }
 
-void subscription_table::released(std::string_view stream, changes& changed) {
+void subscription_table::released(std::string_view stream, std::uint64_t stream_id,
+                                  std::uint64_t position, changes& changed) {
   selectors_.for_each(stream, [&](const selector_index::group& group) {
-    for (const std::uint64_t id : group.members)
-      changed.push_back(proto::change_hash_of(by_id_.at(id)->name()));
+    for (const std::uint64_t id : group.members) {
+      subscription& s = *by_id_.at(id);
+      s.release(stream_id);
+      note_touched(id, position);
+      changed.push_back(proto::change_hash_of(s.name()));
+    }
   });
 }
 

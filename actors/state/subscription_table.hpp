@@ -43,8 +43,9 @@ public:
   /// `count` records of the stream are stored from `position` on.
   void stored(std::string_view stream, std::uint64_t position, std::uint64_t count,
               changes& changed);
-  /// A transaction no longer holds back the stream's records.
-  void released(std::string_view stream, changes& changed);
+  /// The command at `position` has closed open ranges of the stream. Every such command calls it.
+  void released(std::string_view stream, std::uint64_t stream_id, std::uint64_t position,
+                changes& changed);
   /// See subscription::forget_records().
   void removed(std::string_view stream, std::uint64_t stream_id, std::uint64_t before_offset,
                bool deleted, changes& changed);

@@ -257,6 +257,10 @@ void delivery_checker::check_rows(account& a) {
   for (const auto& [id, records] : a.open) {
     const model::stream& stream = *model_.find(id);
     unfinished += records.size();
+    for (const std::uint64_t number : s->ranges().held_back(id)) {
+      if (const auto first = s->ranges().find(number)->next; first < stream.fates.first_open())
+        violate(a, id, first, "is held back, although no transaction before it is open");
+    }
     auto next = records.begin();
     for (const std::uint64_t number : s->ranges().of_stream(id)) {
       const actors::range& row = *s->ranges().find(number);

@@ -49,6 +49,8 @@ void delivery_checker::grant(account& a, const v1::Grant& given, bool dying) {
   const model::stream* const stream = model_.find(id);
   if (stream == nullptr || end > stream->records.size() || first == end || !a.open.contains(id))
     return violate(a, id, first, "is leased, but the subscription has no such record");
+  if (end > stream->fates.first_open())
+    violate(a, id, end - 1, "is leased behind an open transaction");
   const bool keeps_order = a.settings.order() == v1::SubscriptionSettings::STREAM;
   for (const auto& [number, other] : a.leases) {
     if (other.stream == id && (keeps_order || (other.next < end && first < other.end)))

@@ -43,11 +43,12 @@ void draw_start(auto& to, std::uint64_t end, unix_ms now_ms, testing::sim_random
   }
 }
 
-/// It waits at the first open record that it selects.
+/// Only a prefix passes open records, and only from k_cluster_version_whole_copies.
 bool can_advance(const actors::subscription& s, const actors::stream_state& state) {
   if (!s.is_behind()) return false;
   std::optional<std::uint64_t> open;
   if (!s.settings().has_stream()) {
+    if (state.rules() >= proto::k_cluster_version_whole_copies) return true;
     open = state.transactions().first_open_under(s.settings().prefix());
   } else if (const auto* const only = state.find(s.settings().stream())) {
     open = state.transactions().first_open_position(only->id);

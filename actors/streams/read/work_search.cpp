@@ -1,4 +1,5 @@
 // Finds the work that a subscription has for a lease, and counts its backlog.
+#include "actors/state/transaction_table.hpp"
 #include "actors/streams/read/consumer_search.hpp"
 #include "proto/cluster_version.hpp"
 
@@ -59,8 +60,10 @@ status find_advance(consumer_search& search, const subscription_key& key,
   v1::Advance advance;
   boost::unordered_flat_map<std::uint64_t, v1::Advance::Records*> by_stream;
   std::size_t new_ranges = 0;
-  std::uint64_t records = 0;
+  std::uint64_t ready = 0;  // records or new ranges that can be leased at once
   const auto take = [&](const stream_state& state, const storage::run& r, live_range live) {
+    const auto open = state.transactions().open_ranges().next(r.stream);
+    const bool is_ready = !open || live.first < open->first;
     v1::Advance::Records*& known = by_stream[r.stream];
     if (known == nullptr) {
       const subscription* const s = state.subscriptions().find(key);
@@ -69,6 +72,7 @@ status find_advance(consumer_search& search, const subscription_key& key,
       if (!s->keeps_order() || last == nullptr || last->redriven) {
         if (new_ranges >= s->ranges().room()) return false;
         ++new_ranges;
+        if (is_ready && !work.counts_records()) ++ready;
       }
       known = advance.add_records();
       known->set_stream_id(r.stream);
@@ -78,7 +82,7 @@ status find_advance(consumer_search& search, const subscription_key& key,
       known->set_last_byte(r.append_end_bytes() - 1);
     }
     known->set_count(live.end - known->offset());
-    records += live.end - live.first;
+    if (is_ready && work.counts_records()) ready += live.end - live.first;
     return true;
   };
   const auto next = search.scan(
@@ -92,7 +96,7 @@ status find_advance(consumer_search& search, const subscription_key& key,
   advance.set_from(where.from);
   advance.set_to(*next);
   advance.set_seeks(where.seeks);
-  work.set_ready(work.ready() + (work.counts_records() ? records : new_ranges));
+  work.set_ready(work.ready() + ready);
   *work.mutable_advance() = std::move(advance);
   return {};
 }
@@ -104,7 +108,8 @@ status answer_query(consumer_search& search, const work_query& query) {
   subscription_key key = query.of;
   v1::SubscriptionSettings settings;
   log_stretch where;
-  status found = search.with_subscription(key, [&](const stream_state&, const subscription& s) {
+  status found = search.with_subscription(key, [&](const stream_state& state,
+                                                   const subscription& s) {
     if (auto good = check_puller(s, query.pushes); !good || s.settings().paused()) return good;
     if (query.worker && !query.on_disk) {
       const subscription::offer offered = s.offer_for(*query.worker);
@@ -121,7 +126,9 @@ status answer_query(consumer_search& search, const work_query& query) {
       key.id = s.id;
       settings = s.settings();
       where = unscanned_of(s);
-      where.committed = true;
+      // Earlier versions would lease the open records in a range. A single stream gains nothing.
+      where.committed =
+          state.rules() < proto::k_cluster_version_whole_copies || !settings.has_prefix();
     }
     return status();
   });

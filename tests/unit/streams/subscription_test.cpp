@@ -1,5 +1,6 @@
 // The position of a subscription, the limits of all of them, and cursors on the log.
 #include "actors/state/log_cursor_table.hpp"
+#include "actors/state/transaction_ranges.hpp"
 #include "storage/sim/sim_random.hpp"
 #include "tests/unit/streams/subscribed_state.hpp"
 
@@ -94,7 +95,8 @@ TEST_CASE("subscription: at the limit of rows it splits none, and refuses a stal
 
 TEST_CASE("subscription: the rows of the cluster are limited, but each keeps a few") {
   actors::range_ledger ledger;
-  actors::range_table table(ledger, false);
+  const actors::transaction_ranges open(actors::row_subkind::open_range);
+  actors::range_table table(ledger, open, false);
   CHECK(table.room() == proto::k_ranges_max);
   ledger.count = proto::k_cluster_ranges_max - 5000;  // those of others
   CHECK(table.room() == 5000);
