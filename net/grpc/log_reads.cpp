@@ -58,7 +58,7 @@ struct log_page_reader {
     if (!c.check(put_records(out, reply, std::min(wanted.max_bytes, c.room_bytes())))) return;
     if (!std::exchange(first_page, false) && out.empty()) return;
     put_number(out, v1::ReadLogResponse::kNextPositionFieldNumber, pages.next().value());
-    put_number(out, v1::ReadLogResponse::kEndPositionFieldNumber, pages.end().value());
+    put_number(out, v1::ReadLogResponse::kEndPositionFieldNumber, pages.end_position().value());
     c.send_encoded(std::move(out));
     if (!follows) c.finish();
   }

@@ -43,6 +43,10 @@ public:
   [[nodiscard]] const read_start& start() { return question_.page()->start; }
   /// The end of the committed records, as of the latest page. Never below next().
   [[nodiscard]] record_offset end() const { return std::max(end_, next_); }
+  /// The `end_position` of a page of the log. Readers page until they reach it, so it is end().
+  /// But an empty page from `latest` is how clients learn the end of the log, for example to prove
+  /// an erasure. That one does not stop at an open transaction.
+  [[nodiscard]] record_offset end_position() const { return std::max(end(), log_end_); }
   /// 0: no page has come yet, the stream does not exist, or this is the whole log.
   [[nodiscard]] std::uint64_t stream_id() const { return stream_id_; }
   /// Compaction may have removed the record at next(), so another reader's copy will not do.
@@ -64,6 +68,8 @@ private:
       query->needs_record = query->waits_for_stream = false;
       next_ = reply.first_offset();
     } else {
+      const bool asks_end = reply.frames.empty() && start() == read_start(start_before_end{});
+      log_end_ = asks_end ? reply.bounds.next : record_offset{};
       next_ = reply.frames.empty() ? reply.searched_to : reply.frames[0].position;
     }
     // Keep a start time in the future until a record reaches it. A search of the log that ends
@@ -76,6 +82,7 @@ private:
   read_request question_;
   record_offset next_;
   record_offset end_;
+  record_offset log_end_;                 // 0 unless the latest page has asked for it
   record_offset compact_to_{UINT64_MAX};  // unknown before the first page
   std::uint64_t stream_id_ = 0;
 };
