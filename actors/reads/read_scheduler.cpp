@@ -23,6 +23,8 @@ void read_scheduler::start(request_id id, read_request request, std::uint64_t no
   const auto [entry, is_new] = reads_.emplace(id, open_read{std::move(request)});
   CAIRN_CHECK(is_new, "read {} is already open", id);
   open_read& read = entry->second;
+  if (auto* const last = std::get_if<last_query>(&read.request.what))
+    last->must_be_current = read.request.linearizable && !last->position;
   if (const auto wait_ns = std::chrono::nanoseconds(wait_of(read.request)).count(); wait_ns > 0)
     read.wait_until_ns = now_ns + static_cast<std::uint64_t>(wait_ns);
   if (const auto* const pause = read.request.as<pause_query>()) {
@@ -112,6 +114,11 @@ void read_scheduler::take(request_id id, read_outcome outcome) {
     pass_gap(id, outcome.as<records_reply>());
   } else if (code == errc::none && read.wait_until_ns != 0 &&
              is_at_end(read.request, outcome.reply)) {
+    wait(id, outcome);
+  } else if (outcome.held_back && read.wait_until_ns != 0) {
+    // Only for what is open now: transactions may overlap for ever.
+    auto& last = std::get<last_query>(read.request.what);
+    if (std::exchange(last.must_be_current, false)) last.must_reach = outcome.applied_to;
     wait(id, outcome);
   } else {
     finish(id, std::move(outcome));

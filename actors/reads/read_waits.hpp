@@ -9,11 +9,18 @@ namespace cairn::actors {
 /// Used instead of a stream's hash: any change wakes the read.
 inline constexpr std::size_t k_any_stream = 0;
 
+/// A linearizable list of last records waits this long for open transactions. It is well below the
+/// timeouts of clients, so that they get the reason.
+inline constexpr std::chrono::milliseconds k_held_back_wait{3000};
+
 /// How long the read may wait.
 inline std::chrono::milliseconds wait_of(const read_request& request) {
   if (const auto* const query = request.as<records_query>()) return query->page.wait;
   if (const auto* const query = request.as<log_query>()) return query->page.wait;
   if (const auto* const query = request.as<work_query>()) return query->wait;
+  if (const auto* const query = request.as<last_query>();
+      query != nullptr && query->must_be_current)
+    return k_held_back_wait;
   const auto* const set = request.as<set_query>();
   return set == nullptr ? std::chrono::milliseconds(0) : set->wait;
 }
@@ -42,6 +49,7 @@ inline bool ends_early(const read_request& request, const records_reply& page) {
 
 /// The reply has nothing that ends a wait. @pre the read has succeeded, and may wait.
 inline bool is_at_end(const read_request& request, const read_reply& reply) {
+  if (std::holds_alternative<last_reply>(reply)) return false;
   if (const auto* const set = std::get_if<set_reply>(&reply)) return set->ready.empty();
   if (const auto* const found = std::get_if<consumers_reply>(&reply))
     return found->consumers->work().ready() == 0 && !found->consumers->work().has_advance();

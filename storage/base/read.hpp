@@ -125,6 +125,10 @@ struct last_query {
   std::optional<record_offset> position{};  ///< nothing: where a log_query would end
   std::uint32_t max_records = 100;          ///< at least 1
   std::uint64_t max_bytes = 1024 * 1024;    ///< a hint, as in read_page
+  // The node sets these two for the first step of a linearizable list. They fail it with
+  // unavailable while an open transaction keeps its position too low.
+  bool must_be_current = false;  ///< no committed record with the prefix may follow the position
+  record_offset must_reach{};    ///< the lowest position that will do
   bool operator==(const last_query&) const = default;
 };
 

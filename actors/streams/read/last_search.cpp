@@ -1,8 +1,10 @@
 // Finds the last record of many streams. A stream knows the position of its last run, so the work
 // for it depends neither on its length nor on the number of streams. Runs are looked up and read in
 // the order of the log, so that neighbours share a block.
+#include "actors/state/compaction_table.hpp"
 #include "actors/state/selected_streams.hpp"
-#include "actors/streams/read/run_search.hpp"
+#include "actors/state/transaction_table.hpp"
+#include "actors/streams/read/consumer_search.hpp"
 #include "proto/lost_records.hpp"
 #include "proto/record_walk.hpp"
 
@@ -19,6 +21,7 @@ public:
       : run_search(source.disk, out), streams_(source.streams), log_(source.log), query_(query) {}
 
   status answer() {
+    if (auto set = set_position(); !set) return set;
     wanted_.reserve(std::min<std::size_t>(query_.max_records, k_look_rows));
     const bool is_stale =
         streams_.with_state([this](const stream_state& state, const auto& tables) {
@@ -28,8 +31,6 @@ public:
         });
     const auto has_gaps = [](const wanted_record& one) { return one.stream.may_have_gaps; };
     if (is_stale && std::ranges::any_of(wanted_, has_gaps)) return stale_files();
-    if (reply_.position > out_.applied_to)
-      return error{errc::offset_not_written, "its position is beyond the end of the log"};
     if (auto found = by_table(&last_search::scan_runs); !found) return found;
     if (auto found = choose_runs(); !found) return found;
     if (auto read = by_table(&last_search::read_runs); !read) return read;
@@ -41,6 +42,8 @@ private:
   static constexpr std::size_t k_remote_streams_max = 128;
   /// Runs whose positions are this close are found with one scan.
   static constexpr std::uint64_t k_near_positions = 16;
+  /// A list does not count as current if more runs would have to be searched to show that.
+  static constexpr std::size_t k_later_runs_max = 256 * k_look_rows;
 
   struct wanted_record {
     stream_view stream;
@@ -48,6 +51,7 @@ private:
     std::uint64_t offset = 0;
     shared_bytes bytes{};  ///< of the run
     bool is_read = false;
+    bool is_compacted = false;  ///< a round may have removed records of the stream
   };
   /// The records that one table has, by position.
   struct table_part {
@@ -57,9 +61,47 @@ private:
     std::uint64_t reached = 0;  ///< a position near the cause of a failure
   };
 
+  /// A list that waits comes here after every commit, so the first part needs no other thread.
+  status set_position() {
+    const record_offset stable =
+        streams_.with_state([this](const stream_state& state, const auto&) {
+          out_.applied_to = state.applied().next_position;
+          return stable_position(state, query_.prefix);
+        });
+    reply_.position = query_.position.value_or(stable);
+    // The node of the first page may also have seen the end of a transaction that is open here.
+    if (reply_.position > stable)
+      return error{errc::offset_not_written, "its position is beyond the end of the log"};
+    if (stable < query_.must_reach) return hold_back();
+    if (cached_only_) return error{errc::would_block, "the read may be slow"};
+    return query_.must_be_current ? check_current() : status();
+  }
+
+  /// Fails unless all live records with the prefix from the position on are open.
+  status check_current() {
+    v1::SubscriptionSettings selection;
+    selection.set_prefix(query_.prefix);
+    log_stretch rest{reply_.position.value(), out_.applied_to.value()};
+    const auto is_open = [](const stream_state& state, const storage::run& r, live_range live) {
+      return state.transactions().open_ranges().contains(r.stream, live.first);
+    };
+    consumer_search later(streams_, disk_, out_, 0);
+    const auto reached = later.scan(selection, rest, k_later_runs_max, is_open);
+    if (!reached) return reached.error();
+    return *reached < rest.end ? hold_back() : status();
+  }
+
+  status hold_back() {
+    out_.held_back = true;
+    return error{
+        errc::unavailable,
+        fmt::format("an open transaction holds this list at position {}, before newer records; "
+                    "try again, choose a prefix without its streams, or read without "
+                    "consistency=linearizable. `cairn transactions` lists the open ones",
+                    reply_.position.value())};
+  }
+
   void choose_streams(const stream_state& state) {
-    out_.applied_to = state.applied().next_position;
-    reply_.position = query_.position.value_or(stable_position(state, query_.prefix));
     const table_view tables(*tables_);
     const std::uint64_t packs_end = tables.begin_of(tables.pack_count());
     std::size_t seen = 0;
@@ -78,6 +120,7 @@ private:
             remote == k_remote_streams_max)
           return false;
         wanted_.push_back({view_of(state, s, tables_), {.position = s.last_position}});
+        wanted_.back().is_compacted = state.compaction().of(s.id).compact_to != 0;
         bytes += s.total_bytes / s.next_offset + s.name.size();
         if (s.last_position < packs_end) ++remote;
       }
@@ -144,16 +187,21 @@ private:
   result<bool> find_record(wanted_record& one) {
     const stream_view& s = one.stream;
     std::uint64_t end = s.info.stable_offset.value();
+    bool is_in_gap = false;  // a gap row has runs from both sides of the position
     if (const std::uint64_t position = reply_.position.value(); s.last_position >= position) {
       const auto first_later = find_first(s, {.position = position});
       if (!first_later) return first_later.error();
       end = std::min(end, first_later->value());
+      is_in_gap = !runs_.empty() && runs_[0].is_gap() && runs_[0].first_position() < position;
     } else if (one.run.stream == s.id && one.run.end_offset() == end && !s.has_dead) {
       one.offset = end - 1;  // compaction keeps a stream's last record
       return static_cast<bool>(liveness::of(one.run, s.floor));
     }
-    if (end == 0) return false;
-    if (s.may_have_gaps) return find_near_gaps(one, end);
+    if (end == 0 && !is_in_gap) return false;
+    if (s.may_have_gaps || is_in_gap) {
+      if (auto found = find_before(one, end); !found || *found) return found;
+      return find_stand_in(one, end);
+    }
     storage::run_floor from = s.floor;
     from.offset = std::max(from.offset, end - 1);
     if (const auto live = find_first(s, from); !live) return live.error();
@@ -163,17 +211,16 @@ private:
     return one.offset < s.info.stable_offset.value();
   }
 
-  /// Goes back from offset `end`, over aborted ranges, gap rows and runs with nothing to show. It
-  /// needs no stand-in for a record that compaction has removed: the log has the later one.
-  result<bool> find_near_gaps(wanted_record& one, std::uint64_t end) {
+  /// Goes back from offset `end`, over aborted ranges, gap rows and runs with nothing to show.
+  result<bool> find_before(wanted_record& one, std::uint64_t end) {
     stream_view& s = one.stream;
-    for (bool is_first = true; end > 0; is_first = false) {
+    while (end > 0) {
       storage::run_floor from = s.floor;
       from.offset = std::max(from.offset, end - 1);
       const auto live = find_first(s, from);
       if (!live) return live.error();
       const std::uint64_t last = live->value();
-      if (*live >= s.info.stable_offset || (last >= end && !is_first)) return false;
+      if (last >= end) return false;
       if (auto known = learn_dead(streams_, s, last, 1); !known) return known.error();
       if (s.past_dead(last) != last) {
         end = std::min(end, s.dead[0].first);
@@ -184,15 +231,38 @@ private:
       }
       if (runs_.empty()) return false;
       one.run = runs_[0];
-      if (auto read = read_last_record(one, last); !read) return read.error();
+      if (auto read = read_record(one, last); !read) return read.error();
       if (one.is_read) return true;
       end = std::min(end - 1, runs_[0].offset);
     }
     return false;
   }
 
-  /// Sets `is_read` if the run has a live record at or below offset `last`, or is malformed.
-  status read_last_record(wanted_record& one, std::uint64_t last) {
+  /// Finds the oldest live record. @pre there is none below offset `next`.
+  result<bool> find_stand_in(wanted_record& one, std::uint64_t next) {
+    stream_view& s = one.stream;
+    if (!one.is_compacted) {  // aborted records were never the last one
+      if (auto found = find_lowest(s); !found) return found.error();
+      if (s.info.bounds.lowest == record_offset{}) return false;
+    }
+    while (!one.is_read && next < s.info.stable_offset.value()) {
+      if (auto known = learn_dead(streams_, s, next, 1); !known) return known.error();
+      storage::run_floor from = s.floor;
+      from.offset = std::max(from.offset, s.past_dead(next));
+      const auto first = find_first(s, from);
+      if (!first) return first.error();
+      if (runs_.empty()) break;
+      if (std::exchange(next, first->value()) != first->value()) continue;  // it may be dead
+      one.run = runs_[0];
+      next = one.run.end_offset();
+      if (auto read = read_record(one, std::nullopt); !read) return read.error();
+    }
+    return one.is_read;
+  }
+
+  /// Chooses the run's last live record up to offset `last`, or without that its first. Sets
+  /// `is_read` if there is one, or the run is malformed.
+  status read_record(wanted_record& one, std::optional<std::uint64_t> last) {
     const live_range range = one.stream.live_part(one.run);
     if (!range) return {};
     const table_view tables(*one.stream.tables);
@@ -207,10 +277,12 @@ private:
     record_frame whole = frame_of(one.run);
     whole.payload = one.bytes = std::move(bytes[0]);
     proto::record_walk walk(whole, whole.base_offset);
-    for (byte_span record; walk.next(record) && walk.offset().value() <= last; one.is_read = true)
+    for (byte_span record; walk.next(record); one.is_read = true) {
+      if (last ? walk.offset().value() > *last : one.is_read) return {};
       one.offset = walk.offset().value();
+    }
     if (walk.ok()) return {};
-    one.offset = last;  // cut_records() reports it
+    one.offset = last.value_or(range.end - 1);  // cut_records() reports it
     one.is_read = true;
     return {};
   }

@@ -346,8 +346,8 @@ constexpr bool k_is_query_of = (std::is_same_v<Query, Kinds> || ...);
 template <class Query>
 status route_query(const read_source& source, [[maybe_unused]] const Query& query,
                    [[maybe_unused]] unix_ms now_ms, read_outcome& out) {
-  constexpr bool is_slow = k_is_query_of<Query, list_query, last_query, redrive_query,
-                                         saved_streams_query, saved_runs_query>;
+  constexpr bool is_slow =
+      k_is_query_of<Query, list_query, redrive_query, saved_streams_query, saved_runs_query>;
   if (is_slow && source.disk == disk_use::nothing)
     return error{errc::would_block, "the read may be slow"};
   status done;
@@ -384,7 +384,7 @@ read_outcome read_source::read(const read_request& request) const {
     if (done) return out;
     CAIRN_CHECK(!out.unread || done.code() == errc::would_block, "a failed read has left runs");
     // The cleaner has just moved them, or the bucket has sent wrong bytes.
-    if (done.code() == errc::unavailable && !again) continue;
+    if (done.code() == errc::unavailable && !again && !out.held_back) continue;
     out.code = done.code();
     out.detail = done.error().detail;
     return out;

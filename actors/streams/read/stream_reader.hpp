@@ -64,7 +64,8 @@ struct read_outcome {
   std::shared_ptr<const storage::run_file> pack{};  ///< with would_block, if it needs the bucket
   /// With stream_deleted: this node has not given out the id yet, so it may only be behind.
   bool id_unknown = false;
-  bool lost = false;  ///< with corruption: the loss was accepted, so no repair can help
+  bool lost = false;       ///< with corruption: the loss was accepted, so no repair can help
+  bool held_back = false;  ///< with unavailable: the end of a transaction will help
 
   /// @pre Its query names `Reply`. It has succeeded, or is a stream_reader's read of records.
   template <class Reply>

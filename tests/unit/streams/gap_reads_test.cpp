@@ -63,21 +63,24 @@ TEST_CASE("gap reads: an open transaction stops only the readers that select it"
 
 struct scheduled_stream : modelled_stream {
   /// The pages that are answered now.
-  std::vector<records_reply> answers() {
-    std::vector<records_reply> all;
+  template <class Reply = records_reply>
+  std::vector<Reply> answers() {
+    std::vector<Reply> all;
     for (reads.log_grew(); reads.has_work();) {
       const actors::read_effects out = reads.work();
       const actors::stream_reader reader(log->streams(), log->reader());
       for (const auto& [id, question] : out.questions) {
         if (const auto* const wanted = std::get_if<actors::search>(&question)) {
           reads.found(id, reader.find(wanted->request));
+        } else if (std::holds_alternative<actors::ask_leader>(question)) {
+          reads.confirmed(id, {});
         } else {
           reads.fetched(id, reader.fetch(std::get<actors::segment_read>(question)));
         }
       }
       for (const auto& answer : out.answers) {
         REQUIRE(answer.second.code == errc::none);
-        all.push_back(answer.second.as<records_reply>());
+        all.push_back(reply_as<Reply>(answer.second.reply));
       }
     }
     return all;
@@ -105,6 +108,53 @@ TEST_CASE("gap reads: a tail waits through an abort, and misses nothing that com
   CHECK(pages[0].start.value() == 0);
   for (const records_reply& page : pages)
     CHECK(offsets_of(proto::record_walk(page.frames)) == offsets{2, 3});
+}
+
+TEST_CASE("gap reads: a linearizable list waits for what is open, but not for later transactions") {
+  scheduled_stream s;
+  s.append("a", true);
+  s.append("b");
+  s.reads.start(1, {last_query{"s"}, true}, 1);
+  CHECK(s.answers<last_reply>().empty());
+  s.append("c");
+  CHECK(s.answers<last_reply>().empty());
+  s.end(true);
+  s.append("d", true);
+  s.append("e");
+  const auto lists = s.answers<last_reply>();
+  REQUIRE(lists.size() == 1);
+  CHECK(offsets_of(proto::record_walk(lists[0].frames)) == offsets{2});
+}
+
+TEST_CASE("gap reads: a list does not go on where a transaction before it is still open") {
+  modelled_stream s;
+  s.append("a", true);
+  const last_query rest{.prefix = "s", .position = s.log->log().next_offset()};
+  CHECK(s.ask({rest}).code == errc::offset_not_written);
+  s.end(true);
+  CHECK(s.ask({rest}).as<last_reply>().frames.size() == 1);
+}
+
+TEST_CASE("gap reads: the oldest committed record stands in for a last one that is gone") {
+  modelled_stream s;
+  s.append("a");
+  const last_query then{.prefix = "s", .position = s.log->log().next_offset()};
+  s.append("x", true);
+  s.end(false);
+  s.append("bab");
+  const auto shown = [&] {
+    return offsets_of(proto::record_walk(s.ask({then}).as<last_reply>().frames));
+  };
+  CHECK(shown() == offsets{0});
+  SUBCASE("trimmed") {
+    s.write({.stream = "s", .what = proto::op::trim{1}});
+    CHECK(shown() == offsets{2});
+  }
+  SUBCASE("compacted") {
+    s.begin_round();
+    s.finish_round();
+    CHECK(shown() == offsets{3});
+  }
 }
 
 TEST_CASE("gap reads: one attempt stops in a long gap, and the scheduler goes on to the record") {
