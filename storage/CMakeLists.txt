@@ -35,6 +35,7 @@ cairn_library(storage
     log/verify.cpp
     runs/compressed_records.cpp
     runs/memory_run_table.cpp
+    runs/packed_runs.cpp
     runs/run.cpp
     runs/run_file.cpp
     runs/table_mending.cpp

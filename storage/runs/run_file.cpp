@@ -4,7 +4,6 @@
 #include "storage/runs/compressed_records.hpp"
 #include "storage/runs/run_table.hpp"
 
-#include <numeric>
 #include <optional>
 
 namespace cairn::storage {
@@ -20,69 +19,9 @@ constexpr std::uint64_t k_quick_blocks_max = 10;
 constexpr std::size_t k_cached_blocks_max = 3;
 /// With the cache's own entry.
 constexpr std::uint64_t k_cached_block_bytes = k_block_runs * sizeof(run) + 256;
-
-using run_order = std::vector<std::pair<std::uint64_t, const run*>>;  // with their stream
-
-/// A stable radix sort, which is several times faster than comparing.
-void sort_by_stream(run_order& order) {
-  std::uint64_t differing = 0;
-  for (const auto& row : order)
-    differing |= row.first ^ order.front().first;
-  run_order sorted(order.size());
-  for (unsigned shift = 0; shift < 64; shift += 8) {
-    const auto digit_of = [shift](std::uint64_t stream) { return stream >> shift & 0xffU; };
-    if (digit_of(differing) == 0) continue;
-    std::array<std::size_t, 256> places{};
-    for (const auto& row : order)
-      ++places[digit_of(row.first)];
-    std::exclusive_scan(places.begin(), places.end(), places.begin(), std::size_t{0});
-    for (const auto& row : order)
-      sorted[places[digit_of(row.first)]++] = row;
-    order.swap(sorted);
-  }
-}
-
-template <class Runs>
-std::string encode_any_table(const Runs& runs, std::uint64_t at, run_file_info& info) {
-  if (runs.size() == 0) return {};
-  run_order order;
-  order.reserve(runs.size());
-  info.first_ms = info.last_ms = runs[0].time_ms;
-  info.run_count = runs.size();
-  for (std::size_t i = 0; i < runs.size(); ++i) {
-    const run& r = runs[i];
-    order.emplace_back(r.stream, &r);
-    info.run_bytes += r.stored_bytes();
-    info.gap_span = std::max(info.gap_span, r.gap_span);
-    if (r.time_ms < info.last_ms) info.first_ms = 0;
-    info.last_ms = std::max(info.last_ms, r.time_ms);
-  }
-  std::vector<run> firsts;
-  std::vector<run> block;
-  std::string starts;
-  std::string bytes;
-  std::string table;
-  for (const bool by_stream : {false, true}) {
-    if (by_stream) sort_by_stream(order);
-    for (const auto& row : order) {
-      block.push_back(*row.second);
-      if (block.size() < k_block_runs && &row != &order.back()) continue;
-      firsts.push_back(block.front());
-      put_numbers(starts, at + table.size());
-      encode_runs(bytes, block, info.coding());
-      put_block(table, bytes);
-      bytes.clear();
-      block.clear();
-    }
-  }
-  info.directory_at = at + table.size();
-  put_numbers(bytes, info.number);
-  put_text(bytes, starts);
-  encode_runs(bytes, firsts, info.coding());
-  put_block(table, bytes);
-  info.file_bytes = at + table.size();
-  return table;
-}
+/// Work on a whole table unpacks about this many rows at a time.
+constexpr std::size_t k_step_runs = 64 * k_block_runs;
+constexpr std::size_t k_table_piece_bytes = 512 * k_kib_bytes;
 
 }  // namespace
 
@@ -95,19 +34,54 @@ std::uint64_t run_file_info::plain_bytes() const {
                       : disk_bytes();
 }
 
-std::string encode_table(std::span<const run> runs, std::uint64_t at, run_file_info& info) {
-  return encode_any_table(runs, at, info);
+void encode_table(const packed_runs& runs, std::uint64_t at, run_file_info& info,
+                  const std::function<void(std::string_view)>& take) {
+  if (runs.empty()) return;
+  const std::vector<std::uint32_t> by_stream = runs.order_by(packed_runs::key::stream);
+  std::vector<run> firsts;
+  firsts.reserve(2 * (runs.size() / k_block_runs + 1));
+  std::vector<run> block;
+  std::string starts;
+  std::string bytes;
+  std::string piece;  // starts at `at`
+  const auto add = [&](const run& r, bool ends_list) {
+    block.push_back(r);
+    if (block.size() < k_block_runs && !ends_list) return;
+    firsts.push_back(block.front());
+    put_numbers(starts, at + piece.size());
+    encode_runs(bytes, block, info.coding());
+    put_block(piece, bytes);
+    bytes.clear();
+    block.clear();
+    if (piece.size() < k_table_piece_bytes) return;
+    take(piece);
+    at += piece.size();
+    piece.clear();
+  };
+  info.first_ms = info.last_ms = runs[0].time_ms;
+  info.run_count = runs.size();
+  for (std::size_t i = 0; i < info.run_count; ++i) {
+    const run r = runs[i];
+    info.run_bytes += r.stored_bytes();
+    info.gap_span = std::max(info.gap_span, r.gap_span);
+    if (r.time_ms < info.last_ms) info.first_ms = 0;
+    info.last_ms = std::max(info.last_ms, r.time_ms);
+    add(r, i + 1 == info.run_count);
+  }
+  for (const std::uint32_t i : by_stream)
+    add(runs[i], i == by_stream.back());
+  info.directory_at = at + piece.size();
+  put_numbers(bytes, info.number);
+  put_text(bytes, starts);
+  encode_runs(bytes, firsts, info.coding());
+  put_block(piece, bytes);
+  info.file_bytes = at + piece.size();
+  take(piece);
 }
 
-status write_run_file(block_writer& to, const memory_run_table& runs, run_file_info& info) {
-  if (runs.size() == 0) return {};
-  to.add_bytes(encode_any_table(runs, to.size_bytes(), info));
-  return to.finish();
-}
-
-status write_run_file(block_writer& to, std::span<const run> runs, run_file_info& info) {
+status write_run_file(block_writer& to, const packed_runs& runs, run_file_info& info) {
   if (runs.empty()) return {};
-  to.add_bytes(encode_table(runs, to.size_bytes(), info));
+  encode_table(runs, to.size_bytes(), info, [&to](std::string_view piece) { to.add_bytes(piece); });
   return to.finish();
 }
 
@@ -157,6 +131,7 @@ result<std::shared_ptr<const run_file::block_list>> run_file::blocks(bool cached
   auto list = std::make_shared<block_list>();
   for (varint_reader starts(from.text()); !starts.empty();)
     list->starts.push_back(starts.number());
+  list->firsts.reserve(list->starts.size());
   if (number != info.number || !decode(from.rest(), list->firsts) ||
       list->firsts.size() != list->starts.size())
     return file.damage(info.directory_at);
@@ -164,6 +139,17 @@ result<std::shared_ptr<const run_file::block_list>> run_file::blocks(bool cached
   if (!std::ranges::is_sorted(list->starts)) return file.damage(info.directory_at);
   directory_.set(*list);
   return {std::move(list)};
+}
+
+result<table_cache::block> run_file::read_block(block_reader& file, const block_list& list,
+                                                std::size_t i) const {
+  const auto bytes = file.block(list.starts[i], list.starts[i + 1]);
+  if (!bytes) return bytes.error();
+  auto rows = std::make_shared<std::vector<run>>();
+  rows->reserve(k_block_runs);
+  if (!decode(bytes->text(), *rows) || rows->empty() || rows->front() != list.firsts[i])
+    return file.damage(list.starts[i]);
+  return {std::move(rows)};
 }
 
 // The wanted runs are consecutive: those for which neither `before` nor `after` is true.
@@ -191,13 +177,9 @@ status run_file::search(table_cache* cache, bool by_stream, Before before, After
       if (!file)
         file.emplace(env_, path, cached_only, source.get(),
                      cache != nullptr ? &cache->files : nullptr);
-      const auto bytes = file->block(starts[i], starts[i + 1]);
-      if (!bytes) return bytes.error();
-      auto rows = std::make_shared<std::vector<run>>();
-      rows->reserve(k_block_runs);
-      if (!decode(bytes->text(), *rows) || rows->empty() || rows->front() != firsts[i])
-        return file->damage(starts[i]);
-      block = std::move(rows);
+      auto rows = read_block(*file, **list, by_stream ? half + i : i);
+      if (!rows) return rows.error();
+      block = std::move(*rows);
       if (cache != nullptr && i < cached_end) cache->blocks.put(key, block, k_cached_block_bytes);
     }
     for (auto r = std::ranges::partition_point(*block, before); r != block->end() && !after(*r);
@@ -249,6 +231,17 @@ status run_file::scan_rows(std::uint64_t position, std::size_t count_max,
   return search(nullptr, false, before, never, count_max, false, to);
 }
 
+result<packed_runs> run_file::rows_from(std::uint64_t position) const {
+  packed_runs all;
+  for (std::vector<run> some;; some.clear()) {
+    if (auto found = scan_rows(position, k_step_runs, some); !found) return found.error();
+    for (const run& r : some)
+      all.push_back(r);
+    if (some.size() < k_step_runs) return all;
+    position = some.back().end_position();
+  }
+}
+
 status run_file::read(std::span<const run> runs, bool cached_only,
                       std::vector<shared_bytes>& to) const {
   block_reader file(env_, path, cached_only, source.get(), cache_ ? &cache_->files : nullptr);
@@ -287,21 +280,29 @@ status run_file::verify() const {
     if (auto opened = env_.open(path, open_mode::read)) (*opened)->drop_cache();
   }
   unload();
-  const auto never = [](const run&) { return false; };
-  std::vector<run> runs;
-  for (const bool by_stream : {true, false}) {
-    runs.clear();
-    if (auto s = search(nullptr, by_stream, never, never, SIZE_MAX, false, runs); !s) return s;
-  }
-  for (std::span<const run> rest = runs; info.cleaned && !rest.empty();) {
-    std::size_t count = 0;
-    for (std::uint64_t size = 0; count < rest.size() && size < k_mib_bytes; ++count)
-      size += rest[count].size;
+  const auto list = blocks(false);
+  if (!list) return list.error();
+  block_reader file(env_, path, false, source.get());
+  std::vector<run> unread;
+  std::uint64_t unread_bytes = 0;
+  const auto read_records = [&] {
     std::vector<shared_bytes> bytes;
-    if (auto s = read(rest.first(count), false, bytes); !s) return s;
-    rest = rest.subspan(count);
+    unread_bytes = 0;
+    return read(std::exchange(unread, {}), false, bytes);
+  };
+  const std::size_t count = (*list)->firsts.size();
+  for (std::size_t i = 0; i < count; ++i) {
+    const auto block = read_block(file, **list, i);
+    if (!block) return block.error();
+    if (!info.cleaned || i >= count / 2) continue;
+    for (const run& r : **block) {
+      unread.push_back(r);
+      unread_bytes += r.size;
+      if (unread.size() < k_step_runs && unread_bytes < k_mib_bytes) continue;
+      if (auto good = read_records(); !good) return good;
+    }
   }
-  return {};
+  return read_records();
 }
 
 std::uint64_t run_file::memory_bytes() const {

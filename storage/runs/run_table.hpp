@@ -5,9 +5,10 @@
 
 #include "storage/base/latest.hpp"
 #include "storage/files/block_file.hpp"
-#include "storage/runs/run.hpp"
+#include "storage/runs/packed_runs.hpp"
 
 #include <atomic>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <vector>
@@ -48,10 +49,8 @@ public:
   /// @pre positions rise.
   void add(std::span<const run> runs);
   /// These two must not be called while another thread adds runs.
-  [[nodiscard]] std::size_t size() const { return size_; }
-  [[nodiscard]] const run& operator[](std::size_t i) const {
-    return chunks_[i / k_chunk_runs][i % k_chunk_runs];
-  }
+  [[nodiscard]] std::size_t size() const { return runs_.size(); }
+  [[nodiscard]] const packed_runs& runs() const { return runs_; }
 
   status find(std::uint64_t stream, const run_floor& from, std::size_t count_max, bool cached_only,
               std::vector<run>& to) const override;
@@ -61,15 +60,14 @@ public:
                    std::vector<run>& to) const override;
 
 private:
-  static constexpr std::size_t k_chunk_runs = 256;
   struct by_stream;
 
   void collect(std::uint64_t position, std::uint64_t time_ms, std::size_t count_max, bool with_gaps,
                std::vector<run>& to) const;
 
   mutable std::mutex mutex_;
-  std::vector<std::vector<run>> chunks_;  // a single vector would copy all runs to grow
-  std::size_t size_ = 0;
+  packed_runs runs_;
+  std::uint64_t last_ms_ = 0;
   bool by_time_ = true;  // false: restored runs are older than those before them
   const std::unique_ptr<by_stream> by_stream_;
 };
@@ -109,17 +107,14 @@ struct run_file_info {
   [[nodiscard]] std::uint64_t plain_bytes() const;
 };
 
-/// The bytes of a table that starts at byte `at` of its file. Completes `info`. @pre `runs` are
-/// sorted by position.
-[[nodiscard]] std::string encode_table(std::span<const run> runs, std::uint64_t at,
-                                       run_file_info& info);
+/// Passes the bytes of a table that starts at byte `at` of its file to `take`, piece by piece.
+/// Completes `info`. @pre `runs` are sorted by position.
+void encode_table(const packed_runs& runs, std::uint64_t at, run_file_info& info,
+                  const std::function<void(std::string_view)>& take);
 
 /// Appends the table to `to`, finishes the file, and completes `info`. @pre `runs` are sorted by
 /// position.
-[[nodiscard]] status write_run_file(block_writer& to, std::span<const run> runs,
-                                    run_file_info& info);
-[[nodiscard]] status write_run_file(block_writer& to, const memory_run_table& runs,
-                                    run_file_info& info);
+[[nodiscard]] status write_run_file(block_writer& to, const packed_runs& runs, run_file_info& info);
 
 /// Added to the `bytes_before` of one stream's runs when they are read. It may wrap around.
 struct byte_shift {
@@ -157,6 +152,8 @@ public:
               bool cached_only, std::vector<run>& to) const override;
   status scan_rows(std::uint64_t position, std::size_t count_max,
                    std::vector<run>& to) const override;
+  /// All that scan_rows() finds.
+  [[nodiscard]] result<packed_runs> rows_from(std::uint64_t position) const;
   /// Appends the verified bytes of each run, and stops at the first failure. With `cached_only`, it
   /// also returns would_block if it had much to decompress. @pre info.cleaned; positions rise.
   [[nodiscard]] status read(std::span<const run> runs, bool cached_only,
@@ -187,6 +184,8 @@ private:
 
   [[nodiscard]] bool decode(std::string_view bytes, std::vector<run>& to) const;
   [[nodiscard]] result<std::shared_ptr<const block_list>> blocks(bool cached_only) const;
+  [[nodiscard]] result<table_cache::block> read_block(block_reader& file, const block_list& list,
+                                                      std::size_t i) const;
   void leave_cache() const;
   /// `cache` may be null.
   template <class Before, class After>

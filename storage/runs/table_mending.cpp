@@ -6,7 +6,7 @@
 #include "storage/files/paths.hpp"
 #include "storage/files/second_copy.hpp"
 
-#include <map>
+#include <ranges>
 
 namespace cairn::storage {
 namespace {
@@ -30,21 +30,67 @@ byte_span intact_block(byte_span bytes) {
   return checksum64(content) == load_le<std::uint64_t>(bytes.data() + 4) ? content : byte_span();
 }
 
+/// The same for a block of runs at byte `at` of a file, which must end by `end`.
+byte_span intact_runs(file_remains& file, std::uint64_t at, std::uint64_t end) {
+  return intact_block(file.at(at, std::min(end - at, k_runs_block_bytes_max)));
+}
+
+/// The first run that was found for each position of a table.
+class found_runs {
+public:
+  explicit found_runs(const run_file_info& info) : info_(info) {}
+
+  void add(const run& r) {
+    if (r.position < info_.begin || r.first_position() >= info_.end) return;
+    const auto count = static_cast<std::uint32_t>(rising_.size());
+    const auto position_of = [this](std::uint32_t i) { return rising_.key_of(i, k_position); };
+    if (count == 0 || r.position > position_of(count - 1)) {
+      rising_.push_back(r);
+    } else if (!std::ranges::binary_search(std::views::iota(0U, count), r.position, {},
+                                           position_of)) {
+      others_.push_back(r);
+    }
+  }
+
+  [[nodiscard]] packed_runs sorted() && {
+    if (others_.empty()) return std::move(rising_);
+    packed_runs all;
+    const std::vector<std::uint32_t> order = others_.order_by(k_position);
+    auto other = order.begin();
+    for (std::size_t i = 0; i < rising_.size(); ++i) {
+      const run next = rising_[i];
+      for (; other != order.end() && others_.key_of(*other, k_position) < next.position; ++other) {
+        const run r = others_[*other];
+        if (all.empty() || all.back().position != r.position) all.push_back(r);
+      }
+      all.push_back(next);
+    }
+    return all;
+  }
+
+private:
+  static constexpr auto k_position = packed_runs::key::position;
+
+  const run_file_info& info_;
+  packed_runs rising_;
+  packed_runs others_;  // not in rising_, and below its last; they may repeat
+};
+
 /// Adds the runs of all intact blocks in [at, end) of a file.
 status collect_runs(env& env, const std::string& path, std::uint64_t at, std::uint64_t end,
-                    run_coding coding, std::map<std::uint64_t, run>& by_position) {
+                    run_coding coding, found_runs& found) {
   file_remains from;
   if (auto opened = open_to_check(env, path, from); !opened) return opened;
   end = std::min(end, from.size_bytes());
   for (std::vector<run> block; at < end; block.clear()) {
-    const byte_span content = intact_block(from.at(at, std::min(end - at, k_runs_block_bytes_max)));
+    const byte_span content = intact_runs(from, at, end);
     if (content.empty() || !decode_runs(as_text(content), block, coding)) {
       ++at;
       continue;
     }
     at += k_block_header_bytes + content.size();
     for (const run& r : block)
-      by_position.emplace(r.position, r);
+      found.add(r);
   }
   return {};
 }
@@ -57,67 +103,82 @@ status check_table(env& env, const run_file& table, std::uint64_t kept_bytes) {
   file_remains own;
   if (auto opened = open_to_check(env, table.path, own); !opened) return opened;
   const std::uint64_t start = info.table_at();
-  const byte_span bytes = own.at(start, info.file_bytes - start);
+  const auto damage = [&](std::uint64_t at) { return block_reader(env, table.path).damage(at); };
+  // Calls `take(at, content)` for each block of runs before byte `end`.
+  const auto read_blocks = [&](std::uint64_t end, const auto& take) -> status {
+    for (std::uint64_t at = start; at < end;) {
+      const byte_span content = intact_runs(own, at, end);
+      if (content.empty()) return damage(at);
+      take(at, as_text(content));
+      at += k_block_header_bytes + content.size();
+    }
+    return {};
+  };
   std::vector<std::uint64_t> starts;
-  for (std::uint64_t at = 0; starts.empty() || start + at < info.file_bytes;) {
-    const byte_span content = intact_block(bytes.subspan(at));
-    const bool is_directory = start + at == info.directory_at;
-    if (content.empty() ||
-        (is_directory && varint_reader(as_text(content)).number() != info.number))
-      return block_reader(env, table.path).damage(start + at);
-    starts.push_back(at);
-    at += k_block_header_bytes + content.size();
-  }
-  if (start + starts.back() != info.directory_at)
-    return block_reader(env, table.path).damage(start + starts.back());
+  status read = read_blocks(info.directory_at, [&](auto at, auto) { starts.push_back(at); });
+  if (!read) return read;
+  const std::uint64_t directory_bytes = info.file_bytes - info.directory_at;
+  const byte_span directory = intact_block(own.at(info.directory_at, directory_bytes));
+  if (starts.empty() || k_block_header_bytes + directory.size() != directory_bytes ||
+      varint_reader(as_text(directory)).number() != info.number)
+    return damage(info.directory_at);
 
-  const std::string_view first_list = as_text(bytes.first(starts[starts.size() / 2]));
+  const std::uint64_t list_end = starts[starts.size() / 2];
   file_remains copy;
   if (auto opened = copy.open(env, copy_path(table.path)); opened.code() == errc::disk_full)
     return opened;
-  if (as_text(copy.at(0, first_list.size() + 1)) == first_list) return {};
-  if (auto room = check_room_for_copy(env, table.path, first_list.size(), kept_bytes); !room)
+  if (copy.size_bytes() == list_end - start) {
+    bool is_same = true;
+    read = read_blocks(list_end, [&](std::uint64_t at, std::string_view content) {
+      is_same = is_same && as_text(intact_runs(copy, at - start, list_end - start)) == content;
+    });
+    if (!read || is_same) return read;
+  }
+  if (auto room = check_room_for_copy(env, table.path, list_end - start, kept_bytes); !room)
     return room;
   block_writer to(env, copy_path(table.path));
-  to.add_bytes(first_list);
-  return to.finish();
+  read = read_blocks(list_end, [&to](auto, std::string_view content) { to.add_block(content); });
+  return read ? to.finish() : read;
 }
 
-result<std::vector<run>> recover_runs(env& env, const run_file& table) {
+result<packed_runs> recover_runs(env& env, const run_file& table) {
   const run_file_info& info = table.info;
-  std::map<std::uint64_t, run> by_position;
-  status read =
-      collect_runs(env, copy_path(table.path), 0, info.file_bytes, info.coding(), by_position);
+  found_runs found(info);
+  status read = collect_runs(env, copy_path(table.path), 0, info.file_bytes, info.coding(), found);
   if (read)
-    read = collect_runs(env, table.path, info.table_at(), info.directory_at, info.coding(),
-                        by_position);
+    read = collect_runs(env, table.path, info.table_at(), info.directory_at, info.coding(), found);
   if (!read) return read.error();
-  std::vector<run> runs;
+  packed_runs runs = std::move(found).sorted();
   std::uint64_t run_bytes = 0;
-  for (const auto& [position, r] : by_position) {
-    if (position < info.begin || r.first_position() >= info.end) continue;
-    runs.push_back(r);
-    run_bytes += r.stored_bytes();
-  }
+  for (std::size_t i = 0; i < runs.size(); ++i)
+    run_bytes += runs[i].stored_bytes();
   // No run is empty, so the sum shows whether one is missing.
   if (run_bytes != info.run_bytes)
     return error{errc::corruption, table.path + ": a part of its table is lost in all copies"};
   return runs;
 }
 
-status rewrite_table(env& env, const run_file& table, std::span<const run> runs) {
+status rewrite_table(env& env, const run_file& table, const packed_runs& runs) {
   const run_file_info& info = table.info;
   const std::uint64_t start = info.table_at();
-  run_file_info made{.number = info.number, .compressed_bytes = info.compressed_bytes};
-  const std::string bytes = encode_table(runs, start, made);
+  const auto encode = [&](const std::function<void(std::string_view)>& take) {
+    run_file_info facts{.number = info.number, .compressed_bytes = info.compressed_bytes};
+    encode_table(runs, start, facts, take);
+    return facts;
+  };
+  const run_file_info made = encode([](auto) {});  // wrong runs must not replace what is left
   if (made.run_bytes != info.run_bytes || made.directory_at != info.directory_at ||
       made.file_bytes != info.file_bytes)
     return error{errc::corruption, table.path + ": the rebuilt table differs from the manifest"};
   auto to = env.open(table.path, open_mode::read_write);
   if (to.code() == errc::not_found) to = env.open(table.path, open_mode::create);
-  const byte_span piece = as_byte_span(bytes);
-  status written = to ? (*to)->allocate(start, piece.size()) : to.error();
-  if (written) written = (*to)->pwrite({&piece, 1}, start);
+  status written = to ? (*to)->allocate(start, info.file_bytes - start) : to.error();
+  std::uint64_t at = start;
+  encode([&](std::string_view bytes) {
+    const byte_span piece = as_byte_span(bytes);
+    if (written) written = (*to)->pwrite({&piece, 1}, at);
+    at += piece.size();
+  });
   if (written) written = (*to)->sync_data();
   if (written) written = env.sync_directory(parent_path(table.path));
   table.unload();  // it may have a removed file open

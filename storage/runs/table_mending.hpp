@@ -16,10 +16,10 @@ namespace cairn::storage {
 [[nodiscard]] status check_table(env& env, const run_file& table, std::uint64_t kept_bytes = 0);
 
 /// All runs by position, from the blocks that are intact. corruption: some runs are in none.
-[[nodiscard]] result<std::vector<run>> recover_runs(env& env, const run_file& table);
+[[nodiscard]] result<packed_runs> recover_runs(env& env, const run_file& table);
 
 /// Writes the table again; durable on return. Does not restore the records of a cleaned segment.
 /// corruption: these are not its runs. disk_full, io_error.
-[[nodiscard]] status rewrite_table(env& env, const run_file& table, std::span<const run> runs);
+[[nodiscard]] status rewrite_table(env& env, const run_file& table, const packed_runs& runs);
 
 }  // namespace cairn::storage

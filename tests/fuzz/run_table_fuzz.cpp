@@ -5,6 +5,7 @@
 #include "storage/runs/compressed_records.hpp"
 #include "storage/runs/table_mending.hpp"
 #include "storage/sim/sim_env.hpp"
+#include "tests/support/table_bytes.hpp"
 
 namespace run_table_fuzzer {
 
@@ -55,7 +56,7 @@ void mend_damaged_table(std::string_view input) {
     if (input.size() % 2 == 0) runs[i].rest_bytes = runs[i].rest_count = runs[i].previous_rest = i;
   }
   storage::run_file_info info{.number = 1, .end = runs.size()};
-  const std::string good = storage::encode_table(runs, 0, info);
+  const std::string good = testing::table_bytes(runs, info);
   testing::sim_env env(1);
   const storage::run_file table(env, "/streams", info);
   env.put_file(table.path, as_byte_span(good));
@@ -70,7 +71,8 @@ void mend_damaged_table(std::string_view input) {
   env.put_file(table.path, as_byte_span(bytes));
   CAIRN_CHECK(storage::check_table(env, table).ok() == (bytes == good), "the check is wrong");
   const auto found = storage::recover_runs(env, table);
-  CAIRN_CHECK(found && *found == runs && storage::rewrite_table(env, table, *found) &&
+  CAIRN_CHECK(found && found->slice(0, SIZE_MAX) == runs &&
+                  storage::rewrite_table(env, table, *found) &&
                   as_text(env.bytes(table.path)) == good,
               "the table is not mended");
 }
@@ -95,11 +97,12 @@ void compress_and_read(std::string_view input) {
   }
   compressor.flush();
   info.compressed_bytes = to.size_bytes();
-  CAIRN_CHECK(storage::write_run_file(to, runs, info).ok(), "the file is not written");
+  CAIRN_CHECK(storage::write_run_file(to, storage::packed_runs(runs), info).ok(),
+              "the file is not written");
   const storage::run_file table(env, "/streams", info);
   const auto found = storage::recover_runs(env, table);
   std::vector<shared_bytes> records;
-  CAIRN_CHECK(found && *found == runs && table.read(runs, false, records) &&
+  CAIRN_CHECK(found && found->slice(0, SIZE_MAX) == runs && table.read(runs, false, records) &&
                   std::ranges::equal(records, texts, {}, &shared_bytes::text),
               "runs or records have changed");
 }

@@ -12,11 +12,11 @@ constexpr std::uint32_t k_trim_waits_max = 5;
 result<storage::run_file_info> write_rest(file_set& files, const storage::run_file& table,
                                           std::uint64_t begin) {
   CAIRN_CHECK(!table.info.cleaned, "the log does not have the records of {}", table.path);
-  std::vector<storage::run> runs;
-  if (auto read = table.scan_rows(begin, SIZE_MAX, runs); !read) return read.error();
+  const auto runs = table.rows_from(begin);
+  if (!runs) return runs.error();
   storage::run_file_info info{.number = files.new_number(), .begin = begin, .end = table.info.end};
   storage::block_writer to(files.disk().env(), files.disk().path(info.name()));
-  if (auto written = storage::write_run_file(to, runs, info); !written) return written.error();
+  if (auto written = storage::write_run_file(to, *runs, info); !written) return written.error();
   const double share = static_cast<double>(info.run_bytes) /
                        static_cast<double>(std::max<std::uint64_t>(table.info.run_bytes, 1));
   const auto part_of = [share](std::uint64_t bytes) {

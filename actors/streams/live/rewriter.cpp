@@ -35,9 +35,10 @@ void rewriter::add(const storage::run& r, std::string_view bytes) {
   if (joins_gap(r)) return;
   if (r.is_gap()) {
     open_gaps_.emplace(r.stream, r);
+    ++gap_count_;
     return;
   }
-  storage::run& stored = runs_.emplace_back(r);
+  storage::run stored = r;
   if (compressor_) {
     stored.at = compressor_->add(bytes);
     stored.checksum = 0;
@@ -45,6 +46,7 @@ void rewriter::add(const storage::run& r, std::string_view bytes) {
     stored.at = to_.size_bytes();
     to_.add_bytes(bytes);
   }
+  runs_.push_back(stored);
   info_.end = r.position + r.count;
   record_bytes_ += bytes.size();
 }
@@ -75,16 +77,17 @@ bool rewriter::joins_gap(const storage::run& r) {
 void rewriter::place_gaps() {
   for (const auto& [stream, gap] : std::exchange(open_gaps_, {}))
     runs_.push_back(gap);
-  const auto count = static_cast<std::size_t>(std::ranges::count_if(runs_, &storage::run::is_gap));
-  if (count == 0) return;
-  std::ranges::sort(runs_, {}, &storage::run::position);
+  if (gap_count_ == 0) return;
+  const storage::packed_runs unsorted = std::exchange(runs_, {});
   std::uint64_t at = 0;
-  for (storage::run& r : runs_) {
+  for (const std::uint32_t i : unsorted.order_by(storage::packed_runs::key::position)) {
+    storage::run r = unsorted[i];
     CAIRN_CHECK(r.first_position() < info_.end, "the gap at {} is after its file", r.position);
     if (r.is_gap()) r.at = at;  // it codes shortest, and does not split a read
     at = r.at + r.size;
+    runs_.push_back(r);
   }
-  const std::string padding(count, '\0');  // see run::stored_bytes()
+  const std::string padding(gap_count_, '\0');  // see run::stored_bytes()
   if (compressor_) {
     static_cast<void>(compressor_->add(padding));
   } else {
@@ -122,7 +125,8 @@ std::string rewriter::finish(v1::PackRow& row) {
   CAIRN_CHECK(row.token() == info_.number && row.begin() == info_.begin, "this is another pack");
   if (row_count() == 0) return {};
   end_records(row.end());
-  to_.add_bytes(storage::encode_table(runs_, to_.size_bytes(), info_));
+  storage::encode_table(runs_, to_.size_bytes(), info_,
+                        [this](std::string_view piece) { to_.add_bytes(piece); });
   row.set_file_bytes(info_.file_bytes);
   row.set_directory_at(info_.directory_at);
   row.set_compressed_bytes(info_.compressed_bytes);

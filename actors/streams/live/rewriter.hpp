@@ -27,7 +27,7 @@ public:
   void add(const storage::run& r, std::string_view bytes);
   /// Adds the rest of a scan, and returns its outcome.
   [[nodiscard]] status add(live_scan& scan, std::uint64_t step_bytes = k_mib_bytes);
-  /// Including the memory for its runs.
+  /// With a generous allowance for its table.
   [[nodiscard]] std::uint64_t size_bytes() const {
     return to_.size_bytes() + (compressor_ ? compressor_->unwritten_bytes() : 0) +
            row_count() * sizeof(storage::run);
@@ -52,8 +52,9 @@ private:
   storage::run_file_info info_;          // `end` follows the last run
   storage::block_writer to_;
   std::optional<storage::record_compressor> compressor_;  // writes to to_
-  std::vector<storage::run> runs_;  // the gap rows are out of order until place_gaps()
+  storage::packed_runs runs_;  // the gap rows are out of order until place_gaps()
   std::map<std::uint64_t, storage::run> open_gaps_;  // by stream, if its last row is one
+  std::size_t gap_count_ = 0;                        // with the open ones
   std::uint64_t record_bytes_ = 0;
 };
 

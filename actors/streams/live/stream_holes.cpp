@@ -29,6 +29,21 @@ bool end_with_stream(const stream_state& state, storage::run& gap) {
   return true;
 }
 
+/// Adds rows of `table` with their records, by position. Those with the same keep their order.
+status add_sorted(const storage::run_file& table, const storage::packed_runs& rows, rewriter& to) {
+  const std::vector<std::uint32_t> order = rows.order_by(storage::packed_runs::key::position);
+  for (auto next = order.begin(); next != order.end();) {
+    std::vector<storage::run> some;
+    for (std::uint64_t size = 0; next != order.end() && size < k_mib_bytes; ++next)
+      size += sizeof(storage::run) + some.emplace_back(rows[*next]).size;
+    std::vector<shared_bytes> bytes;
+    if (auto read = table.read(some, false, bytes); !read) return read;
+    for (std::size_t i = 0; i < some.size(); ++i)
+      to.add(some[i], bytes[i].text());
+  }
+  return {};
+}
+
 }  // namespace
 
 void hole_search::add(const stream_state& state, const storage::run& r, bool readable) {
@@ -84,20 +99,18 @@ status shorten_gaps(file_set& files, const stream_state& state) {
   for (const auto& table : run_files(files.tables())) {
     const storage::run_file_info& info = table->info;
     if (info.end + info.gap_span <= end + 1) continue;
-    std::vector<storage::run> rows;
-    if (auto found = table->scan_rows(0, SIZE_MAX, rows); !found) return found;
-    if (rows.empty() || rows.back().position < end) continue;
-    for (storage::run& r : rows) {
-      if (r.position >= end && !end_with_stream(state, r)) r.count = 0;
+    const auto rows = table->rows_from(0);
+    if (!rows) return rows.error();
+    if (rows->empty() || rows->back().position < end) continue;
+    // Backwards, because a gap row must come before the run that it now ends with.
+    storage::packed_runs kept;
+    for (std::size_t i = rows->size(); i-- > 0;) {
+      storage::run r = (*rows)[i];
+      if ((r.position < end || end_with_stream(state, r)) && r.position >= info.begin)
+        kept.push_back(r);
     }
-    std::erase_if(rows, [&](const auto& r) { return r.count == 0 || r.position < info.begin; });
-    // A gap row must come before the run that it now ends with.
-    std::ranges::sort(rows, {}, [](const auto& r) { return std::pair(r.position, r.size); });
-    std::vector<shared_bytes> bytes;
-    if (auto read = table->read(rows, false, bytes); !read) return read;
     rewriter to(files.disk(), files.new_number(), info.begin, info.compressed());
-    for (std::size_t i = 0; i < rows.size(); ++i)
-      to.add(rows[i], bytes[i].text());
+    if (auto added = add_sorted(*table, kept, to); !added) return added;
     const auto made = to.finish(info.end);
     if (!made) return made.error();
     files.apply({.removed = {table}, .added = {*made}});

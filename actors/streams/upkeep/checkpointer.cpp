@@ -56,7 +56,7 @@ status checkpointer::write() {
   storage::run_file_info info = taken.info;
   info.number = state.number;
   storage::block_writer runs(store_.env, files_.disk().path(info.name()));
-  if (auto written = storage::write_run_file(runs, *taken.table, info); !written) {
+  if (auto written = storage::write_run_file(runs, taken.table->runs(), info); !written) {
     files_.discard(state);
     return written;
   }

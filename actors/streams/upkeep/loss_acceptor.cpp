@@ -139,7 +139,8 @@ result<bool> loss_acceptor::keep_all(const storage::run_file& table, rewriter* t
   if (auto opened = own.open(files_.disk().env(), table.path); !opened) return opened.error();
   if (table.info.compressed()) return keep_compressed(table, *runs, to);
   bool lost = false;
-  for (const storage::run& r : *runs) {
+  for (std::size_t i = 0; i < runs->size(); ++i) {
+    const storage::run r = (*runs)[i];
     const result<byte_span> bytes =
         table.info.cleaned ? result<byte_span>(own.at(r.at, r.size)) : log_.bytes_of(r);
     if (!bytes) return bytes.error();
@@ -149,17 +150,16 @@ result<bool> loss_acceptor::keep_all(const storage::run_file& table, rewriter* t
 }
 
 result<bool> loss_acceptor::keep_compressed(const storage::run_file& table,
-                                            std::span<const storage::run> runs, rewriter* to) {
+                                            const storage::packed_runs& runs, rewriter* to) {
   constexpr std::size_t k_runs_at_once = 256;
   bool lost = false;
-  while (!runs.empty()) {
+  for (std::size_t next = 0; next < runs.size();) {
     std::vector<shared_bytes> found;
-    const status read = table.read(runs.first(std::min(runs.size(), k_runs_at_once)), false, found);
+    const status read = table.read(runs.slice(next, k_runs_at_once), false, found);
     if (!read && read.code() != errc::corruption) return read.error();
     if (!read) found.emplace_back();
     for (const shared_bytes& bytes : found) {
-      storage::run r = runs.front();
-      runs = runs.subspan(1);
+      storage::run r = runs[next++];
       r.checksum = checksum32(bytes.span());
       lost = keep(r, bytes.span(), to) || lost;
     }

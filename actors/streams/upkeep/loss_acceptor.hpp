@@ -47,7 +47,7 @@ private:
   /// Passes the live runs to keep(). True if any is lost.
   [[nodiscard]] result<bool> keep_all(const storage::run_file& table, rewriter* to);
   [[nodiscard]] result<bool> keep_compressed(const storage::run_file& table,
-                                             std::span<const storage::run> runs, rewriter* to);
+                                             const storage::packed_runs& runs, rewriter* to);
   /// Without `to`, it only notes a loss. True if the run is lost.
   bool keep(storage::run r, byte_span found, rewriter* to);
   [[nodiscard]] status replace_table(std::size_t i);

@@ -112,14 +112,14 @@ result<bool> scrubber::mend(const storage::run_file& table) {
 
 // Only the state knows which appends were refused. So this applies the log again, from the newest
 // checkpoint before the table, or else from the first entry. Fails if those entries are gone.
-result<std::vector<storage::run>> scrubber::replay_runs(const storage::run_file& table) const {
+result<storage::packed_runs> scrubber::replay_runs(const storage::run_file& table) const {
   const auto& states = files_.content().states;
   const auto newer = std::ranges::find_if(
       states, [&](const auto& state) { return state.number >= table.info.number; });
   const auto loaded = files_.disk().read_state({states.begin(), newer}, true);
   if (!loaded) return loaded.error();
   stream_state& state = **loaded;
-  std::vector<storage::run> runs;
+  storage::packed_runs runs;
   for (applied_entry out; state.applied().next_position.value() < table.info.end;) {
     auto frames =
         store_.log->read_entries(state.applied().entry.index.next(), {.published_only = true});
@@ -127,9 +127,9 @@ result<std::vector<storage::run>> scrubber::replay_runs(const storage::run_file&
     if (frames->empty()) return error{errc::not_found, "the log ends before the table"};
     for (storage::stored_frame& frame : *frames) {
       if (auto done = state.apply(entry_of(std::move(frame)), out); !done) return done.error();
-      std::ranges::copy_if(out.runs, std::back_inserter(runs), [&](const storage::run& r) {
-        return r.position >= table.begin && r.position < table.info.end;
-      });
+      for (const storage::run& r : out.runs) {
+        if (r.position >= table.begin && r.position < table.info.end) runs.push_back(r);
+      }
     }
   }
   return runs;

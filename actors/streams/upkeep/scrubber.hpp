@@ -53,7 +53,7 @@ private:
 
   void check_again();
   [[nodiscard]] result<bool> mend(const storage::run_file& table);
-  [[nodiscard]] result<std::vector<storage::run>> replay_runs(const storage::run_file& table) const;
+  [[nodiscard]] result<storage::packed_runs> replay_runs(const storage::run_file& table) const;
   void note_damage(const storage::run_file& table, error why);
 
   store_context& store_;

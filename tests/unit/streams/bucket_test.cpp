@@ -1,6 +1,7 @@
 // History in a bucket, on one node.
 #include "actors/history/pack_check.hpp"
 #include "actors/state/stream_state.hpp"
+#include "tests/support/table_bytes.hpp"
 #include "tests/unit/streams/tiered_streams.hpp"
 
 namespace cairn::testing::bucket_test {
@@ -435,7 +436,7 @@ TEST_CASE("bucket: a member that counts the first stream's bytes from elsewhere 
   storage::run_file_info info{.number = 1, .end = 5};
   const std::array runs{storage::run{.stream = 1, .count = 1, .bytes_before = 800},
                         storage::run{.stream = 2, .count = 1, .position = 1, .bytes_before = 800}};
-  env.put_file("/t", as_byte_span(storage::encode_table(runs, 0, info)));
+  env.put_file("/t", as_byte_span(table_bytes(runs, info)));
   const storage::run_file file(env, "/t", info, nullptr, {1, table.packs().at(0)->bytes_shift()});
   std::vector<storage::run> found;
   REQUIRE(file.scan(0, 0, 2, false, found).ok());

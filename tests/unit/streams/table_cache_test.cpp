@@ -1,4 +1,5 @@
 // What a search in the run tables costs, and what its caches must not hide.
+#include "tests/support/table_bytes.hpp"
 #include "tests/unit/streams/stored_streams.hpp"
 
 namespace cairn::testing::table_cache_test {
@@ -22,7 +23,7 @@ struct cached_files {
       runs[i] = {.stream = i + 1, .count = 1, .position = i, .size = 1};
     for (std::uint64_t number = 1; number <= 4; ++number) {
       storage::run_file_info info{.number = number, .end = runs.size()};
-      const std::string bytes = storage::encode_table(runs, 0, info);
+      const std::string bytes = table_bytes(runs, info);
       files.push_back(std::make_shared<storage::run_file>(env, "/t", info, cache));
       env.put_file(files.back()->path, as_byte_span(bytes));
     }
