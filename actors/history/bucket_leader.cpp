@@ -13,8 +13,8 @@ constexpr std::uint64_t k_readers_look_ns = 100'000'000;
 constexpr int k_upload_attempts_max = 20;
 constexpr int k_rewrite_attempts_max = 3;
 constexpr std::uint64_t k_search_steps_per_job = 16;
-/// No limit, because each step of a scan costs a request to the bucket.
-constexpr std::uint64_t k_pack_step_bytes = UINT64_MAX;
+/// Large, because each step of a scan may cost a request to the bucket.
+constexpr std::uint64_t k_pack_step_bytes = 8 * k_mib_bytes;
 
 // The stream_store shows readers a new pack a moment after the state has it.
 bool readers_use_old_packs(const stream_state& state,

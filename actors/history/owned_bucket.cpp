@@ -97,11 +97,18 @@ status owned_bucket::judge(std::string_view owner) {
 
 status owned_bucket::upload(const std::string& name, std::string_view bytes) {
   if (auto put = objects().put(name, bytes); !put) return put;
-  const auto back = objects().get(name);  // not every store checks what it receives
-  if (!back) return back.error();
-  if (back->text() == bytes) return {};
-  return error{errc::corruption,
-               objects().describe(name) + ": the bytes read back differ from those sent"};
+  // Not every store checks what it receives. Parts keep a pack from being in memory twice.
+  constexpr std::size_t k_part_bytes = 8 * k_mib_bytes;
+  for (std::size_t at = 0; at < bytes.size(); at += k_part_bytes) {
+    const std::string_view part = bytes.substr(at, k_part_bytes);
+    const auto back = part.size() == bytes.size() ? objects().get(name)
+                                                  : objects().get_range(name, at, part.size());
+    if (!back) return back.error();
+    if (back->text() != part)
+      return error{errc::corruption,
+                   objects().describe(name) + ": the bytes read back differ from those sent"};
+  }
+  return {};
 }
 
 std::string owned_bucket::owner_text() const {

@@ -26,8 +26,9 @@ public:
   /// Syncs whenever `step_bytes` have come together. A block is never divided.
   block_writer(env& env, std::string path, std::size_t step_bytes)
       : env_(&env), path_(std::move(path)), step_bytes_(step_bytes) {}
-  /// Writes no file. End with take_bytes() instead of finish().
-  block_writer() = default;
+  /// Writes no file. End with take_bytes() instead of finish(). After the first few MiB it reserves
+  /// `large_bytes` at once, because a buffer that doubles needs three times its size.
+  explicit block_writer(std::size_t large_bytes) : large_bytes_(large_bytes) {}
   ~block_writer();
   block_writer(const block_writer&) = delete;
   block_writer& operator=(const block_writer&) = delete;
@@ -46,6 +47,7 @@ private:
   env* const env_ = nullptr;
   const std::string path_;
   const std::size_t step_bytes_ = SIZE_MAX;
+  const std::size_t large_bytes_ = 0;
   std::unique_ptr<file> file_;
   std::string buffer_;
   std::uint64_t written_ = 0;

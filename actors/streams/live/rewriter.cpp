@@ -7,6 +7,10 @@
 namespace cairn::actors {
 namespace {
 
+/// A pack ends with the append that fills it.
+constexpr std::size_t k_largest_pack_bytes =
+    applied_streams::k_checkpoint_bytes_max + 20 * k_mib_bytes;
+
 // The planted bug: a skip at the front of a run is written at its end.
 void add_with_late_skip(rewriter& to, live_run r) {
   std::string bytes(r.bytes.text());
@@ -27,6 +31,7 @@ rewriter::rewriter(const stream_files& files, std::uint64_t number, std::uint64_
 
 rewriter::rewriter(std::uint64_t token, std::uint64_t begin)
     : info_{.number = token, .cleaned = true, .begin = begin, .end = begin},
+      to_(k_largest_pack_bytes),
       compressor_(std::in_place, to_, token) {}
 
 void rewriter::add(const storage::run& r, std::string_view bytes) {
