@@ -8,6 +8,8 @@ namespace {
 
 constexpr std::uint64_t k_piece_bytes = k_mib_bytes;
 constexpr int k_steps_per_answer = 64;
+/// Both members unpack them, which takes far more memory than small records do.
+constexpr std::size_t k_rows_per_answer = 16 * k_look_rows;
 constexpr std::uint64_t k_compact_row_bytes_min = 2;
 
 // Serves the state files up to that checkpoint, newest first, as one byte sequence.
@@ -64,7 +66,7 @@ status serve_runs(live_scan& scan, wire::copy_answer& answer) {
   };
   int steps = 0;
   for (; steps < k_steps_per_answer && records.size() < k_piece_bytes; ++steps) {
-    if (!scan.next(k_piece_bytes - records.size())) break;
+    if (runs.size() >= k_rows_per_answer || !scan.next(k_piece_bytes - records.size())) break;
     take_step();
   }
   // The next piece may come from another member, so this one needs the gaps that cross its end.
@@ -116,6 +118,7 @@ result<std::vector<live_run>> runs_in(const wire::copy_request& request,
       !storage::decode_runs(text, rows) || answer.next <= position || answer.next > request.end)
     return k_bad_piece;
   std::vector<live_run> runs;
+  runs.reserve(rows.size());
   for (const storage::run& r : rows) {
     if (r.is_gap()) {
       if (r.position < position || r.gap_span - 1 > r.position ||

@@ -11,15 +11,17 @@ std::uint64_t with_rows(const live_totals::part& live) {
 /// scan's first.
 std::uint64_t position_at(live_scan scan, double share) {
   const std::uint64_t begin = scan.position();
-  std::map<std::uint64_t, std::uint64_t> positions;  // by the bytes up to and including their run
+  // The bytes up to and including each run, and its position.
+  std::deque<std::pair<std::uint64_t, std::uint64_t>> positions;
   std::uint64_t bytes = 0;
   while (scan.next()) {
     for (const live_run& r : scan.runs()) {
-      if (!r.spared) positions.emplace_hint(positions.end(), bytes += r.size, r.position);
+      if (!r.spared) positions.emplace_back(bytes += r.size, r.position);
     }
   }
-  const auto found =
-      positions.lower_bound(static_cast<std::uint64_t>(share * static_cast<double>(bytes)));
+  const auto wanted = static_cast<std::uint64_t>(share * static_cast<double>(bytes));
+  const auto found = std::ranges::partition_point(
+      positions, [wanted](const auto& one) { return one.first < wanted; });
   return !scan.outcome() || found == positions.end() ? begin : found->second;
 }
 

@@ -5,12 +5,23 @@ namespace {
 
 /// More than a checkpoint is normally late.
 constexpr std::uint64_t k_checkpoint_delay_ms = 60'000;
+/// Tables are joined only up to this many rows. Bytes do not bound them, because the estimate of
+/// what is kept takes the live records to be as large as the dead ones.
+constexpr std::uint64_t k_joined_rows_max = 512 * 1024;
 
 /// What is kept, without compression. It bounds the time and memory of a rewrite.
 std::uint64_t kept_plain_bytes(const table_facts& table) {
   if (!table.compressed()) return table.kept_bytes();
   const double share = static_cast<double>(table.live_bytes) / static_cast<double>(table.run_bytes);
   return static_cast<std::uint64_t>(share * static_cast<double>(table.plain_bytes()));
+}
+
+/// An upper bound if the table has not been measured.
+std::uint64_t kept_rows(const table_facts& table) {
+  if (table.live_bytes == 0) return 0;
+  if (table.live_runs != 0) return table.live_runs;
+  if (table.compressed()) return table.run_count;
+  return (table.file_bytes - std::min(table.file_bytes, table.table_at())) / k_row_bytes_min;
 }
 
 }  // namespace
@@ -38,6 +49,7 @@ rewrite_choice table_layout::one_segment(rewrite_choice of) const {
   CAIRN_CHECK(of.first <= of.end && of.end <= tables.size(), "there are no such tables");
   const std::uint64_t limit = space.is_short ? 0 : file_bytes_max;
   std::uint64_t bytes = 0;
+  std::uint64_t rows = 0;
   std::uint64_t oldest_ms = 0;  // of the tables with records that are still to expire
   for (const std::size_t end = std::exchange(of.end, of.first); of.end < end; ++of.end) {
     const table_facts& table = tables[of.end];
@@ -46,7 +58,9 @@ rewrite_choice table_layout::one_segment(rewrite_choice of) const {
       if (oldest_ms == 0) oldest_ms = table.first_ms;
     }
     if (table.damaged || (bytes > 0 && bytes + kept_plain_bytes(table) > limit)) break;
+    if (rows > 0 && rows + kept_rows(table) > k_joined_rows_max) break;
     bytes += kept_plain_bytes(table);
+    rows += kept_rows(table);
   }
   return of;
 }
