@@ -9,7 +9,7 @@ cairn_library(streams
     state/kafka_backup.cpp
     state/log_cursor_table.cpp
     state/producer_fences.cpp
-    state/producer_times.cpp
+    state/producer_times.cpp state/recent_producers.cpp
     state/range_table.cpp
     state/row_owners.cpp
     state/settings_table.cpp

@@ -29,7 +29,8 @@ constexpr unsigned k_is_batch = 512;
 constexpr unsigned k_continues = 1024;
 constexpr unsigned k_spares_groups = 2048;
 constexpr unsigned k_has_transaction = 4096;
-constexpr unsigned k_flags_end = 8192;
+constexpr unsigned k_names_producer = 8192;
+constexpr unsigned k_flags_end = 16384;
 
 constexpr std::uint64_t k_append_kind = operation(op::append{}).index();
 constexpr std::uint64_t k_restore_kind = operation(op::restore{}).index();
@@ -138,6 +139,7 @@ void put_command(std::string& to, const command& c, bool more, std::uint64_t bod
                   (c.subject != 0 ? k_has_subject : 0) | (c.spares_groups ? k_spares_groups : 0) |
                   (c.forgets_refusal ? k_forgets_refusal : 0) | (c.acks.empty() ? 0 : k_has_acks) |
                   (c.transaction.empty() ? 0 : k_has_transaction) |
+                  (c.names_producer ? k_names_producer : 0) |
                   (producer && c.identity->batch ? k_is_batch : 0) |
                   (producer && c.identity->continues ? k_continues : 0));
   put_text(to, c.stream);
@@ -150,10 +152,8 @@ void put_command(std::string& to, const command& c, bool more, std::uint64_t bod
   if (c.durable) put_durable_write(to, *c.durable);
   if (c.subject != 0) put_fixed(to, c.subject);
   if (!c.acks.empty()) put_text(to, c.acks);
-  if (!c.transaction.empty()) {
-    put_text(to, c.transaction);
-    put_fixed(to, c.producer_id);
-  }
+  if (!c.transaction.empty()) put_text(to, c.transaction);
+  if (!c.transaction.empty() || c.names_producer) put_fixed(to, c.producer_id);
   if (has_body(c.what.index())) return put_numbers(to, c.body().count, c.body().records.size());
   const auto [text, number, settings] = k_command_kinds[c.what.index()].arguments_of(c.what);
   put_text(to, text);
@@ -200,10 +200,12 @@ bool take_command(varint_reader& from, command& c, bool& more) {
   }
   if ((flags & k_has_transaction) != 0) {
     c.transaction = header.text();
+    if (c.transaction.empty()) return false;
+  }
+  c.names_producer = (flags & k_names_producer) != 0;
+  if ((flags & (k_has_transaction | k_names_producer)) != 0) {
     c.producer_id = header.fixed<std::int64_t>();
-    if (c.transaction.empty() || kind != k_append_kind ||
-        (flags & (k_is_batch | k_has_acks)) != k_is_batch)
-      return false;
+    if (kind != k_append_kind || (flags & (k_is_batch | k_has_acks)) != k_is_batch) return false;
   }
   if (has_body(kind)) {
     const auto count = static_cast<std::uint32_t>(header.number());

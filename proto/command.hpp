@@ -175,6 +175,9 @@ struct command {
   /// Refused with `forbidden` if a Kafka group has committed its cursor(). From
   /// k_cluster_version_daily_use.
   bool spares_groups = false;
+  /// `producer_id` becomes a recent producer of the stream. Only with the identity of a batch, and
+  /// from k_cluster_version_whole_copies.
+  bool names_producer = false;
   /// Not empty: the append belongs to the open transaction of this id, and `producer_id` has sent
   /// it. Only with the identity of a batch, and from k_cluster_version_gaps.
   std::string_view transaction{};

@@ -82,6 +82,7 @@ result<append_item> request_rules::prepare_write(std::span<proto::command> parts
     c.subject = k_no_subject;
     c.forgets_refusal = false;
   }
+  c.names_producer = c.names_producer && has_version(proto::k_cluster_version_whole_copies);
   if (const status spared = spare_groups_here(c, streams); !spared) return spared.error();
   if (streams == nullptr) return append_item{};
   if (const status known = check_compaction(c); !known) return known.error();

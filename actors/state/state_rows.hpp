@@ -44,6 +44,7 @@ enum class row_subkind : std::uint8_t {
   aborted_range = 27,
   producer_times = 28,
   floor_step = 29,
+  recent_producers = 30,
 };
 inline constexpr unsigned k_row_subkind_bits = 8;
 

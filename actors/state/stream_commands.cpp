@@ -227,6 +227,7 @@ void stream_state::remove(stream& s, const context& at) {
   }
   topics_->remove(id);
   times_.remove(id);
+  producers_.remove(id);
   steps_.remove(id);
   compaction_->remove(id);
   if (s.durable) remove_durable(s);

@@ -40,7 +40,7 @@ void put_stream(std::string& to, const stream_state::stream& s) {
 auto stream_state::tables() {
   return std::to_array<state_table*>(
       {&identities_, log_cursors_.get(), topics_.get(), groups_.get(), transactions_.get(),
-       history_.get(), &settings_, &times_, &steps_, &stream_owners_, &cursor_owners_,
+       history_.get(), &settings_, &times_, &producers_, &steps_, &stream_owners_, &cursor_owners_,
        &defaults_owners_, compaction_.get(), subscriptions_.get()});
 }
 

@@ -388,6 +388,11 @@ void stream_state::cut_run(stream& s, byte_span records, std::uint64_t count, co
 
 void stream_state::store(stream& s, const proto::command& part, std::uint64_t position,
                          const context& at) {
+  if (part.names_producer && part.identity) {
+    const auto sequence = proto::sequence_after(part.identity->seq, part.body().count - 1);
+    producers_.wrote(s.id, {part.producer_id, static_cast<std::int32_t>(part.identity->epoch),
+                            static_cast<std::int32_t>(sequence), at.entry.timestamp_ms});
+  }
   storage::run* last = at.out.runs.empty() ? nullptr : &at.out.runs.back();
   // A joined run includes this write's header, and would keep the error texts of its acks.
   if (!part.acks.empty() && rules_ >= proto::k_cluster_version_settings) last = nullptr;

@@ -12,6 +12,7 @@
 #include "actors/state/log_control.hpp"
 #include "actors/state/name_index.hpp"
 #include "actors/state/producer_times.hpp"
+#include "actors/state/recent_producers.hpp"
 #include "actors/state/room_use.hpp"
 #include "actors/state/settings_pool.hpp"
 #include "actors/state/settings_table.hpp"
@@ -156,6 +157,7 @@ public:
   /// The topic whose partition 0 is this stream.
   [[nodiscard]] topic_info topic_of(const stream& first) const;
   [[nodiscard]] const producer_times& times() const { return times_; }
+  [[nodiscard]] const recent_producers& producers() const { return producers_; }
   [[nodiscard]] const floor_steps& steps() const { return steps_; }
   [[nodiscard]] const group_table& groups() const { return *groups_; }
   /// Only for group_table::take_expired().
@@ -397,6 +399,7 @@ private:
   identity_table identities_;
   settings_table settings_;
   producer_times times_;
+  recent_producers producers_;
   floor_steps steps_;
   std::unique_ptr<subscription_table> subscriptions_;               // not null
   std::unique_ptr<log_cursor_table> log_cursors_;                   // likewise

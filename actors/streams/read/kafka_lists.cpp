@@ -277,6 +277,9 @@ struct transaction_lister {
       return query.only_open ? add_page(state, table.open(), after_position)
                              : add_page(state, table.all(), after_id);
     } else if (const auto* const s = state.find(query.stream)) {
+      constexpr std::uint64_t k_producer_bytes = 128;
+      const auto& recent = *list->mutable_recent() = state.producers().of(s->id);
+      listed = claim.grow(k_producer_bytes * static_cast<std::uint64_t>(recent.producers_size()));
       for (const transaction* const t : table.writers_of(s->name))
         add(state, *t, t->find(s->id));
     } else {

@@ -119,10 +119,9 @@ private:
     if (batch.producer) {
       ticket = client.producers.begin(stream, *batch.producer, batch.records.record_count);
       c.identity = identity_of(*batch.producer, ticket->continues);
-      if (batch.is_transactional) {
-        c.transaction = asked.transaction;
-        c.producer_id = batch.producer->id;
-      }
+      c.names_producer = true;
+      c.producer_id = batch.producer->id;
+      if (batch.is_transactional) c.transaction = asked.transaction;
     }
     const auto end = [this, &answer, ticket = std::move(ticket)](refusal result) {
       settle(answer, ticket ? client.producers.end(*ticket, std::move(result)) : std::move(result));

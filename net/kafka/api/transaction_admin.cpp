@@ -26,7 +26,7 @@ struct describe_producers_reply {
     std::int32_t epoch = -1;
     std::int32_t last_sequence = -1;
     std::int64_t last_ms = -1;
-    std::uint64_t first_offset = 0;
+    std::int64_t first_offset = -1;  // of its open transaction
     std::int32_t coordinator_epoch = -1;
     void fields(auto& f) { f(id)(epoch)(last_sequence)(last_ms)(coordinator_epoch)(first_offset); }
   };
@@ -42,7 +42,7 @@ struct describe_producers_reply {
   void fields(auto& f) { f(throttle_ms)(topics); }
 };
 
-/// Shows the producers that have open records. Of the others, the state has only a hash.
+/// Shows the producers that have open records, and the recent ones.
 class describe_producers_handler final
     : public typed_exchange<describe_producers_request, describe_producers_reply> {
 public:
@@ -77,13 +77,23 @@ private:
              to.error = of_read(*failed);
              return;
            }
-           for (const auto& one : std::get<transactions_reply>(got).list->transactions()) {
-             for (const auto& part : one.partitions()) {
-               to.producers.push_back({one.row().producer_id(), one.row().epoch(),
-                                       part.last_sequence(), part.last_ms(), part.first_offset()});
-             }
-           }
+           take(*std::get<transactions_reply>(got).list, to);
          });
+  }
+
+  static void take(const v1::StoredTransactions& found, describe_producers_reply::partition& to) {
+    std::set<std::int64_t> open;
+    for (const auto& one : found.transactions()) {
+      open.insert(one.row().producer_id());
+      for (const auto& part : one.partitions()) {
+        to.producers.push_back({one.row().producer_id(), one.row().epoch(), part.last_sequence(),
+                                part.last_ms(), static_cast<std::int64_t>(part.first_offset())});
+      }
+    }
+    for (const auto& one : found.recent().producers()) {
+      if (!open.contains(one.id()))
+        to.producers.push_back({one.id(), one.epoch(), one.last_sequence(), one.last_ms()});
+    }
   }
 
   std::vector<std::pair<const std::string*, describe_producers_reply::partition*>> wanted_;
