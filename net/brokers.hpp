@@ -12,7 +12,8 @@ struct broker {
   std::vector<std::string> addresses;  ///< HOST:PORT of each Kafka listener; may be none
   std::string zone;
   bool votes = true;
-  bool linked = true;  ///< this node reaches it, or is it
+  bool linked = true;    ///< this node reaches it, or is it
+  bool is_gone = false;  ///< not linked, and marked as failed some seconds ago
 };
 
 /// What this node knows, without asking another.

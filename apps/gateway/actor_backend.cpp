@@ -6,6 +6,19 @@
 #include <fmt/format.h>
 
 namespace cairn::apps {
+namespace {
+
+// librdkafka looks for a new coordinator only while it still dials the old one, so a broker must
+// stay listed through a failover. But not for ever: admin clients wait for every listed broker.
+bool has_failed_long_ago(const node_actors& node, std::string_view member) {
+  constexpr unix_ms k_listed_ms = 10'000;
+  const auto report = node.membership_view().get();
+  const actors::member_status* const seen = report->find(member);
+  return seen == nullptr || (seen->state >= swim::member_state::failed &&
+                             std::abs(node.env().now_ms() - seen->since_ms) > k_listed_ms);
+}
+
+}  // namespace
 
 actor_backend::actor_backend(node_actors& actors, append_rules settings)
     : queued_appends("appends in the write queue", actors.config().limits.queued_appends_max),
@@ -53,7 +66,8 @@ net::broker_list actor_backend::brokers() const {
   const std::uint64_t leader = lead.leader.value();
   net::broker_list all{.cluster_id = cluster->cluster_id, .members = {}, .self = cluster->number};
   for (const auto& one : cluster->members) {
-    all.members.push_back({one.number, one.kafka, one.zone, one.role == "voter", one.linked});
+    all.members.push_back({one.number, one.kafka, one.zone, one.role == "voter", one.linked,
+                           !one.linked && has_failed_long_ago(actors_, one.node_id)});
     if (one.number == leader && one.linked) all.leader = leader;
   }
   all.coordinator = actors::coordinator_of(*cluster, all.leader);

@@ -114,6 +114,7 @@ public:
 
   [[nodiscard]] caf::actor_system& system() const { return system_; }
   [[nodiscard]] storage::env& env() const { return env_; }
+  [[nodiscard]] const actors::membership_view& membership_view() const { return *membership_view_; }
   [[nodiscard]] const node_actors_config& config() const { return config_; }
   [[nodiscard]] const caf::actor& node() const { return node_; }
   /// The RaftActor, which accepts appends.

@@ -214,6 +214,7 @@ void connection::start_request(std::string_view frame) {
   if (!x->memory()->hold(from.elements() * called.element_bytes + k_copies * from.copied_bytes() +
                          x->client_id.size()))
     return end("the node's memory for requests is full");
+  stall.request_arrived();
   x->start();
   if (produces) port.producing_bytes += x->held_bytes();
   open_.push_back(std::move(x));
@@ -324,6 +325,8 @@ void connection::tick() {
     end("the client did not log in before the timeout");
   if (expires_s && std::time(nullptr) >= *expires_s) end("the client's token has expired");
   if (open_.empty() && now > busy_at_ + k_idle_time) end({});
+  if (open_.empty() && stall.is_suspect() && now > busy_at_ + stall_watch::k_patience)
+    end("its producer may be waiting for a former coordinator, and will now look for the new one");
   if (producers.is_overgrown()) end("too many batches of its producers have failed");
   for (const auto& x : open_)
     x->tick(false);

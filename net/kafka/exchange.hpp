@@ -6,6 +6,7 @@
 
 #include "net/kafka/producer_order.hpp"
 #include "net/kafka/server.hpp"
+#include "net/kafka/stall_watch.hpp"
 #include "net/kafka/wire.hpp"
 #include "net/loop/event_loop.hpp"
 #include "net/service/request.hpp"
@@ -50,6 +51,8 @@ public:
   std::string subject;        ///< likewise
   std::optional<std::int64_t> expires_s;
   producer_order producers;
+  stall_watch stall;
+  bool is_java = false;  ///< as its ApiVersions request says
   std::size_t fetches = 0;
   bool waits_for_room = false;  ///< it is in port_context::waiting
 

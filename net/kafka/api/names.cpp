@@ -127,15 +127,17 @@ cluster_facts::cluster_facts(const exchange& x) {
     const auto id = static_cast<std::int32_t>(member.number);
     if (member.votes) replicas.push_back(id);
     if (member.votes) (member.linked ? in_sync : offline).push_back(id);
+    // Java's admin client waits a minute for a listed broker that is down, and Flink with it.
+    const bool is_listed = x.client.is_java ? member.linked : !member.is_gone;
     // The members may not have heard of this node's address yet.
     if (member.number == all.self) {
       brokers.push_back(address_of(member, x.settings().advertised));
-    } else if (member.linked && listener < member.addresses.size()) {
+    } else if (is_listed && listener < member.addresses.size()) {
       brokers.push_back(address_of(member, member.addresses[listener]));
     } else {
       continue;
     }
-    if (member.number == all.coordinator) coordinator = brokers.back();
+    if (member.number == all.coordinator && member.linked) coordinator = brokers.back();
   }
   why_no_coordinator = "no leader is known: a majority of the nodes must be up and connected";
   if (!all.unsupported.empty()) {

@@ -122,7 +122,7 @@ struct cluster_facts {
   explicit cluster_facts(const exchange& x);
 
   std::string cluster_id;
-  std::vector<broker_address> brokers;  ///< those that this node reaches
+  std::vector<broker_address> brokers;  ///< also those that have just failed
   std::vector<std::int32_t> replicas;
   std::vector<std::int32_t> in_sync;
   std::vector<std::int32_t> offline;

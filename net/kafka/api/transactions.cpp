@@ -70,6 +70,7 @@ private:
     if (reply.error == error_code::none && (asked.id < 0) != (asked.epoch < 0))
       reply.error = error_code::invalid_request;
     if (reply.error != error_code::none) return;
+    if (asked.id < 0) client.stall.producer_started();
     v1::TransactionCommand c = command_of({id, asked.id, asked.epoch});
     c.mutable_init()->set_timeout_ms(asked.timeout_ms);
     c.mutable_init()->set_fresh_producer_id(random_producer_id());
@@ -173,8 +174,11 @@ private:
     result = check_transaction(*this, c.id()).code;
     if (result == error_code::none) result = this->asked.fill_in(*this, c);
     if (result != error_code::none) return;
-    send_transaction(*this, std::move(c), this->version >= 2,
-                     [&result](error_code code, const v1::TransactionAnswer&) { result = code; });
+    const auto take = [this, adds = c.has_add()](error_code code, const v1::TransactionAnswer&) {
+      this->reply.error = code;
+      if (adds && code == error_code::none) this->client.stall.group_added();
+    };
+    send_transaction(*this, std::move(c), this->version >= 2, take);
   }
 };
 
