@@ -120,6 +120,8 @@ private:
     }
     until_ = service().now + std::chrono::milliseconds(std::min<std::uint64_t>(
                                  size_of(asked.max_wait_ms), k_read_wait_ms_max));
+    // It rounds its wait down, and reconnects if an empty answer before the end comes too early.
+    if (asked.max_wait_ms > 0 && is_from_kafka_go()) until_ += std::chrono::milliseconds(5);
     bytes_max_ = std::min(size_of(asked.max_bytes), k_fetch_bytes_max);
     shrink_if_tight();
     std::size_t partitions = 0;
@@ -309,9 +311,13 @@ private:
         });
   }
 
+  void read_again(const source& from) {
+    ready_.push_back(static_cast<std::size_t>(&from - sources_.data()));
+  }
+
   /// Its next record is too large, unless it becomes the first of the response.
   void leave_out(const source& from) {
-    if (bytes_ == 0) return ready_.push_back(static_cast<std::size_t>(&from - sources_.data()));
+    if (bytes_ == 0) return read_again(from);
     is_due_ = true;
     missed_bytes_ += k_least_read_bytes;
     stop_if_full();
@@ -328,15 +334,16 @@ private:
       stored_bytes +=
           frame.payload.size() + std::min<std::size_t>(frame.record_count, frame.payload.size());
     to.reserve(before + std::min(room, stored_bytes + 64));
-    write_batches(from, page, before + room);
+    const bool is_in_gap =
+        write_batches(from, page, before + room) && pass_gap(from, page, before + room);
     const bool has_memory = memory()->grow(to.size() - before);
     if (!has_memory) to.resize(before);
     if (to.size() < to.capacity() / 2) to.shrink_to_fit();
     bytes_ += to.size() - before;
     work_bytes_ += stored_bytes;
     client.count_output();
-    is_due_ =
-        is_due_ || from.place.offset < (asked.only_committed ? page.stable : page.bounds.next);
+    if (is_in_gap) return read_again(from);
+    is_due_ = is_due_ || from.place.offset < end_of(page);
     if (to.size() == before && stored_bytes > 0)
       missed_bytes_ += std::max(stored_bytes, k_least_read_bytes);
     is_full_ = is_full_ || !has_memory;
@@ -352,24 +359,58 @@ private:
     is_due_ = is_due_ || is_full_;
   }
 
-  void write_batches(source& from, const records_reply& page, std::size_t size_max) {
+  [[nodiscard]] record_offset end_of(const records_reply& page) const {
+    return asked.only_committed ? page.stable : page.bounds.next;
+  }
+
+  // A consumer must get on, even if a record is over its limits.
+  [[nodiscard]] std::size_t limit_of(const std::string& to, std::size_t size_max) const {
+    return bytes_ == 0 && to.empty() ? SIZE_MAX : size_max;
+  }
+
+  /// True: it has written all records of the page.
+  bool write_batches(source& from, const records_reply& page, std::size_t size_max) {
     std::string& to = from.answer->records.bytes;
     record_offset& next = from.place.offset;
-    // A consumer must get on, even if a record is over its limits.
-    const auto limit = [&] { return bytes_ == 0 && to.empty() ? SIZE_MAX : size_max; };
     batch_writer batches(to, from.shows_log_time);
     proto::record_walk walk(page.frames, next);
+    bool fits = true;
     for (proto::record_view record; walk.next(record); next = walk.next_offset()) {
-      if (!batches.add(record, walk.offset(), walk.frame().timestamp_ms, limit()))
-        return batches.finish();
+      fits = batches.add(record, walk.offset(), walk.frame().timestamp_ms, limit_of(to, size_max));
+      if (!fits) break;
     }
     batches.finish();
-    if (!walk.ok()) return fail(from, {errc::corruption, walk.failure().detail});
-    // This is how kafka-python 2.0 asks, which knows no control batches.
-    const gap_form form =
-        version == 4 && !asked.only_committed ? gap_form::empty_batch : gap_form::control_batch;
-    if (next < page.searched_to && batches.add_gap(next, page.searched_to, form, limit()))
-      next = page.searched_to;
+    if (!walk.ok()) fail(from, {errc::corruption, walk.failure().detail});
+    return fits && walk.ok();
+  }
+
+  /// Handles a gap at the end of the page. Every client passes one that a record follows, so a
+  /// batch is made up only at the end of the partition. True: the search for a record must go on.
+  bool pass_gap(source& from, const records_reply& page, std::size_t size_max) {
+    std::string& to = from.answer->records.bytes;
+    record_offset& next = from.place.offset;
+    if (next >= page.searched_to) return false;
+    const bool is_last = page.searched_to >= end_of(page);
+    if (is_last && !is_from_kafka_go()) {
+      // This is how kafka-python 2.0 asks, which knows no control batches.
+      const gap_form form =
+          version == 4 && !asked.only_committed ? gap_form::empty_batch : gap_form::control_batch;
+      is_due_ = true;  // so that no record follows it
+      if (!batch_writer(to, false).add_gap(next, page.searched_to, form, limit_of(to, size_max)))
+        return false;
+    }
+    next = page.searched_to;
+    return !is_last && to.empty();
+  }
+
+  /// Its Reader shows a marker as a record, and goes back to offset 1 after an empty batch.
+  /// Programs can change its id, but not the form of its requests.
+  [[nodiscard]] bool is_from_kafka_go() const {
+    if (client_id.ends_with("(github.com/segmentio/kafka-go)")) return true;
+    if (version != 10 || asked.topics.size() != 1 || asked.topics[0].partitions.size() != 1)
+      return false;
+    const fetch_request::partition& only = asked.topics[0].partitions[0];
+    return only.max_bytes == asked.max_bytes && only.lowest_offset == 0 && only.leader_epoch < 0;
   }
 
   static void take_bounds(const source& from, const log_range& bounds, record_offset stable) {
