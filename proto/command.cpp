@@ -6,6 +6,7 @@
 #include "proto/first_release_append.hpp"
 #include "proto/record_codec.hpp"
 #include "storage/base/check.hpp"
+#include "storage/base/units.hpp"
 #include "storage/base/varint.hpp"
 
 #include <algorithm>
@@ -305,6 +306,8 @@ append_item encode_write(std::span<const command> parts) {
     bytes += as_text(part.body().records);
     item.record_count += part.positions();
   }
+  // That of a Kafka group can have 8 MiB, which each thread would keep.
+  if (header.capacity() > 64 * k_kib_bytes) std::string().swap(header);
   item.payload = shared_bytes::from(std::move(bytes));
   return item;
 }

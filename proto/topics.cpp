@@ -26,6 +26,17 @@ std::string_view topic_of_stream(std::string_view stream) {
   return stream.substr(is_reserved ? k_reserved_topic_prefix.size() : 0);
 }
 
+v1::GroupMember bare_member(const v1::GroupMember& of) {
+  v1::GroupMember bare;
+  bare.set_id(of.id());
+  if (of.has_instance()) bare.set_instance(of.instance());
+  bare.set_client_id(of.client_id());
+  bare.set_client_host(of.client_host());
+  bare.set_session_timeout_ms(of.session_timeout_ms());
+  bare.set_rebalance_timeout_ms(of.rebalance_timeout_ms());
+  return bare;
+}
+
 // The Kafka port accepts no other words in a policy.
 bool is_compact_only(const v1::TopicRow& topic) {
   return std::ranges::any_of(topic.settings(), [](const v1::TopicRow::Setting& one) {

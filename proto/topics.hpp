@@ -40,6 +40,10 @@ inline constexpr unix_ms k_group_idle_ms = unix_ms{7} * 86'400'000;
 /// A subject needs `read` on this name to use the group.
 [[nodiscard]] std::string permission_of_group(std::string_view id);
 
+/// A copy without protocols and assignment. Clearing those of a whole copy would keep their memory,
+/// which ByteSizeLong() does not count.
+[[nodiscard]] v1::GroupMember bare_member(const v1::GroupMember& of);
+
 /// True if its cleanup.policy has `compact` and not `delete`.
 [[nodiscard]] bool is_compact_only(const v1::TopicRow& topic);
 

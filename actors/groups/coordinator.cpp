@@ -81,8 +81,15 @@ void coordinator::barrier_ended(std::uint64_t id, bool passed) {
   for (const std::string& name : with_members) {
     if (group* const g = find(name)) settle(*g);
   }
-  for (const auto& [caller, call] : std::exchange(held_, {}))
-    serve(caller, *call);
+  // Their answers exist all at once, before the driver can count them.
+  std::uint64_t answer_bytes = 0;
+  std::size_t counted = 0;
+  for (const auto& [caller, call] : std::exchange(held_, {})) {
+    answer_bytes < context_.limit.bytes_max ? serve(caller, *call)
+                                            : context_.answer(caller, v1::GROUP_UNAVAILABLE);
+    for (; counted < context_.out.answers.size(); ++counted)
+      answer_bytes += context_.out.answers[counted].second.ByteSizeLong();
+  }
 }
 
 void coordinator::refuse_held(v1::GroupError error) {

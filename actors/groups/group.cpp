@@ -16,7 +16,7 @@ group::group(group_context& context, const v1::GroupRow& stored)
       protocol_(stored.generation().protocol()),
       leader_(stored.generation().leader()),
       deadline_(context.deadlines, *this, {}) {
-  resize(0, proto::k_group_overhead_bytes + protocol_type_.size());
+  resize(0, proto::k_group_overhead_bytes + protocol_type_.size() + protocol_.size());
   for (const v1::GroupMember& about : stored.generation().members())
     renew(add(about));
   if (!members_.empty()) state_ = v1::GROUP_STABLE;
@@ -32,10 +32,15 @@ group::~group() {
 
 // --- members -------------------------------------------------------------------------------------
 
-std::uint64_t group::bytes_of(const v1::GroupMember& about) {
+// The indexes have copies of its instance and of its protocols' names. All members are answered at
+// once, each with the protocol type.
+std::uint64_t group::bytes_of(const v1::GroupMember& about) const {
   constexpr std::uint64_t k_protocol_bytes = 192;
-  return k_member_bytes + about.ByteSizeLong() +
-         k_protocol_bytes * static_cast<std::uint64_t>(about.protocols_size());
+  std::uint64_t bytes =
+      k_member_bytes + about.ByteSizeLong() + about.instance().size() + protocol_type_.size();
+  for (const v1::GroupProtocol& protocol : about.protocols())
+    bytes += k_protocol_bytes + protocol.name().size();
+  return bytes;
 }
 
 bool group::has_room(std::uint64_t before, std::uint64_t after) {
@@ -57,6 +62,11 @@ void group::resize(std::uint64_t before, std::uint64_t after) {
   context_.shares.remove(owner_, before);
   context_.bytes += after - before;
   bytes_ += after - before;
+}
+
+void group::set_name(std::string& name, std::string to) {
+  resize(name.size(), to.size());
+  name.swap(to);  // frees the old one
 }
 
 group::member& group::add(v1::GroupMember about) {
@@ -134,7 +144,7 @@ void group::answer_join(member& m) {
   } else if (m.about.id() == leader_) {
     answer.set_skips_assignment(resumes);
     for (const auto& [id, other] : members_)
-      show(other, *answer.mutable_generation());
+      *answer.mutable_generation()->add_members() = show(other);
   }
   CAIRN_CHECK(m.join.has_value(), "no join waits");
   context_.out.answers.emplace_back(*std::exchange(m.join, {}), std::move(answer));
@@ -216,7 +226,7 @@ void group::complete_joins() {
     leader_ = std::ranges::find_if(members_, has_joined)->first;
   next_generation();
   state_ = v1::GROUP_COMPLETING;
-  protocol_ = choose_protocol();
+  set_name(protocol_, choose_protocol());
   deadline_.set(context_.now_ms + rebalance_timeout_ms());
   for (auto& [id, m] : members_) {
     m.has_synced = false;
@@ -227,7 +237,7 @@ void group::complete_joins() {
 void group::become_empty() {
   next_generation();
   state_ = v1::GROUP_EMPTY;
-  protocol_.clear();
+  set_name(protocol_, {});
   leader_.clear();
   deadline_.clear();
   gathers_until_ms_.reset();
@@ -332,12 +342,13 @@ v1::Generation group::generation() const {
   return now;
 }
 
-void group::show(const member& m, v1::Generation& to) const {
-  v1::GroupMember& shown = *to.add_members() = m.about;
-  shown.clear_protocols();
+v1::GroupMember group::show(const member& m) const {
+  v1::GroupMember shown = proto::bare_member(m.about);
+  shown.set_assignment(m.about.assignment());
   const auto& known = m.about.protocols();
   const auto chosen = std::ranges::find(known, protocol_, &v1::GroupProtocol::name);
   if (chosen != known.end()) *shown.add_protocols() = *chosen;
+  return shown;
 }
 
 void group::tell(notice::kind what, std::string reason, const std::string& cause) const {
@@ -351,7 +362,7 @@ void group::check() const {
   CAIRN_CHECK(members_.empty() || prepares || members_.contains(leader_), "invariant 1: leader");
   const auto is_common = [this](const auto& known) { return known.second == members_.size(); };
   CAIRN_CHECK(members_.empty() || std::ranges::any_of(support_, is_common), "invariant 2");
-  std::uint64_t bytes = proto::k_group_overhead_bytes + protocol_type_.size();
+  std::uint64_t bytes = proto::k_group_overhead_bytes + protocol_type_.size() + protocol_.size();
   std::size_t joins = 0;
   for (const auto& [id, m] : members_) {
     CAIRN_CHECK(!m.about.has_instance() || instances_.at(m.about.instance()) == id, "invariant 2");

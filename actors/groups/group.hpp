@@ -103,10 +103,12 @@ private:
   [[nodiscard]] v1::GroupError judge(const v1::GroupCall& call) const;
 
   // group.cpp
-  [[nodiscard]] static std::uint64_t bytes_of(const v1::GroupMember& about);
+  [[nodiscard]] std::uint64_t bytes_of(const v1::GroupMember& about) const;
   /// False, with a notice, if something of size `before` may not grow to `after`.
   [[nodiscard]] bool has_room(std::uint64_t before, std::uint64_t after);
   void resize(std::uint64_t before, std::uint64_t after);
+  /// Changes `protocol_`, or `protocol_type_` while there is no member.
+  void set_name(std::string& name, std::string to);
   member& add(v1::GroupMember about);
   void count(const v1::GroupMember& about, bool in);
   /// Its waiting calls get `error`.
@@ -131,8 +133,8 @@ private:
   [[nodiscard]] std::uint64_t rebalance_timeout_ms() const;
   /// Without members.
   [[nodiscard]] v1::Generation generation() const;
-  /// Adds the member with only the chosen protocol.
-  void show(const member& m, v1::Generation& to) const;
+  /// The member with only the chosen protocol.
+  [[nodiscard]] v1::GroupMember show(const member& m) const;
   void tell(notice::kind what, std::string reason, const std::string& cause = {}) const;
 
   group_context& context_;

@@ -10,13 +10,11 @@ namespace {
 
 /// The member as it is kept: with a usable rebalance timeout, and each protocol once.
 v1::GroupMember kept_member(const v1::GroupMember& sent, const limits& limit) {
-  v1::GroupMember about = sent;
+  v1::GroupMember about = proto::bare_member(sent);
   // Version 0 of JoinGroup has none.
   const std::int32_t timeout_ms =
       sent.rebalance_timeout_ms() > 0 ? sent.rebalance_timeout_ms() : sent.session_timeout_ms();
   about.set_rebalance_timeout_ms(std::min(timeout_ms, limit.rebalance_ms_max));
-  about.clear_assignment();
-  about.clear_protocols();
   std::set<std::string_view> names;
   for (const v1::GroupProtocol& protocol : sent.protocols()) {
     if (names.insert(protocol.name()).second) *about.add_protocols() = protocol;
@@ -99,8 +97,9 @@ void group::join_first(call_id id, v1::GroupMember about, const v1::GroupCall::J
     tell(notice::kind::full,
          fmt::format("a group can have at most {} members", context_.limit.members_max));
   }
+  // The group and its first member each count a new protocol type.
   if (is_crowded ||
-      !has_room(protocol_type_.size(), join.protocol_type().size() + bytes_of(about))) {
+      !has_room(2 * protocol_type_.size(), 2 * join.protocol_type().size() + bytes_of(about))) {
     context_.answer(id, v1::GROUP_FULL);
     if (state_ == v1::GROUP_PREPARING && !gathers_until_ms_) rebalance("");  // it was pending
     return;
@@ -114,8 +113,7 @@ void group::join_first(call_id id, v1::GroupMember about, const v1::GroupCall::J
     return context_.out.answers.back().second.set_member(name);
   }
   if (members_.empty()) {
-    resize(protocol_type_.size(), join.protocol_type().size());
-    protocol_type_ = join.protocol_type();
+    set_name(protocol_type_, join.protocol_type());
     leader_ = name;
   }
   hold_join(add(std::move(about)), id);
@@ -236,15 +234,9 @@ void group::describe(call_id id) const {
   v1::GroupAnswer answer;
   answer.set_state(state_);
   v1::Generation& shown = *answer.mutable_generation() = generation();
+  if (state_ != v1::GROUP_STABLE) std::string().swap(*shown.mutable_protocol());
   for (const auto& [name, m] : members_)
-    show(m, shown);
-  if (state_ != v1::GROUP_STABLE) {
-    shown.clear_protocol();
-    for (v1::GroupMember& one : *shown.mutable_members()) {
-      one.clear_protocols();
-      one.clear_assignment();
-    }
-  }
+    *shown.add_members() = state_ == v1::GROUP_STABLE ? show(m) : proto::bare_member(m.about);
   context_.out.answers.emplace_back(id, std::move(answer));
 }
 

@@ -74,7 +74,8 @@ const group_table::group& group_table::use(const std::string& id, subject_id who
 
 void group_table::set_generation(const group& of, const v1::Generation& generation) {
   change(of.number, [&](group& g) {
-    *g.row.mutable_generation() = generation;
+    // An assignment would keep the memory of former members.
+    v1::Generation(generation).Swap(g.row.mutable_generation());
     g.generation_bytes = generation.ByteSizeLong();
   });
 }
@@ -91,7 +92,7 @@ void group_table::set_commit(const group& of, std::uint64_t cursor, std::uint64_
   });
   commit.set_group(of.number);
   commit.set_stream_id(stream_id);
-  commit.set_text(text);
+  std::string(text).swap(*commit.mutable_text());  // frees a longer one
   changed_commits_.insert(cursor);
 }
 

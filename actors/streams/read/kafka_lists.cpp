@@ -74,7 +74,7 @@ v1::StoredGroup described_group(const group_table::group& g, groups_query::depth
   shown.set_leader(generation.leader());
   if (wanted != groups_query::depth::lag) return about;
   for (const v1::GroupMember& member : generation.members())
-    (*shown.add_members() = member).clear_protocols();
+    (*shown.add_members() = proto::bare_member(member)).set_assignment(member.assignment());
   return about;
 }
 
