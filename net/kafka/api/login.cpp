@@ -1,5 +1,6 @@
 // What a client may ask before it is known: ApiVersions, and SASL with one of Cairn's tokens.
 #include "net/kafka/api/table.hpp"
+#include "net/text/saved_text.hpp"
 #include "net/text/scan.hpp"
 
 #include <ctime>
@@ -76,18 +77,24 @@ private:
   }
 };
 
+/// Scripts pass on the whole content of a token's file.
+std::string without_line_end(std::string_view token) {
+  return std::string(token.substr(0, token.find_last_not_of(" \t\r\n") + 1));
+}
+
 /// The value of an Authorization header. Empty: the message is malformed.
 std::string authorization_in(std::string_view mechanism, std::string_view message) {
   if (mechanism == k_plain) {  // RFC 4616. The token names the subject, so the user is ignored
     constexpr std::string_view k_separator{"\0", 1};
     static_cast<void>(take_until(message, k_separator));
     static_cast<void>(take_until(message, k_separator));
-    return message.empty() ? "" : "Bearer " + std::string(message);
+    const std::string token = without_line_end(without_byte_order_mark(message));
+    return token.empty() ? "" : "Bearer " + token;
   }
   constexpr std::string_view k_field = "auth=";  // RFC 7628
   while (!message.empty()) {
     const std::string_view field = take_until(message, "\x01");
-    if (field.starts_with(k_field)) return std::string(field.substr(k_field.size()));
+    if (field.starts_with(k_field)) return without_line_end(field.substr(k_field.size()));
   }
   return {};
 }
