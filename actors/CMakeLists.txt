@@ -6,6 +6,7 @@ cairn_library(streams
     state/group_table.cpp
     state/history_table.cpp
     state/identity_table.cpp
+    state/journal_table.cpp
     state/kafka_backup.cpp
     state/log_cursor_table.cpp
     state/producer_fences.cpp

@@ -32,7 +32,7 @@ function(cairn_protos target)
 endfunction()
 
 cairn_protos(proto_generated proto/cairn/v1/compaction
-  proto/cairn/v1/cluster proto/cairn/v1/consumer proto/cairn/v1/history
+  proto/cairn/v1/cluster proto/cairn/v1/consumer proto/cairn/v1/history proto/cairn/v1/journal
   proto/cairn/v1/inspect proto/cairn/v1/kafka proto/cairn/v1/kafka_backup proto/cairn/v1/peer
   proto/cairn/v1/record proto/cairn/v1/state proto/cairn/v1/subscription
   proto/cairn/v1/transaction proto/log/v1/log)
@@ -50,5 +50,5 @@ endif()
 
 cairn_library(proto
   SRCS backup_page.cpp cluster_context.cpp cluster_requests.cpp command.cpp record_codec.cpp
-    settings_codec.cpp subscriptions.cpp topic_policy.cpp topics.cpp
+    journal.cpp settings_codec.cpp subscriptions.cpp topic_policy.cpp topics.cpp
   DEPS cairn::base cairn::proto_generated)

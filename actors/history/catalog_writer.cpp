@@ -52,6 +52,7 @@ std::string catalog_writer::build(const v1::HistoryRow& head, v1::CatalogRow& ro
     *catalog.add_packs() = *pack;
 
   has_new_streams_ = false;
+  const std::uint64_t listed_from = node_.streams->summary().applied.next_position.value();
   if (auto list = changed_streams(head); !list) {
     catalog.set_streams_in(name_of(head.streams_catalog()));
   } else if (list->size() <= k_catalog_streams_bytes_max) {
@@ -59,6 +60,7 @@ std::string catalog_writer::build(const v1::HistoryRow& head, v1::CatalogRow& ro
     catalog.set_streams_in(open_name(head));
     row.set_streams_hash(hash_);
   }
+  catalog.set_cut(encode_cut(*node_.streams, node_.history(&history_table::end), listed_from));
   row.set_job(head.last_job());
   row.set_token(head.open_token());
   row.set_interval_ms(catalog.interval_ms());

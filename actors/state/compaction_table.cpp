@@ -3,6 +3,7 @@
 #include "actors/state/stream_state.hpp"
 #include "actors/state/topic_table.hpp"
 #include "actors/state/transaction_table.hpp"
+#include "proto/record_codec.hpp"
 #include "storage/base/planted_bug.hpp"
 
 namespace cairn::actors {
@@ -107,6 +108,15 @@ unix_ms open_since_ms(const transaction_table& transactions, std::string_view st
   return oldest_ms;
 }
 
+/// The records start at `offset`. Those from before the first call count as tombstones.
+void note_tombstones(v1::CompactionRow& row, byte_span records, std::uint64_t offset) {
+  if (!row.has_tombstones_end()) row.set_tombstones_end(offset);
+  proto::batch_reader reader(records);
+  for (proto::record_view record; reader.next(record);) {
+    if (record.tombstone) row.set_tombstones_end(offset + reader.position());
+  }
+}
+
 bool is_sound(const v1::CompactionRow& row) {
   const auto is_time = [](unix_ms time_ms) { return time_ms == bounded_time(time_ms); };
   std::uint64_t end = row.latest().compact_to();
@@ -129,6 +139,14 @@ compaction_offsets compaction_table::of(std::uint64_t stream_id) const {
   const v1::CompactionRow& row = found->second.row;
   return {row.latest().compact_to(), row.compacted_offset(), row.purged_offset(),
           row.latest().round()};
+}
+
+std::uint64_t compaction_table::purged_tombstones_end(std::uint64_t stream_id) const {
+  const auto found = entries_.find(stream_id);
+  if (found == entries_.end()) return 0;
+  const v1::CompactionRow& row = found->second.row;
+  return std::min(row.purged_offset(),
+                  row.has_tombstones_end() ? row.tombstones_end() : UINT64_MAX);
 }
 
 bool compaction_table::may_have_gaps(std::uint64_t stream_id) const {
@@ -330,6 +348,7 @@ void compaction_table::follow(std::uint64_t stream_id) {
   if (floor.offset >= row.latest().compact_to()) row.clear_clean_bytes();
   if (settings.compact == 0 || s.importing) {
     row.clear_slices();
+    row.clear_tombstones_end();
   } else if (row.slices().empty() && s.next_offset > row.latest().compact_to()) {
     // Of the records from before the setting, the state knows only the average size.
     const std::uint64_t passed = std::max(floor.offset, row.latest().compact_to());
@@ -342,9 +361,11 @@ void compaction_table::follow(std::uint64_t stream_id) {
   touch(stream_id, e);
 }
 
-void compaction_table::stored(std::uint64_t stream_id, std::uint64_t bytes) {
+void compaction_table::stored(std::uint64_t stream_id, byte_span records, std::uint64_t count) {
   const stream_state::stream& s = *state_.find(stream_id);
   entry& e = entries_.at(stream_id);
+  if (state_.rules() >= proto::k_cluster_version_whole_copies)
+    note_tombstones(e.row, records, s.next_offset - count);
   auto& slices = *e.row.mutable_slices();
   const std::uint64_t lag_ms = s.settings().compact_lag_ms;
   const unix_ms now_ms = s.last_append_ms;
@@ -358,7 +379,7 @@ void compaction_table::stored(std::uint64_t stream_id, std::uint64_t bytes) {
     slices.Add()->set_first_ms(now_ms);
   dirty_slice& last = *slices.rbegin();
   last.set_end_offset(s.next_offset);
-  last.set_bytes(last.bytes() + bytes);
+  last.set_bytes(last.bytes() + records.size());
   last.set_last_ms(now_ms);
   touch(stream_id, e);
 }

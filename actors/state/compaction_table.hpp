@@ -42,6 +42,8 @@ public:
   compaction_table(compaction_table&&) = delete;
 
   [[nodiscard]] compaction_offsets of(std::uint64_t stream_id) const;
+  /// No tombstone at or above this offset is purged. At most `purged_offset`.
+  [[nodiscard]] std::uint64_t purged_tombstones_end(std::uint64_t stream_id) const;
   /// False: no file has a gap in this stream, and readers skip nothing.
   [[nodiscard]] bool may_have_gaps(std::uint64_t stream_id) const;
   /// False: that holds for all streams.
@@ -69,7 +71,7 @@ public:
   /// The stream's settings, its topic's row or its floor have changed, or its restore has ended.
   void follow(std::uint64_t stream_id);
   /// After an append. @pre the stream has `compact`.
-  void stored(std::uint64_t stream_id, std::uint64_t bytes);
+  void stored(std::uint64_t stream_id, byte_span records, std::uint64_t count);
   /// A restore has stored a run with gaps. Its last `trailing` offsets have no record.
   void restored_gaps(std::uint64_t stream_id, std::uint64_t trailing);
   void remove(std::uint64_t stream_id);

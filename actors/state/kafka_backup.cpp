@@ -2,8 +2,8 @@
 
 #include "actors/state/group_table.hpp"
 #include "actors/state/topic_table.hpp"
+#include "proto/journal.hpp"
 
-#include <charconv>
 #include <fmt/format.h>
 
 namespace cairn::actors {
@@ -11,20 +11,6 @@ namespace {
 
 /// A longer one is not saved. The first member that joins sets it again.
 constexpr std::size_t k_saved_protocol_type_bytes_max = 255;
-
-/// The inverse of proto::cursor_of_group().
-std::string group_of_cursor(std::string_view name) {
-  std::string id;
-  for (std::size_t i = 0; i < name.size(); ++i) {
-    auto byte = static_cast<unsigned char>(name[i]);
-    if (byte == '=' && i + 2 < name.size()) {
-      std::from_chars(name.data() + i + 1, name.data() + i + 3, byte, 16);
-      i += 2;
-    }
-    id += static_cast<char>(byte);
-  }
-  return id;
-}
 
 }  // namespace
 
@@ -47,7 +33,7 @@ std::size_t kafka_saver::add(const stream_state& state, const stream_state::stre
     v1::SavedKafka::Group*& group = groups_[commit->group()];
     if (group == nullptr) {
       const group_table::group* const known =
-          state.groups().find(group_of_cursor(it->first.second));
+          state.groups().find(proto::group_of_cursor(it->first.second));
       CAIRN_CHECK(known != nullptr, "the commit in cursor {} has no group", it->second.row);
       group = saved_.add_groups();
       group->set_id(known->row.id());

@@ -45,6 +45,7 @@ enum class row_subkind : std::uint8_t {
   producer_times = 28,
   floor_step = 29,
   recent_producers = 30,
+  journal = 31,
 };
 inline constexpr unsigned k_row_subkind_bits = 8;
 

@@ -2,6 +2,7 @@
 #include "actors/state/compaction_table.hpp"
 #include "actors/state/group_table.hpp"
 #include "actors/state/history_table.hpp"
+#include "actors/state/journal_table.hpp"
 #include "actors/state/stream_state.hpp"
 #include "actors/state/subscription_table.hpp"
 #include "actors/state/topic_table.hpp"
@@ -216,6 +217,7 @@ void stream_state::configure(stream& s, const stream_settings& settings) {
 void stream_state::remove(stream& s, const context& at) {
   const std::uint64_t id = s.id;
   const bool held_readers = transactions_->first_open_position(id).has_value();
+  journal_->removes(id);
   transactions_->stream_removed(id);
   if (held_readers) subscriptions_->released(s.name, id, at.position, at.out.changed);
   subscriptions_->removed(s.name, id, s.next_offset, true, at.out.changed);
@@ -247,8 +249,10 @@ append_outcome stream_state::remove_cursor(stream& s, std::string_view name) {
             .detail = fmt::format("stream '{}' has no cursor '{}'", s.name, name)};
   changed_cursors_[found->second.row] = nullptr;
   own_cursor(s.id, found->second.row, k_no_subject);
-  groups_->cursor_removed(found->second.row);
-  cursors_.erase(found);
+  journal_->watch_cursor(s.id, name, [&] {
+    groups_->cursor_removed(found->second.row);
+    cursors_.erase(found);
+  });
   --s.cursor_count;
   return {};
 }
@@ -269,8 +273,10 @@ append_outcome stream_state::set_cursor(stream& s, const op::set_cursor& to,
   if (to.offset > s.next_offset) return beyond_end(s, to.offset);
   const subject_id who = write_[0].subject;
   if (auto refused = exists ? std::nullopt : refuse_cursor(s, who)) return *std::move(refused);
-  groups_->cursor_moved(put_cursor(s, to.name, record_offset(to.offset), who),
-                        applied_.timestamp_ms);
+  journal_->watch_cursor(s.id, to.name, [&] {
+    groups_->cursor_moved(put_cursor(s, to.name, record_offset(to.offset), who),
+                          applied_.timestamp_ms);
+  });
   return {.offset = record_offset(to.offset)};
 }
 

@@ -1,6 +1,7 @@
 // Applies the commands about Kafka's consumer groups, and passes the end of a transaction on to
 // groups and readers. See docs/internals/formats/kafka.md.
 #include "actors/state/group_table.hpp"
+#include "actors/state/journal_table.hpp"
 #include "actors/state/stream_state.hpp"
 #include "actors/state/subscription_table.hpp"
 #include "actors/state/transaction_rules.hpp"
@@ -116,8 +117,10 @@ void stream_state::put_offset(stream& s, const v1::TransactionPartRow& to, subje
   const std::string name = proto::cursor_of_group(to.group());
   if (to.offset() < 0) return static_cast<void>(remove_cursor(s, name));  // it may have none
   const auto offset = record_offset(static_cast<std::uint64_t>(to.offset()));
-  groups_->set_commit(groups_->use(to.group(), who, at.position, at.entry.timestamp_ms),
-                      put_cursor(s, name, offset, who), s.id, to.text());
+  journal_->watch_cursor(s.id, name, [&] {
+    groups_->set_commit(groups_->use(to.group(), who, at.position, at.entry.timestamp_ms),
+                        put_cursor(s, name, offset, who), s.id, to.text());
+  });
 }
 
 append_outcome stream_state::apply_transaction(std::string_view body, const context& at) {

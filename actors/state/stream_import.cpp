@@ -1,6 +1,7 @@
 // Applies restore commands. See docs/internals/adr/0060-backups.md.
 #include "actors/state/compaction_table.hpp"
 #include "actors/state/group_table.hpp"
+#include "actors/state/journal_table.hpp"
 #include "actors/state/kafka_backup.hpp"
 #include "actors/state/stream_ids.hpp"
 #include "actors/state/stream_state.hpp"
@@ -81,6 +82,8 @@ append_outcome stream_state::import_page(const context& at) {
     if (has_topics && is_held(first_partition_of(saved.name))) continue;
     append_outcome outcome = page->step == step::open ? open_import(saved) : finish_import(saved);
     if (outcome.code != errc::none) return outcome;
+    if (page->step == step::finish && page->has_transactions)
+      journal_->imported(saved.id, {saved.bounds.lowest.value(), saved.bounds.next.value()});
     at.out.changed.push_back(std::hash<std::string_view>{}(saved.name));
   }
   return has_topics ? import_topics(*this, *topics_, *page, *kafka) : append_outcome{};

@@ -1,4 +1,5 @@
 // Decides which records and streams have expired. See docs/internals/adr/0025-the-logs-time.md.
+#include "actors/state/journal_table.hpp"
 #include "actors/state/stream_state.hpp"
 #include "actors/state/topic_table.hpp"
 
@@ -23,6 +24,9 @@ std::uint64_t all_but(std::uint64_t total, std::uint64_t kept) {
 
 void stream_state::follow(const log_control& control) {
   const bool spared_before = rules_ >= proto::k_cluster_version_settings;
+  if (rules_ < proto::k_cluster_version_whole_copies &&
+      control.rules >= proto::k_cluster_version_whole_copies)
+    journal_->start_anew();  // each member has had its own
   rules_ = std::max(rules_, control.rules);
   identities_.use_rules(rules_);
   if (!spared_before && rules_ >= proto::k_cluster_version_settings) {

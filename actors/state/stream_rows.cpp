@@ -2,6 +2,7 @@
 #include "actors/state/compaction_table.hpp"
 #include "actors/state/group_table.hpp"
 #include "actors/state/history_table.hpp"
+#include "actors/state/journal_table.hpp"
 #include "actors/state/log_cursor_table.hpp"
 #include "actors/state/stream_state.hpp"
 #include "actors/state/subscription_table.hpp"
@@ -41,7 +42,7 @@ auto stream_state::tables() {
   return std::to_array<state_table*>(
       {&identities_, log_cursors_.get(), topics_.get(), groups_.get(), transactions_.get(),
        history_.get(), &settings_, &times_, &producers_, &steps_, &stream_owners_, &cursor_owners_,
-       &defaults_owners_, compaction_.get(), subscriptions_.get()});
+       &defaults_owners_, compaction_.get(), journal_.get(), subscriptions_.get()});
 }
 
 void stream_state::put_head(state_rows& to) const {
@@ -285,6 +286,7 @@ status stream_state::finish_restore() {
   identities_.finish_restore();
   finish_restore_groups();
   transactions_->finish_restore();
+  journal_->finish_restore();
   subscriptions_->finish_restore(*this);
   return {};
 }

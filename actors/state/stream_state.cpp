@@ -4,6 +4,7 @@
 #include "actors/state/compaction_table.hpp"
 #include "actors/state/group_table.hpp"
 #include "actors/state/history_table.hpp"
+#include "actors/state/journal_table.hpp"
 #include "actors/state/log_cursor_table.hpp"
 #include "actors/state/subscription_table.hpp"
 #include "actors/state/topic_table.hpp"
@@ -81,7 +82,8 @@ stream_state::stream_state(const identity_limits& limits)
       log_cursors_(std::make_unique<log_cursor_table>()),
       topics_(std::make_unique<topic_table>()),
       groups_(std::make_unique<group_table>()),
-      transactions_(std::make_unique<transaction_table>(*this, *groups_)),
+      journal_(std::make_unique<journal_table>(*this)),
+      transactions_(std::make_unique<transaction_table>(*this, *groups_, *journal_)),
       history_(std::make_unique<history_table>()),
       compaction_(std::make_unique<compaction_table>(*this, *topics_, *transactions_)) {
   create(k_default_stream, {});
@@ -172,6 +174,7 @@ status stream_state::apply(const raft::entry& e, applied_entry& out,
     leapt_to_ms_ = e.timestamp_ms;
   applied_ = {e.position(), e.next_offset(), e.timestamp_ms, applied_.first_position,
               applied_.dead_below};
+  journal_->begin_write(e.base_offset.value());
   identities_.forget_old(e.timestamp_ms, leapt_to_ms_);
   steps_.advance(e.timestamp_ms);
   if (e.kind == raft::entry_kind::control) {
@@ -188,6 +191,7 @@ status stream_state::apply(const raft::entry& e, applied_entry& out,
     at.bytes = at.bytes.first(at.bytes.size() - rest.size());
     const bool appends = write_[0].is<proto::op::append>();
     const std::size_t runs_before = out.runs.size();
+    journal_->begin_write(at.position);
     append_outcome& outcome =
         out.outcomes.emplace_back(appends ? append(at) : manage(write_[0], at));
     if (outcome.index == log_index{}) outcome.index = e.index;
@@ -196,8 +200,13 @@ status stream_state::apply(const raft::entry& e, applied_entry& out,
       out.void_bytes += at.bytes.size();
     for (const proto::command& part : write_)
       at.position += part.positions();
+    if (write_.size() > 1 && outcome.code == errc::none && !outcome.replayed)
+      journal_->appended(at.position);
+    if (!transactions_->open().empty() && !out.runs.empty())
+      journal_->runs_end_at(out.runs.back().end_position());
     if (after_write) after_write();
   }
+  journal_->end_step();
   if (at.position != e.next_offset().value()) return unreadable();
   const record_offset was_dead_below =
       std::exchange(applied_.dead_below, topics_->dead_below(applied_.first_position));
@@ -427,7 +436,7 @@ void stream_state::store(stream& s, const proto::command& part, std::uint64_t po
   cut_run(s, part.body().records, part.body().count, at);
   s.last_append_ms = at.entry.timestamp_ms;
   if (s.limited) at.out.may_expire = true;
-  if (s.settings().compact != 0) compaction_->stored(s.id, part.body().records.size());
+  if (s.settings().compact != 0) compaction_->stored(s.id, part.body().records, part.body().count);
   watch_age(s);
   touch(s);
 }

@@ -38,6 +38,7 @@ namespace cairn::actors {
 class compaction_table;
 class group_table;
 class history_table;
+class journal_table;
 class log_cursor_table;
 class subscription_table;
 class topic_table;
@@ -172,6 +173,9 @@ public:
   [[nodiscard]] compaction_table& compaction() { return *compaction_; }
   /// Fills in `compacted_offset`, `purged_offset`, `awaits_compact` and `live_bytes`.
   void describe_compaction(const stream& s, stream_info& to) const;
+  [[nodiscard]] const journal_table& journal() const { return *journal_; }
+  /// Only for journal_table::set_limits().
+  [[nodiscard]] journal_table& journal() { return *journal_; }
   [[nodiscard]] const history_table& history() const { return *history_; }
   [[nodiscard]] const set_values& set_settings() const { return settings_.values(); }
   [[nodiscard]] const identity_table& identities() const { return identities_; }
@@ -405,6 +409,7 @@ private:
   std::unique_ptr<log_cursor_table> log_cursors_;                   // likewise
   std::unique_ptr<topic_table> topics_;                             // likewise
   std::unique_ptr<group_table> groups_;                             // likewise
+  std::unique_ptr<journal_table> journal_;                          // likewise
   std::unique_ptr<transaction_table> transactions_;                 // likewise
   std::unique_ptr<history_table> history_;                          // likewise
   std::unique_ptr<compaction_table> compaction_;                    // likewise

@@ -1,6 +1,7 @@
 #include "actors/state/transaction_table.hpp"
 
 #include "actors/state/group_table.hpp"
+#include "actors/state/journal_table.hpp"
 #include "actors/state/stream_state.hpp"
 #include "storage/base/planted_bug.hpp"
 
@@ -242,8 +243,13 @@ void transaction_table::close_ranges(part& p, bool aborts) {
 
 std::vector<v1::TransactionPartRow> transaction_table::settle(const transaction& t, bool commits) {
   std::vector<v1::TransactionPartRow> rows;
+  if (commits) journal_.commits();
   while (!t.parts.empty()) {
     part& p = *t.parts.begin()->second;
+    const std::uint64_t id = p.row.stream_id();
+    for (const std::uint64_t first : p.firsts) {
+      if (commits) journal_.committed(id, *open_ranges_.next(id, first), p.row.first_position());
+    }
     close_ranges(p, !commits);
     count(p, false);
     rows.push_back(std::move(p.row));
@@ -253,6 +259,8 @@ std::vector<v1::TransactionPartRow> transaction_table::settle(const transaction&
 }
 
 void transaction_table::stream_removed(std::uint64_t stream_id) {
+  for (auto one = open_ranges_.next(stream_id); one; one = open_ranges_.next(stream_id, one->end))
+    journal_.forgot(stream_id, *one);
   while (const auto first = open_ranges_.next(stream_id))
     close_ranges(parts_.at(open_ranges_.all().at({stream_id, first->first}).holder), false);
   forget_aborted(stream_id, UINT64_MAX);
@@ -260,8 +268,10 @@ void transaction_table::stream_removed(std::uint64_t stream_id) {
 
 void transaction_table::forget_aborted(std::uint64_t stream_id, std::uint64_t offset) {
   for (auto one = aborted_.next(stream_id); one && one->end <= offset;
-       one = aborted_.next(stream_id))
+       one = aborted_.next(stream_id)) {
     aborted_shares_.remove(aborted_.remove({stream_id, one->first}).holder);
+    journal_.forgot(stream_id, *one);
+  }
 }
 
 std::vector<std::string> transaction_table::take_expired(const expiry_time& now) {

@@ -14,6 +14,7 @@
 namespace cairn::actors {
 
 class group_table;
+class journal_table;
 class stream_state;
 
 /// All members must have the same. Only tests change them.
@@ -54,9 +55,9 @@ public:
   };
   using by_position = std::map<std::uint64_t, const transaction*>;
 
-  /// Both outlive it.
-  transaction_table(const stream_state& state, group_table& groups)
-      : state_(state), groups_(groups) {}
+  /// All outlive it.
+  transaction_table(const stream_state& state, group_table& groups, journal_table& journal)
+      : state_(state), groups_(groups), journal_(journal) {}
   transaction_table(transaction_table&&) = delete;
 
   // For readers. See also stream_state::stable_offset().
@@ -127,6 +128,7 @@ private:
 
   const stream_state& state_;
   group_table& groups_;
+  journal_table& journal_;
   transaction_limits limits_;
   std::uint64_t last_row_ = 0;  // of all four kinds
   std::map<std::uint64_t, transaction> transactions_;

@@ -1,6 +1,7 @@
 // Reads the pages of a backup (proto/backup_page.hpp): the list of streams, their consumers, and
 // their runs.
 #include "actors/state/compaction_table.hpp"
+#include "actors/state/journal_table.hpp"
 #include "actors/state/kafka_backup.hpp"
 #include "actors/state/log_cursor_table.hpp"
 #include "actors/state/subscription_table.hpp"
@@ -77,6 +78,15 @@ void save_open_ranges(const stream_state& state, std::string_view prefix, proto:
   }
 }
 
+/// Each abort is then either in the page, or in the journal as forgotten.
+v1::SavedJournal save_journal(const stream_state& state, proto::backup_page& to) {
+  to.begin = to.end = state.applied().next_position.value();
+  to.aborted.reserve(state.transactions().aborted().size());
+  for (const auto& [start, range] : state.transactions().aborted().all())
+    to.aborted.push_back({start.first, start.second, range.end});
+  return state.journal().save();
+}
+
 /// The runs of a page, before their bytes are read. Use add() under the state's lock.
 class chosen_runs {
 public:
@@ -145,6 +155,12 @@ private:
   // are read together with the last streams, so both are of one position.
   status save(const saved_streams_query& query, proto::backup_page& page) {
     const std::string_view asked = query.consumers;
+    if (asked == proto::k_consumers_journal) {
+      proto::attach(page, streams_.with_state([&](const stream_state& state, const auto&) {
+        return save_journal(state, page);
+      }));
+      return {};
+    }
     auto place = parse_place(asked);
     if (!place) return place.error();
     std::optional<v1::SavedConsumers> consumers;

@@ -2,6 +2,7 @@
 
 #include "actors/state/compaction_table.hpp"
 #include "actors/state/history_table.hpp"
+#include "actors/state/journal_table.hpp"
 #include "actors/state/topic_table.hpp"
 #include "actors/state/transaction_table.hpp"
 #include "actors/streams/read/run_search.hpp"
@@ -58,12 +59,52 @@ void add_to_list(const stream_state& state, const stream_state::stream& s, strea
   }
 }
 
+/// True if a transaction may have ended at or after the position, in a step that is lost.
+bool may_have_lost_end(const stream_state& state, const v1::JournalHead& head,
+                       std::uint64_t position) {
+  return head.lost_transactions() > position &&
+         std::ranges::any_of(state.transactions().all(), [position](const auto& known) {
+           return known.second->row.since_position() >= position;
+         });
+}
+
+/// If `end` is no place for a cut, the result has only a lower position to try.
+v1::JournalCut cut_at(const applied_streams& streams, std::uint64_t end,
+                      std::uint64_t listed_from) {
+  v1::JournalCut cut;
+  const auto journal = streams.with_state([&](const stream_state& state, const auto&) {
+    v1::SavedJournal saved = state.journal().save(end);
+    cut.set_may_split(may_have_lost_end(state, saved.head(), end));
+    return saved;
+  });
+  const proto::journal_point point{end};
+  cut.set_before_position(end);
+  cut.set_is_lost(!point.is_within(journal));
+  // Commands alone cause no upload. So commits count as packed up to the first run that is not.
+  google::protobuf::RepeatedPtrField<v1::JournalRange> packed;
+  const status read = proto::visit_steps(journal, point, [&](const v1::JournalStep& step) {
+    if (point.splits(step) && (step.commits() || step.has_appends()))
+      cut.set_before_position(step.is_merged() ? step.position()
+                                               : proto::start_of_append(step, end));
+    cut.mutable_imported()->MergeFrom(step.imported());
+    if (!step.commits()) return;
+    for (const v1::JournalRange& range : step.committed()) {
+      if (range.position() < end) *packed.Add() = range;
+    }
+    if (step.is_merged() || step.runs_end() > end || step.position() >= listed_from)
+      cut.mutable_open()->MergeFrom(std::exchange(packed, {}));
+  });
+  cut.set_may_split(cut.may_split() || !read);
+  return cut;
+}
+
 }  // namespace
 
 void save_mark(const stream_state& state, std::uint64_t stream_id, proto::backup_page& to) {
   if (!state.compaction().may_have_gaps(stream_id)) return;
   const compaction_offsets now = state.compaction().of(stream_id);
-  to.marks.push_back({stream_id, now.compact_to, now.compacted_offset, now.purged_offset});
+  to.marks.push_back({stream_id, now.compact_to, now.compacted_offset,
+                      state.compaction().purged_tombstones_end(stream_id)});
 }
 
 std::uint64_t stream_list_version(const stream_state& state) {
@@ -95,6 +136,15 @@ std::string encode_stream_list(const applied_streams& streams) {
       put_numbers(list, floor.bytes, floor.time_ms, floor.position);
   }
   return list;
+}
+
+std::string encode_cut(const applied_streams& streams, std::uint64_t end,
+                       std::uint64_t listed_from) {
+  for (;;) {
+    const v1::JournalCut cut = cut_at(streams, end, listed_from);
+    if (std::exchange(end, cut.before_position()) == cut.before_position())
+      return cut.SerializeAsString();
+  }
 }
 
 status decode_stream_list(std::string_view bytes,

@@ -16,6 +16,11 @@ namespace cairn::actors {
 /// the state for some streams at a time. Any thread.
 [[nodiscard]] std::string encode_stream_list(const applied_streams& streams);
 
+/// A v1::JournalCut for packs that end at `end`. Call it after their list is made; `listed_from` is
+/// the applied position before that. Any thread.
+[[nodiscard]] std::string encode_cut(const applied_streams& streams, std::uint64_t end,
+                                     std::uint64_t listed_from);
+
 struct stream_list_part {
   /// A stream's next offset is its lowest, unless it is closed.
   proto::backup_page page;
