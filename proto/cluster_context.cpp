@@ -38,11 +38,13 @@ void to_wire(const cluster_context& from, cairn::v1::ClusterContext& to) {
 
 cluster_member from_wire(const cairn::v1::ClusterMember& from) {
   std::optional<member_flags> flags;
-  if (from.flags().values_size() >= std::ssize(k_cluster_settings)) {
+  if (from.flags().values_size() >= int{k_first_cluster_settings}) {
     flags = member_flags{{}, from.flags().given(), from.flags().has_bucket()};
     int number = 0;
-    for (const cluster_setting& setting : k_cluster_settings)
+    for (const cluster_setting& setting : k_cluster_settings) {
+      if (number == from.flags().values_size()) break;
       flags->values.*setting.value = std::min(from.flags().values(number++), setting.most);
+    }
   }
   return {.number = from.number(),
           .node_id = from.node_id(),

@@ -29,8 +29,11 @@ bool cluster_state::announcement_lost() const {
   if (known == nullptr) return false;
   if (version_ >= proto::k_cluster_version_kafka && known->kafka != config_.self.kafka) return true;
   const auto* const leader = context_.by_number(leadership_.leader.value());
-  return known->flags != config_.self.flags && leader != nullptr &&
-         version_max_of(*leader) >= proto::k_cluster_version_settings;
+  const std::uint32_t of_leader = leader != nullptr ? version_max_of(*leader) : 0;
+  std::optional<member_flags> kept = config_.self.flags;
+  if (kept && known->flags && of_leader < proto::k_cluster_version_whole_copies)
+    kept->values.transaction_timeout_max_ms = known->flags->values.transaction_timeout_max_ms;
+  return known->flags != kept && of_leader >= proto::k_cluster_version_settings;
 }
 
 void cluster_state::tick_version() {

@@ -56,7 +56,8 @@ result<raft::configuration> decode(const shared_bytes& payload, log_index index,
 
 member_flags flags_of(const log_store_config& config) {
   return {{config.retention.ms, config.retention.bytes, config.backup_keep,
-           config.history.upload_after_ms, config.history.erase_within_ms},
+           config.history.upload_after_ms, config.history.erase_within_ms,
+           config.transaction_timeout_max_ms},
           config.flags_given,
           config.history.target != nullptr};
 }

@@ -47,6 +47,7 @@ struct log_store_config {
   retention_config retention;
   history_config history{};
   std::uint64_t backup_keep = 0;
+  std::uint64_t transaction_timeout_max_ms = k_longest_transaction_ms;
   std::uint32_t flags_given = 0;  ///< see member_flags
 };
 

@@ -1,6 +1,7 @@
 #include "actors/requests/request_rules.hpp"
 
 #include "actors/state/stream_state.hpp"
+#include "actors/state/transaction_rules.hpp"
 #include "actors/streams/applied_streams.hpp"
 #include "proto/backup_page.hpp"
 #include "proto/cluster_version.hpp"
@@ -49,6 +50,18 @@ settings_change* settings_in(proto::operation& what) {
   if (auto* const change = std::get_if<proto::op::configure>(&what)) return &change->settings;
   auto* const defaults = std::get_if<proto::op::set_defaults>(&what);
   return defaults != nullptr ? &defaults->settings : nullptr;
+}
+
+// Applying must not depend on a setting, so the coordinator checks this one.
+status check_transaction_timeout(std::string_view body, const applied_streams& streams) {
+  const std::int32_t timeout_ms = transaction_command(body).init().timeout_ms();
+  if (timeout_ms <= 0) return {};
+  const std::uint64_t most = streams.settings().transaction_timeout_max_ms;
+  if (std::cmp_less_equal(timeout_ms, most)) return {};
+  return error{errc::invalid_argument,
+               fmt::format("transaction.timeout.ms is {}, but the cluster setting "
+                           "transaction_timeout_max_ms allows at most {}",
+                           timeout_ms, most)};
 }
 
 }  // namespace
@@ -158,10 +171,17 @@ status request_rules::check_flags(const proto::command& c, const applied_streams
     return error{errc::invalid_argument,
                  "this node has no bucket: it runs without --history-target"};
   }
+  if (const auto* const transaction = c.as<proto::op::transaction>())
+    return check_transaction_timeout(transaction->body, streams);
   const auto* const sent = c.as<proto::op::patch_settings>();
   if (sent == nullptr) return {};
   const auto patch = proto::decode_patch(sent->body);
   if (!patch) return patch.error();
+  if (const auto later = patch->lower_bound(k_first_cluster_settings); later != patch->end()) {
+    const status known = require_version(cluster_version_(), proto::k_cluster_version_whole_copies,
+                                         k_cluster_settings.at(later->first).name);
+    if (!known) return known.error();
+  }
   flags_by_member members = streams.report_settings().members;
   members[node_.id] = node_.flags;
   return check_patch(*patch, members);

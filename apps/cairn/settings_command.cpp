@@ -49,6 +49,7 @@ int print_cluster_settings(const settings_options& options, const std::string& b
   console::table rows({{"SETTING"}, {"VALUE"}, {"SOURCE"}, {"FLAGS"}});
   for (std::size_t i = 0; i < k_cluster_settings.size(); ++i) {
     const cluster_setting& setting = k_cluster_settings[i];
+    if (!net::object_of(*answer, "settings").contains(setting.name)) continue;  // an older node
     std::string flags;
     for (const auto& [node, its] : report.members)
       flags += fmt::format("{}{}={}", flags.empty() ? "" : " ", node, its->values.*setting.value);

@@ -84,7 +84,8 @@ result<std::uint64_t> parse_cluster_flag(const cluster_setting& setting, std::st
   if (!setting.name.ends_with("_ms")) return parse_number(text, 0, setting.most);
   auto ms = parse_milliseconds(text);
   if (const status valid = ms ? check_setting(setting, *ms) : status(); !valid)
-    return invalid("'{}' is {} ms; {}, such as 7d", text, *ms, valid.error().detail);
+    return invalid("'{}' is {} ms; {}, such as {}", text, *ms, valid.error().detail,
+                   setting.most < k_duration_ms_max ? "1h" : "7d");
   return ms;
 }
 

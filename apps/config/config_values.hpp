@@ -4,6 +4,7 @@
 #include "apps/config/node_config.hpp"
 #include "storage/base/cluster_settings.hpp"
 
+#include <algorithm>
 #include <string_view>
 
 namespace cairn::apps {
@@ -39,5 +40,19 @@ namespace cairn::apps {
 [[nodiscard]] result<std::string> parse_web_origin(std::string_view text);
 /// true or false.
 [[nodiscard]] result<bool> parse_bool(std::string_view text);
+
+/// Parses values separated by commas.
+template <class Parse, class Value>
+status parse_list(const std::string& text, Parse parse, std::vector<Value>& out) {
+  out.clear();
+  for (std::size_t begin = 0; begin <= text.size();) {
+    const auto end = std::min(text.find(',', begin), text.size());
+    auto value = parse(text.substr(begin, end - begin));
+    if (!value) return value.error();
+    out.push_back(*std::move(value));
+    begin = end + 1;
+  }
+  return {};
+}
 
 }  // namespace cairn::apps

@@ -46,6 +46,7 @@ struct kafka_config {
   std::vector<listen_address> listeners;  ///< empty: no Kafka port
   std::vector<listen_address> advertise;  ///< empty, or one for each listener; hosts may be names
   std::uint32_t partitions = 1;           ///< of topics that are created without a number
+  std::uint64_t transaction_timeout_max_ms = k_longest_transaction_ms;
 };
 
 struct node_config {

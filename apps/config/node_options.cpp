@@ -77,20 +77,6 @@ std::string changed(std::string text, char from, char to, bool upper) {
   return text;
 }
 
-/// Parses values separated by commas.
-template <class Parse, class Value>
-status parse_list(const std::string& text, Parse parse, std::vector<Value>& out) {
-  out.clear();
-  for (std::size_t begin = 0; begin <= text.size();) {
-    const auto end = std::min(text.find(',', begin), text.size());
-    auto value = parse(text.substr(begin, end - begin));
-    if (!value) return value.error();
-    out.push_back(*std::move(value));
-    begin = end + 1;
-  }
-  return {};
-}
-
 /// `none`, or hosts with ports other than 0.
 status set_join(node_config& config, const std::string& text) {
   config.join.clear();
@@ -233,6 +219,11 @@ std::vector<node_option> kafka_options() {
        parsed(
            number(1, k_partitions_max),
            [](node_config & c) -> auto& { return c.kafka.partitions; })},
+      {"transaction-timeout-max-ms", "TIME", "1d",
+       "the longest transaction.timeout.ms that a Kafka producer may ask for. See 'cairn settings'",
+       cluster_flag(
+           "transaction_timeout_max_ms",
+           [](node_config & c) -> auto& { return c.kafka.transaction_timeout_max_ms; })},
   };
 }
 

@@ -14,12 +14,15 @@
 
 namespace cairn {
 
+inline constexpr std::uint64_t k_longest_transaction_ms = 86'400'000;
+
 struct cluster_settings {
   std::uint64_t retention_ms = 0;     ///< 0: no limit
   std::uint64_t retention_bytes = 0;  ///< likewise
   std::uint64_t backup_keep = 0;      ///< likewise
   std::uint64_t history_after_ms = 0;
   std::uint64_t erase_within_ms = 0;  ///< 0: no deadline
+  std::uint64_t transaction_timeout_max_ms = k_longest_transaction_ms;
 
   bool operator==(const cluster_settings&) const = default;
 };
@@ -39,7 +42,7 @@ struct cluster_setting {
 inline constexpr std::uint64_t k_duration_ms_max = 100ULL * 366 * 86'400'000;
 
 /// A setting's place here is its *number*, also on disk. Applying depends on the limits.
-inline constexpr std::array<cluster_setting, 5> k_cluster_settings{{
+inline constexpr std::array<cluster_setting, 6> k_cluster_settings{{
     {"retention_ms", "--retention-ms", &cluster_settings::retention_ms,
      cluster_setting::rule::zero_or_largest, 1, k_duration_ms_max},
     {"retention_bytes", "--retention-bytes", &cluster_settings::retention_bytes,
@@ -50,7 +53,12 @@ inline constexpr std::array<cluster_setting, 5> k_cluster_settings{{
      cluster_setting::rule::largest, 1000, k_duration_ms_max},
     {"erase_within_ms", "--erase-within-ms", &cluster_settings::erase_within_ms,
      cluster_setting::rule::smallest_above_zero, 1000, k_duration_ms_max},
+    {"transaction_timeout_max_ms", "--transaction-timeout-max-ms",
+     &cluster_settings::transaction_timeout_max_ms, cluster_setting::rule::largest, 1000,
+     k_longest_transaction_ms},
 }};
+/// Programs below cluster version 11 know only so many. They count with the defaults of the others.
+inline constexpr std::size_t k_first_cluster_settings = 5;
 
 /// By number. Nothing: the flags decide.
 using set_values = std::array<std::optional<std::uint64_t>, k_cluster_settings.size()>;

@@ -69,6 +69,16 @@ class Rules(WireCase):
             self.assertEqual((self.ada.epoch, self.offset()), (version + 1, (OK, version)))
         self.assertEqual(self.kafka.values(self.name), [b"0", b"1", b"2", b"3"])
 
+    def test_a_cluster_setting_caps_the_timeout(self):
+        def cap(ms):
+            Streams(self.node).call("PATCH", "/v1/settings", {"transaction_timeout_max_ms": ms}, 200)
+        self.addCleanup(cap, None)
+        cap(60_000)
+        self.assertEqual(self.ada.init(timeout_ms=60_001), Error.INVALID_TRANSACTION_TIMEOUT)
+        self.ok(self.ada.write(self.name, b"not fenced"), self.ada.commit(), self.ada.init(timeout_ms=60_000))
+        cap(None)
+        self.ok(self.ada.init(timeout_ms=24 * HOUR_MS))
+
     def test_committed_readers_wait_at_the_first_open_record(self):
         self.store(batch(b"before"))
         self.ok(self.ada.write(self.name, b"a"), self.ada.write(self.name, b"b", partition=1))

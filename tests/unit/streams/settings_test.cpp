@@ -53,7 +53,8 @@ TEST_CASE("settings: a patch is atomic and saved, and only a change may use a fu
   CHECK(state.plain.use_of(patch_command(both)) == actors::room_use::minor);
   for (const std::string& bad :
        {proto::encode_patch({{0, 1}, {3, 0}}), proto::encode_patch({{0, 1}, {4, 999}}),
-        proto::encode_patch({{0, UINT64_MAX}}), proto::encode_patch({{5, 1}}), std::string("\xff")})
+        proto::encode_patch({{0, UINT64_MAX}}),
+        proto::encode_patch({{k_cluster_settings.size(), 1000}}), std::string("\xff")})
     CHECK(state(patch_command(bad)).code == errc::invalid_argument);
   CHECK(state.loaded->set_settings() == set_values{0, std::nullopt, 7});
   state(patch_command(proto::encode_patch({{0, std::nullopt}, {2, std::nullopt}})));
