@@ -12,6 +12,7 @@ cairn_library(streams
     state/producer_fences.cpp
     state/producer_times.cpp state/recent_producers.cpp
     state/range_table.cpp
+    state/recovery_writes.cpp
     state/row_owners.cpp
     state/settings_table.cpp
     state/stream_consumers.cpp

@@ -184,15 +184,15 @@ status log_store::bootstrap(const raft::configuration& config) {
 }
 
 status log_store::force_configuration(const raft::configuration& config,
-                                      const std::optional<append_item>& before) {
+                                      std::span<const append_item> before) {
   if (auto s = save_state({term_id(term().value() + 1), raft::k_nobody}); !s) return s;
-  if (before) {
+  for (const append_item& item : before) {
     const raft::entry e{.index = log_->next_index(),
                         .term = term(),
-                        .record_count = before->record_count,
+                        .record_count = item.record_count,
                         .base_offset = log_->next_offset(),
                         .timestamp_ms = log_->last_timestamp_ms(),
-                        .payload = before->payload};
+                        .payload = item.payload};
     commit_facts facts;
     if (auto s = append({e}, facts); !s) return s;
   }

@@ -90,11 +90,11 @@ public:
   /// io_error (fenced).
   [[nodiscard]] status bootstrap(const raft::configuration& config);
   /// Durably appends `config` in a new term, without the consent of the group. The caller must
-  /// make sure that the other members never reach this replica again. Only before load_streams().
-  /// The write `before` is appended first; a crash may leave it alone. Errors: disk_full (not
-  /// done), io_error (fenced).
+  /// make sure that the other members never reach this replica again. Then close the store.
+  /// The entries `before` are appended first; a crash may leave some of them alone. Errors:
+  /// disk_full (not done), io_error (fenced).
   [[nodiscard]] status force_configuration(const raft::configuration& config,
-                                           const std::optional<append_item>& before);
+                                           std::span<const append_item> before);
   /// The latest configuration, committed or not. corruption. @pre not blank().
   [[nodiscard]] result<raft::configuration> last_configuration() const;
 

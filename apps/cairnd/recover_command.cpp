@@ -6,7 +6,9 @@
 #include "actors/cluster/roster.hpp"
 #include "actors/replica/announced_flags.hpp"
 #include "actors/replica/log_store.hpp"
+#include "actors/state/history_table.hpp"
 #include "actors/state/stream_state.hpp"
+#include "actors/state/transaction_table.hpp"
 #include "actors/streams/files/file_set.hpp"
 #include "actors/streams/live/stream_holes.hpp"
 #include "actors/streams/stream_store.hpp"
@@ -25,6 +27,54 @@ namespace cairn::apps {
 
 namespace {
 
+/// What depends on writes that the node may have missed.
+struct at_risk {
+  std::size_t transactional_ids = 0;
+  std::vector<std::string> open_transactions;  // escaped
+  bool has_packs = false;
+  std::vector<std::string> compacted_streams;
+};
+
+at_risk find_risks(const actors::stream_state& state) {
+  at_risk found;
+  found.transactional_ids = state.transactions().all().size();
+  for (const auto& [position, t] : state.transactions().open())
+    found.open_transactions.push_back(proto::cursor_of_group(t->row.id()));
+  found.has_packs = state.history().object_after(0) != nullptr;
+  for (const auto* const s : state.streams()) {
+    if (s->settings().compact != 0) found.compacted_streams.push_back(s->name);
+  }
+  return found;
+}
+
+std::string first_names(std::span<const std::string> names) {
+  constexpr std::size_t k_named_max = 100;
+  if (names.size() <= k_named_max) return fmt::format("{}", fmt::join(names, ", "));
+  return fmt::format("{} and {} more", fmt::join(names.first(k_named_max), ", "),
+                     names.size() - k_named_max);
+}
+
+void print_risks(const at_risk& risks) {
+  if (!risks.open_transactions.empty()) {
+    fmt::print(
+        "- These transactions will be ABORTED, even if a lost write has committed them: {}\n",
+        first_names(risks.open_transactions));
+  }
+  if (risks.transactional_ids > 0)
+    fmt::print(
+        "- Transactional producers must initialise again. They cannot commit before that.\n");
+  if (!risks.has_packs) return;
+  fmt::print(
+      "- Older records that a lost write has deleted or trimmed may be gone from the bucket.\n");
+  if (risks.compacted_streams.empty()) return;
+  fmt::print(
+      "- These compacted streams may lack keys: {}\n"
+      "  A key is LOST if a lost write has replaced it, and the bucket was compacted since. That\n"
+      "  can happen if this node was removed, if this is an older copy of its directory, or under\n"
+      "  a leader older than 0.11.0. A backup or 'cairn restore --history' may have those keys.\n",
+      first_names(risks.compacted_streams));
+}
+
 /// The state found on a stopped node.
 struct remains {
   raft::configuration members;
@@ -36,6 +86,7 @@ struct remains {
   bool half_filled = false;                      // it was catching up, and may have holes
   std::map<std::string, std::uint64_t> holes{};  // see actors::find_holes
   set_values settings{};
+  at_risk risks{};
 };
 
 /// What the operator has agreed to lose.
@@ -79,7 +130,9 @@ result<remains> read_remains(actors::log_store& store) {
                  .unconfirmed_count = streams->unapplied.size(),
                  .half_filled = boot->last < streams->store->whole_at() || is_stale,
                  .holes = holes ? *std::move(holes) : decltype(remains::holes){},
-                 .settings = store.streams()->report_settings().set};
+                 .settings = store.streams()->report_settings().set,
+                 .risks = store.streams()->with_state(
+                     [](const auto& state, const auto&) { return find_risks(state); })};
 }
 
 status check_holes(const std::string& path, const remains& found, bool accepted) {
@@ -189,6 +242,7 @@ void print_remains(const node_identity& node, const remains& found) {
   if (!found.members.is_voter(raft::node_id(node.number))) {
     fmt::print("- This node is not a voter, so it may be far behind.\n");
   }
+  print_risks(found.risks);
   print_changed_settings(node, found);
   // Also if it knows no pack: the others may have begun to upload while it was down.
   fmt::print(

@@ -13,6 +13,7 @@
 #include "actors/log/reader_actor.hpp"
 #include "actors/log/streams_actor.hpp"
 #include "actors/node/node_actor.hpp"
+#include "actors/state/recovery_writes.hpp"
 #include "actors/state/stream_ids.hpp"
 #include "actors/streams/stream_store.hpp"
 #include "actors/type_ids.hpp"
@@ -123,7 +124,16 @@ status node_actors::open_log(node_membership member, storage::recovery_report& r
 
 status node_actors::open_and_spawn(storage::recovery_report& report,
                                    std::vector<log_index>& suspects) {
-  auto store = actors::log_store::open(env_, config_.log, admission_, config_.observer, report);
+  const auto open = [&] {
+    return actors::log_store::open(env_, config_.log, admission_, config_.observer, report);
+  };
+  auto store = open();
+  if (store && member_.recovering && !(*store)->blank()) {
+    if (auto continued = continue_alone(**store); !continued) return continued;
+    if (auto closed = (*store)->close(); !closed) return closed;
+    store->reset();
+    store = open();
+  }
   if (!store) {
     suspects = {report.last_segment};
     return store.error();
@@ -144,7 +154,7 @@ status node_actors::open_and_spawn(storage::recovery_report& report,
 
 // Number 1 created the cluster. Nodes that join get their log from the others.
 status node_actors::begin_group(actors::log_store& store) const {
-  if (!store.blank()) return member_.recovering ? continue_alone(store) : status();
+  if (!store.blank()) return {};
   if (!member_.fresh) {
     return error{
         errc::corruption,
@@ -171,11 +181,18 @@ status node_actors::continue_alone(actors::log_store& store) const {
           "continuing the log of cluster {} as the only member of a new cluster. Add nodes now: "
           "this is the only copy.",
           old->cluster_id);
-  std::optional<append_item> id_gap;
+  const auto streams = store.load_streams();
+  if (!streams) return streams.error();
+  std::vector<append_outcome> outcomes;
+  for (const raft::entry& e : streams->unapplied) {
+    if (auto applied = store.streams()->apply(e, outcomes); !applied) return applied;
+  }
+  std::vector<append_item> first = store.streams()->with_state(
+      [](const auto& state, const auto&) { return actors::end_all_transactions(state); });
   if (old->version >= proto::k_cluster_version_restore)
-    id_gap = actors::id_gap_write(member_.cluster_id);
+    first.push_back(actors::id_gap_write(member_.cluster_id));
   return store.force_configuration(
-      actors::recovery_configuration(*old, member_.cluster_id, member_.self), id_gap);
+      actors::recovery_configuration(*old, member_.cluster_id, member_.self), first);
 }
 
 template <class Actor, class... Args>

@@ -1,5 +1,6 @@
 #include "apps/sim/lone_node.hpp"
 
+#include "actors/state/recovery_writes.hpp"
 #include "actors/state/stream_state.hpp"
 #include "actors/state/transaction_table.hpp"
 #include "apps/sim/bucket_advice.hpp"
@@ -76,17 +77,13 @@ errc lone_node::write(const append_item& item) {
 }
 
 void lone_node::abort_transactions() {
-  std::vector<std::string> bodies;
-  store_->streams()->with_state([&](const actors::stream_state& state, const auto&) {
-    for (const auto& [position, t] : state.transactions().open()) {
-      v1::TransactionCommand c;
-      c.set_id(t->row.id());
-      c.mutable_abort();
-      bodies.push_back(c.SerializeAsString());
-    }
+  const auto entries = store_->streams()->with_state(
+      [](const auto& state, const auto&) { return actors::end_all_transactions(state); });
+  for (const append_item& entry : entries)
+    write(entry);
+  store_->streams()->with_state([](const actors::stream_state& state, const auto&) {
+    CAIRN_CHECK(state.transactions().all().empty(), "a transactional id outlives the recovery");
   });
-  for (const std::string& body : bodies)
-    write(item_of({.what = proto::op::transaction{body}}));
 }
 
 record_offset lone_node::erase_everything() {

@@ -1,0 +1,21 @@
+// What a cluster writes first after `cairnd recover`, because clients know more than its log does.
+#pragma once
+
+#include "storage/base/append.hpp"
+
+#include <vector>
+
+namespace cairn::actors {
+
+class stream_state;
+
+/// Entries that abort the open transactions, and forget all transactional ids.
+///
+/// A producer that still runs may have lost any part of its transaction, including its start, or
+/// the Init that gave it its epoch. So neither an abort nor a higher epoch keeps it from committing
+/// the rest. Without its id, it must initialise again.
+///
+/// Pure. They must be the next entries that `state` applies.
+[[nodiscard]] std::vector<append_item> end_all_transactions(const stream_state& state);
+
+}  // namespace cairn::actors
