@@ -5,10 +5,14 @@
 # is used instead. Variants: `release`, and for ThreadSanitizer `tsan`, because it cannot see the locks of an
 # uninstrumented CAF. AddressSanitizer needs no variant: libstdc++ marks no container bounds for it.
 
+# shellcheck source=scripts/lib/downloads.sh
+. "$repo_root/scripts/lib/downloads.sh"
+
 readonly caf_version=0.18.7
 readonly caf_package="actor-framework=0.18.7-1~exp1"
 readonly caf_suite=experimental
 readonly caf_tarball=actor-framework_0.18.7.orig.tar.gz
+readonly caf_url=https://github.com/actor-framework/actor-framework/archive/0.18.7.tar.gz
 readonly caf_sha256=d5c3abe8fd67a729aab1baeece10367637d903ba335f4c79378bcadfbcd34552
 
 caf_cmake_options() { # VARIANT: one option a line
@@ -49,10 +53,6 @@ caf_variant_dir() { # VARIANT
   printf '%s/caf-%s-%s-%s' "$cairn_cache" "$caf_version" "$1" "$hash"
 }
 
-caf_tarball_ok() { # FILE
-  [ -f "$1" ] && echo "$caf_sha256  $1" | sha256sum --check --status 2>/dev/null
-}
-
 # The archives that this machine installs Debian from, as `URI [KEYRING]` lines. apt prints the URIs for
 # both formats of its configuration, without package lists. It does not print the keyring, so search for that.
 debian_archives() {
@@ -71,15 +71,15 @@ debian_archives() {
     done
 }
 
-fetch_caf_from() { # URI KEYRING WORK_DIR -> the tarball in WORK_DIR/download
-  local uri=$1 keyring=$2 dir=$3
+fetch_caf_from() { # URI KEYRING WORK_DIR -> the tarball in WORK_DIR
+  local uri=$1 keyring=$2 work=$3 dir=$3/apt
   rm -rf "$dir"
-  mkdir -p "$dir"/{sources,lists/partial,cache/archives/partial,download}
+  mkdir -p "$dir"/{sources,lists/partial,cache/archives/partial}
   {
     printf 'Types: deb-src\nURIs: %s\nSuites: %s\nComponents: main\n' "$uri" "$caf_suite"
     case $keyring in /*) printf 'Signed-By: %s\n' "$keyring" ;; esac
   } >"$dir/sources/caf.sources"
-  # An outdated mirror is fine: the version is fixed, and fetch_caf checks the SHA-256.
+  # An outdated mirror is fine: the version is fixed, and the SHA-256 is checked.
   local apt=(apt-get -qq
     -o Dir::Etc::SourceList=/dev/null
     -o Dir::Etc::SourceParts="$dir/sources"
@@ -89,30 +89,12 @@ fetch_caf_from() { # URI KEYRING WORK_DIR -> the tarball in WORK_DIR/download
     -o Acquire::Retries=2 -o Acquire::http::Timeout=20 -o Acquire::https::Timeout=20
     -o Acquire::Check-Valid-Until=false -o Acquire::Check-Date=false)
   "${apt[@]}" update &&
-    (cd "$dir/download" && "${apt[@]}" source --download-only --tar-only "$caf_package")
+    (cd "$work" && "${apt[@]}" source --download-only --tar-only "$caf_package")
 }
 
-fetch_caf() { # -> $cairn_cache/downloads/$caf_tarball, checked
-  local target=$cairn_cache/downloads/$caf_tarball work uri keyring
-  caf_tarball_ok "$target" && return
-  mkdir -p "$cairn_cache/downloads"
-  work=$(mktemp -d "$cairn_cache/fetch.XXXXXX")
-  : >"$work/log"
-  while read -r uri keyring; do
-    if fetch_caf_from "$uri" "$keyring" "$work/apt" >>"$work/log" 2>&1 </dev/null; then
-      if caf_tarball_ok "$work/apt/download/$caf_tarball"; then
-        mv -f "$work/apt/download/$caf_tarball" "$target"
-        rm -rf "$work"
-        return
-      fi
-      echo "$uri: SHA-256 is not $caf_sha256" >>"$work/log"
-    fi
-  done < <(debian_archives)
-  [ -s "$work/log" ] || echo "apt has no source for the component main of this Debian release" >>"$work/log"
-  tail -n 20 "$work/log" >&2
-  rm -rf "$work"
-  die "could not fetch CAF's source package $caf_package. Either put $caf_tarball" \
-    "(SHA-256 $caf_sha256) into $cairn_cache/downloads, or set CAF_ROOT to an installed CAF $caf_version."
+fetch_caf() {
+  download_from_debian "$caf_tarball" "$caf_sha256" fetch_caf_from ||
+    download_from_site "$caf_tarball" "$caf_sha256" "$caf_url" "set CAF_ROOT to an installed CAF $caf_version"
 }
 
 # Joined source files compile in a quarter of the time, because each reads the same large headers. These three files
@@ -167,7 +149,7 @@ find_caf() { # VARIANT -> caf_root
   }
   if [ ! -f "$caf_root/lib/cmake/CAF/CAFConfig.cmake" ]; then
     # Remove the files of interrupted runs. The lock keeps other runs out.
-    rm -rf "$cairn_cache"/build.?????? "$cairn_cache"/fetch.??????
+    rm -rf "$cairn_cache"/build.??????
     note "building CAF $caf_version ($variant) once"
     build_caf "$variant" "$caf_root"
     note "CAF is in $caf_root ($(elapsed "$start"))"

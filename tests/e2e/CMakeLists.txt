@@ -8,6 +8,7 @@ set_target_properties(sync_shim PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${
 cairn_executable(check_history SRCS check_history.cpp DEPS cairn::history_checker)
 add_dependencies(default_tier check_history sync_shim)
 
+cairn_script_test(downloads_test.py TIMEOUT 120)
 cairn_script_test(linearizability_test.py TIMEOUT 60)
 cairn_script_test(kill_under_load_test.py TIMEOUT 300)
 cairn_script_test(real_input_test.py TIMEOUT 300 COST 30)
