@@ -11,10 +11,15 @@ function(cairn_protos target)
     if(name MATCHES "^grpc/")
       set(root ${GRPC_PROTO_DIR})
     endif()
+    # Rare messages use reflection, which builds faster. But sanitizers cannot see into that library.
+    set(mode speed)
+    if(name MATCHES "^grpc/|/inspect$" AND NOT CAIRN_SANITIZE)
+      set(mode code_size)
+    endif()
     set(outputs ${generated_dir}/${name}.pb.cc ${generated_dir}/${name}.pb.h)
     add_custom_command(
       OUTPUT ${outputs}
-      COMMAND protobuf::protoc --proto_path=. --cpp_out=${generated_dir} ${name}.proto
+      COMMAND protobuf::protoc --proto_path=. --cpp_out=${mode}:${generated_dir} ${name}.proto
       COMMAND ${CMAKE_COMMAND} -DFROM=log -DTO=proglog -P ${PROJECT_SOURCE_DIR}/cmake/rename_namespace.cmake
         -- ${outputs}
       WORKING_DIRECTORY ${root}
