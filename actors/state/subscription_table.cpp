@@ -174,10 +174,11 @@ append_outcome subscription_table::create(const ConsumerCommand& c, subject_id w
                             [&](const std::string& tag) { return sealed.starts_with(tag); }))
       row.mutable_settings()->mutable_webhook()->set_sealed_headers(sealed);
     if (const auto other = first_difference(known->settings(), settings); !other.empty()) {
-      return {
-          .code = errc::already_exists,
-          .detail = fmt::format("subscription '{}' already exists with other settings: {} differs",
-                                c.name(), other)};
+      return {.code = errc::already_exists,
+              .detail = fmt::format(
+                  "subscription '{}' already exists with other settings: {} differs. Names are "
+                  "shared by all teams: if it is not yours, choose another name",
+                  c.name(), other)};
     }
     *at.answer.mutable_subscription() = known->describe(at.position);
     return {.replayed = true};

@@ -1,5 +1,8 @@
 #include "net/http/request.hpp"
 
+#include "net/text/scan.hpp"
+#include "storage/base/text.hpp"
+
 #include <algorithm>
 #include <array>
 
@@ -21,6 +24,11 @@ http_method parse_method(std::string_view token) {
     if (k_method_names[i] == token) return static_cast<http_method>(i);
   }
   return http_method::other;
+}
+
+bool request_head::has_field(std::string_view name) const {
+  return std::ranges::any_of(fields,
+                             [&](const header_field& one) { return iequals(one.name, name); });
 }
 
 void request_head::clear() {

@@ -55,11 +55,13 @@ struct request_head {
   std::optional<std::string_view> last_event_id;
   std::optional<std::string_view> cluster_id;
   std::vector<header_field> fields;        ///< all, as sent
-  std::vector<header_field> cairn_fields;  ///< Cairn-* and Idempotency-Key
+  std::vector<header_field> cairn_fields;  ///< Cairn-* and Idempotency-Key, without any X-
 
   [[nodiscard]] bool has_body() const {
     return chunked || (content_length.has_value() && *content_length > 0);
   }
+  /// True if one of `fields` has this name.
+  [[nodiscard]] bool has_field(std::string_view name) const;
   /// Clears the head for the next request; vectors keep their memory.
   void clear();
 };

@@ -32,6 +32,17 @@ bool is_write_condition(std::string_view name) {
          iequals(name, "If-Unmodified-Since");
 }
 
+/// The header of an append that `name` is a usual misspelling of. Empty: none.
+std::string_view meant_by(std::string_view name) {
+  if (iequals(name.substr(0, 2), "X-")) name.remove_prefix(2);
+  if (iequals(name, "Expected-Offset") || iequals(name, "Cairn_Expected_Offset"))
+    return "Cairn-Expected-Offset";
+  for (const std::string_view start : {"Cairn-Expect", "Cairn-Header-", "Cairn-Producer-"}) {
+    if (iequals(name.substr(0, start.size()), start)) return name;
+  }
+  return iequals(name, "Cairn-Key") || iequals(name, "Idempotency-Key") ? name : "";
+}
+
 class field_reader {
 public:
   field_reader(request_head& head, std::string& accept_memory)
@@ -100,6 +111,9 @@ std::optional<problem> field_reader::take(const header_field& field) {
   } else if (iequals(field.name, "Idempotency-Key") ||
              (field.name.size() > 6 && iequals(field.name.substr(0, 6), "Cairn-"))) {
     head_.cairn_fields.push_back(field);
+  } else if (const std::string_view meant = meant_by(field.name); !meant.empty()) {
+    // Ignoring it would drop a condition or a key. The right spelling wins.
+    if (!head_.has_field(meant)) head_.cairn_fields.push_back({meant, field.value});
   }
   return std::nullopt;
 }

@@ -69,6 +69,15 @@ std::optional<body_charset> charset_named(std::string name) {
   return look_up(k_known_charsets, name);
 }
 
+// Windows labels *.csv as Excel's.
+bool is_table_type(std::string_view name) {
+  static constexpr std::array<std::string_view, 4> k_ends{"csv", "tsv", "-separated-values",
+                                                          "ms-excel"};
+  return std::ranges::any_of(k_ends, [&](std::string_view end) {
+    return name.size() > end.size() && iequals(name.substr(name.size() - end.size()), end);
+  });
+}
+
 content_class refuse(std::string detail) {
   return {std::nullopt, std::move(detail)};
 }
@@ -141,8 +150,14 @@ content_class classify_content_type(std::string_view content_type) {
   const auto semicolon = std::min(sent.find(';'), sent.size());
   const auto name = trimmed(sent.substr(0, semicolon));
   const auto format = format_named(name);
-  if (!format)
-    return refuse(fmt::format("unsupported Content-Type \"{}\"; {}", name, k_understood));
+  if (!format) {
+    return refuse(fmt::format(
+        "unsupported Content-Type \"{}\"; {}{}", name,
+        is_table_type(name)
+            ? "to store each row as a record, run 'cairn append --stream NAME --format csv FILE'; "
+            : "",
+        k_understood));
+  }
   return with_charset(*format, sent.substr(semicolon));
 }
 

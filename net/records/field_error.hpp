@@ -14,16 +14,20 @@ namespace cairn::net::detail {
   return invalid("{}: {}", path, what);
 }
 
-[[nodiscard]] inline error broken(std::string_view path, simdjson::error_code code) {
-  if (code == simdjson::INCORRECT_TYPE) return at(path, "wrong type");
+/// `expected` is the form that the value must have, such as "a string".
+[[nodiscard]] inline error broken(std::string_view path, simdjson::error_code code,
+                                  std::string_view expected = "JSON") {
+  if (code == simdjson::INCORRECT_TYPE)
+    return invalid("{}: wrong type; expected {}", path, expected);
   if (code == simdjson::EMPTY) return at(path, "expected JSON, found nothing");
   return at(path, fmt::format("invalid JSON: {}", simdjson::error_message(code)));
 }
 
 /// Calls `read(name, value)` for each field of `value`, which must be an object.
-[[nodiscard]] status for_each_field(auto& value, std::string_view path, const auto& read) {
+[[nodiscard]] status for_each_field(auto& value, std::string_view path, const auto& read,
+                                    std::string_view form = "an object") {
   simdjson::ondemand::object object;
-  if (const auto code = value.get_object().get(object)) return broken(path, code);
+  if (const auto code = value.get_object().get(object)) return broken(path, code, form);
   for (auto field : object) {
     std::string_view name;
     simdjson::ondemand::value inner;

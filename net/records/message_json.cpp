@@ -81,7 +81,7 @@ status read_elements(json_value value, const std::string& path, const FieldDescr
 
 // A mistaken name may hold a secret, so the errors repeat none.
 status read_webhook_headers(json_value value, const std::string& path, v1::WebhookHeaders& to) {
-  return detail::for_each_field(value, path, [&](std::string_view name, json_value one) -> status {
+  const auto read = [&](std::string_view name, json_value one) -> status {
     std::string_view text;
     if (one.get_string().get(text) != simdjson::SUCCESS)
       return detail::at(path, "expected a string as the value of each header");
@@ -90,7 +90,8 @@ status read_webhook_headers(json_value value, const std::string& path, v1::Webho
     added.set_name(std::string(name));
     added.set_value(std::string(text));
     return {};
-  });
+  };
+  return detail::for_each_field(value, path, read, R"(an object such as {"Name":"value"})");
 }
 
 status read_value(json_value value, const std::string& path, const FieldDescriptor& field,
@@ -152,7 +153,7 @@ status read_raw_array(json_value value, raw_member& to) {
   return {};
 }
 
-error unknown_member(const std::string& path, const Message& of, const raw_member* extra) {
+std::string member_names(const Message& of, const raw_member* extra) {
   std::vector<std::string_view> names;
   names.reserve(static_cast<std::size_t>(of.GetDescriptor()->field_count()) + 1);
   for (int i = 0; i < of.GetDescriptor()->field_count(); ++i) {
@@ -160,7 +161,14 @@ error unknown_member(const std::string& path, const Message& of, const raw_membe
     if (field.type() != FieldDescriptor::TYPE_BYTES) names.push_back(json_name_of(field));
   }
   if (extra != nullptr) names.push_back(extra->name);
-  return detail::at(path, fmt::format("unknown field; expected {}", fmt::join(names, ", ")));
+  return fmt::format("{}", fmt::join(names, ", "));
+}
+
+std::string form_of(const Message& of, const raw_member* extra) {
+  const bool is_webhook = field_named(of, "url") != nullptr;
+  return fmt::format("an object{} with the fields {}",
+                     is_webhook ? R"( such as {"url":"https://example.com/hook"},)" : "",
+                     member_names(of, extra));
 }
 
 // Recurses as deep as the messages are nested, whatever the body is.
@@ -170,7 +178,7 @@ status read_members(auto& object, const std::string& path, Message& to, raw_memb
     const std::string where = (path.empty() ? path : path + '.') + std::string(name.substr(0, 64));
     const FieldDescriptor* const field = field_named(to, name);
     if (field == nullptr && (extra == nullptr || name != extra->name))
-      return unknown_member(where, to, extra);
+      return detail::at(where, "unknown field; expected " + member_names(to, extra));
     const std::uint64_t bit = std::uint64_t{1} << (field == nullptr ? 0 : field->number());
     if ((std::exchange(seen, seen | bit) & bit) != 0) return detail::at(where, "duplicate field");
     if (bool is_null = false; value.is_null().get(is_null) == simdjson::SUCCESS && is_null) {
@@ -179,7 +187,11 @@ status read_members(auto& object, const std::string& path, Message& to, raw_memb
     }
     return field == nullptr ? read_raw_array(value, *extra) : read_value(value, where, *field, to);
   };
-  return detail::for_each_field(object, path.empty() ? std::string_view("body") : path, read);
+  auto type = simdjson::ondemand::json_type::null;
+  const bool is_object =
+      object.type().get(type) == simdjson::SUCCESS && type == simdjson::ondemand::json_type::object;
+  return detail::for_each_field(object, path.empty() ? std::string_view("body") : path, read,
+                                is_object ? "" : form_of(to, extra));
 }
 
 void append_value(std::string& out, const Message& message, const FieldDescriptor& field) {

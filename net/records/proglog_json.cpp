@@ -37,7 +37,8 @@ result<encoded_batch> parse_proglog_produce(std::string_view body, std::uint64_t
     if (name != "value") return at(fmt::format("record.{}", name.substr(0, 64)), "unknown field");
     if (base64) return at("record.value", "duplicate field");
     std::string_view text;
-    if (const auto code = field.get_string().get(text)) return broken("record.value", code);
+    if (const auto code = field.get_string().get(text))
+      return broken("record.value", code, "a string in base64");
     base64 = text;
     return {};
   };

@@ -65,7 +65,8 @@ private:
   status read_body(std::string_view only) {
     return read_only_field(padded_, only, [&](ondemand::value value) -> status {
       ondemand::array list;
-      if (const auto code = value.get_array().get(list)) return broken(only, code);
+      if (const auto code = value.get_array().get(list))
+        return broken(only, code, "an array of objects");
       return only == "records" ? read_records(list, only) : read_appends(list);
     });
   }
@@ -97,10 +98,13 @@ private:
       if (name != "records") return at(where, "unknown field");
       if (std::exchange(has_records, true)) return at(where, "duplicate field");
       ondemand::array records;
-      if (const auto code = value.get_array().get(records)) return broken(where, code);
+      if (const auto code = value.get_array().get(records))
+        return broken(where, code, R"(an array such as [{"value":1}])");
       return read_records(records, where);
     };
-    if (auto good = for_each_field(append, path, read); !good) return good;
+    if (auto good = for_each_field(append, path, read, R"(an object with "stream" and "records")");
+        !good)
+      return good;
     if (!stream) return at(child(path, "stream"), "missing field");
     appends_.push_back({std::string(*stream), expected, to_batch(encoder_.finish())});
     return {};
@@ -112,7 +116,9 @@ private:
       const auto path = fmt::format("{}[{}]", where, encoder_.record_count());
       pending_.clear();
       const auto read = [&](auto name, auto value) { return read_field(name, value, path); };
-      if (auto good = for_each_field(element, path, read); !good) return good;
+      if (auto good = for_each_field(element, path, read, R"(an object such as {"value":1})");
+          !good)
+        return good;
       if (auto good = finish_record(path); !good) return good;
     }
     return {};
@@ -173,7 +179,7 @@ private:
                             const std::string& path) {
     if (out) return at(path, "duplicate field");
     std::string_view text;
-    if (const auto code = value.get_string().get(text)) return broken(path, code);
+    if (const auto code = value.get_string().get(text)) return broken(path, code, "a string");
     out = text;
     return {};
   }
@@ -182,13 +188,14 @@ private:
     if (pending_.has_headers) return at(path, "duplicate field");
     pending_.has_headers = true;
     ondemand::object headers;
-    if (const auto code = value.get_object().get(headers)) return broken(path, code);
+    if (const auto code = value.get_object().get(headers))
+      return broken(path, code, R"(an object such as {"name":"text"})");
     for (auto field : headers) {
       std::string_view name;
       std::string_view text;
       if (const auto code = field.unescaped_key().get(name)) return broken(path, code);
       if (const auto code = field.value().get_string().get(text)) {
-        return broken(child(path, name), code);
+        return broken(child(path, name), code, "a string");
       }
       if (pending_.headers.size() > k_record_headers_max)
         break;  // check_headers() reports the error

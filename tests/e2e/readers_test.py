@@ -156,7 +156,7 @@ class Pages(OneNode):
             self.assertNotIn("link", headers)
             values.append("later")
         self.assertEqual(self.follow_links(path("default", "/records?limit=all"), NDJSON), [[]])
-        self.assertIn("limit", self.api.get(path("s", "/records?limit=all"), 400)["detail"])
+        self.assertIn("limit", self.api.get(path("s", "/records?limit=all"), 400, Accept="application/json")["detail"])
 
     def test_a_stream_id_keeps_every_read_out_of_a_successor(self):
         self.api.append_many({"s": range(3)})

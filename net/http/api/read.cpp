@@ -27,6 +27,14 @@ constexpr auto k_range_types = [] {
   return all;
 }();
 
+/// Only JSON Lines can carry limit=all, so that gets them if the client takes them at all.
+std::optional<std::string_view> range_type(std::string_view accept, bool to_the_end) {
+  if (const auto lines = to_the_end ? negotiate(accept, k_json_lines_types) : std::nullopt)
+    return k_json_lines_types.at(*lines);
+  const auto chosen = negotiate(accept, k_range_types);
+  return chosen ? std::optional(k_range_types.at(*chosen)) : std::nullopt;
+}
+
 /// The path that a proxy has removed from the URL, if it says so. It goes into a link, so it must
 /// be a plain path.
 std::string_view forwarded_prefix(const request_head& head) {
@@ -101,10 +109,9 @@ std::optional<problem> take_amounts(exchange& x, query_reader& query) {
   std::uint64_t limit = k_read_limit_default;
   std::uint64_t max_bytes = k_read_bytes_default;
   std::uint64_t wait_ms = 0;
-  x.parameters.to_the_end = query.take("limit") == "all";
   if (!x.parameters.to_the_end) {
     if (auto wrong = query.take_number("limit", 1, k_read_limit_max, limit)) {
-      wrong->detail += ", or all with Accept: application/x-ndjson";
+      wrong->detail += ", or all, which gives application/x-ndjson";
       return wrong;
     }
   } else if (x.parameters.format != read_format::ndjson) {
@@ -136,12 +143,12 @@ void read_one(exchange& x) {
 }  // namespace
 
 std::optional<problem> check_read_range(exchange& x, check_input& in) {
-  const auto chosen = negotiate(in.head.accept, k_range_types);
-  if (!chosen) {  // names only the usual types
+  x.parameters.to_the_end = in.query.take("limit") == "all";
+  const auto type = range_type(in.head.accept, x.parameters.to_the_end);
+  if (!type) {  // names only the usual types
     std::size_t none = 0;
     return negotiate_or_refuse(in.head, std::span(k_range_types).first(3), none);
   }
-  const std::string_view type = k_range_types.at(*chosen);
   x.parameters.format = type == k_json_type    ? read_format::json
                         : type == k_event_type ? read_format::events
                                                : read_format::ndjson;
@@ -168,7 +175,8 @@ std::optional<problem> check_read_range(exchange& x, check_input& in) {
 void run_read_range(exchange& x, const request_head& head, std::string_view) {
   using shape = record_response::shape;
   const shape wanted = x.parameters.format == read_format::events ? shape::events : shape::page;
-  const std::string_view type = k_range_types.at(negotiate(head.accept, k_range_types).value_or(0));
+  const std::string_view type =
+      range_type(head.accept, x.parameters.to_the_end).value_or(k_json_type);
   if (of_stream(x) != nullptr || x.parameters.item.empty())
     return record_response::start(x, wanted, type, forwarded_prefix(head));
   start_at_log_cursor(x, x.parameters.item, x.parameters.read, x.parameters.has_prefix,

@@ -124,6 +124,8 @@ std::optional<problem> durable_fields::parse(const request_head& head) {
   // Refuse these instead of ignoring them: the client would rely on a key or condition that has no
   // effect.
   for (const header_field& field : head.cairn_fields) {
+    // Some gateways add X-Idempotency-Key to every request.
+    if (iequals(field.name, "Idempotency-Key") && !head.has_field(field.name)) continue;
     from.refuse(fmt::format("Durable Streams does not support {}: use {}", field.name,
                             iequals(field.name, "Idempotency-Key")
                                 ? "Producer-Id, Producer-Epoch and Producer-Seq"

@@ -101,7 +101,7 @@ TEST_CASE("gateway: JSON Lines are served under the name that the client asks fo
     CHECK(page.header("content-type") == name);
     CHECK(page.body == expected);
   }
-  CHECK(says(f.get(fmt::format("{}?limit=0", k_records)), "or all with Accept"));
+  CHECK(says(f.get(fmt::format("{}?limit=0", k_records)), "or all, which gives"));
 }
 
 TEST_CASE("gateway: split lifts the limit of one record from the body, and is checked") {
