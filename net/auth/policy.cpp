@@ -2,7 +2,9 @@
 
 #include "net/auth/look_alikes.hpp"
 #include "net/auth/policy_rows.hpp"
+#include "net/auth/token.hpp"
 #include "net/text/scan.hpp"
+#include "storage/base/invalid.hpp"
 #include "storage/base/text.hpp"
 #include "storage/base/topic.hpp"
 
@@ -58,6 +60,15 @@ bool is_pattern(std::string_view pattern) {
 error bad_field(std::string_view field, std::string_view expected) {
   return {errc::invalid_argument,
           fmt::format("'{}': expected {}", clean_text(field, 80), expected)};
+}
+
+/// Quotes none of the token, which is a secret.
+error whole_token(std::string_view kind, const token_claims& claims) {
+  const std::string subject = clean_text(claims.subject, 256);
+  if (kind != "r") return invalid("this is a whole token; write its subject, '{}'", subject);
+  if (claims.id.empty())
+    return invalid("this token has no id to revoke; remove the permissions of '{}'", subject);
+  return invalid("this is a whole token; write its id: r, {}", clean_text(claims.id, 256));
 }
 
 /// Apostrophes may be part of a name, but around it they are quotes.
@@ -217,6 +228,11 @@ status policy::add_row(const policy_row& row, spellings& names) {
   }
   const auto name = next();
   const auto object = next();
+  if (const auto claims = unverified_claims(name)) {
+    if (!is_policy_name(name)) return whole_token(kind, *claims);
+    if (kind == "r" && !claims->id.empty())
+      revoked_.push_back(claims->id);  // short enough to pass for an id
+  }
   if (auto added = add_name(name, line, names); !added) return added;
   if (kind == "r") {
     // A note or a pasted space would become part of the id, and nothing would be revoked.

@@ -294,6 +294,12 @@ result<token_claims> parse_claims(std::string_view json) {
   return claims;
 }
 
+result<token_claims> unverified_claims(std::string_view token) {
+  if (std::ranges::count(token, '.') != 2) return invalid("expected three parts");
+  token.remove_prefix(token.find('.') + 1);
+  return parse_claims(from_base64url(token.substr(0, token.find('.'))));
+}
+
 result<token_keys> token_keys::parse(std::string_view jwks) {
   return parse(jwks, false);
 }

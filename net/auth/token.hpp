@@ -27,6 +27,8 @@ struct token_claims {
 
 /// Parses the payload of a token. `sub` and `exp` are required.
 [[nodiscard]] result<token_claims> parse_claims(std::string_view json);
+/// The claims of a whole token, WITHOUT checking its signature. Fails like parse_claims().
+[[nodiscard]] result<token_claims> unverified_claims(std::string_view token);
 
 /// The public keys of a JWKS (RFC 7517).
 class token_keys {
