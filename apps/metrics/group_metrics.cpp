@@ -38,7 +38,9 @@ group_metrics::findings group_metrics::list(const node_metric_sources& from,
 
 std::optional<group_metrics::lag> group_metrics::find_lag(const node_metric_sources& from,
                                                           const std::string& id) {
-  const read_request request{.what = groups_query{.id = id, .with_texts = false},
+  groups_query query{.id = id, .with_texts = false};
+  query.with_uncommitted = true;
+  const read_request request{.what = std::move(query),
                              .now_ms = from.admission->log_time_ms.load()};
   const auto got = actors::stream_reader(from.streams, from.reader).read(request, false);
   if (got.code != errc::none) return std::nullopt;
@@ -47,6 +49,8 @@ std::optional<group_metrics::lag> group_metrics::find_lag(const node_metric_sour
     sum.records += one.lag_records();
     sum.ms = std::max(sum.ms, one.lag_ms());
   }
+  for (const auto& one : got.as<groups_reply>().kafka_groups->groups(0).uncommitted())
+    sum.uncommitted += one.lag_records();
   return sum;
 }
 
@@ -79,6 +83,8 @@ void group_metrics::collect(metric_families& to) const {
        [](const group& one) { return one.members; });
   each("cairn_kafka_group_lag_records", "Records after the committed offsets", true,
        [](const group& one) { return one.behind.value_or(lag{}).records; });
+  each("cairn_kafka_group_uncommitted_records", "Records in partitions without a committed offset",
+       true, [](const group& one) { return one.behind.value_or(lag{}).uncommitted; });
   each("cairn_kafka_group_lag_seconds", "Age of the oldest record after a committed offset", true,
        [](const group& one) { return static_cast<double>(one.behind.value_or(lag{}).ms) / 1e3; });
 }

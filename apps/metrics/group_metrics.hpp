@@ -26,6 +26,7 @@ private:
   struct lag {
     std::uint64_t records = 0;
     std::uint64_t ms = 0;
+    std::uint64_t uncommitted = 0;
   };
   struct group {
     std::string id;
