@@ -215,9 +215,14 @@ void membership_state::arm() {
 std::string membership_state::state_line() const {
   const auto& members = core_.members();
   using enum swim::member_state;
-  return fmt::format("{} alive, {} suspect, {} failed, {} left; health {}; {} messages sent",
+  // SWIM's score rises when this node's own probes go unanswered.
+  const auto score = core_.health_score();
+  const std::string health =
+      score == 0 ? "healthy"
+                 : fmt::format("probing {} times slower after missed answers", score + 1);
+  return fmt::format("{} alive, {} suspect, {} failed, {} left; {}; {} messages sent",
                      members.count(alive), members.count(suspect), members.count(failed),
-                     members.count(left), core_.health_score(), counters_.sent);
+                     members.count(left), health, counters_.sent);
 }
 
 }  // namespace cairn::actors

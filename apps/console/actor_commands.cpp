@@ -1,11 +1,15 @@
 // tree, actor, mailbox.
 #include "apps/console/commands.hpp"
+#include "net/explain/actor_types.hpp"
 #include "net/explain/human.hpp"
+#include "net/text/scan.hpp"
+#include "storage/base/text.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
 #include <map>
 #include <set>
+#include <span>
 
 namespace cairn::console {
 
@@ -39,6 +43,10 @@ public:
 
   std::string text() {
     draw_children(0, "", true);
+    if (!types_.empty()) text_ += '\n';
+    for (const actor_type& type : types_)
+      line("", on_.paint(tint::cyan, fmt::format("{:<16}", type.name)), std::string(type.purpose),
+           "");
     return std::move(text_);
   }
 
@@ -48,6 +56,8 @@ private:
     if (!one.name().empty() && one.name() != one.kind()) label += " " + one.name();
     label = printable(label, on_.utf8);
     label = on_.paint(tint::bold, label) + on_.paint(tint::dim, fmt::format(" #{}", one.id()));
+    if (const actor_type type = actor_type_of(one.kind()); !type.purpose.empty())
+      label += " " + on_.paint(tint::cyan, fmt::format("({})", type.name));
     if (one.mailbox() > 0) {
       label += " " + on_.paint(tint::yellow, fmt::format("mailbox {}", one.mailbox()));
     }
@@ -57,12 +67,18 @@ private:
     return label;
   }
 
-  void line(const std::string& before, const std::string& label, const std::string& state) {
+  /// A state that does not fit goes below the label, each line after `below`.
+  void line(const std::string& before, const std::string& label, const std::string& state,
+            const std::string& below) {
     text_ += before + label;
-    const auto used = width_of(before) + width_of(label);
     const auto said = printable(state, on_.utf8);
-    if (!said.empty() && (on_.columns == 0 || used + 4 < on_.columns)) {
-      text_ += "  " + (on_.columns == 0 ? said : cut(said, on_.columns - used - 2, on_.utf8));
+    if (on_.columns == 0 || width_of(before + label + said) + 2 <= on_.columns) {
+      if (!said.empty()) text_ += "  " + said;
+    } else {
+      const std::size_t indent = width_of(below) + 2;
+      const std::string lines = wrapped(said, on_.columns - std::min(indent, on_.columns), 0);
+      for (std::string_view rest = lines; !rest.empty();)
+        text_ += fmt::format("\n{}  {}", below, net::take_until(rest, "\n"));
     }
     text_ += "\n";
   }
@@ -89,16 +105,21 @@ private:
           line(before + branch,
                on_.paint(tint::dim, fmt::format("... {} more of {} (tree --all)",
                                                 count - 2 * k_folded_ends, one.kind())),
-               "");
+               "", "");
         }
         continue;
       }
-      line(before + branch, label(one), one.state());
+      const char* const stem = !children_.contains(one.id()) ? " " : on_.utf8 ? "│" : "|";
+      line(before + branch, label(one), one.state(), before + below + stem);
+      if (const actor_type type = actor_type_of(one.kind());
+          !type.purpose.empty() && std::ranges::count(types_, type.kind, &actor_type::kind) == 0)
+        types_.push_back(type);
       draw_children(one.id(), before + below, false);
     }
   }
 
   std::map<std::uint64_t, std::vector<const v1::ActorState*>> children_;
+  std::vector<actor_type> types_;  // of the actors drawn
   const bool all_;
   const screen& on_;
   std::string text_;
@@ -110,32 +131,66 @@ std::string print_tree(const document& learned, const arguments& given, const sc
          tree_drawer(from.answer.actors(), given.has("--all"), on).text() +
          on.paint(
              tint::dim,
-             fmt::format("{}; 'actor ID' shows details",
+             fmt::format("{}; 'actor ID' or 'actor TYPE' shows details",
                          count_of(static_cast<std::uint64_t>(from.answer.actors().actors_size()),
                                   "actor"))) +
          "\n";
 }
 
+bool is_called(const v1::ActorState& one, std::string_view word) {
+  return iequals(word, one.kind()) || iequals(word, actor_type_of(one.kind()).name) ||
+         word == one.name() || word == short_actor_name(one.name());
+}
+
+/// Ascending. Only a name needs a question.
+result<std::vector<std::uint64_t>> ids_called(asker& ask, const std::string& word,
+                                              const std::string& node) {
+  constexpr std::uint64_t k_no_id = UINT64_MAX;
+  if (const auto id = arguments::number(word.substr(word.starts_with('#') ? 1 : 0), k_no_id);
+      id != k_no_id)
+    return std::vector{id};
+  std::vector<std::uint64_t> ids;
+  for (auto question = asking(&inspect_request::mutable_actors);;) {
+    const auto answer = ask.ask(node, question);
+    if (!answer) return answer.error();
+    const std::uint64_t after = question.actors().after();
+    for (const auto& one : answer->actors().actors()) {
+      if (is_called(one, word)) ids.push_back(one.id());
+      question.mutable_actors()->set_after(one.id());
+    }
+    if (answer->actors().more() == 0 || question.actors().after() <= after) break;
+  }
+  if (!ids.empty()) return ids;
+  return error{errc::invalid_argument,
+               fmt::format("ID: no actor is called \"{}\"; 'tree' shows all", word)};
+}
+
 result<document> ask_actor(asker& ask, const arguments& given) {
-  v1::InspectRequest question;
-  question.mutable_actors()->set_actor(arguments::number(given.word(0), 0));
-  auto learned = ask.from_one("actor", given.word(1), question);
-  if (!learned) return learned;
-  const auto& one = learned->replies.front();
-  if (one.answer.actors().actors().empty()) {
-    return error{errc::not_found, fmt::format("{} has no actor {}", one.node, given.word(0))};
+  const auto ids = ids_called(ask, given.word(0), given.word(1));
+  if (!ids) return ids.error();
+  document learned = ask.new_document("actor");
+  for (const std::uint64_t id : std::span(*ids).last(std::min(ids->size(), k_siblings_shown_max))) {
+    v1::InspectRequest question;
+    question.mutable_actors()->set_actor(id);
+    const reply& one = learned.replies.emplace_back(ask.ask_one(given.word(1), question));
+    if (one.failure) return *one.failure;
+    if (one.answer.actors().actors().empty())
+      return error{errc::not_found, fmt::format("{} has no actor {}", one.node, id)};
   }
   return learned;
 }
 
-std::string print_actor(const document& learned, const arguments& /*given*/, const screen& on) {
-  const auto& from = learned.replies.front();
+std::string actor_page(const reply& from, const screen& on) {
   const auto& one = from.answer.actors().actors(0);
   std::string text;
   const auto line = [&](std::string_view name, const std::string& value) {
     text += fmt::format("{} {}\n", on.paint(tint::bold, fmt::format("{:<10}", name)), value);
   };
   line("actor", fmt::format("{} on {}", one.id(), from.node));
+  if (const actor_type type = actor_type_of(one.kind()); !type.purpose.empty()) {
+    line("type", std::string(type.name));
+    line("purpose", std::string(type.purpose));
+  }
   line("kind", printable(one.kind(), on.utf8));
   line("name", printable(one.name(), on.utf8));
   line("parent", one.parent() == 0 ? "none" : std::to_string(one.parent()));
@@ -151,6 +206,15 @@ std::string print_actor(const document& learned, const arguments& /*given*/, con
   for (int i = 0; i < one.events_size(); ++i) {
     line(i == 0 ? "events" : "", printable(one.events(i), on.utf8));
   }
+  return text;
+}
+
+std::string print_actor(const document& learned, const arguments& /*given*/, const screen& on) {
+  std::string text;
+  for (const reply& from : learned.replies)
+    text += (text.empty() ? "" : "\n") + actor_page(from, on);
+  if (learned.replies.size() == k_siblings_shown_max)
+    text += "\nThese are the newest; 'tree --all' shows all\n";
   return text;
 }
 
@@ -186,7 +250,7 @@ std::string print_mailbox(const document& learned, const arguments& given, const
     list.add({rows[i].node,
               std::to_string(one.id()),
               printable(one.kind(), on.utf8),
-              printable(one.name(), on.utf8),
+              printable(short_actor_name(one.name()), on.utf8),
               {count_text(one.mailbox()), one.mailbox() > 0 ? tint::yellow : tint::plain},
               count_text(one.processed()),
               one.busy_ns() == 0 ? "-" : duration_text(one.busy_ns() / 1'000'000)});
@@ -201,23 +265,23 @@ std::string print_mailbox(const document& learned, const arguments& given, const
 }  // namespace
 
 void add_actor_commands(std::vector<command>& to) {
-  to.push_back({"tree",
-                "the supervision tree of a node's actors",
-                "Each actor is shown below the one that started it, with its ID, mailbox size, "
-                "restarts and state. More than 20 actors of a kind below one parent are folded.",
-                {{"NODE", word_kind::node}},
-                {{"--all", "", word_kind::text, "show all actors"}},
-                ask_tree,
-                print_tree});
   to.push_back(
-      {"actor",
-       "details of an actor and its latest events",
-       "Takes the ID shown by tree and mailbox. IDs are different on each node; the default is the "
-       "linked node.",
-       {{"ID", word_kind::actor, true}, {"NODE", word_kind::node}},
-       {},
-       ask_actor,
-       print_actor});
+      {"tree",
+       "the supervision tree of a node's actors",
+       "Each actor is shown below the one that started it, with its ID, type, mailbox size, "
+       "restarts and state. More than 20 actors of a kind below one parent are folded.",
+       {{"NODE", word_kind::node}},
+       {{"--all", "", word_kind::text, "show all actors"}},
+       ask_tree,
+       print_tree});
+  to.push_back({"actor",
+                "details of an actor and its latest events",
+                "Takes an ID, kind, type or name from tree: 13, raft, RaftActor. IDs are different "
+                "on each node; the default is the linked node.",
+                {{"ID", word_kind::actor, true}, {"NODE", word_kind::node}},
+                {},
+                ask_actor,
+                print_actor});
   to.push_back(
       {"mailbox",
        "the actors of all nodes with the fullest mailboxes",

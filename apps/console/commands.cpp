@@ -21,7 +21,7 @@ std::optional<std::uint64_t> number_in(std::string text) {
 }
 
 status check_word(word_kind kind, const std::string& what, const std::string& word) {
-  if ((kind == word_kind::number || kind == word_kind::actor) && !number_in(word))
+  if (kind == word_kind::number && !number_in(word))
     return invalid("{}: expected a number, got \"{}\"", what, word);
   return {};
 }

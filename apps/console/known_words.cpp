@@ -1,5 +1,9 @@
 #include "apps/console/known_words.hpp"
 
+#include "net/explain/actor_types.hpp"
+
+#include <algorithm>
+
 namespace cairn::console {
 
 std::vector<std::string> known_words::of(word_kind kind) {
@@ -24,6 +28,9 @@ std::vector<std::string> known_words::fetch(word_kind kind) {
       if (const auto answer = ask_.ask({}, asking(&inspect_request::mutable_actors))) {
         for (const auto& one : answer->actors().actors()) {
           words.push_back(std::to_string(one.id()));
+          if (std::ranges::find(words, one.kind()) != words.end()) continue;
+          words.push_back(one.kind());
+          words.emplace_back(actor_type_of(one.kind()).name);
         }
       }
       break;

@@ -1,5 +1,6 @@
 #include "apps/console/top.hpp"
 
+#include "net/explain/actor_types.hpp"
 #include "net/explain/human.hpp"
 
 #include <algorithm>
@@ -148,7 +149,7 @@ std::string top_view::text(const screen& on) const {
         {one.node,
          std::to_string(one.actor->id()),
          printable(one.actor->kind(), on.utf8),
-         printable(one.actor->name(), on.utf8),
+         printable(short_actor_name(one.actor->name()), on.utf8),
          {count_text(one.actor->mailbox()), one.actor->mailbox() > 0 ? tint::yellow : tint::plain},
          number_text(one.messages_per_s, ""),
          number_text(one.busy_percent, " %")});

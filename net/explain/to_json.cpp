@@ -1,5 +1,7 @@
 #include "net/explain/to_json.hpp"
 
+#include "net/explain/actor_types.hpp"
+#include "proto/cairn/v1/inspect.pb.h"
 #include "storage/base/utf8.hpp"
 
 #include <algorithm>
@@ -99,6 +101,11 @@ json::object to_json(const Message& message) {
     const auto* field = descriptor->field(i);
     if (!field->has_presence() || message.GetReflection()->HasField(message, field))
       object[field->name()] = to_json(message, field);
+  }
+  if (const auto* actor = google::protobuf::DynamicCastToGenerated<v1::ActorState>(&message)) {
+    const actor_type type = actor_type_of(actor->kind());
+    object["type"] = type.name;
+    object["purpose"] = type.purpose;
   }
   return object;
 }

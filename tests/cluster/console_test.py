@@ -142,6 +142,10 @@ class Scripts(ConsoleCase):
             said = self.say(f"actor {raft['id']} {node}")
             self.assertIn("mailbox", said)
             self.assertIn(f"on {node}", said)
+            self.assertEqual([actor for actor in actors if not actor["purpose"]], [])
+            for name in ("raft", "RaftActor"):
+                self.assertIn(f"{raft['id']} on {node}", self.say(f"actor {name} {node}"))
+        self.assertIn("SegmentActor", self.say("actor segment"))
 
     def test_trace_shows_the_steps_of_an_append(self):
         (document,) = self.documents("trace")
@@ -317,6 +321,12 @@ class Terminals(ConsoleCase):
                 with self.terminal("-c", "raft", environment=self.environment(**more)) as terminal:
                     self.assertEqual(terminal.wait(), OK)
                     self.assertEqual(b"\x1b[3" in terminal.raw, coloured)
+
+    def test_a_narrow_tree_wraps_instead_of_cutting(self):
+        with self.terminal("-c", "tree") as terminal:
+            self.assertEqual(terminal.wait(), OK)
+            self.assertNotIn("…".encode(), terminal.raw)
+            self.assertIn(b"loads", terminal.raw)  # the last word about the log
 
     def test_without_utf8_lines_are_drawn_in_ascii(self):
         with self.terminal("-c", "tree", environment=self.environment(LC_ALL="C")) as terminal:

@@ -1,5 +1,6 @@
 #include "net/http/api/inspect_json.hpp"
 
+#include "net/explain/actor_types.hpp"
 #include "net/explain/to_json.hpp"
 #include "net/text/scan.hpp"
 
@@ -12,6 +13,9 @@ namespace {
 void append_state(std::string& out, const v1::ActorState& actor) {
   members(out, actor, "id kind name parent? state mailbox processed restarts");
   if (actor.busy_ns() > 0) member(out, "busy_us", actor.busy_ns() / 1'000);
+  const console::actor_type type = console::actor_type_of(actor.kind());
+  member(out, "type", type.name);
+  member(out, "purpose", type.purpose);
 }
 
 }  // namespace

@@ -204,7 +204,9 @@ TEST_CASE("gateway: what the node says about itself comes as JSON") {
         "\"linked\":true,\"since\":\"2023-11-14T22:13:20.000Z\",\"by\":\"\"}]}\n");
   CHECK(f.get("/v1/actors").body ==
         "{\"node\":\"n1\",\"actors\":[{\"id\":7,\"kind\":\"log\",\"name\":\"default\",\"parent\":1,"
-        "\"state\":\"idle\",\"mailbox\":0,\"processed\":12,\"restarts\":0,\"busy_us\":5}]}\n");
+        "\"state\":\"idle\",\"mailbox\":0,\"processed\":12,\"restarts\":0,\"busy_us\":5,"
+        "\"type\":\"LogActor\",\"purpose\":\"writes and syncs the log, and supervises the "
+        "SegmentActors\"}]}\n");
   CHECK(f.get("/v1/actors/7").body.find("\"events\":[\"started\",\"says \\\"hello\\\"\"]") !=
         std::string::npos);
   CHECK(f.get("/v1/actors/8").status == 404);
