@@ -2,6 +2,7 @@
 #include "apps/cairn/context.hpp"
 #include "apps/cairn/json_fields.hpp"
 #include "apps/doctor/doctor.hpp"
+#include "net/explain/advice.hpp"
 #include "net/explain/human.hpp"
 #include "net/text/rfc3339.hpp"
 #include "proto/cluster_version.hpp"
@@ -158,9 +159,9 @@ void check_disk(const scrape& of, std::vector<finding>& into) {
   const auto count = of.find("cairn_log_sync_seconds_count").value_or(0);
   const auto total_s = of.find("cairn_log_sync_seconds_sum").value_or(0);
   if (count < k_syncs_min) {
-    into.push_back(
-        {"disk", weight::note,
-         fmt::format("The disk speed of {} is unknown: too few writes so far.", of.node)});
+    into.push_back({"disk", weight::note,
+                    fmt::format("The disk speed of {} is unknown: too few writes so far.", of.node),
+                    "'cairn doctor DATA_DIR' measures it."});
   } else {
     const auto mean_ms = total_s * 1000 / count;
     into.push_back(verdict(
@@ -172,11 +173,12 @@ void check_disk(const scrape& of, std::vector<finding>& into) {
     into.push_back(
         verdict("space", *free < k_free_bytes_min,
                 fmt::format("{} has {:.1f} GiB of free disk space.", of.node, *free / (1U << 30U)),
-                "Add space, or delete streams."));
+                k_advice_full));
   }
   if (of.find("cairn_log_damaged_entries") > 0 || of.find("cairn_streams_damaged_files") > 0) {
     into.push_back({"damage", weight::bad, of.node + " has damaged data that is not repaired yet.",
-                    "Start any stopped nodes. Do not restart " + of.node + "."});
+                    "Start any stopped nodes. Do not restart " + of.node +
+                        ". See /usr/share/doc/cairn/runbooks/damage.md."});
   }
 }
 
@@ -224,7 +226,9 @@ void check_certificates(const scrape& of, std::vector<finding>& into) {
 void check_backup(const scrape& of, std::vector<finding>& into) {
   const auto age_s = of.find("cairn_backup_age_seconds");
   const auto interval_s = of.find("cairn_backup_interval_seconds");
-  const char* const advice = "Look for the cause in its journal: 'journalctl -u cairn'.";
+  const char* const advice =
+      "Check the target's space, owner and access key; 'journalctl -u cairn' has the cause. "
+      "Meanwhile run 'cairn backup DIR'.";
   if (!age_s || !interval_s) {
     into.push_back(
         {"backup", weight::note, of.node + " has no backup schedule.",
@@ -233,7 +237,8 @@ void check_backup(const scrape& of, std::vector<finding>& into) {
     into.push_back(
         {"backup", weight::bad, "Scheduled backups are failing on " + of.node + ".", advice});
   } else if (std::isinf(*age_s)) {
-    into.push_back({"backup", weight::note, of.node + " has not finished a backup yet."});
+    into.push_back({"backup", weight::note, of.node + " has not finished a backup yet.",
+                    "Check again after its interval."});
   } else {
     into.push_back(verdict(
         "backup", *age_s > *interval_s * k_backup_intervals_max,
@@ -254,7 +259,8 @@ void check_history(const scrape& of, net::log_client& node, std::vector<finding>
     into.push_back({"history", weight::bad,
                     fmt::format("{} has trouble with the bucket{}{}.", of.node,
                                 cause.empty() ? "" : ": ", cause),
-                    "See /usr/share/doc/cairn/runbooks/bucket.md."});
+                    "All nodes need the same target, and credentials for it. See "
+                    "/usr/share/doc/cairn/runbooks/bucket.md."});
   } else if (delay_s > k_upload_delay_s_max) {
     into.push_back({"history", weight::bad,
                     fmt::format("{} sees uploads to the bucket behind for {}.", of.node,
@@ -282,13 +288,15 @@ void check_compaction(json::object rounds, std::vector<finding>& into) {
 void check_upkeep(net::log_client& client, std::vector<finding>& into) {
   const auto log = get_object(client, "/v1/log");
   if (!log) {
-    into.push_back({"unchecked", weight::bad, "Cannot check the log: " + log.error().detail + '.'});
+    into.push_back({"unchecked", weight::bad, "Cannot check the log: " + log.error().detail + '.',
+                    k_advice_unchecked});
     return;
   }
   check_compaction(net::object_of(*log, "compaction"), into);
   json::object history = net::object_of(*log, "history");
   if (history["taking_over"] == true)
-    into.push_back({"packs", weight::note, "A takeover of the bucket is running."});
+    into.push_back({"packs", weight::note, "A takeover of the bucket is running.",
+                    "Check again in a few minutes."});
   if (const auto missing = number_of(history, "missing"); missing > 0U) {
     into.push_back({"packs", weight::bad,
                     fmt::format("The bucket is missing {}.", count_of(*missing, "pack")),
@@ -333,7 +341,9 @@ void check_streams(net::log_client& client, bool spares_topics, std::vector<find
     const bool of_bucket = listed.error().detail.find(k_bucket_read_failed) != std::string::npos;
     into.push_back({"restore", denied || of_bucket ? weight::note : weight::bad,
                     fmt::format("Cannot check for unfinished restores and uncompacted topics: {}.",
-                                listed.error().detail)});
+                                listed.error().detail),
+                    denied ? "This check needs 'admin', and 'read' on all streams."
+                           : "Fix the other problems, and check again."});
   }
   // Only a note: the log's time cannot be set back.
   if (ahead_s > k_log_ahead_s_max) {
@@ -424,7 +434,8 @@ status check_cluster(net::log_client& client, const net::client_options& options
     const auto told = get_object(client, "/v1/node?node=" + node);
     if (!told) {
       into.push_back({"unchecked", weight::bad,
-                      fmt::format("Cannot check {}: {}.", node, told.error().detail)});
+                      fmt::format("Cannot check {}: {}.", node, told.error().detail),
+                      k_advice_down});
       continue;
     }
     if (const auto now = net::parse_time(text_in(*told, "now")))

@@ -1,5 +1,6 @@
 #include "apps/doctor/doctor.hpp"
 #include "apps/first_release_data/migration.hpp"
+#include "net/explain/advice.hpp"
 #include "net/explain/human.hpp"
 #include "storage/files/paths.hpp"
 #include "storage/files/posix_env.hpp"
@@ -49,7 +50,8 @@ void check_owners(const std::string& path, const struct stat& top, std::vector<f
     }
   }
   into.push_back(failed ? finding{"owners", weight::note,
-                                  fmt::format("Cannot list {}: {}.", path, failed.message())}
+                                  fmt::format("Cannot list {}: {}.", path, failed.message()),
+                                  "Run this as the node's user."}
                         : finding{"owners", weight::good, "All files have the same owner."});
 }
 
@@ -219,7 +221,7 @@ status check_directory(const std::string& path, std::vector<finding>& into) {
   const bool tight = *free < k_free_bytes_min;
   into.push_back({"space", tight ? weight::bad : weight::good,
                   fmt::format("{} of disk space is free.", bytes_text(*free)),
-                  tight ? "Add space, or delete streams. The speed was not measured." : ""});
+                  tight ? fmt::format("{} The speed was not measured.", k_advice_full) : ""});
   // A running node needs the last free bytes more than this test does.
   const auto speed = tight ? error{errc::disk_full, {}} : measure_disk(*env, path);
   if (!tight) into.push_back(judge_speed(speed));

@@ -1,6 +1,7 @@
 // Checks that the members' flags fit together.
 #include "apps/cairn/json_fields.hpp"
 #include "apps/doctor/doctor.hpp"
+#include "net/explain/advice.hpp"
 #include "storage/base/cluster_settings.hpp"
 
 #include <algorithm>
@@ -12,7 +13,8 @@ void check_settings(net::log_client& client, std::vector<finding>& into) {
   const auto body = client.get("/v1/settings");
   if (!body) {
     into.push_back({"unchecked", weight::bad,
-                    fmt::format("Cannot check the cluster's settings: {}.", body.error().detail)});
+                    fmt::format("Cannot check the cluster's settings: {}.", body.error().detail),
+                    k_advice_unchecked});
     return;
   }
   const auto conflicts = cli::objects_in(net::answer_object(*body), "conflicts");
@@ -45,9 +47,10 @@ void compare_flags(const std::map<std::string, boost::json::object>& facts, bool
       values += fmt::format("{}{} on {}", values.empty() ? "" : "; ",
                             value.empty() ? "none" : value, names_text(names));
     }
-    into.push_back({"flags", std::ranges::count(k_harmless, flag) > 0 ? weight::note : weight::bad,
-                    fmt::format("{} differs between the nodes ({}).", flag, values),
-                    "Each node acts on its own value. Correct the wrong ones."});
+    into.push_back(
+        {"flags", std::ranges::count(k_harmless, flag) > 0 ? weight::note : weight::bad,
+         fmt::format("{} differs between the nodes ({}).", flag, values),
+         "Each node acts on its own value. Correct the wrong ones, and restart those nodes."});
   }
 }
 

@@ -1,5 +1,6 @@
 #include "net/explain/explain.hpp"
 
+#include "net/explain/advice.hpp"
 #include "net/explain/human.hpp"
 #include "proto/unready_words.hpp"
 
@@ -48,12 +49,14 @@ void explain_that_one_leads(const situation& seen, const node_view& leader,
   add(into, enough ? weight::good : weight::bad,
       fmt::format("{} has been the leader since {}, in term {}. It is in contact with {} of {} "
                   "voters, including itself.",
-                  leader.node, time_and_age(since, seen.now_ms), raft.term(), in_contact, voters));
+                  leader.node, time_and_age(since, seen.now_ms), raft.term(), in_contact, voters),
+      enough ? "" : k_advice_majority);
   if (!enough) {
     add(into, weight::bad,
         fmt::format("That is not a majority: {} cannot commit anything and will step down after "
                     "{}.",
-                    leader.node, duration_text(raft.election_timeout_ms())));
+                    leader.node, duration_text(raft.election_timeout_ms())),
+        "Stop no other node.");
   }
   for (const auto& other : seen.nodes) {
     if (other.silent || other.no_raft || &other == &leader) continue;
@@ -61,14 +64,16 @@ void explain_that_one_leads(const situation& seen, const node_view& leader,
       add(into, weight::note,
           fmt::format("{} still considers itself the leader, in term {}. It is isolated, cannot "
                       "commit anything, and will step down when it learns of term {}.",
-                      other.node, other.raft.term(), raft.term()));
+                      other.node, other.raft.term(), raft.term()),
+          "Check the peer port between the nodes.");
     } else if (other.raft.leader() != leader.node) {
       add(into, weight::note,
           fmt::format("{} does not know the new leader yet: it is a {} in term {} and {}.",
                       other.node, other.raft.role(), other.raft.term(),
                       other.raft.leader().empty()
                           ? "knows no leader"
-                          : "considers " + other.raft.leader() + " the leader"));
+                          : "considers " + other.raft.leader() + " the leader"),
+          k_advice_election);
     }
   }
 }
@@ -93,7 +98,8 @@ bool explain_a_silent_leader(const situation& seen, std::vector<finding>& into) 
                     names_text(who), who.size() == 1 ? "follows" : "follow", leader, raft.term(),
                     leader, absence_text(seen, leader), who.front(),
                     duration_text(raft.last_contact_ms()),
-                    fresh ? "" : " An election will start soon."));
+                    fresh ? "" : " An election will start soon."),
+        "Check that it runs, and its peer port.");
     return true;
   }
   return false;
@@ -109,17 +115,20 @@ void explain_why_none_is_elected(const situation& seen, const std::set<std::stri
     if (raft.fenced()) {
       add(into, weight::bad,
           fmt::format("{} cannot take part, because its log is fenced: {}.", one.node,
-                      raft.fence_reason()));
+                      raft.fence_reason()),
+          k_advice_fenced);
     }
     if (raft.disk_full()) {
       add(into, weight::bad,
           fmt::format("{} cannot vote, because its disk is full: {}.", one.node,
-                      raft.disk_full_reason()));
+                      raft.disk_full_reason()),
+          k_advice_full);
     }
     if (raft.role().ends_with("candidate")) {
       add(into, weight::note,
           fmt::format("{} has been a candidate in term {} since {}.", one.node, raft.term(),
-                      time_and_age(raft.since_ms(), seen.now_ms)));
+                      time_and_age(raft.since_ms(), seen.now_ms)),
+          k_advice_election);
     }
     for (const auto& peer : raft.peers()) {
       const auto* other = node_in(seen, peer.node());
@@ -141,7 +150,8 @@ void explain_why_none_is_elected(const situation& seen, const std::set<std::stri
 void explain_that_nobody_leads(const situation& seen, std::vector<finding>& into) {
   const auto voters = voters_in(seen);
   if (voters.empty()) {
-    add(into, weight::bad, "None of the nodes that answer belongs to a cluster yet.");
+    add(into, weight::bad, "None of the nodes that answer belongs to a cluster yet.",
+        "Check their --join. The first node of a new cluster needs --bootstrap.");
     return;
   }
   std::vector<std::string> here;
@@ -155,7 +165,8 @@ void explain_that_nobody_leads(const situation& seen, std::vector<finding>& into
   if (here.size() >= majority) {
     add(into, weight::bad,
         fmt::format("There is no leader, although {} of {} voters answer ({}).", here.size(),
-                    voters.size(), names_text(here)));
+                    voters.size(), names_text(here)),
+        k_advice_election);
     explain_why_none_is_elected(seen, voters, into);
     return;
   }
@@ -164,9 +175,11 @@ void explain_that_nobody_leads(const situation& seen, std::vector<finding>& into
                   voters.size(),
                   here.empty() ? std::string("none of them answers")
                                : fmt::format("only {} {}", names_text(here),
-                                             here.size() == 1 ? "answers" : "answer")));
+                                             here.size() == 1 ? "answers" : "answer")),
+      k_advice_majority);
   for (const auto& one : away) {
-    add(into, weight::bad, fmt::format("{} is unreachable: {}.", one, absence_text(seen, one)));
+    add(into, weight::bad, fmt::format("{} is unreachable: {}.", one, absence_text(seen, one)),
+        k_advice_journal);
   }
   const auto needed = majority - here.size();
   add(into, weight::note,
@@ -239,7 +252,7 @@ std::vector<finding> explain(const situation& seen) {
   if (via_was_removed(seen)) {
     return {{k_topic_leader, weight::bad,
              seen.via + " is no longer a member. It gets no new records and refuses appends.",
-             "Use another node."}};
+             "Use another node. To add this one again, give it an empty data directory."}};
   }
   std::vector<finding> into;
   explain_leader(seen, into);

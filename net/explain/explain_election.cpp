@@ -1,4 +1,5 @@
 // Explains the latest election.
+#include "net/explain/advice.hpp"
 #include "net/explain/explain.hpp"
 #include "net/explain/human.hpp"
 
@@ -92,7 +93,8 @@ void explain_previous(const situation& seen, const v1::Election& what, std::vect
   const auto* view = node_in(seen, name);
   if (view == nullptr || view->silent) {
     into.push_back({k_topic_election, weight::bad,
-                    fmt::format("{} is still unreachable: {}.", name, absence_text(seen, name))});
+                    fmt::format("{} is still unreachable: {}.", name, absence_text(seen, name)),
+                    k_advice_down});
   } else if (view->facts.started_ms() > what.time_ms() - k_near_ms) {
     into.push_back({k_topic_election, weight::note,
                     fmt::format("{} had stopped; it was started again at {}.", name,

@@ -1,4 +1,5 @@
 // Explains lagging replicas, refused appends and other problems.
+#include "net/explain/advice.hpp"
 #include "net/explain/explain.hpp"
 #include "net/explain/human.hpp"
 
@@ -19,9 +20,6 @@ constexpr std::uint64_t k_stuck_ms = 1'500;
 /// A node is reachable if it was heard from within this time.
 constexpr std::uint64_t k_heard_ms = 2'000;
 
-constexpr const char* k_advice_fenced = "Fix the cause, then restart it.";
-constexpr const char* k_advice_full = "Free some space; no restart is needed.";
-
 /// Bytes that the follower is missing; empty if the logs cannot be compared.
 std::string left_text(const node_view& leader, const node_view* follower) {
   if (follower == nullptr || follower->silent || !follower->log || !leader.log) return {};
@@ -41,7 +39,7 @@ std::uint64_t behind_of(const node_view& leader, const v1::RaftPeer& peer) {
   return last > peer.match_index() ? last - peer.match_index() : 0;
 }
 
-/// Why the peer lags; empty: it does not. Sets `advice` if there is any.
+/// Why the peer lags; empty: it does not. `advice` goes with it.
 std::string why_behind(const situation& seen, const node_view& leader, const v1::RaftPeer& peer,
                        std::string& advice) {
   const auto* view = node_in(seen, peer.node());
@@ -76,6 +74,7 @@ std::string why_behind(const situation& seen, const node_view& leader, const v1:
     return fmt::format("{} is running, but {} has no contact with it (last contact {}{}). It {}.",
                        who, leader.node, contact_text(peer), peer.linked() ? "" : ", no link", lag);
   }
+  advice = k_advice_catching_up;
   if (peer.state() == "snapshot") {
     return fmt::format(
         "{} {}: {} is sending a snapshot, because the missing entries are no longer in its log.",
@@ -116,10 +115,11 @@ bool queue_is_full(const v1::RaftState& raft) {
   return raft.queued_bytes_max() > 0 && raft.queued_bytes() >= raft.queued_bytes_max() / 10 * 9;
 }
 
-/// Why the node refuses appends; empty: it accepts them. Sets `advice` if there is any.
+/// Why the node refuses appends; empty: it accepts them. `advice` goes with it.
 std::string why_refused(const node_view& one, std::string& advice) {
   const auto& raft = one.raft;
   const auto& facts = one.facts;
+  advice = k_advice_join;
   if (facts.cluster_id().empty()) {
     return fmt::format("it is not a member of a cluster yet{}{}",
                        facts.unready().empty() ? "" : ": ",
@@ -135,10 +135,12 @@ std::string why_refused(const node_view& one, std::string& advice) {
     return fmt::format("its disk is full: {}", raft.disk_full_reason());
   }
   if (queue_is_full(raft)) {
+    advice = "Slow the writers down. 'cairn console -c trace' finds the slow step.";
     return fmt::format(
         "its queue is full ({} of {} waiting to be written), and clients are asked to retry later",
         bytes_text(raft.queued_bytes()), bytes_text(raft.queued_bytes_max()));
   }
+  advice = k_advice_journal;
   if (!raft.refuses().empty()) return raft.refuses();
   if (!facts.unready().empty()) return facts.unready(0);
   return {};
@@ -186,7 +188,8 @@ void explain_replicas(const situation& seen, std::vector<finding>& into) {
     if (peer.role() == "learner") {
       into.push_back(
           {k_topic_replicas, weight::note,
-           fmt::format("{} is a learner: it becomes a voter once it has caught up.", peer.node())});
+           fmt::format("{} is a learner: it becomes a voter once it has caught up.", peer.node()),
+           k_advice_catching_up});
     }
   }
   const auto voters = 1 + std::ranges::count(leader->raft.peers(), "voter", &v1::RaftPeer::role);
@@ -197,11 +200,13 @@ void explain_replicas(const situation& seen, std::vector<finding>& into) {
                ((view != nullptr && !view->silent) || std::ranges::count(fine, peer.node()) > 0);
       });
   if (answering < voters && answering == voters / 2 + 1) {
-    into.push_back({k_topic_replicas, weight::bad, "Appends stop if another node fails."});
+    into.push_back({k_topic_replicas, weight::bad, "Appends stop if another node fails.",
+                    "Stop no other node."});
   }
   if (leader->raft.peers().empty()) {
     into.push_back({k_topic_replicas, weight::note,
-                    fmt::format("{} is the only replica: there is no other copy.", leader->node)});
+                    fmt::format("{} is the only replica: there is no other copy.", leader->node),
+                    "To survive the loss of its disk, start two more nodes with --join."});
   } else if (!fine.empty()) {
     std::sort(fine.begin(), fine.end());
     into.push_back(
@@ -231,8 +236,9 @@ void explain_writes(const situation& seen, std::vector<finding>& into) {
                     fmt::format("{} refuses appends: {}.", one.node, why), advice});
   }
   if (leader == nullptr) {
-    add_writes(into, weight::bad,
-               "No leader answers: an append waits briefly for one, then fails.");
+    into.push_back({k_topic_writes, weight::bad,
+                    "No leader answers: an append waits briefly for one, then fails.",
+                    k_advice_election});
     return;
   }
   if (!taking.empty()) {
@@ -264,7 +270,9 @@ static void explain_reloads(const node_view& one, std::vector<finding>& into) {
   }
   for (const auto& [files, event] : last) {
     if (event->severity() != "error") continue;
-    into.push_back({k_topic_nodes, weight::bad, fmt::format("{} {}", one.node, event->text())});
+    into.push_back(
+        {k_topic_nodes, weight::bad, fmt::format("{} {}", one.node, event->text()),
+         "Correct the file before the node restarts. The node's user must be able to read it."});
   }
 }
 
@@ -273,12 +281,13 @@ void explain_nodes(const situation& seen, std::vector<finding>& into) {
     if (one.silent) {
       into.push_back({k_topic_nodes, weight::bad,
                       fmt::format("{} is unreachable: {}.", one.node, absence_text(seen, one.node)),
-                      "Start it again, or check the network."});
+                      k_advice_down});
       continue;
     }
     for (const auto& why : one.facts.unready()) {
-      into.push_back(
-          {k_topic_nodes, weight::bad, fmt::format("{} is not ready: {}.", one.node, why)});
+      into.push_back({k_topic_nodes, weight::bad,
+                      fmt::format("{} is not ready: {}.", one.node, why),
+                      "If this lasts, read its journal; 'journalctl -k' shows a disk that hangs."});
     }
     explain_reloads(one, into);
     for (const auto& clock : one.raft.wrong_clocks()) {
@@ -295,7 +304,8 @@ void explain_nodes(const situation& seen, std::vector<finding>& into) {
     if (one.facts.disk_bytes() > 0 && free_bytes < one.facts.disk_bytes() / 20) {
       into.push_back(
           {k_topic_nodes, weight::note,
-           fmt::format("{} has only {} of free disk space.", one.node, bytes_text(free_bytes))});
+           fmt::format("{} has only {} of free disk space.", one.node, bytes_text(free_bytes)),
+           k_advice_full});
     }
   }
   std::vector<std::pair<std::string, const v1::Event*>> troubles;

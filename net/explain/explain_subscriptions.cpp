@@ -15,7 +15,8 @@ void explain_subscriptions(const situation& seen, std::vector<finding>& into) {
     if (cases.more() == 0) return;
     into.push_back(
         {k_topic_subscriptions, how,
-         fmt::format("The same is true of {}.", count_of(cases.more(), "other subscription"))});
+         fmt::format("The same is true of {}.", count_of(cases.more(), "other subscription")),
+         "See 'cairn subscriptions list'."});
   };
   for (const auto& one : health.expiring().worst()) {
     into.push_back(

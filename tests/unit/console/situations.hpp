@@ -88,6 +88,7 @@ struct explained {
   void show(std::string_view topic) {
     out.add(fmt::format("{}:", topic));
     for (const auto& one : explain(seen)) {
+      CHECK_MESSAGE((one.how != weight::bad || !one.advice.empty()), "no advice: ", one.text);
       if (one.topic != topic) continue;
       out.add(fmt::format("  {}{}{}", one.text, one.advice.empty() ? "" : " ", one.advice));
     }
