@@ -20,6 +20,7 @@ const steps = {
     await click(page, "Append", ".first");
     await sees(page, ".first [role=status]", /record 0 .* of 3 nodes/);
     assert.deepEqual((await n2.ask("/v1/streams/default/records/0")).value, { hello: "world" });
+    await sees(page, ".brief .mute", /n\d, n\d/);
     await audit(page, "first");
     stopLoad = load(() => n3.fill("load", 5));
   },
@@ -66,6 +67,8 @@ const steps = {
       await sees(page, selector, text);
       await audit(page, /(\w+)(\?|$)/.exec(path)[1]);
     }
+    await sees(page, "td a", /^SegmentActor default\/[1-9]/);
+    await sees(page, "tr", /LogActor.*supervises/);
     await page.getByRole("link", { name: "raft" }).click();
     await sees(page, ".news li");
     await audit(page, "actor");

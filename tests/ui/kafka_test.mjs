@@ -59,6 +59,8 @@ test("the console shows tombstones, headers, partitions and groups", () =>
     await node.ask(`/v1/streams/orders/cursors/${encodeURIComponent(cursor)}`, "DELETE");
     await sees(page, "h1", "is 5 records behind.");
     await sees(page, "h2", "1 partition without a committed offset");
+    await sees(page, ".lead", "includes 2 records");
+    await until(async () => /_uncommitted_records.* 2\n/.test(await (await fetch(`${node.url}/metrics`)).text()));
     await audit(page, "group");
 
     await page.getByRole("link", { name: "All Kafka groups" }).click();

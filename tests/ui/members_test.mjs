@@ -1,7 +1,7 @@
 // Adding and removing nodes in the browser, and nodes that are not members.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { audit, click, sees, startNode, until, withPage } from "./rig.mjs";
+import { audit, click, dir, sees, startNode, until, withPage } from "./rig.mjs";
 
 const PATIENT = ["--election-ms", "3000"];
 const n1 = await startNode("n1", ...PATIENT);
@@ -17,7 +17,15 @@ const steps = {
     // The rig sets these four flags itself.
     const command = (await page.textContent(".panel pre")).replace(/ --(data-dir|http|grpc|peer) \S+/g, "");
     const [, id, flags] = /^cairnd --node-id (\S+) (.*)/.exec(command);
-    n2 = await startNode(id, ...PATIENT, "--backup-keep", "30", ...flags.split(" "));
+    n2 = await startNode(
+      id,
+      ...PATIENT,
+      "--backup-keep",
+      "30",
+      "--backup-target",
+      `${dir}/backups`,
+      ...flags.split(" "),
+    );
     await until(async () => (await roles()) === "voter,voter");
     await sees(page, "tr", /n2follower/);
   },
@@ -25,6 +33,11 @@ const steps = {
   async "the settings name the node whose flag differs"(page) {
     await sees(page, "#cluster-settings .warn", /--backup-keep.*30 on n2/);
     await sees(page, "#cluster-settings tr", /backup_keep30flagsn1: 14, n2: 30/);
+  },
+
+  async "each node shows its schedule of backups"(page) {
+    await sees(page, "#backups li", "n1No schedule");
+    await sees(page, "#backups li", "n2Every");
   },
 
   async "removing a node asks for its name"(page) {

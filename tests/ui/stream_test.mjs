@@ -173,6 +173,8 @@ const steps = {
   async "a missing stream can be created"(page) {
     await open(page, "/payments/eu2");
     await sees(page, ".lead a", "payments/eu");
+    await sees(page, "p", "cairn restore");
+    await audit(page, "missing");
     await click(page, "Create it");
     await click(page, "Append one");
   },

@@ -52,6 +52,8 @@ export type Stream = {
   lowest_offset: number;
   next_offset: number;
   bytes: number;
+  /** Only if it is compacted: about how much of `bytes` is left. */
+  live_bytes?: number;
   /** The oldest records are in the bucket, so lowest_offset and bytes are estimates. */
   estimated?: boolean;
   created: string | null;
@@ -75,6 +77,9 @@ export type Election = { term: number; time: string; leader: string | null; caus
 export type Actor = {
   id: number;
   kind: string;
+  /** Both are absent on a node of an earlier release. */
+  type?: string;
+  purpose?: string;
   name: string;
   parent: number | null;
   state: string;

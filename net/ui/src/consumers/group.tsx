@@ -126,6 +126,7 @@ export function GroupPage({ cursor }: { cursor: string }) {
       </>
     );
   const { members, offsets, lag_records: behind } = group;
+  const uncommitted = (group.uncommitted ?? []).reduce((sum, one) => sum + one.lag_records, 0);
   return (
     <>
       <Headline>
@@ -137,6 +138,8 @@ export function GroupPage({ cursor }: { cursor: string }) {
           ? `This Kafka group has ${counted(members.length, "member")} in generation ${group.generation}, with the protocol “${group.protocol.slice(0, 200)}”.`
           : "This Kafka group has no members."}
         {behind > 0 && ` Its oldest unread record is ${age(group.lag_ms)} old.`}
+        {uncommitted > 0 &&
+          ` The lag includes ${counted(uncommitted, "record")} in partitions without a committed offset, which the metrics count apart.`}
       </p>
       <Wrong problem={problem} />
       <section class="consumers">

@@ -10,7 +10,9 @@ import { startTrace } from "./trace";
 const ROWS_MAX = 200;
 type Row = Actor & { depth: number; rate?: number; busy?: number };
 
-const nameOf = ({ kind, name }: Actor) => (name.startsWith(kind) ? name : `${kind} ${name}`);
+/** A segment's number loses its leading zeros, so that a narrow column does not cut what tells it apart. */
+const nameOf = ({ kind, type = kind, name }: Actor) =>
+  name === kind ? type : `${type} ${name.replace(/\/0+(?=\w)/, "/")}`;
 const ORDERS = new Map<string, (a: Row, b: Row) => number>([
   ["Actor", (a, b) => nameOf(a).localeCompare(nameOf(b))],
   ["Mailbox", (a, b) => b.mailbox - a.mailbox],
@@ -47,14 +49,17 @@ export function Actors() {
   const all = treeOf(data?.actors ?? [], before?.actors ?? [], seconds);
   const fullest = all.toSorted(ORDERS.get("Mailbox"))[0];
   const order = ORDERS.get(sort ?? "");
-  const rows = (order ? all.toSorted(order) : all).slice(0, ROWS_MAX).map((one) => [
-    <a href={`#/actors/${node}/${one.id}`} style={{ marginLeft: `${order ? 0 : one.depth * 16}px` }}>
+  const rows = (order ? all.toSorted(order) : all).slice(0, ROWS_MAX).map((one, i, shown) => [
+    <a href={`#/actors/${node}/${one.id}`} title={one.name} style={{ marginLeft: `${order ? 0 : one.depth * 16}px` }}>
       {nameOf(one)}
     </a>,
     <Num n={one.mailbox} />,
     one.rate === undefined ? "–" : rate(one.rate),
     one.busy === undefined ? "–" : `${rate(one.busy / 1e4)} %`,
-    <span class="mute">{one.state}</span>,
+    <>
+      {one.kind !== shown[i - 1]?.kind && <div>{one.purpose}</div>}
+      <span class="mute">{one.state}</span>
+    </>,
   ]);
   return (
     <>
@@ -123,6 +128,12 @@ export function ActorPage({ node, id }: { node: string; id: string }) {
           <p class="lead">{data.state}</p>
           <Wrong problem={problem} />
           <dl>
+            <dt>Purpose</dt>
+            <dd>{data.purpose ?? "–"}</dd>
+            <dt>Kind and name</dt>
+            <dd>
+              {data.kind} {data.name}
+            </dd>
             <dt>Mailbox</dt>
             <dd>{counted(data.mailbox, "message")}</dd>
             <dt>Handled</dt>

@@ -5,6 +5,7 @@ import { explanation, nodes, refresh } from "../live";
 import { Change, Command, Headline, Panel, Pending, Stone, Table } from "../parts";
 import { change, route } from "../route";
 import type { Election, OfAll } from "../types";
+import { Backups } from "./backups";
 import { ClusterSettings, SettingsWithout } from "./cluster_settings";
 
 type Node = (typeof nodes.value)[number];
@@ -174,6 +175,7 @@ export function Nodes() {
         <NodePanel />
       </div>
       <ClusterSettings />
+      <Backups />
       <div class="columns halves">
         <section>
           <div class="head">

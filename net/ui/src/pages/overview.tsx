@@ -4,7 +4,7 @@ import { useLoad } from "../hooks";
 import { events, explanation, nodes, refusal } from "../live";
 import { Headline, Num, Pending, Stone, Table, Wrong } from "../parts";
 import { AppendForm } from "../stream/append";
-import type { Finding, Log } from "../types";
+import type { Finding, Log, NodeEvent } from "../types";
 import { EventList } from "./events";
 import { Bucket, logSentence, Strata } from "./log";
 import { JoinCommand, statusOf } from "./nodes";
@@ -14,7 +14,10 @@ import { OpenTransactions } from "./transactions";
 const NUMBERS = ["No", "One", "Two", "Three", "Four", "Five", "Six", "Seven", "Eight", "Nine"];
 /** The node's advice is written for terminals too. Here a link follows it. */
 const adviceOf = (one: Finding) => one.advice.replace(" on the Consumers page of the browser console", "");
-const sentences = (findings: Finding[]) => told(findings.map((one) => `${one.text} ${adviceOf(one)}`.trim()).join(" "));
+function sentences(findings: Finding[]) {
+  const isRepeated = (one: Finding) => findings.findLast((other) => other.advice === one.advice) !== one;
+  return told(findings.map((one) => `${one.text} ${isRepeated(one) ? "" : adviceOf(one)}`.trim()).join(" "));
+}
 
 function Verdict({ empty }: { empty: boolean }) {
   const { headline = "", leader, findings = [] } = explanation.value ?? {};
@@ -97,19 +100,30 @@ function NodeTable() {
   );
 }
 
+/** Nodes often report the same thing: it gets one line that names them all. No node's events change their order. */
+function merged(newestFirst: NodeEvent[]) {
+  const lines: { event: NodeEvent; nodes: Set<string> }[] = [];
+  for (const event of newestFirst) {
+    const from = lines.findLastIndex((one) => one.nodes.has(event.node));
+    const same = lines.find((one, i) => i >= from && one.event.text === event.text);
+    if (same) same.nodes.add(event.node);
+    else lines.push({ event, nodes: new Set([event.node]) });
+  }
+  return lines.map((one) => ({ ...one.event, node: [...one.nodes].sort().join(", ") }));
+}
+
 function News() {
-  // All nodes report the same election, and new links and segments are routine.
+  // New links and segments are routine.
   const news = events.value
     .filter((one) => !["link", "segment"].includes(one.kind) || one.severity !== "info")
-    .slice(0, 60)
-    .filter((one, i, all) => all.findIndex((other) => other.text === one.text) === i);
+    .slice(0, 60);
   return (
     <section>
       <div class="head">
         <h2>Recent events</h2>
         <a href="#/nodes/events">All events</a>
       </div>
-      <EventList events={news.slice(0, 7)} brief />
+      <EventList events={merged(news).slice(0, 7)} brief />
     </section>
   );
 }

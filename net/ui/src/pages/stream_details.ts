@@ -22,7 +22,7 @@ export type Details = { totals?: Totals; partial?: boolean; last?: Row | "large"
 export const totalsOf = (all: Stream[]): Totals => ({
   streams: all.length,
   records: all.reduce((sum, one) => sum + one.next_offset - one.lowest_offset, 0),
-  bytes: all.reduce((sum, one) => sum + one.bytes, 0),
+  bytes: all.reduce((sum, one) => sum + (one.live_bytes ?? one.bytes), 0),
   estimated: all.some((one) => one.estimated),
   newest: all.reduce((a, b) => ((a.last_append ?? "") > (b.last_append ?? "") ? a : b), all[0]),
 });

@@ -92,7 +92,8 @@ function cellsOf(entry: Entry, details: Details, before: StreamList | undefined,
       {roughly}
       <Num n={totals.records} />
     </>,
-    roughly + size(totals.bytes),
+    // A few streams say nothing about the size of a folder.
+    partial ? "not counted" : roughly + size(totals.bytes),
     last === "large" ? <span class="mute">too large to show here</span> : last && <Value row={last} shown={[]} />,
     single && old ? rate(Math.max(0, single.next_offset - old.next_offset) / seconds) : "–",
     partial ? "–" : time ? <When time={time} /> : "never",
@@ -157,6 +158,11 @@ export function Streams() {
         </div>
       ) : (
         <Pending problem={problem} />
+      )}
+      {entries.some((one) => details.get(one.name)?.partial) && (
+        <p class="mute">
+          For the size of large folders, run <code>cairn streams list --largest --delimiter /</code>.
+        </p>
       )}
       <p class="actions">
         {data &&

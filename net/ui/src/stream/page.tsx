@@ -263,6 +263,11 @@ function Missing({ name, reload }: { name: string; reload: () => void }) {
         )}
         {similar.map(({ stream }, i) => [i ? ", " : ". Similar names: ", <a href={`#/streams/${stream}`}>{stream}</a>])}
       </p>
+      <p>
+        If it was deleted by mistake, do not create it or append to it: a restore needs the name to be free. Run{" "}
+        <code>cairn restore BACKUPS --prefix {topicOf(name) || name} --skip-existing --time TIME</code> with a time
+        before the deletion.
+      </p>
       <Wrong problem={create.problem} />
     </>
   );
