@@ -1,8 +1,10 @@
 # What the commands do for each record. It is hot, and its fuzzer needs no commands.
 cairn_library(cli_base
-  SRCS append_session.cpp bench_load.cpp context.cpp csv_header.cpp csv_row.cpp json_joiner.cpp
-    line_batch.cpp line_source.cpp read_start.cpp record_printer.cpp text_input.cpp visible_text.cpp
-  DEPS cairn::net_client cairn::net_compression cairn::net_explain cairn::net_records cairn::storage)
+  SRCS append_session.cpp bench_load.cpp context.cpp csv_header.cpp csv_row.cpp csv_sample.cpp
+    json_joiner.cpp line_batch.cpp line_source.cpp read_start.cpp record_labels.cpp record_printer.cpp
+    text_input.cpp visible_text.cpp
+  DEPS cairn::net_client cairn::net_compression cairn::net_explain cairn::net_records cairn::storage
+    simdjson::simdjson)
 
 # The parts of `cairn work` and `cairn subscriptions` that need no parser of options.
 cairn_library(cli_consumers KIND cold

@@ -7,10 +7,13 @@
 #include "apps/cairn/progress_bar.hpp"
 #include "apps/cairn/visible_text.hpp"
 #include "net/records/record_format.hpp"
+#include "net/text/scan.hpp"
 
+#include <cctype>
 #include <cerrno>
 #include <cstring>
 #include <fcntl.h>
+#include <filesystem>
 #include <fmt/format.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -20,15 +23,18 @@ namespace cairn::cli {
 namespace {
 
 constexpr std::uint64_t k_batch_records = 10'000;
+constexpr std::string_view k_key_advice = "Add --key-field FIELD or --record-key KEY";
+constexpr const char* k_csv_group = "CSV";
 
 struct append_options : append_settings {
   std::string file = "-";
   line_format format = line_format::json;
   csv_options csv;
+  record_labels labels;
   std::optional<std::uint64_t> batch_records;
   std::uint64_t batch_bytes = k_mib_bytes;
   std::uint64_t from_line = 1;
-  bool json_output = false;
+  std::string output = "text";
   bool atomic = false;
 };
 
@@ -56,6 +62,40 @@ public:
 private:
   int descriptor_;
 };
+
+/// "csv" for "Orders.CSV.gz".
+std::string extension_of(std::string name) {
+  for (char& c : name)
+    c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  if (name.ends_with(".gz") || name.ends_with(".zst")) name.erase(name.rfind('.'));
+  const std::size_t dot = name.rfind('.');
+  return dot == std::string::npos ? "" : name.substr(dot + 1);
+}
+
+bool is_named_as_table(const std::string& file) {
+  return extension_of(file) == "csv" || extension_of(file) == "tsv";
+}
+
+/// True if the file is all JSON, or starts with an object or array. @pre a regular file
+bool holds_json(const append_options& options) {
+  const input_file input(options.file);
+  line_source source(input.descriptor(), {});
+  if (!source.skip_lines(options.from_line - 1)) return false;
+  for (bool is_first = true;; is_first = false) {
+    const auto next = source.next();
+    if (!next) return false;
+    const std::optional<line_batch>& batch = *next;
+    if (!batch) return !is_first;
+    if (is_first && batch->body.find_first_of("{[") == 0) return true;
+  }
+}
+
+/// The node's advice for a compacted stream is about HTTP.
+error with_key_advice(error why, std::string_view advice) {
+  const std::size_t at = why.detail.find("Over HTTP, send the header Cairn-Key");
+  if (at != std::string::npos) why.detail.erase(at).append(advice);
+  return why;
+}
 
 void print_summary(const append_options& options, const append_outcome& outcome, double elapsed_s) {
   std::string text = fmt::format("{} records", count_text(outcome.stored_count));
@@ -89,10 +129,20 @@ append_invocation invocation_of(const append_options& options, const global_opti
   add("--stream", options.stream);
   add("--format", options.format == line_format::text ? "text" : "");
   add("--format", options.format == line_format::csv ? "csv" : "");
+  if (options.format == line_format::json && is_named_as_table(options.file))
+    add("--format", "json");
   const char delimiter = options.csv.delimiter;
   if (delimiter != 0) add("--delimiter", delimiter == '\t' ? "tab" : std::string{delimiter});
   add("--header-line", std::to_string(options.csv.header_line), "0");
   add("--encoding", options.csv.is_windows_1252 ? "windows-1252" : "");
+  if (options.csv.has_no_header) made.words.emplace_back("--no-header");
+  if (options.csv.renames_columns) made.words.emplace_back("--rename-columns");
+  add("--columns", fmt::format("{}", fmt::join(options.csv.columns, ",")));
+  if (const auto& key = options.labels.key)
+    made.words.insert(made.words.end(),
+                      {key->is_field ? "--key-field" : "--record-key", key->text});
+  for (const auto& [name, label] : options.labels.headers)
+    add(label.is_field ? "--header-field" : "--header", name + '=' + label.text);
   add("--batch-bytes", std::to_string(options.batch_bytes), std::to_string(k_mib_bytes));
   return made;
 }
@@ -114,6 +164,8 @@ line_source_options source_options_of(const append_options& options, bool is_fil
   made.name = options.file == "-" ? "standard input" : options.file;
   made.format = options.format;
   made.csv = options.csv;
+  made.csv.is_named_tsv = extension_of(options.file) == "tsv";
+  made.labels = options.labels;
   made.batch_lines_max = options.batch_records.value_or(k_batch_records);
   made.batch_bytes_max = options.batch_bytes;
   made.full_batches = options.has_identity() || options.atomic;
@@ -151,8 +203,10 @@ int append_atomically(line_source& source, const append_options& options,
   const auto client = open_client(global);
   if (!client) return exit_usage;
   const auto receipts = client->append_many_json(*body, options.idempotency_key);
-  if (!receipts) return report_failure(*client, receipts.error(), global);
-  if (global.quiet && !options.json_output) return exit_ok;
+  if (!receipts)
+    return report_failure(*client, with_key_advice(receipts.error(), R"(Give each a "key")"),
+                          global);
+  if (global.quiet && options.output != "json") return exit_ok;
   for (const net::receipt& one : *receipts)
     fmt::print("{{\"offset\":{},\"count\":{},\"replayed\":{}}}\n", one.offset, one.count,
                one.replayed);
@@ -202,7 +256,7 @@ int run_append(const append_options& options, const global_options& global) {
   bar.clear();
   if (outcome.failure) {
     if (outcome.code != exit_unknown && outcome.code == exit_code_of(client->failure())) {
-      report_failure(*client, *outcome.failure, global);
+      report_failure(*client, with_key_advice(*outcome.failure, k_key_advice), global);
     } else {
       print_error(outcome.failure->detail);
     }
@@ -216,15 +270,72 @@ int run_append(const append_options& options, const global_options& global) {
   }
   if (!outcome.failure && !global.quiet && source.is_one_array())
     print_error(fmt::format("note: the array is stored as one record{}", k_split_array_advice));
-  if (options.json_output) print_json(options, outcome, elapsed_s);
+  if (options.output == "json") print_json(options, outcome, elapsed_s);
   return outcome.code;
 }
 
-void add_csv_options(CLI::App& command, append_options& options) {
-  // --format is declared first, and so is already set.
-  const auto needs_csv = [&options](const std::string&) -> std::string {
-    return options.format == line_format::csv ? "" : "needs --format csv";
+/// Without --format, the file's name decides. But JSON stays JSON under any name.
+void settle_format(const CLI::App& command, append_options& options) {
+  const auto for_csv = command.get_options(
+      [](const CLI::Option* one) { return one->get_group() == k_csv_group && one->count() > 0; });
+  std::error_code ignored;
+  if (command.count("--format") == 0 && !options.atomic && is_named_as_table(options.file) &&
+      std::filesystem::is_regular_file(options.file, ignored)) {
+    if (for_csv.empty() && holds_json(options)) {
+      print_error(
+          fmt::format("note: {} is valid JSON, and is stored as such; for a table use --format csv",
+                      options.file));
+    } else {
+      options.format = line_format::csv;
+    }
+  }
+  if (!for_csv.empty() && options.format != line_format::csv)
+    throw CLI::ValidationError(for_csv.front()->get_name(), "needs --format csv");
+}
+
+std::string check_utf8(const std::string& word) {
+  return net::is_utf8(word) ? "" : "expected UTF-8";
+}
+
+void add_label_options(CLI::App& command, record_labels& labels) {
+  const auto add_key = [&](const char* flag, bool is_field, const char* help) {
+    const auto take = [&labels, is_field](const std::string& word) {
+      labels.key = {word, is_field};
+    };
+    return command.add_option_function<std::string>(flag, take, help)
+        ->check(check_utf8)
+        ->excludes("--atomic");
   };
+  add_key("--record-key", false, "Give every record this key")->option_text("KEY");
+  add_key("--key-field", true, "Take each record's key from this field or column")
+      ->option_text("FIELD")
+      ->excludes("--record-key");
+  const auto add_header = [&](const char* flag, bool is_field, const char* help) {
+    const auto take = [&labels, flag, is_field](const std::vector<std::string>& words) {
+      for (const std::string& word : words) {
+        const std::size_t end = word.find_first_of("=:");
+        const bool has_value = end != std::string::npos;
+        if (word.empty() || end == 0 || !(has_value || is_field))
+          throw CLI::ValidationError(flag, fmt::format("'{}': expected NAME=VALUE", word));
+        std::string_view value = std::string_view(word).substr(has_value ? end + 1 : 0);
+        if (has_value && word[end] == ':') value = without_spaces(value);  // as for curl
+        labels.headers.emplace_back(word.substr(0, end),
+                                    record_label{std::string(value), is_field});
+      }
+    };
+    return command.add_option_function<std::vector<std::string>>(flag, take, help)
+        ->allow_extra_args(false)
+        ->check(check_utf8)
+        ->excludes("--atomic");
+  };
+  add_header("--header", false, "Give every record this header, such as a due time. Repeatable")
+      ->option_text("NAME=VALUE");
+  add_header("--header-field", true,
+             "Take a header from this field or column, unless it is null or empty. Repeatable")
+      ->option_text("NAME[=FIELD]");
+}
+
+void add_csv_options(CLI::App& command, append_options& options) {
   const auto set_delimiter = [&options](const std::string& word) {
     const bool is_tab = word == "tab" || word == "\\t";
     if (!is_tab && (word.size() != 1 || word.find_first_of("\"\r\n") == 0))
@@ -234,23 +345,39 @@ void add_csv_options(CLI::App& command, append_options& options) {
   command
       .add_option_function<std::string>(
           "--delimiter", set_delimiter,
-          "CSV: the character between fields, or tab. By default the header shows it")
-      ->check(needs_csv)
+          "The character between fields, or tab. By default the header shows it")
+      ->group(k_csv_group)
       ->option_text("CHAR");
   command
       .add_option("--header-line", options.csv.header_line,
-                  "CSV: the line with the names. The lines above it are skipped")
+                  "The line with the names. The lines above it are skipped")
       ->transform(whole_number(1, 100'000))
-      ->check(needs_csv)
+      ->group(k_csv_group)
       ->option_text("N");
   command
       .add_option_function<std::string>(
           "--encoding",
           [&options](const std::string& name) { options.csv.is_windows_1252 = name != "utf-8"; },
-          "CSV: the encoding of a file without a byte order mark")
+          "The encoding of a file without a byte order mark")
       ->transform(CLI::IsMember({"utf-8", "windows-1252", "cp1252"}, CLI::ignore_case))
-      ->check(needs_csv)
+      ->group(k_csv_group)
       ->option_text("utf-8|windows-1252 [utf-8]");
+  command
+      .add_flag("--no-header", options.csv.has_no_header,
+                "The first row has values. The names are column_1, column_2 and so on")
+      ->group(k_csv_group)
+      ->excludes("--header-line");
+  command.add_option("--columns", options.csv.columns, "With --no-header: the names")
+      ->delimiter(',')
+      ->allow_extra_args(false)
+      ->check(check_utf8)
+      ->group(k_csv_group)
+      ->needs("--no-header")
+      ->option_text("NAME,NAME");
+  command
+      .add_flag("--rename-columns", options.csv.renames_columns,
+                "Add the column's number to a repeated or missing name: price_3, column_4")
+      ->group(k_csv_group);
 }
 
 void add_identity_options(CLI::App& command, append_options& options) {
@@ -282,6 +409,22 @@ void add_identity_options(CLI::App& command, append_options& options) {
       ->needs(producer);
 }
 
+constexpr const char* k_append_footer =
+    "The input may be UTF-8, UTF-16 or UTF-32, and compressed with gzip or zstd.\n"
+    "Lines are sent in batches, and each batch is stored completely or not at all. An invalid\n"
+    "line stops the command; the lines before it are stored. Nothing is stored twice, even\n"
+    "after a lost answer. If a node fails, the command continues with another one, or waits\n"
+    "with --retry.\n\n"
+    "Examples:\n"
+    "  cairn append events.ndjson.gz\n"
+    "  journalctl -f -o json | cairn append -\n"
+    "  cairn append --format text notes.txt\n"
+    "  cairn append orders.csv\n"
+    "  cairn append --stream prices --key-field sku prices.ndjson\n"
+    "  cairn append --stream jobs --header due=2027-01-01T09:00:00Z jobs.ndjson\n"
+    "  cairn append --producer host-1 events.ndjson    # safe to repeat\n"
+    "  echo '{\"order\":17}' | cairn append --idempotency-key order-17 -\n";
+
 }  // namespace
 
 void add_append_command(CLI::App& app, const global_options& global, int& code) {
@@ -294,15 +437,17 @@ void add_append_command(CLI::App& app, const global_options& global, int& code) 
                    "The stream to append to; created if it does not exist")
       ->envname("CAIRN_STREAM")
       ->capture_default_str();
-  const std::map<std::string, line_format> formats{
-      {"json", line_format::json}, {"text", line_format::text}, {"csv", line_format::csv}};
+  const std::map<std::string, line_format> formats{{"json", line_format::json},
+                                                   {"text", line_format::text},
+                                                   {"csv", line_format::csv},
+                                                   {"tsv", line_format::csv}};
   command
       ->add_option(
           "--format", options->format,
           "json: each line is a JSON value, stored byte for byte; an indented value is stored on "
           "one line; blank lines are skipped. text: each line is stored as a JSON string, or as "
           "bytes if it is not UTF-8. csv: each row below the header is stored as an object of "
-          "strings")
+          "strings; the default for *.csv and *.tsv")
       ->transform(choice_of(formats))
       ->option_text("json|text|csv [json]");
   add_csv_options(*command, *options);
@@ -321,25 +466,16 @@ void add_append_command(CLI::App& app, const global_options& global, int& code) 
                  "Append to several streams instead of --stream, all or nothing. Each line is "
                  R"({"stream":"a","records":[{"value":1}]}, optionally with "expected_offset". )"
                  "Prints a receipt for each line")
+      ->option_text(" ")  // the list of what it excludes is too wide for the help
       ->excludes("--producer", "--format", "--batch-records", "--batch-bytes");
-  command->add_flag("--json,-j", options->json_output, "Print the result as JSON");
+  add_label_options(*command, options->labels);
+  add_output_option(*command, options->output);
   add_first_release_append_options(*command, *options);
-  command->footer(
-      "The input may be UTF-8, UTF-16 or UTF-32, and compressed with gzip or zstd.\n"
-      "Lines are sent in batches, and each batch is stored completely or not at all. An invalid\n"
-      "line stops the command; the lines before it are stored. Nothing is stored twice, even\n"
-      "after a lost answer. If a node fails, the command continues with another one, or waits\n"
-      "with --retry.\n\n"
-      "Examples:\n"
-      "  cairn append events.ndjson.gz\n"
-      "  journalctl -f -o json | cairn append -\n"
-      "  cairn append --format text notes.txt\n"
-      "  cairn append --format csv orders.csv\n"
-      "  jq -sc '{stream:\"prices\",records:map({key:.sku,value:.})}' prices.ndjson |\n"
-      "    cairn append --atomic                         # with keys, for a compacted stream\n"
-      "  cairn append --producer host-1 events.ndjson    # safe to repeat\n"
-      "  echo '{\"order\":17}' | cairn append --idempotency-key order-17 -\n");
-  command->callback([options, &global, &code] { code = run_append(*options, global); });
+  command->footer(k_append_footer);
+  command->callback([command, options, &global, &code] {
+    settle_format(*command, *options);
+    code = run_append(*options, global);
+  });
 }
 
 }  // namespace cairn::cli

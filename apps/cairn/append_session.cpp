@@ -131,7 +131,7 @@ bool append_session::send(line_batch lines, const observer& progressed) {
   numbered_batch batch{std::move(lines), seq_};
   // A repeated run goes step by step, until it is past what the earlier one stored.
   if (has_new_receipt_ && source_.is_regular_file() && !settings_.skip_stored &&
-      batch.lines.body.size() <= k_pipelined_bytes_max) {
+      batch.lines.body.size() + batch.lines.labels.size() <= k_pipelined_bytes_max) {
     pipeline_.push(call_for(in_flight_.emplace_back(std::move(batch))));
     return settle(net::k_unanswered_max - 1, progressed);
   }
@@ -181,7 +181,8 @@ bool append_session::settle(std::size_t kept_count, const observer& progressed) 
 net::append_call append_session::call_for(numbered_batch& batch) const {
   net::append_call call;
   call.stream = settings_.stream;
-  batch.with_bytes = batch.lines.has_bytes() ? batch.lines.records_body() : "";
+  batch.with_bytes =
+      batch.lines.has_bytes() || !batch.lines.labels.empty() ? batch.lines.records_body() : "";
   call.content_type =
       batch.with_bytes.empty() ? "application/x-ndjson" : "application/vnd.cairn.records+json";
   call.body = batch.with_bytes.empty() ? batch.lines.body : batch.with_bytes;

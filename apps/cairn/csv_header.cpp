@@ -2,117 +2,20 @@
 
 #include "apps/cairn/visible_text.hpp"
 #include "net/text/json_out.hpp"
-#include "net/text/saved_text.hpp"
 #include "net/text/scan.hpp"
 #include "storage/base/invalid.hpp"
 
 #include <algorithm>
-#include <array>
-#include <cctype>
 #include <set>
-#include <span>
 
 namespace cairn::cli {
 
 namespace {
 
-constexpr std::string_view k_csv_not_utf8 =
-    "invalid UTF-8; for a file from Excel on Windows use --encoding windows-1252";
-
-struct sample_row : csv_row {
-  std::uint64_t line = 0;
-  std::uint64_t next_line = 0;
-  bool follows_blank = false;
-
-  [[nodiscard]] std::size_t width() const { return fault.empty() ? fields.size() : 0; }
-};
-using sample_rows = std::span<const sample_row>;
-
-/// The start of the input as one dialect reads it, without its title and blank rows.
-struct csv_sample {
-  csv_dialect dialect;
-  std::vector<sample_row> rows{};  ///< the first one would be the header
-  bool has_title = false;
-};
-
-csv_sample sample_of(std::string_view rest, std::uint64_t line, csv_dialect dialect,
-                     bool may_have_title) {
-  csv_sample sample{dialect};
-  bool follows_blank = false;
-  while (!rest.empty() && sample.rows.size() <= k_csv_sample_rows) {
-    sample_row row;
-    row.line = line;
-    for (; !rest.empty() && (line == row.line || row.is_open); ++line)
-      row.add(net::without_byte_order_mark(net::take_until(rest, "\n")), dialect);
-    if (std::exchange(row.is_open, false)) row.fault = "a quote is left open";
-    row.next_line = line;
-    row.follows_blank = std::exchange(follows_blank, row.is_blank());
-    if (follows_blank) continue;
-    if (!row.is_blank(1) && std::exchange(may_have_title, false) && row.follows_blank &&
-        row.fault.empty()) {
-      sample.has_title = !sample.rows.empty();
-      sample.rows.clear();
-    }
-    sample.rows.push_back(std::move(row));
-  }
-  return sample;
-}
-
-std::size_t count_of_width(sample_rows rows, std::size_t width) {
-  return static_cast<std::size_t>(std::ranges::count(rows, width, &sample_row::width));
-}
-
-/// The number of rows that speak for the sample's delimiter.
-std::size_t support_for(const csv_sample& sample) {
-  const std::size_t width = sample.rows.front().width();
-  return width < 2 ? 0 : count_of_width(sample.rows, width);
-}
-
-/// Higher is better: a table whose rows all fit, and else the most rows that do.
-std::size_t rank_of(const csv_sample& sample) {
-  const std::size_t support = support_for(sample);
-  return support > 1 && support == sample.rows.size() ? SIZE_MAX : support;
-}
-
-/// True for numbers, amounts, dates and times.
-bool is_figure(std::string_view field) {
-  const auto is_letter = [](unsigned char c) {
-    return std::isalpha(c) != 0 && c != 'e' && c != 'E' && c != 'T' && c != 'Z';
-  };
-  return field.find_first_of("0123456789") != std::string_view::npos &&
-         std::ranges::none_of(field, is_letter);
-}
-
-bool is_no_value(std::string_view field) {
-  static constexpr std::array<std::string_view, 13> k_words{
-      "", "-", "--", "?", ".", "na", "n/a", "#n/a", "nan", "null", "none", "unknown", "tbd"};
-  std::string lower(without_spaces(field));
-  for (char& c : lower)
-    c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-  return std::ranges::find(k_words, lower) != k_words.end();
-}
-
-/// True if the first row has a word above a column that has only figures, and at least `least`.
-bool labels_figures(sample_rows rows, std::size_t least) {
-  const std::vector<std::string>& labels = rows.front().fields;
-  for (std::size_t column = 0; column < labels.size(); ++column) {
-    if (is_no_value(labels[column])) continue;
-    std::size_t figures = 0;
-    std::size_t words = 0;
-    for (const sample_row& row : rows.subspan(1)) {
-      if (row.width() == labels.size() && !is_no_value(row.fields[column]))
-        ++(is_figure(row.fields[column]) ? figures : words);
-    }
-    if (figures >= least && words == 0) return true;
-  }
-  return false;
-}
-
-error not_the_header(std::uint64_t line, std::string_view why, std::uint64_t likely_line) {
-  return invalid(
-      "line {}: {}. If there is text above the header, or a header of two rows, choose the "
-      "header with --header-line {}",
-      line, why, likely_line);
+std::string_view not_utf8(const csv_dialect& dialect) {
+  return dialect.has_mark
+             ? "invalid UTF-8"
+             : "invalid UTF-8; for a file from Excel on Windows use --encoding windows-1252";
 }
 
 /// Refuses a later row that starts a table of its own, unless more rows speak for the `chosen` one.
@@ -129,130 +32,269 @@ status check_no_later_header(const csv_sample& sample, const csv_sample& chosen)
     if (row.width() == first.width()) {
       // One figure is enough if there is a second sign.
       const bool is_odd = row.fields[0].empty() || std::ranges::any_of(first.fields, is_figure);
-      if (&sample != &chosen || !is_apart || !has_words || !labels_figures(table, is_odd ? 1 : 2))
+      if (&sample != &chosen || !is_apart || !has_words || !labels_figures(table, is_odd ? 1 : 2) ||
+          recurs_below(table))
         continue;
-      auto why = not_the_header(row.line, "this looks like names or units, not values", row.line);
-      why.detail += fmt::format(
-          ". Or use --header-line {}, which stores this line unless you add --from-line {}",
-          first.line, row.next_line);
-      return why;
+      return invalid("line {}: this looks like names or units, not values", row.line);
     }
     if (!is_apart && !(has_words && row.width() > first.width())) continue;
     if (count > count_of_width(table, first.width()) &&
-        (&sample == &chosen || count > support_for(chosen))) {
-      return not_the_header(row.line,
-                            fmt::format("the rows from here on have {} fields, but line {} has {}",
-                                        row.width(), first.line, first.fields.size()),
-                            row.line);
+        (&sample == &chosen || count > chosen.support())) {
+      return invalid("line {}: the rows from here on have {} fields, but line {} has {}", row.line,
+                     row.width(), first.line, first.fields.size());
     }
   }
   return {};
 }
 
-result<std::vector<std::string>> names_of(sample_rows rows, bool is_chosen_by_user) {
-  const sample_row& header = rows.front();
-  const sample_rows below = rows.subspan(1);
-  const auto full = std::ranges::max_element(below, {}, [](const sample_row& row) {
-    return std::ranges::count_if(row.fields, [](const auto& field) { return !field.empty(); });
-  });
-  const auto refuse = [&](const std::string& why) {
-    return is_chosen_by_user || below.empty() ? invalid("line {}: {}", header.line, why)
-                                              : not_the_header(header.line, why, full->line);
-  };
-  if (!header.fault.empty()) return refuse(std::string(header.fault));
-  std::vector<std::string> names;
-  std::set<std::string_view> seen;
-  for (const std::string& field : header.fields) {
-    std::string_view name = without_spaces(field);
-    // A space in front has kept the quotes from being read as such.
-    if (field.starts_with(' ') && name.size() > 1 && name.front() == '"' && name.back() == '"')
-      name = name.substr(1, name.size() - 2);
+std::string_view name_in(const std::string& field) {
+  const std::string_view name = without_spaces(field);
+  // A space in front has kept the quotes from being read as such.
+  if (field.starts_with(' ') && name.size() > 1 && name.front() == '"' && name.back() == '"')
+    return name.substr(1, name.size() - 2);
+  return name;
+}
+
+/// Fills in `to.names` from `given`, which has a field for each column of the `values`.
+status name_columns(const std::vector<std::string>& given, sample_rows values, bool renames,
+                    csv_header& to) {
+  std::set<std::string> taken;
+  for (const std::string& field : given)
+    taken.emplace(name_in(field));
+  std::set<std::string> seen;
+  for (std::size_t i = 0; i < given.size(); ++i) {
+    std::string& name = to.names.emplace_back(name_in(given[i]));
     const auto has_value = [&](const sample_row& row) {
-      return row.width() == header.width() && !without_spaces(row.fields[names.size()]).empty();
+      return row.width() == given.size() && !without_spaces(row.fields[i]).empty();
     };
-    if (name.empty() && std::ranges::any_of(below, has_value)) {
-      if (!names.empty())
-        return refuse(fmt::format("column {} has values but no name", names.size() + 1));
-      name = "index";
-    }
-    if (!name.empty() && !seen.insert(name).second)
-      return refuse(fmt::format("the name '{}' is repeated; rename one of the columns",
-                                visible_text(name.substr(0, 100))));
-    names.emplace_back(name);
+    const bool is_used = !name.empty() || std::ranges::any_of(values, has_value);
+    if (!is_used && !renames) continue;
+    if (name.empty() && i == 0) name = "index";
+    if (!name.empty() && seen.insert(name).second) continue;
+    if (!renames && name.empty())
+      return invalid("line {}: column {} has values but no name", to.line, i + 1);
+    if (!renames)
+      return invalid("line {}: the name '{}' is repeated", to.line,
+                     visible_text(name.substr(0, 100)));
+    name = fmt::format("{}_{}", name.empty() ? "column" : name, i + 1);
+    while (!taken.insert(name).second)
+      name += '_';
   }
-  return names;
+  return {};
 }
 
-/// One sample for each delimiter that is possible, the most likely first. None: there are no rows.
-std::vector<csv_sample> samples_of(std::string_view start, csv_options options) {
-  std::string_view rest = net::without_byte_order_mark(start);
-  if (rest.size() != start.size()) options.is_windows_1252 = false;  // the mark knows better
-  const std::string_view first = rest.substr(rest.starts_with('"') ? 1 : 0);
-  const bool has_sep = first.starts_with("sep=") && first.size() > 4 &&
-                       first.find_first_not_of("\",;\t\r", 5) == first.find('\n');
-  if (has_sep && options.delimiter == 0) options.delimiter = first[4];
-  const std::uint64_t line = std::max<std::uint64_t>(options.header_line, has_sep ? 2 : 1);
-  for (std::uint64_t i = 1; i < line && !rest.empty(); ++i)
-    std::ignore = net::take_until(rest, "\n");
-  std::vector<csv_sample> samples;
-  for (const char delimiter : options.delimiter != 0 ? std::string{options.delimiter} : ",;\t") {
-    const auto read = [&](bool is_spaced) {
-      return sample_of(rest, line, {delimiter, is_spaced, options.is_windows_1252},
-                       options.header_line == 0);
-    };
-    csv_sample sample = read(true);
-    if (sample.rows.empty()) return {};
-    samples.push_back(sample.rows.front().unspaced == 0 ? std::move(sample) : read(false));
+/// Refuses a first row that is probably not the header, and warns if it only may not be.
+status check_first_row(const std::vector<csv_sample>& samples, std::vector<std::string>& warnings) {
+  const csv_sample& best = samples.front();
+  const std::uint64_t line = best.rows.front().line;
+  if (best.has_title && best.rows.size() == 1)
+    return invalid("line {}: this is a header without rows, or a row that is too wide", line);
+  for (const csv_sample& sample : samples) {
+    if (auto alone = check_no_later_header(sample, best); !alone) return alone;
   }
-  std::ranges::stable_sort(samples, std::greater(), rank_of);
-  return samples;
+  const row_look look = look_of(best.rows);
+  if (look == row_look::values) return invalid("line {}: this looks like values, not names", line);
+  if (best.has_title) {
+    warnings.push_back(
+        fmt::format("the header is in line {}; the title above it is skipped", line));
+  } else if (look == row_look::doubtful || best.rows.size() == 1) {
+    warnings.push_back(fmt::format(
+        "line {} is taken as the header, and is not stored; a file without one needs --no-header",
+        line));
+  }
+  return {};
 }
 
-}  // namespace
-
-result<csv_header> find_csv_header(std::string_view start, csv_options options) {
-  const std::vector<csv_sample> samples = samples_of(start, options);
+/// Its errors give no advice about the header.
+result<csv_header> header_of(const std::vector<csv_sample>& samples, const csv_options& options) {
   const bool is_chosen_by_user = options.header_line != 0;
   if (is_chosen_by_user && (samples.empty() || samples[0].rows[0].line != options.header_line))
     return invalid("line {}: --header-line points to no column names", options.header_line);
   if (samples.empty()) return csv_header();
   const csv_sample& best = samples.front();
-  const sample_row& header = best.rows.front();
+  const sample_row& first = best.rows.front();
   for (const sample_row& row : best.rows) {
     if (!std::ranges::all_of(row.fields, net::is_utf8))
-      return invalid("line {}: {}", row.line, k_csv_not_utf8);
+      return invalid("line {}: {}", row.line, not_utf8(best.dialect));
   }
-  if (best.has_title && best.rows.size() == 1)
-    return not_the_header(header.line, "this is a header without rows, or a row that is too wide",
-                          header.line);
-  if (samples.size() > 1 && rank_of(best) > 0 && rank_of(best) == rank_of(samples[1])) {
+  if (samples.size() > 1 && best.rank() > 0 && best.rank() == samples[1].rank()) {
     const auto name = [](char c) { return c == '\t' ? "tab" : fmt::format("'{}'", c); };
     return invalid("line {}: both {} and {} fit as the delimiter; choose one with --delimiter",
-                   header.line, name(best.dialect.delimiter), name(samples[1].dialect.delimiter));
+                   first.line, name(best.dialect.delimiter), name(samples[1].dialect.delimiter));
   }
-  for (const csv_sample& sample : samples) {
-    if (is_chosen_by_user) break;
-    if (const auto alone = check_no_later_header(sample, best); !alone) return alone.error();
+  const sample_rows values = sample_rows(best.rows).subspan(options.has_no_header ? 0 : 1);
+  csv_header made{.dialect = best.dialect,
+                  .line = first.line,
+                  .next_line = options.has_no_header ? first.line : first.next_line,
+                  .has_rows = !values.empty(),
+                  .may_be_padded = best.may_be_padded};
+  if (!is_chosen_by_user && !options.has_no_header) {
+    if (auto good = check_first_row(samples, made.warnings); !good) return good.error();
   }
-  auto names = names_of(best.rows, is_chosen_by_user);
-  if (!names) return names.error();
-  return csv_header{.dialect = best.dialect,
-                    .names = std::move(*names),
-                    .line = header.line,
-                    .next_line = header.next_line,
-                    .has_title = best.has_title,
-                    .has_rows = best.rows.size() > 1};
+  if (!first.fault.empty()) return invalid("line {}: {}", first.line, first.fault);
+  if (!options.has_no_header) made.fields = first.fields;
+  std::vector<std::string> given = options.has_no_header ? options.columns : first.fields;
+  if (given.empty()) {
+    while (given.size() < first.width())
+      given.push_back(fmt::format("column_{}", given.size() + 1));
+  } else if (given.size() > first.width() || !first.is_blank(given.size())) {
+    return invalid("line {}: the row has {} fields, but --columns names {}", first.line,
+                   first.width(), given.size());
+  }
+  if (auto good = name_columns(given, values, options.renames_columns, made); !good)
+    return good.error();
+  return made;
+}
+
+/// True if the row `at` looks like a header, and those above it like no rows of a table.
+bool starts_table(sample_rows rows, std::size_t at) {
+  const sample_rows table = rows.subspan(at);
+  const std::size_t width = table.front().width();
+  const auto filled = [](const sample_row& row) {
+    return row.fields.size() - static_cast<std::size_t>(std::ranges::count(row.fields, ""));
+  };
+  if (width < 2 || count_of_width(table, width) <= std::max<std::size_t>(1, table.size() / 2) ||
+      filled(table.front()) * 2 < width)
+    return false;
+  const auto is_remark = [&](const sample_row& row) {
+    return filled(row) * 2 <= width || row.fields[0].starts_with('#');
+  };
+  const sample_row& row = table.front();
+  const bool stands_out = (std::ranges::all_of(rows.first(at), is_remark) && !is_remark(row)) ||
+                          (row.follows_blank && rows[at - 1].width() != width);
+  const bool is_early = row.follows_blank || count_of_width(rows.first(at), width) <= 2;
+  if (!stands_out &&
+      !(is_early && std::ranges::none_of(row.fields, is_figure) && labels_figures(table, 1)))
+    return false;
+  return look_of(table) == row_look::names && !labels_figures(rows.first(at), 2);
+}
+
+/// Tries options on the start of a file that was refused, and advises those that work.
+class csv_adviser {
+public:
+  csv_adviser(std::string_view start, const csv_options& given) : start_(start), given_(given) {}
+
+  /// Sentences to follow the error, or nothing.
+  std::string advice(const std::vector<csv_sample>& samples) {
+    const sample_rows rows = samples.front().rows;
+    const bool is_open = given_.header_line == 0 && !given_.has_no_header;
+    const bool has_later = is_open && offer_later_header(samples);
+    if (is_open && !has_later && look_of(rows) != row_look::names) {
+      csv_options without = given_;
+      without.has_no_header = true;
+      if (works(without)) text_ += ". If the file has no header, use --no-header";
+    }
+    // With the wrong delimiter, anything is a table of one column.
+    const bool may_be_first =
+        is_open && (rows.front().width() > 1 || (!has_later && obstacle_.empty()));
+    if (works(renaming(given_))) {
+      text_ += ". To add the column's number to such names, use --rename-columns";
+    } else if (const auto flags = may_be_first ? flags_for(rows.front().line) : "";
+               !flags.empty()) {
+      std::string own = fmt::format(". If line {} has the names, use {}", rows.front().line, flags);
+      if (rows.size() > 1 && (has_later || labels_figures(rows.subspan(1), 1))) {
+        own += fmt::format(", which stores line {} unless you add --from-line {}", rows[1].line,
+                           rows[1].next_line);
+      }
+      // Of two good headers, the one that loses no row comes first.
+      text_.insert(has_later && !flags.ends_with("columns") ? 0 : text_.size(), own);
+    }
+    return text_.empty() ? obstacle_ : text_;
+  }
+
+private:
+  static csv_options renaming(csv_options options) {
+    options.renames_columns = true;
+    return options;
+  }
+
+  bool offer_later_header(const std::vector<csv_sample>& samples) {
+    for (const csv_sample& sample : samples) {
+      std::size_t at = 1;
+      while (at < sample.rows.size() && !starts_table(sample.rows, at))
+        ++at;
+      const std::string flags = at < sample.rows.size() ? flags_for(sample.rows[at].line) : "";
+      if (flags.empty()) continue;
+      text_ += fmt::format(
+          ". If there is text above the header, or a header of two rows, use {}, "
+          "which skips the lines above",
+          flags);
+      return true;
+    }
+    return false;
+  }
+
+  /// Empty: this line cannot be the header.
+  std::string flags_for(std::uint64_t line) {
+    csv_options options = given_;
+    options.header_line = line;
+    if (works(options)) return fmt::format("--header-line {}", line);
+    return works(renaming(options)) ? fmt::format("--header-line {} --rename-columns", line) : "";
+  }
+
+  bool works(const csv_options& options) {
+    const auto header = header_of(samples_of(start_, options), options);
+    if (!header) return false;
+    std::string_view rest = start_;
+    std::uint64_t line = 1;
+    for (; line < header->next_line; ++line)
+      std::ignore = net::take_until(rest, "\n");
+    while (!rest.empty()) {
+      const sample_row row = sample_row::take(rest, line, header->dialect);
+      line = row.next_line;
+      if (row.is_open || row.is_blank()) continue;  // `start_` may end inside a row
+      const auto object = header->object_of(row);
+      if (object) continue;
+      if (obstacle_.empty()) {
+        obstacle_ = fmt::format(". Correct the file: a table from line {} on fails in line {}: {}",
+                                header->line, row.line, object.error().detail);
+      }
+      return false;
+    }
+    return true;
+  }
+
+  std::string_view start_;
+  const csv_options& given_;
+  std::string text_;
+  std::string obstacle_;  // of the most likely option
+};
+
+}  // namespace
+
+result<csv_header> find_csv_header(std::string_view start, const csv_options& options) {
+  const std::vector<csv_sample> samples = samples_of(start, options);
+  auto header = header_of(samples, options);
+  if (header || samples.empty()) return header;
+  return invalid("{}{}", header.error().detail, csv_adviser(start, options).advice(samples));
+}
+
+bool csv_header::is_repeated_by(const csv_row& row) const {
+  return row.fault.empty() && std::ranges::equal(row.fields, fields, {}, name_in, name_in);
+}
+
+bool csv_header::is_reordered_by(const csv_row& row) const {
+  if (!row.fault.empty() || row.fields.size() != fields.size() ||
+      std::ranges::find(fields, row.fields[0]) == fields.end() || row.fields == fields ||
+      std::ranges::any_of(fields, is_figure))
+    return false;
+  using names_set = std::multiset<std::string_view>;
+  return names_set(fields.begin(), fields.end()) == names_set(row.fields.begin(), row.fields.end());
 }
 
 result<std::string> csv_header::object_of(const csv_row& row) const {
   if (!row.fault.empty()) return invalid("{}", row.fault);
-  if (row.fields.size() != names.size()) {
-    return invalid("the row has {} field{}, but the header in line {} has {}", row.fields.size(),
-                   row.fields.size() == 1 ? "" : "s", line, names.size());
+  const std::size_t width = std::min(row.fields.size(), names.size());
+  if (row.fields.size() > width
+          ? !may_be_padded || !row.is_blank(width)
+          : !std::ranges::all_of(std::span(names).subspan(width), &std::string::empty)) {
+    return invalid("the row has {} field{}, but {}line {} has {}", row.fields.size(),
+                   row.fields.size() == 1 ? "" : "s", fields.empty() ? "" : "the header in ", line,
+                   names.size());
   }
   std::string object = "{";
-  for (std::size_t i = 0; i < names.size(); ++i) {
-    if (!net::is_utf8(row.fields[i])) return invalid("{}", k_csv_not_utf8);
+  for (std::size_t i = 0; i < width; ++i) {
+    if (!net::is_utf8(row.fields[i])) return invalid("{}", not_utf8(dialect));
     if (names[i].empty()) {
       if (without_spaces(row.fields[i]).empty()) continue;
       return invalid("column {} has a value but no name", i + 1);

@@ -41,9 +41,17 @@ bool take_quoted(std::string_view& rest, std::string& field) {
   }
 }
 
+/// True for `"Jaws" (1975)`. Most programs that write tabs do not quote.
+bool has_literal_quotes(std::string_view rest) {
+  std::string_view field = rest.substr(0, rest.find_first_of("\t\r")).substr(1);
+  std::string quoted;
+  return take_quoted(field, quoted) && !without_spaces(field).empty();
+}
+
 /// Reads the row's last field from `rest`. True: a delimiter follows it.
 bool take_field(csv_row& row, std::string_view& rest, char delimiter) {
-  const bool is_quoted = row.is_open || rest.starts_with('"');
+  const bool is_quoted =
+      row.is_open || (rest.starts_with('"') && !(delimiter == '\t' && has_literal_quotes(rest)));
   if (is_quoted) {
     if (!row.is_open) rest.remove_prefix(1);
     row.is_open = !take_quoted(rest, row.fields.back());

@@ -15,6 +15,7 @@ struct csv_dialect {
   char delimiter = ',';
   bool is_spaced = false;        ///< a space after a delimiter belongs to the delimiter
   bool is_windows_1252 = false;  ///< fields are converted from it to UTF-8
+  bool has_mark = false;         ///< a byte order mark says that it is UTF-8
 };
 
 /// Invariant: a row with a fault is not open.

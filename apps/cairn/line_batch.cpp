@@ -18,13 +18,17 @@ std::uint64_t line_batch::input_bytes() const {
 
 line_batch line_batch::take_front(std::size_t front_count) {
   CAIRN_CHECK(front_count <= count(), "{} of {} records", front_count, count());
-  std::size_t size = 0;
-  for (std::size_t i = 0; i < front_count; ++i)
-    size = body.find('\n', size) + 1;
+  const auto take_lines = [front_count](std::string& text) {
+    std::size_t size = 0;
+    for (std::size_t i = 0; i < front_count && !text.empty(); ++i)
+      size = text.find('\n', size) + 1;
+    std::string lines = text.substr(0, size);
+    text.erase(0, size);
+    return lines;
+  };
   const auto end = records.begin() + static_cast<std::ptrdiff_t>(front_count);
-  line_batch front{{records.begin(), end}, body.substr(0, size)};
+  line_batch front{{records.begin(), end}, take_lines(body), take_lines(labels)};
   records.erase(records.begin(), end);
-  body.erase(0, size);
   return front;
 }
 
@@ -35,14 +39,16 @@ bool line_batch::has_bytes() const {
 std::string line_batch::records_body() const {
   std::string out = R"({"records":[)";
   std::string_view rest = body;
+  std::string_view rest_of_labels = labels;
   for (const line_record& record : records) {
     const std::string_view line = net::take_until(rest, "\n");
     if (&record != records.data()) out += ',';
+    (out += '{') += net::take_until(rest_of_labels, "\n");
     if (record.is_bytes) {
-      net::append_base64(out += R"({"value_base64":")", as_byte_span(line));
+      net::append_base64(out += R"("value_base64":")", as_byte_span(line));
       out += "\"}";
     } else {
-      out.append(R"({"value":)").append(line) += '}';
+      out.append(R"("value":)").append(line) += '}';
     }
   }
   CAIRN_CHECK(rest.empty(), "the body has more lines than the batch has records");

@@ -20,6 +20,8 @@ struct line_batch {
   /// Invariant: `body` has one line for each of `records`: its JSON value, or its bytes.
   std::vector<line_record> records;
   std::string body;
+  /// Empty, or a line for each record: record_labels::members_for().
+  std::string labels{};
 
   [[nodiscard]] std::uint64_t count() const { return records.size(); }
   [[nodiscard]] std::uint64_t input_bytes() const;
@@ -32,7 +34,7 @@ struct line_batch {
 
   /// False: `body` is NDJSON.
   [[nodiscard]] bool has_bytes() const;
-  /// The records as application/vnd.cairn.records+json, which can carry bytes.
+  /// The records as application/vnd.cairn.records+json, which can carry bytes and labels.
   [[nodiscard]] std::string records_body() const;
 };
 

@@ -78,8 +78,10 @@ result<std::optional<line_batch>> line_source::next() {
     if (auto good = read_record(options_.full_batches || batch.count() == 0); !good)
       return good.error();
     if (!pending_) break;
-    if (batch.count() > 0 && batch.body.size() + pending_->text.size() >= options_.batch_bytes_max)
-      break;
+    std::size_t bytes = batch.body.size() + pending_->text.size();
+    if (!labels_.empty())
+      bytes += batch.labels.size() + labels_.size() + batch.count() * sizeof(R"({"value":})");
+    if (batch.count() > 0 && bytes >= options_.batch_bytes_max) break;
     add_pending(batch);
   }
   previous_count_ = batch.count();
@@ -137,9 +139,8 @@ status line_source::read_header() {
     }
     header_ = std::move(*found);
     has_header_ = true;
-    if (header_.has_title && options_.warn) {
-      options_.warn(fmt::format("{}: the header is in line {}; the title above it is skipped",
-                                options_.name, header_.line));
+    for (const std::string& warning : header_.warnings) {
+      if (options_.warn) options_.warn(fmt::format("{}: {}", options_.name, warning));
     }
     break;
   }
@@ -163,6 +164,7 @@ status line_source::read_record(bool wait) {
           take_csv(*line);
           break;
       }
+      if (pending_ && !options_.labels.empty()) label_pending(pending_->text);
     } else if (at_end_) {
       if (joiner_.is_open()) refuse_joined("the input ends before this JSON value does");
       if (row_.is_open) refuse("a quote is left open", next_line_ + 1);
@@ -275,15 +277,34 @@ void line_source::take_csv(std::string_view line) {
     if (row_.bytes > options_.line_bytes_max)
       refuse(fmt::format("a quote is left open for more than {} bytes", options_.line_bytes_max),
              next_line_ + 1);
-  } else if (row_.is_blank()) {
+  } else if (row_.is_blank() || skips_repeated_header()) {
     next_line_ = line_;
+  } else if (header_.is_reordered_by(row_)) {
+    refuse(fmt::format("the columns change their order here; append the rest with --header-line {}",
+                       next_line_),
+           std::nullopt);
   } else if (auto object = header_.object_of(row_)) {
     object_ = std::move(*object);
     pending_ = {object_, false};
   } else if (!refuse_other_file(line)) {
+    std::string why = object.error().detail;
+    // The rows before it are stored by now.
+    if (why.ends_with("windows-1252")) why += fmt::format(" --from-line {}", next_line_);
     // The lines that a stray quote has swallowed are rows of their own.
-    refuse(object.error().detail, row_.fault.empty() ? line_ : next_line_ + 1);
+    refuse(why, row_.fault.empty() ? line_ : next_line_ + 1);
   }
+}
+
+bool line_source::skips_repeated_header() {
+  if (!header_.is_repeated_by(row_)) return false;
+  // A single word, or a row of numbers, may well be a value.
+  const bool skips = row_.fields.size() > 1 && !std::ranges::all_of(row_.fields, is_figure);
+  if (options_.warn) {
+    std::exchange(options_.warn, nullptr)(
+        fmt::format("{}, line {} repeats the header; such lines are {}", options_.name, next_line_,
+                    skips ? "skipped" : "stored, because they may be values"));
+  }
+  return skips;
 }
 
 void line_source::take_json(std::string_view line) {
@@ -339,6 +360,18 @@ void line_source::join_json(std::string_view line) {
   }
 }
 
+void line_source::label_pending(std::string_view text) {
+  const auto members =
+      options_.labels.members_for(options_.format == line_format::text ? "null" : text);
+  if (members) {
+    labels_ = *members + '\n';
+    return;
+  }
+  pending_.reset();
+  // If the first record lacks the field, its name is probably misspelt, and skipping does not help.
+  refuse(members.error().detail, any_record_ || skips_start_ ? std::optional(line_) : std::nullopt);
+}
+
 void line_source::add_pending(line_batch& batch) {
   CAIRN_CHECK(pending_ && next_line_ < line_, "no record at line {}", next_line_);
   if (options_.format == line_format::text && !pending_->is_bytes) {
@@ -347,6 +380,7 @@ void line_source::add_pending(line_batch& batch) {
     batch.body += pending_->text;
   }
   batch.body += '\n';
+  if (!labels_.empty()) batch.labels += labels_;
   batch.records.push_back({next_line_, line_, std::exchange(input_bytes_, 0), pending_->is_bytes});
   next_line_ = line_;
   is_one_array_ =

@@ -6,6 +6,7 @@
 #include "apps/cairn/csv_header.hpp"
 #include "apps/cairn/json_joiner.hpp"
 #include "apps/cairn/line_batch.hpp"
+#include "apps/cairn/record_labels.hpp"
 #include "apps/cairn/text_input.hpp"
 #include "net/records/json_text.hpp"
 #include "storage/base/result.hpp"
@@ -39,7 +40,8 @@ struct line_source_options {
   /// Batches depend only on the input, not on its timing: next() waits until a batch is full.
   bool full_batches = false;
   csv_options csv{};
-  /// Called once: for the first line that is not UTF-8, or for a title that is skipped.
+  record_labels labels{};
+  /// Called once for each kind of thing that is skipped, guessed or stored as bytes.
   std::function<void(const std::string&)> warn{};
 };
 
@@ -100,9 +102,11 @@ private:
   }
   [[nodiscard]] status read_header();
   void take_csv(std::string_view line);
+  [[nodiscard]] bool skips_repeated_header();
   void take_text(std::string_view line);
   void take_json(std::string_view line);
   void join_json(std::string_view line);
+  void label_pending(std::string_view text);
   void add_pending(line_batch& batch);
   [[nodiscard]] bool refuse_other_file(std::string_view line);
   void refuse_json_line(std::string_view line, const std::string& why);
@@ -115,6 +119,7 @@ private:
   csv_header header_;
   csv_row row_;
   std::string object_;  // row_ as JSON
+  std::string labels_;  // of pending_, with a newline; empty without options_.labels
   std::string buffer_;
   std::size_t taken_ = 0;    // bytes of buffer_ already returned
   std::size_t scanned_ = 0;  // no newline between taken_ and here

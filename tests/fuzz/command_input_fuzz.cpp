@@ -42,11 +42,13 @@ void check_joining(std::string_view text) {
   CAIRN_CHECK(joined == checker.check(text).ok(), "joining changed the verdict");
 }
 
-void check_batches(std::string_view bytes, line_format format) {
+void check_batches(std::string_view bytes, line_source_options options) {
   const int file = ::memfd_create("input", MFD_CLOEXEC);
   const auto written = ::pwrite(file, bytes.data(), bytes.size(), 0);
   CAIRN_CHECK(written == static_cast<ssize_t>(bytes.size()), "cannot write the input");
-  line_source source(file, {.format = format, .batch_lines_max = 3, .line_bytes_max = 1000});
+  options.batch_lines_max = 3;
+  options.line_bytes_max = 1000;
+  line_source source(file, std::move(options));
   std::uint64_t next_line = 1;
   for (auto batch = source.next(); batch; batch = source.next()) {
     const std::optional<line_batch>& got = *batch;
@@ -62,6 +64,10 @@ void check_batches(std::string_view bytes, line_format format) {
       next_line = record.next_line;
     }
     CAIRN_CHECK(rest.empty(), "more lines than records");
+    for (rest = got->labels; !rest.empty();) {
+      const std::string object = '{' + std::string(net::take_until(rest, "\n")) + R"("value":0})";
+      CAIRN_CHECK(net::thread_json_checker().check(object).ok(), "invalid key or headers");
+    }
   }
   ::close(file);
 }
@@ -77,9 +83,11 @@ extern "C" int command_input_fuzz(const std::uint8_t* data, std::size_t size) {
   cli::check_joining(bytes);
   // A few compressed bytes can be millions of lines.
   if (!net::compression_of(bytes)) {
-    cli::check_batches(bytes, cli::line_format::json);
-    cli::check_batches(bytes, cli::line_format::text);
-    cli::check_batches(bytes, cli::line_format::csv);
+    cli::check_batches(bytes, {.format = cli::line_format::json});
+    cli::check_batches(bytes, {.format = cli::line_format::text});
+    cli::check_batches(bytes, {.format = cli::line_format::csv});
+    cli::check_batches(bytes, {.format = cli::line_format::csv, .csv = {.has_no_header = true}});
+    cli::check_batches(bytes, {.labels = {.key = cli::record_label{"a", true}}});
   }
   const auto time = cli::http_time_of(bytes);
   CAIRN_CHECK(!time || net::parse_time(*time), "a node would refuse the time");
