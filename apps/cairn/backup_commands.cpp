@@ -1,6 +1,7 @@
 // cairn backup and cairn restore. docs/reference/backup.md.
 #include "apps/backup/history_plan.hpp"
 #include "apps/cairn/backup_link.hpp"
+#include "apps/cairn/choice.hpp"
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/numbers.hpp"
 #include "apps/cairn/progress_bar.hpp"
@@ -9,6 +10,7 @@
 #include "storage/base/amount.hpp"
 #include "storage/base/text.hpp"
 
+#include <boost/json/serialize.hpp>
 #include <filesystem>
 #include <fmt/format.h>
 #include <unistd.h>
@@ -20,6 +22,7 @@ struct backup_flags : backup::restore_options {
   std::string target;
   bool history = false;  // the target is the --history-target of a cluster
   std::string catalog;
+  std::string output = "text";
   std::uint64_t rate_bytes = 0;
   bool full = false;
   bool all = false;
@@ -131,7 +134,26 @@ public:
     return {};
   }
 
+  status list_json() {
+    boost::json::array all;
+    status listed = for_backups(true, [&](std::uint64_t number) -> status {
+      const auto m = backup::read_manifest(*target_, number);
+      if (!m) return m.error();
+      all.push_back(boost::json::object{{"backup", number},
+                                        {"time", utc_text(m->taken_ms)},
+                                        {"position", m->position},
+                                        {"streams", m->stream_count},
+                                        {"records", m->record_count},
+                                        {"restore_bytes", total_bytes(m->pieces())},
+                                        {"prefix", m->prefix}});
+      return {};
+    });
+    fmt::print("{{\"backups\":{}}}\n", boost::json::serialize(all));
+    return listed;
+  }
+
   status list() {
+    if (flags_.output == "json") return list_json();
     static constexpr std::string_view k_row = "{:>6}  {:24}  {:>12}  {:>9}  {:>12}  {:>12}  {}\n";
     fmt::print(k_row, "BACKUP", "TIME", "POSITION", "STREAMS", "RECORDS", "RESTORE SIZE", "PREFIX");
     return for_backups(true, [&](std::uint64_t number) -> status {
@@ -281,7 +303,11 @@ private:
   status report(const backup::restore_summary& done) {
     const std::string amount =
         count_of(done.records, "record") + " in " + count_of(done.streams.size(), "stream");
-    if (flags_.dry_run) {
+    if (flags_.output == "json") {
+      fmt::print(
+          "{{\"records\":{},\"streams\":{}}}\n", done.records,
+          boost::json::serialize(boost::json::array(done.streams.begin(), done.streams.end())));
+    } else if (flags_.dry_run) {
       say("would restore " + amount);
       for (const std::string& name : done.streams)
         fmt::print("{}\n", name);
@@ -510,7 +536,10 @@ void add_backup_commands(CLI::App& app, const global_options& global, int& code)
       "with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION and AWS_ENDPOINT_URL, with a\n"
       "profile (AWS_PROFILE), or with a web identity.\n\nExamples:\n"
       "  cairn backup ./backups\n  cairn backup verify s3://backups/cairn\n");
-  add(*take, "list", "List the backups in a target", &backup_job::list);
+  const auto [list, listing] =
+      add(*take, "list", "List the backups in a target", &backup_job::list);
+  add_output_option(*list, listing->output);
+  list->footer("Example:\n  cairn backup list ./backups\n");
   const auto [verify, verifying] =
       add(*take, "verify", "Read the newest backup and verify its checksums", &backup_job::verify);
   verify->add_flag("--all", verifying->all, "Check all backups");
@@ -518,11 +547,13 @@ void add_backup_commands(CLI::App& app, const global_options& global, int& code)
   prune->add_option("--keep", pruning->keep, "Number of recent backups to keep")
       ->transform(whole_number(1))
       ->required();
+  prune->footer("Example:\n  cairn backup prune ./backups --keep 7\n");
   prune->add_flag("--yes,-y", pruning->confirmed, "Do not ask before removing backups");
   const auto [restore, restoring] = add(
       app, "restore", "Add the streams and subscriptions of a backup to a new or running cluster",
       &backup_job::restore);
   add_restore_flags(*restore, *restoring);
+  add_output_option(*restore, restoring->output);
   restore->footer(
       "The same command resumes an interrupted restore. Set --rate if the cluster is in "
       "use.\n\nExamples:\n"

@@ -255,8 +255,11 @@ void add_cluster_command(CLI::App& app, const global_options& global, int& code)
   version->footer(
       "The version rises automatically once all members are running and allow it.\n\n"
       "Example:\n  cairn cluster version\n");
-  version->callback(
-      [&global, &code] { code = with_response(global, "/v1/cluster", print_version); });
+  add_output_option(*version, options->output);
+  version->callback([options, &global, &code] {
+    code = options->output == "json" ? run_members(*options, global)
+                                     : with_response(global, "/v1/cluster", print_version);
+  });
 
   auto* add = cluster->add_subcommand("add", "Add a node that was started with --join none");
   add_node(*add, *options, "Its --node-id");

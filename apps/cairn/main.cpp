@@ -30,6 +30,15 @@ public:
   }
 };
 
+/// Other tools use --key for a record's key, and without TLS nothing would open the file.
+void warn_of_stray_key(const CLI::App& app, const cairn::net::client_credentials& who) {
+  if (who.key_file.empty() || (!who.cert_file.empty() && ::access(who.key_file.c_str(), F_OK) == 0))
+    return;
+  print_error(fmt::format(
+      "warning: --key names the file with the TLS key of --cert, not a record's key{}",
+      app.got_subcommand("append") ? "; for that use --record-key KEY or --key-field FIELD" : ""));
+}
+
 void add_global_options(CLI::App& app, global_options& options) {
   app.add_option("--server,-s", options.servers,
                  "Nodes to use, tried in turn: URL[,URL] (default: this machine, ports 8080 to "
@@ -60,6 +69,7 @@ void add_global_options(CLI::App& app, global_options& options) {
       ->check(decimal_number(0.0, 86'400.0))
       ->capture_default_str();
   app.add_flag("--quiet,-q", options.quiet, "Print no progress bar and no summary");
+  app.parse_complete_callback([&app, &who] { warn_of_stray_key(app, who); });
 }
 
 /// "unknown command 'apend': did you mean 'cairn append'?"
@@ -91,6 +101,36 @@ std::vector<std::string> words_of_help(const CLI::App& root, int argc, char** ar
   return words;
 }
 
+/// False: `word` is an option of this command, and in its place.
+bool told_of_option(const CLI::App& app, const std::string& word) {
+  const auto meant = similar_options(app, word);
+  const bool exists = meant == std::vector{word};
+  if (exists && std::ranges::count(app.remaining(), word) == 0) return false;
+  std::string advice =
+      meant.empty() ? "see --help" : fmt::format("did you mean '{}'?", fmt::join(meant, "' or '"));
+  if (word == "-o" || word == "--output" || word == "--json")
+    advice = "this command prints no data";
+  if (exists) advice = "put it after the command";
+  print_error(fmt::format("unknown option '{}': {}", word, advice));
+  return true;
+}
+
+void say_missing_subcommand(const CLI::App& group, const std::string& word) {
+  const std::string& name = group.get_name();
+  std::string text = fmt::format("'cairn {}' needs one of: {}", name, command_names(group));
+  const bool takes_back = word == "revoke" || word == "delete" || word == "remove";
+  if (takes_back && name == "tokens") {
+    text =
+        "to revoke a token, add the line 'r, ID' to the policy file of every node. 'cairn tokens "
+        "show FILE' prints the id as 'jti'";
+  } else if (takes_back && name == "certs") {
+    text = "to revoke a client's certificate, remove its name from the policy file of every node";
+  } else if (const std::string meant = similar_command(group, word); !meant.empty()) {
+    text += fmt::format("; did you mean 'cairn {} {}'?", name, meant);
+  }
+  print_error(text);
+}
+
 /// Prints a better message than CLI11's, if there is one.
 bool told_better(const CLI::App& app, const CLI::ParseError& problem) {
   if (problem.get_exit_code() == 0) return false;
@@ -101,15 +141,10 @@ bool told_better(const CLI::App& app, const CLI::ParseError& problem) {
     print_error("use --token-file FILE or CAIRN_TOKEN: other users could see --token");
     return true;
   }
-  if (!rest.empty() && rest.front().size() > 2 && rest.front().starts_with("--")) {
-    const auto word = rest.front().substr(0, rest.front().find('='));
-    const auto meant = similar_option(app, word);
-    if (meant != word) {
-      print_error(fmt::format("unknown option '{}': {}", word,
-                              meant.empty() ? "see --help" : "did you mean '" + meant + "'?"));
-      return true;
-    }
-  }
+  if (!rest.empty() && rest.front().starts_with('-') &&
+      rest.front().find_first_not_of("-0123456789") != std::string::npos &&
+      told_of_option(app, rest.front().substr(0, rest.front().find('='))))
+    return true;
   if (commands.empty()) {
     if (rest.empty()) {
       print_error(fmt::format("missing command: one of {}", command_names(app)));
@@ -120,8 +155,7 @@ bool told_better(const CLI::App& app, const CLI::ParseError& problem) {
   }
   const CLI::App& command = *commands.front();
   if (command.get_require_subcommand_min() > 0 && command.get_subcommands().empty()) {
-    print_error(
-        fmt::format("'cairn {}' needs one of: {}", command.get_name(), command_names(command)));
+    say_missing_subcommand(command, rest.empty() ? "" : rest.front());
     return true;
   }
   if (rest.empty() || rest.front().starts_with('-')) return false;

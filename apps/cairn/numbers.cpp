@@ -3,6 +3,7 @@
 #include "apps/cairn/context.hpp"
 #include "storage/base/amount.hpp"
 
+#include <array>
 #include <charconv>
 #include <fmt/format.h>
 
@@ -12,6 +13,18 @@ namespace {
 
 // Higher bounds only prevent overflow and are not shown.
 constexpr std::uint64_t k_highest_told = std::uint64_t{1} << 40U;
+
+/// Few people want less. The first row that is part of a flag's name applies.
+constexpr std::array<std::pair<std::string_view, std::uint64_t>, 8> k_least_likely{{
+    {"retention-ms", 60'000},
+    {"expire-ms", 60'000},
+    {"within-ms", 60'000},
+    {"--retry", 61},
+    {"-time", 1'000},
+    {"-ms", 1'000},
+    {"max-record-bytes", 65},
+    {"-bytes", 1'025},
+}};
 
 }  // namespace
 
@@ -42,6 +55,21 @@ CLI::Validator decimal_number(double lowest, double highest) {
         return fmt::format("'{}': expected a number from {} to {}", word, lowest, highest);
       },
       fmt::format("[{} - {}]", lowest, highest));
+}
+
+void warn_of_missing_unit(std::string_view flag, std::string_view word) {
+  const std::uint64_t number = count_from_text(word).value_or(0);
+  const auto* const row = std::ranges::find_if(k_least_likely, [&](const auto& one) {
+    return flag.find(one.first) != std::string_view::npos;
+  });
+  if (number == 0 || row == k_least_likely.end()) return;
+  const bool is_time = !flag.ends_with("-bytes");
+  const bool is_days_in_seconds = is_time && number % 86'400 == 0 && number % 60'000 != 0;
+  if (number >= row->second && !is_days_in_seconds) return;
+  print_error(
+      fmt::format("warning: {0} {1} means {2}; for more, add a unit, as in {1}{3} or {1}{4}", flag,
+                  number, is_time ? duration_text(number) : count_of(number, "byte"),
+                  is_time ? "s" : "MiB", is_time ? "d" : "GiB"));
 }
 
 }  // namespace cairn::cli

@@ -15,4 +15,8 @@ namespace cairn::cli {
 /// For CLI::Option::check(): a number such as 0.25.
 [[nodiscard]] CLI::Validator decimal_number(double lowest, double highest);
 
+/// Warns if `word`, the value of `flag`, is a bare number that was almost surely meant in a larger
+/// unit than milliseconds or bytes.
+void warn_of_missing_unit(std::string_view flag, std::string_view word);
+
 }  // namespace cairn::cli

@@ -392,6 +392,12 @@ int run_tail(const tail_options& options, const global_options& global) {
   return reading(*client, global, options.format).run(options.stream, *start, k_no_limit);
 }
 
+void warn_if_in_1970(const std::string& time) {
+  constexpr std::uint64_t k_year_ms = 365ULL * 86'400'000;
+  if (const std::uint64_t ms = count_from_text(time).value_or(0); ms > 0 && ms < k_year_ms)
+    print_error(fmt::format("warning: --from-time {} is in 1970: a number means milliseconds", ms));
+}
+
 void add_start(CLI::App& command, std::string& from, std::string& from_time) {
   auto* const place =
       command.add_option("--from", from,
@@ -402,6 +408,7 @@ void add_start(CLI::App& command, std::string& from, std::string& from_time) {
       .add_option("--from-time", from_time,
                   "First record at or after this time: 2026-11-22, '2026-11-22 21:00', RFC 3339 or "
                   "epoch milliseconds. Without a zone it is UTC")
+      ->each(warn_if_in_1970)
       ->excludes(place);
 }
 
@@ -413,6 +420,19 @@ void add_format(CLI::App& command, print_format& format) {
                   "control characters are shown as escapes")
       ->transform(choice_of(print_formats()))
       ->option_text("ndjson|json|raw|text [ndjson]");
+  // An array would never end.
+  const auto take = [&command, &format](const std::string& word) {
+    const bool is_endless = word == "json" && command.count("--follow") > 0;
+    format = is_endless ? print_format::ndjson : print_formats().at(word);
+  };
+  command
+      .add_option_function<std::string>("--output,-o", take,
+                                        "As --format; with -f, json means ndjson")
+      ->check(CLI::IsMember({"ndjson", "json", "raw", "text"}))
+      ->excludes("--format")
+      ->option_text("FORMAT");
+  command.add_flag_callback(
+      "--json,-j", [take] { take("json"); }, "The same as -o json");
 }
 
 }  // namespace

@@ -1,3 +1,4 @@
+#include "apps/cairn/choice.hpp"
 #include "apps/cairn/commands.hpp"
 
 #include <fmt/format.h>
@@ -36,7 +37,9 @@ void add_ready_command(CLI::App& app, const global_options& global, int& code) {
       ready->add_flag("--in-sync")
           ->description("Exit with 0 only if it votes and has caught up; its disk may be full")
           ->excludes(joining);
-  ready->callback([&global, &code, joining, in_sync] {
+  const auto output = std::make_shared<std::string>("json");
+  add_output_option(*ready, *output);
+  ready->callback([output, &global, &code, joining, in_sync] {
     code = *joining ? run_joining(global) : run_ready(global, in_sync->count() > 0);
   });
 }

@@ -222,11 +222,11 @@ int run_removal(const removal& change, const global_options& global,
   const auto client = open_client(global);
   if (!client) return exit_usage;
   const bool asks = !change.confirmed && can_ask_user();
-  if (asks && new_limit(change, "compact") != 0) {
-    const int code =
-        confirm("This removes all but the latest record of each key from " + change.stream + ".");
-    if (code != exit_ok) return code;
-  }
+  const bool compacts = new_limit(change, "compact") != 0;
+  const std::string of_compaction =
+      "This removes all but the latest record of each key from " + change.stream + ".";
+  if (const int code = asks && compacts ? confirm(of_compaction) : exit_ok; code != exit_ok)
+    return code;
   std::optional<result<removal_forecast>> counted;
   if (may_remove(change) && (asks || !global.quiet)) {
     auto forecast = forecast_of(*client, change);
@@ -245,6 +245,7 @@ int run_removal(const removal& change, const global_options& global,
   if (global.quiet) return exit_ok;
   fmt::print("{}\n", done);
   std::ignore = std::fflush(stdout);
+  if (compacts && !asks) print_visibly(stderr, of_compaction + '\n');
   if (counted) say_removed(*client, change, *counted);
   return exit_ok;
 }

@@ -1,4 +1,5 @@
 // `cairn certs`, `cairn tokens` and `cairn auth`. They work on files and need no node.
+#include "apps/cairn/choice.hpp"
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/numbers.hpp"
 #include "apps/cairn/visible_text.hpp"
@@ -14,6 +15,7 @@
 #include "storage/base/topic.hpp"
 #include "storage/files/write_all.hpp"
 
+#include <boost/json/serialize.hpp>
 #include <cstring>
 #include <ctime>
 #include <fmt/format.h>
@@ -52,9 +54,14 @@ struct security_flags {
   std::string action;
   std::string stream;
   bool prefix = false;
+  std::string output = "text";
 
   [[nodiscard]] std::string path(const std::string& file) const { return dir + "/" + file; }
 };
+
+void print_object(const boost::json::object& object) {
+  print_visibly(stdout, boost::json::serialize(object) + '\n');
+}
 
 /// Parses a lifetime such as "90d"; 0 if it is not a time between a second and 100 years.
 std::chrono::seconds lifetime_of(std::string_view text) {
@@ -85,10 +92,13 @@ result<int> save_files(const security_flags& flags, std::string_view advice,
     if (flags.renew || ::access(flags.path(name).c_str(), F_OK) != 0) continue;
     return error{errc::already_exists, fmt::format("{} exists: {}", flags.path(name), advice)};
   }
+  boost::json::array paths;
   for (const auto& [name, text] : files) {
     if (auto saved = save_whole_file(flags.path(name), text); !saved) return saved.error();
-    fmt::print("{}\n", flags.path(name));
+    paths.emplace_back(flags.path(name));
+    if (flags.output != "json") fmt::print("{}\n", flags.path(name));
   }
+  if (flags.output == "json") print_object({{"files", paths}});
   return exit_ok;
 }
 
@@ -186,7 +196,12 @@ result<int> run_tokens_create(const security_flags& flags) {
                                  .expires_s = now + lifetime_of(flags.expires).count()};
   const auto token = net::sign_token(*key, claims);
   if (!token) return error{errc::corruption, flags.path("token.key") + ": " + token.error().detail};
-  fmt::print("{}\n", *token);
+  if (flags.output == "json") {
+    print_object(
+        {{"token", *token}, {"id", claims.id}, {"expires", utc_text(claims.expires_s * 1000)}});
+  } else {
+    fmt::print("{}\n", *token);
+  }
   warn_if_without_rights(flags);
   fmt::print(stderr, "Valid until {}. To revoke it, add this line to the policy: r, {}\n",
              utc_text(claims.expires_s * 1000), claims.id);
@@ -211,6 +226,10 @@ result<int> run_auth_can(const security_flags& flags) {
   const auto verdict = flags.prefix && net::is_about_streams(*what)
                            ? rights.decide_all(*what, flags.stream)
                            : rights.decide(*what, flags.stream);
+  if (flags.output == "json") {
+    print_object({{"allowed", verdict.allowed}, {"policy", path}, {"line", verdict.line}});
+    return verdict.allowed ? exit_ok : exit_failed;
+  }
   if (verdict.line == 0) {
     fmt::print("no: {} has no matching rule\n", path);
     return exit_failed;
@@ -231,6 +250,7 @@ std::pair<CLI::App*, security_flags*> add_file_command(CLI::App& parent, const c
   command->add_option("--dir", flags->dir, "Directory with certificates, keys and the policy")
       ->envname("CAIRN_CERTS_DIR")
       ->capture_default_str();
+  add_output_option(*command, flags->output);
   if (expires != nullptr) {
     flags->expires = expires;
     command->add_option("--expires", flags->expires, "Lifetime: a number with s, m, h or d")
@@ -295,6 +315,7 @@ void add_security_commands(CLI::App& app, const global_options&, int& code) {
       *tokens, "show", "Check a token's signature and print its claims; 'jti' is its id", nullptr,
       run_tokens_show, code);
   show->add_option("FILE", of_show->name, "File with the token")->required();
+  show->footer("Example:\n  cairn tokens show ci.token | jq -r .jti\n");
 
   auto* const auth = app.add_subcommand("auth", "Check a policy file");
   auth->require_subcommand(1)->footer("Example:\n  cairn auth can ci append builds/main\n");
@@ -307,7 +328,9 @@ void add_security_commands(CLI::App& app, const global_options&, int& code) {
   can->add_flag("--prefix", of_can->prefix, "Ask about all streams that begin with STREAM");
   can->add_option("--policy", of_can->policy, "Policy file (default: policy.csv in --dir)")
       ->envname("CAIRN_AUTH_POLICY");
-  can->footer("Exit codes: 0 yes; 1 no; 2 wrong usage or an invalid policy.");
+  can->footer(
+      "Exit codes: 0 yes; 1 no; 2 wrong usage or an invalid policy.\n\nExample:\n  cairn auth can "
+      "ci append builds/main\n");
 }
 
 }  // namespace cairn::cli

@@ -3,6 +3,7 @@
 #include "apps/cairn/choice.hpp"
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/json_fields.hpp"
+#include "apps/cairn/numbers.hpp"
 #include "apps/cairn/removal.hpp"
 #include "apps/cairn/screen.hpp"
 #include "apps/cairn/visible_text.hpp"
@@ -92,6 +93,9 @@ int set_setting(const settings_options& options, const global_options& global) {
             : error{errc::invalid_argument,
                     fmt::format("expected a value such as {}{}", example,
                                 is_time ? "; the units are ms, s, m, h and d" : "")};
+  if (valid)
+    warn_of_missing_unit(k_cluster_settings.at(setting_number(options.name).value()).flag,
+                         options.value);
   if (valid) return patch_setting(options, global, value);
   print_error(fmt::format("{} '{}': {}", options.name, options.value, valid.error().detail));
   return exit_usage;

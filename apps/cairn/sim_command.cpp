@@ -1,3 +1,4 @@
+#include "apps/cairn/choice.hpp"
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/numbers.hpp"
 #include "apps/sim/run.hpp"
@@ -18,6 +19,7 @@ struct sim_options {
   std::uint64_t nodes = 0;
   bool keep_going = false;
   bool verbose = false;
+  std::string output = "text";
 };
 
 using steady = std::chrono::steady_clock;
@@ -73,15 +75,15 @@ private:
   double last_s_ = 0;
 };
 
-void print_run(std::uint64_t seed, const sim::seed_result& result) {
+void print_run(std::FILE* to, std::uint64_t seed, const sim::seed_result& result) {
   const sim::run_report& r = result.report;
-  fmt::print(
-      "seed {}: {}, trace {:016x}, {} events, {:.1f} virtual s, appends {} ok {} failed {} "
-      "unknown, "
-      "{} reads, {} leaders, {} restarts\n{}\n",
-      seed, result.ok() ? "ok" : "FAILED", r.trace_hash, r.event_count,
-      static_cast<double>(r.virtual_ns) / 1e9, r.appends_ok, r.appends_failed, r.appends_unknown,
-      r.reads_ok, r.leaders, r.restarts, result.config.text());
+  fmt::print(to,
+             "seed {}: {}, trace {:016x}, {} events, {:.1f} virtual s, appends {} ok {} failed {} "
+             "unknown, "
+             "{} reads, {} leaders, {} restarts\n{}\n",
+             seed, result.ok() ? "ok" : "FAILED", r.trace_hash, r.event_count,
+             static_cast<double>(r.virtual_ns) / 1e9, r.appends_ok, r.appends_failed,
+             r.appends_unknown, r.reads_ok, r.leaders, r.restarts, result.config.text());
 }
 
 int run_sim(const sim_options& options, const global_options& global) {
@@ -92,6 +94,7 @@ int run_sim(const sim_options& options, const global_options& global) {
                                   : (timed ? ~std::uint64_t{0} : (options.seed != 0 ? 1 : 100));
   std::uint64_t seed = options.seed != 0 ? options.seed : 1;
   totals sum;
+  std::FILE* const details = options.output == "json" ? stderr : stdout;
   sim_progress progress(!global.quiet);
   for (; sum.runs < count && !interrupted(); ++seed) {
     if (timed && seconds_since(begin) >= options.minutes * 60) break;
@@ -99,15 +102,15 @@ int run_sim(const sim_options& options, const global_options& global) {
     sum.add(result.report);
     if (options.verbose) {
       progress.clear();
-      print_run(seed, result);
+      print_run(details, seed, result);
     }
     if (!result.ok()) {
       progress.clear();
       if (options.keep_going) {
-        fmt::print("seed {}: {}\n", seed, result.report.broken);
+        fmt::print(details, "seed {}: {}\n", seed, result.report.broken);
         std::fflush(stdout);  // a run can take hours
       } else {
-        fmt::print("{}", sim::failure_text(seed, options.nodes, result));
+        fmt::print(details, "{}", sim::failure_text(seed, options.nodes, result));
         break;
       }
       std::fflush(stdout);
@@ -116,7 +119,12 @@ int run_sim(const sim_options& options, const global_options& global) {
   }
   progress.clear();
   const double elapsed_s = seconds_since(begin);
-  if (!global.quiet) {
+  if (options.output == "json") {
+    fmt::print(
+        "{{\"runs\":{},\"failed\":{},\"appends\":{},\"reads\":{},\"leaders\":{},\"restarts\":{},"
+        "\"events\":{}}}\n",
+        sum.runs, sum.failed, sum.appends, sum.reads, sum.leaders, sum.restarts, sum.events);
+  } else if (!global.quiet) {
     fmt::print(
         "{} runs, {} failed: {} appends and {} reads answered, {} leaders, {} restarts, {} events, "
         "{:.0f} virtual s in {:.1f} s ({:.0f} times real time)\n",
@@ -147,6 +155,7 @@ void add_sim_command(CLI::App& app, const global_options& global, int& code) {
   command->add_flag("--keep-going,-k", options->keep_going,
                     "Print one line per failed seed and continue");
   command->add_flag("--verbose,-v", options->verbose, "Print parameters and results of each run");
+  add_output_option(*command, options->output);
   command->footer(
       "All nodes run in this process with simulated disks, networks and clocks, in virtual time.\n"
       "If a run violates a guarantee, the command prints its parameters, its latest events and\n"

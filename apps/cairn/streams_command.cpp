@@ -1,5 +1,7 @@
 #include "apps/cairn/choice.hpp"
 #include "apps/cairn/commands.hpp"
+#include "apps/cairn/json_fields.hpp"
+#include "apps/cairn/largest_streams.hpp"
 #include "apps/cairn/numbers.hpp"
 #include "apps/cairn/removal.hpp"
 #include "apps/cairn/visible_text.hpp"
@@ -7,6 +9,7 @@
 #include "net/client/server_address.hpp"
 #include "net/records/record_format.hpp"
 #include "storage/base/amount.hpp"
+#include "storage/base/stream.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
@@ -27,6 +30,7 @@ struct streams_options {
   net::list_call list;
   net::setting_values settings;
   bool clear = false;
+  bool largest = false;
   bool confirmed = false;
   std::uint64_t before_offset = 0;
 };
@@ -42,6 +46,7 @@ result<std::string> told_after(const status& done, std::string sentence) {
 // Prints page by page, because there may be millions of streams.
 result<std::string> list_streams(net::log_client& client, const streams_options& options) {
   const bool as_json = options.output == "json";
+  if (options.largest) return told_after(print_largest_streams(client, options.list, as_json), "");
   constexpr std::string_view k_row = "{:<32} {:>14} {:>14} {:>10}  {}\n";
   auto call = options.list;
   auto left = call.limit.value_or(~std::uint64_t{0});
@@ -103,6 +108,8 @@ result<std::string> describe_stream(net::log_client& client, const streams_optio
     fmt::print("purged to       {}\n", stream->purged_offset);
   }
   fmt::print("bytes           {} ({})\n", stream->bytes, bytes_text(stream->bytes));
+  if (const auto live = net::number_of(net::answer_object(stream->json), "live_bytes"))
+    fmt::print("live bytes      about {}, after compaction\n", bytes_text(*live));
   if (is_estimated(*stream))
     fmt::print("estimated       lowest offset and bytes, because the bucket is unavailable\n");
   if (const auto count = net::number_of(net::answer_object(stream->json), "partitions"))
@@ -118,19 +125,43 @@ result<std::string> describe_stream(net::log_client& client, const streams_optio
 result<std::string> create_stream(net::log_client& client, const streams_options& options) {
   const auto is_new = client.create(options.stream, options.settings);
   if (!is_new) return is_new.error();
+  if (options.output == "json") return describe_stream(client, options);
   return options.stream + (*is_new ? " was created." : " already exists with these settings.");
 }
 
-result<std::string> set_stream_defaults(net::log_client& client, const streams_options& options) {
-  if (options.settings.empty() && !options.clear) {
-    const auto all = client.get("/v1/defaults?consistency=linearizable&prefix=" +
-                                net::url_escaped(options.list.prefix));
-    if (!all) return all.error();
-    print_visibly(stdout, *all);
-    return std::string();
+/// New defaults replace all earlier ones of their prefix, which is easily taken for a change of
+/// one.
+void say_dropped_defaults(const std::string& before, const streams_options& options) {
+  for (const auto& one : objects_in(net::answer_object(before), "defaults")) {
+    if (net::text_of(one, "prefix") != options.list.prefix) continue;
+    auto settings = net::object_of(one, "settings");
+    for (const stream_setting& setting : k_stream_settings) {
+      const std::string name(setting.name);
+      const std::uint64_t value =
+          settings[name] == true ? 1 : net::number_of(settings, name).value_or(0);
+      if (value != 0 && value != k_usual_settings.*setting.value &&
+          !options.settings.contains(name))
+        print_error(
+            fmt::format("note: dropped the default {} {}", name, setting_text(name, value)));
+    }
   }
-  return told_after(client.set_defaults(options.list.prefix, options.settings),
-                    fmt::format("Replaced the defaults for the prefix '{}'.", options.list.prefix));
+}
+
+result<std::string> set_stream_defaults(net::log_client& client, const streams_options& options) {
+  const std::string& prefix = options.list.prefix;
+  const std::string target =
+      "/v1/defaults?consistency=linearizable&prefix=" + net::url_escaped(prefix);
+  auto all = client.get(target);
+  if (!options.settings.empty() || options.clear) {
+    if (auto done = client.set_defaults(prefix, options.settings); !done) return done.error();
+    if (all) say_dropped_defaults(*all, options);
+    if (options.output != "json")
+      return fmt::format("Replaced the defaults for the prefix '{}'.", prefix);
+    all = client.get(target);
+  }
+  if (!all) return all.error();
+  print_visibly(stdout, *all);
+  return std::string();
 }
 
 int set_stream(const streams_options& options, const global_options& global) {
@@ -186,7 +217,8 @@ void add_settings(CLI::App& command, streams_options& options) {
   const auto add = [&](const std::string& name, amount type, const char* help) {
     auto flag = "--" + name;
     std::replace(flag.begin(), flag.end(), '_', '-');
-    const auto take = [&options, type, name](const std::string& word) {
+    const auto take = [&options, type, name, flag](const std::string& word) {
+      warn_of_missing_unit(flag, word);
       options.settings[name] = type.parse(word);
     };
     const auto check = [type](const std::string& word) {
@@ -264,6 +296,8 @@ void add_streams_command(CLI::App& app, const global_options& global, int& code)
   auto& remove =
       add("delete", delete_stream, "Delete a stream with its records and cursors", "orders");
   add_list_options(list, options->list);
+  list.add_flag("--largest", options->largest,
+                "Show the 20 largest, or --limit; with --delimiter, add up each folder");
   defaults.add_flag("--clear", options->clear, "Remove the defaults of this prefix");
   describe.add_option("STREAM", options->stream, "The stream")->capture_default_str();
   defaults.add_option("PREFIX", options->list.prefix, "Prefix of the stream names")->required();
@@ -271,7 +305,7 @@ void add_streams_command(CLI::App& app, const global_options& global, int& code)
     command->add_option("STREAM", options->stream, "The stream")->required();
   for (auto* command : {&create, &set, &defaults})
     add_settings(*command, *options);
-  for (auto* command : {&list, &describe})
+  for (auto* command : {&list, &describe, &create, &defaults})
     add_output_option(*command, options->output);
   trim.add_option("--before-offset,--before", options->before_offset, "The first offset to keep")
       ->transform(whole_number(0))

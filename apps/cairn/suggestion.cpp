@@ -4,6 +4,7 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <utility>
 #include <vector>
 
 namespace cairn::cli {
@@ -30,6 +31,19 @@ void search(const CLI::App& group, const std::string& path, const std::string& w
   }
 }
 
+constexpr std::size_t k_unlike = 6;
+
+/// Lower is nearer: the same, a slip, the start or end of the name, two slips, the same first word.
+std::size_t option_distance(std::string_view word, std::string_view name) {
+  const std::size_t slips = net::spelling_distance(word, name);
+  if (slips < 2) return slips;
+  if (word.size() < 3) return k_unlike;
+  if (name.starts_with(word) || name.ends_with(word)) return 2;
+  if (slips == 2) return 3;
+  if (word == "format" && name == "output") return 4;
+  return word.substr(0, word.find_first_of("-_")) == name.substr(0, name.find('-')) ? 5 : k_unlike;
+}
+
 }  // namespace
 
 std::string similar_command(const CLI::App& root, const std::string& word) {
@@ -39,16 +53,18 @@ std::string similar_command(const CLI::App& root, const std::string& word) {
   return best.command;
 }
 
-std::string similar_option(const CLI::App& root, const std::string& word) {
-  std::string best;
-  std::size_t least = 3;
+std::vector<std::string> similar_options(const CLI::App& root, const std::string& word) {
+  const std::string bare = word.substr(std::min(word.find_first_not_of('-'), word.size()));
+  std::vector<std::string> best;
+  std::size_t least = k_unlike - 1;
   for (const CLI::App* at = &root; at != nullptr;) {
     for (const CLI::Option* option : at->get_options()) {
+      if (option->check_name(word)) return {word};
       for (const std::string& name : option->get_lnames()) {
-        const std::size_t distance = net::spelling_distance(word, "--" + name);
-        if (distance >= least || (distance > 0 && option->get_group().empty())) continue;
-        least = distance;
-        best = "--" + name;
+        const std::size_t distance = option_distance(bare, name);
+        if (distance > least || option->get_group().empty()) continue;
+        if (std::exchange(least, distance) > distance) best.clear();
+        if (std::ranges::count(best, "--" + name) == 0) best.push_back("--" + name);
       }
     }
     const auto given = at->get_subcommands();

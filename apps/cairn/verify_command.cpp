@@ -1,6 +1,7 @@
 #include "actors/history/pack_check.hpp"
 #include "actors/streams/files/stream_files.hpp"
 #include "apps/backup/history_target.hpp"
+#include "apps/cairn/choice.hpp"
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/progress_bar.hpp"
 #include "apps/first_release_data/migration.hpp"
@@ -20,7 +21,7 @@ namespace {
 struct verify_options {
   std::string directory;
   std::string history_target;
-  bool json_output = false;
+  std::string output = "text";
 };
 
 // Logs are a few levels below the data directory.
@@ -153,7 +154,7 @@ int run_verify(const verify_options& options, const global_options& global) {
     bar.clear();
     add_pack_findings(packs, streams.directory(), *target != nullptr, *report);
     damaged = damaged || report->damaged();
-    if (options.json_output) {
+    if (options.output == "json") {
       fmt::print("{}\n", report_json(log, *report));
     } else {
       print_report(log, *report);
@@ -171,7 +172,7 @@ void add_verify_command(CLI::App& app, const global_options& global, int& code) 
   command->add_option("DIR", options->directory, "A data directory or log directory")->required();
   command->add_option("--history-target", options->history_target,
                       "Also download and check the packs in this bucket or directory");
-  command->add_flag("--json,-j", options->json_output, "Print one JSON object per log");
+  add_output_option(*command, options->output, "text, or json (one object per log)");
   command->footer(
       "Checks every header, checksum and index entry. 'note': the next start repairs this without\n"
       "loss. 'damage': stored bytes are missing or changed. A running node's files may show notes\n"

@@ -268,6 +268,7 @@ class Input(Case):
                 *((above + table, "--header-line 2") for above in ("Sales\n", "Sales, May\n", "x;;y\n", "x;y;z\n")),
                 ("Account;17\nOwner;Ada\n\n" + table, "--header-line 4"), ("a,b;c\n1,2;3\n", "--delimiter"),
                 ("Account,17\n\nday,sum\n1,5\n", "--header-line 3"), (",a,b\n,sum,mean\nx,1,2\n", "--header-line 2"),
+                ("a,b,c\n,,kg\nx,y,1\n", "--header-line 1, .* --from-line 3"),
                 ("a,a\n1,2\n", "line 1: the name 'a' is repeated"), ('"a,b\n1,2\n', "line 1: a quote is left open"),
                 (b"a,b\n1,2\n\xe9,3\n", "line 3: .*--encoding windows-1252"), ("Sales\n\na;b\n", "--header-line 3")):
             with self.subTest(data):
@@ -276,6 +277,106 @@ class Input(Case):
         for data in (b"a,b\n", b'"a","b"\n', b'"a"\t"b"\n', b"2024;2025\n"):
             self.assertIn("--format csv", self.append(data, code=1))
         self.assertIn("needs --format csv", self.append(b"", "--delimiter", ";", code=2))
+
+    def test_csv_as_programs_write_it(self):
+        for data in ("id|name\n1|ann\n2|bob\n", "id | name\n1| ann\n2| bob\n", "id,name\n1,ann,\n2,bob,\n",
+                     "id,name\n1,ann\n2,bob,,\n", "id,name,\n1,ann\n2,bob\n", "id\tname\n1\tann\t\r\n2\tbob\t\r\n",
+                     "|id|name|\n|1|ann|\n|2|bob|\n", "id,name\nid,name\n1,ann\n2,bob\n",
+                     'id,name\n1,ann\n\n\ufeff"id","name"\r\n2,bob\n'):
+            with self.subTest(data):
+                said = self.csv(data)
+                self.assertEqual(self.stored(), [{"id": "1", "name": "ann"}, {"id": "2", "name": "bob"}])
+                self.assertEqual("repeats the header" in said, data.count("id") > 1)
+
+    def test_csv_that_only_looks_odd_is_stored_without_a_warning(self):
+        for data in ("a,b\nx,Парк\ny,Мира 5\nz,Мира 7", "a,b\nx,公園\ny,5号\nz,7号", "a,b\nx,none yet\ny,T1\nz,T2",
+                     "land,2023,2024\nDE,1500,1600", "2023,2024\n5,6", "land,2026-01-01\nDE,5", "tags\na|b\nc|d",
+                     "a,b|c\n1,2|3", "kind,age\ncat,old\ncat,3\ndog,4", 'film\tyear\n"Jaws" II\t1978'):
+            with self.subTest(data):
+                self.assertNotIn("warning", self.csv(data))
+                names, *rows = (re.split("[,\t]", line) for line in data.split("\n"))
+                self.assertEqual(self.stored(), [dict(zip(names, row, strict=True)) for row in rows])
+
+    def test_csv_without_a_header_loses_no_row(self):
+        for data in ("2026-01-01,20.5\n2026-01-02,21.0", "ann,31\nbob,27", "1,1,a\n2,,b", "-1.5\n20",
+                     "ann,a@example.com\nbob,b@example.com", "1999,,x\n2000,4,y"):
+            with self.subTest(data):
+                self.assertIn("--no-header", self.csv(data, code=1))
+                self.assertEqual(self.stored(), [])
+                self.csv(data, "--no-header")
+                self.assertEqual([",".join(row.values()) for row in self.stored()], data.split("\n"))
+        for doubtful in ("0,1,2\n5,3,1\n", "ann,rome\nbob,rome\n", "1,2\n"):
+            self.assertRegex(self.csv(doubtful), "warning: .*--no-header")
+        self.follow_advice(self.csv("1,2\nx\n3,4\n", "--no-header", "--columns", "a,b", code=1))
+        self.assertEqual(self.stored(), [{"a": "1", "b": "2"}, {"a": "3", "b": "4"}])
+        self.assertIn("--columns names 1", self.csv("1,2\n", "--no-header", "--columns", "a", code=1))
+
+    def test_csv_gets_only_advice_that_stores_all_rows(self):
+        for data, expected in (
+                ("a,a\n1,2\n", [{"a": "1", "a_2": "2"}]), ("a,a,a_2\nx,y,z\n", [{"a": "x", "a_2_": "y", "a_2": "z"}]),
+                ("a,,c\nu,v,w\nx,y,z\n", [{"a": "u", "column_2": "v", "c": "w"},
+                                          {"a": "x", "column_2": "y", "c": "z"}]),
+                ("# by Ada\n# May, 2026\na,b,c\n1,2,3\n", [{"a": "1", "b": "2", "c": "3"}]),
+                ("Sales\na,a\n1,2\n", [{"a": "1", "a_2": "2"}]),
+                ("Staff,,\na,b,c\nx,y,z\n", [{"a": "x", "b": "y", "c": "z"}]),
+                ("a,b\nx,few\ny,1\nz,2\n", [{"a": "x", "b": "few"}, {"a": "y", "b": "1"}, {"a": "z", "b": "2"}]),
+                ("a,b\n1,2,3\n4,5,6\n", None), ("a,b\nu,v,w\nx,y,z\n", None), ("Sales\n1,2\n3,4\n", None),
+                ("Sales\na,b\n" + "1,2\n" * 200 + "1,2,3\n", None), ("a,b\n1,2\n3,4\n\nc,d,e\n5,6,7\n", None)):
+            with self.subTest(data):
+                advice = re.search(r"use ((?:--[a-z-]+ ?\d* ?)+)", self.csv(data, code=1))
+                self.assertEqual(self.stored(), [])
+                if advice:
+                    self.csv(data, *advice[1].split())
+                self.assertEqual(advice and self.stored(), expected)
+
+    def test_advice_about_the_encoding_stores_no_row_twice(self):
+        data = b"a,b\n" + b"x,1\n" * 150 + b"\xe9,2\n"
+        advice = re.search("use (--encoding .*)", self.csv(data, code=1))[1]
+        self.append(data, "--format", "csv", *advice.split(), stream=self.stream)
+        self.assertEqual(self.stored()[149:], [{"a": "x", "b": "1"}, {"a": "é", "b": "2"}])
+        self.assertNotIn("--encoding", self.csv(b"\xef\xbb\xbf" + data, code=1))
+
+    def test_csv_never_puts_a_value_under_another_name(self):
+        self.assertIn("line 3: the row has 4", self.csv("id,name,note\n1,Bo,\n2,Lee, Ann,\n", code=1))
+        self.assertIn("--header-line 3", self.csv("id,name\n1,ann\nname,id\nbob,2\n", code=1))
+        self.assertEqual(self.stored(), [{"id": "1", "name": "ann"}])
+
+    def test_the_name_of_a_table_gives_the_format_unless_it_holds_json(self):
+        for name, data, expected, is_json in (
+                ("a.csv", b"a,b\n1,2\n", [{"a": "1", "b": "2"}], False),
+                ("a.csv", b'"a"\n1\nx\n', [{"a": "1"}, {"a": "x"}], False),
+                ("A.CSV.gz", gzip.compress(b"a\n1\n"), [{"a": "1"}], False),
+                ("a.tsv", b"a,b\tc\n1,2\t3\n", [{"a,b": "1,2", "c": "3"}], False),
+                ("a.csv", b"1\n2\n", [1, 2], True), ("a.tsv", CLEAN, VALUES, True)):
+            with self.subTest(name=name, data=data):
+                self.file = self.dir / name
+                self.assertEqual("--format csv" in self.append(data), is_json)
+                self.assertEqual(self.stored(), expected)
+
+    def labels(self):
+        with self.node.client() as client:
+            return [(one.get("key"), one.get("headers") or {})
+                    for one in client.get(f"/v1/streams/{self.stream}/records?limit=all").lines()]
+
+    def test_records_get_keys_and_headers(self):
+        self.append(b"a\n\xff\n", "--format", "text", "--record-key", 'k"', "--header", "a=b:c", "--header", "d: e=f")
+        self.assertEqual((self.stored(), self.labels()), (["a", b"\xff"], [('k"', {"a": "b:c", "d": "e=f"})] * 2))
+        self.csv("id,at\n7,noon\n8,\n", "--key-field", "id", "--header-field", "due=at")
+        self.assertEqual(self.labels(), [("7", {"due": "noon"}), ("8", {})])
+        data = b'{"x":{"id":0}, "\\u0069d" : 1.50}\n{"x":1}\n{"id":"b"}\n'
+        self.follow_advice(self.append(data, "--key-field", "id", "--header", "a=b c", code=1))
+        self.assertEqual(self.labels(), [("1.50", {"a": "b c"}), ("b", {"a": "b c"})])
+        for data in (b"{}", b"[1]", b'{"id":null}', b'{"id":[]}'):
+            self.assertRegex(self.append(data, "--key-field", "id", code=1), "line 1: .*'id'")
+        self.append(b"1", "--header", "due", code=2)
+
+    def test_keys_stay_with_their_records_when_a_batch_is_split(self):
+        cairn("-s", self.node.url, "streams", "create", "kv", "--compact", "--max-record-bytes", 100)
+        self.assertIn("--key-field", self.append(b"1\n2\n", stream="kv", code=1))
+        data = b'{"k":1}\n{"k":2}\n{"k":3,"x":"' + b"x" * 200 + b'"}\n{"k":4}\n'
+        self.follow_advice(self.append(data, "--key-field", "k", stream="kv", code=1))
+        self.assertEqual(self.labels(), [("1", {}), ("2", {}), ("4", {})])
+        self.assertRegex(self.append(b"1", "--key", "user-7"), "warning: .*--record-key")
 
     def test_csv_continues_after_a_bad_row(self):
         for bad in (b"x\n", b'"x\ny"|2|3\n', b'"x|2\n'):

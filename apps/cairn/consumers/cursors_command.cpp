@@ -76,6 +76,16 @@ result<std::string> set_any_cursor(net::log_client& client, const cursors_option
   return fmt::format("The cursor {} is at offset {}.", options.moved, offset);
 }
 
+/// Of the cursor to delete, so that a mistake can be undone. Empty: unknown.
+std::string place_of_cursor(net::log_client& client, const cursors_options& options) {
+  if (options.all) {
+    const auto cursor = client.log_cursor(options.deleted);
+    return cursor ? fmt::format("position {}", cursor->position) : "";
+  }
+  const auto offset = client.cursor(options.stream, options.deleted);
+  return offset ? fmt::format("offset {}", *offset) : "";
+}
+
 int run_cursors(const cursors_options& options, const global_options& global) {
   const auto to = parse_start_option(options.to, {});
   if (!to) {
@@ -91,12 +101,16 @@ int run_cursors(const cursors_options& options, const global_options& global) {
     if (!set) return report_failure(*client, set.error(), global);
     told = *set;
   } else if (!options.deleted.empty()) {
+    const std::string place = place_of_cursor(*client, options);
     done = options.all ? client->remove_log_cursor(options.deleted)
                        : client->remove_cursor(options.stream, options.deleted);
     told = fmt::format("The cursor {} was deleted.", options.deleted);
-  } else {
-    done = (options.all ? print_log_cursors : print_stream_cursors)(*client, options);
+    if (done && !place.empty() && !global.quiet)
+      fmt::print(stderr, "{} was at {}.\n", options.deleted, place);
   }
+  if (options.output == "json") told.clear();
+  if (done && told.empty())
+    done = (options.all ? print_log_cursors : print_stream_cursors)(*client, options);
   if (!done) return report_failure(*client, done.error(), global);
   if (!told.empty() && !global.quiet) fmt::print("{}\n", told);
   return exit_ok;
@@ -124,7 +138,7 @@ void add_cursors_command(CLI::App& streams, const global_options& global, int& c
                   "Its reader gets only the streams that start with this")
       ->needs(set)
       ->needs(all);
-  add_json_options(*command, options->output);
+  add_output_option(*command, options->output);
   command->footer(
       "Examples:\n"
       "  cairn streams cursors orders\n"

@@ -2,6 +2,7 @@
 // Options that the commands of this folder share.
 
 #include "apps/cairn/choice.hpp"
+#include "apps/cairn/numbers.hpp"
 #include "proto/topics.hpp"
 #include "storage/base/amount.hpp"
 #include "storage/base/topic.hpp"
@@ -17,7 +18,10 @@ namespace cairn::cli {
 /// An option that takes milliseconds, or a time such as 30s. `into` must outlive the parser.
 inline CLI::Option* add_time_option(CLI::App& command, const std::string& flag,
                                     std::optional<std::uint64_t>& into, const std::string& help) {
-  const auto take = [&into](const std::string& word) { into = milliseconds_from_text(word); };
+  const auto take = [&into, flag](const std::string& word) {
+    warn_of_missing_unit(flag, word);
+    into = milliseconds_from_text(word);
+  };
   const auto check = [](const std::string& word) {
     if (milliseconds_from_text(word)) return std::string();
     return fmt::format("'{}': expected milliseconds, or a time such as 30s, 5m, 12h or 7d", word);
@@ -53,13 +57,6 @@ inline void add_subscription_operand(CLI::App& command, std::string& into) {
   command.add_option("NAME", into, "The subscription")
       ->required()
       ->check([](const std::string& word) { return word.empty() ? "the name is empty" : ""; });
-}
-
-/// --output, and --json as its short form.
-inline void add_json_options(CLI::App& command, std::string& output) {
-  add_output_option(command, output);
-  command.add_flag_callback(
-      "--json,-j", [&output] { output = "json"; }, "The same as -o json");
 }
 
 }  // namespace cairn::cli

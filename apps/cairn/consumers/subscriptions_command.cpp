@@ -79,7 +79,14 @@ public:
       print_error("missing setting: see cairn subscriptions set --help");
       return exit_usage;
     }
-    return changed(named_.configure(to), "has the new settings.", to.webhook.url.has_value());
+    const std::vector<std::string> before =
+        to.webhook.headers || to.webhook.url ? header_names() : std::vector<std::string>();
+    const auto about = named_.configure(to);
+    for (const std::string& name : before) {
+      if (about && std::ranges::count(about->settings.webhook.header_names, name) == 0)
+        print_error(fmt::format("note: the webhook's header {} was dropped", name));
+    }
+    return changed(about, "has the new settings.", to.webhook.url.has_value());
   }
 
   int pause() { return changed(named_.configure({.paused = true}), "is paused.", false); }
@@ -187,8 +194,15 @@ private:
   [[nodiscard]] bool as_json() const { return options_.output == "json"; }
   [[nodiscard]] int failed(const error& why) const { return report_failure(client_, why, global_); }
 
+  std::vector<std::string> header_names() {
+    const auto about = named_.describe();
+    return about ? about->settings.webhook.header_names : std::vector<std::string>();
+  }
+
   [[nodiscard]] bool agrees(const std::string& question) const {
-    return options_.confirmed || user_agrees(question);
+    if (!options_.confirmed && can_ask_user()) return user_agrees(question);
+    if (!global_.quiet) print_visibly(stderr, question + '\n');
+    return true;
   }
   static int declined() {
     print_error("nothing was changed");
@@ -336,7 +350,7 @@ void add_subscriptions_command(CLI::App& app, const global_options& global, int&
     auto* command = group->add_subcommand(name, help);
     command->footer(fmt::format("Example:\n  cairn subscriptions {} {}\n", name, example));
     if (action != &run::list) add_subscription_operand(*command, options->name);
-    if (action != &run::remove) add_json_options(*command, options->output);
+    if (action != &run::remove) add_output_option(*command, options->output);
     command->callback([options, action, &global, &code] {
       const auto client = open_client(global);
       code = client ? (run(*client, *options, global).*action)() : exit_usage;
