@@ -64,6 +64,7 @@ cairn_library(streams
     streams/upkeep/planner.cpp
     streams/upkeep/rewrite_choice.cpp
     streams/upkeep/round_ledger.cpp
+    streams/upkeep/round_recall.cpp
     streams/upkeep/scrubber.cpp
   PLANTED state/identity_batches.cpp state/stream_commands.cpp state/stream_groups.cpp
     state/stream_state.cpp state/subscription.cpp state/subscription_leases.cpp
@@ -113,7 +114,8 @@ cairn_library(replica
     subscriptions/lease_reader.cpp
     subscriptions/task_runner.cpp
   PLANTED history/bucket_leader.cpp history/bucket_tenure.cpp history/loss_watch.cpp
-    history/pack_confirmer.cpp history/trash_collector.cpp replica/replica_apply.cpp
+    history/pack_confirmer.cpp history/trash_collector.cpp replica/promotion.cpp
+    replica/replica_apply.cpp
   DEPS cairn::storage cairn::raft cairn::recorder cairn::streams cairn::wire)
 
 cairn_library(actors

@@ -48,6 +48,8 @@ struct cluster_actor_config {
   std::function<void()> on_member;
   node_events_ptr events{};  ///< may be null
   version_settings versions{};
+  /// See applied_streams::is_whole(). Must not block.
+  std::function<bool(raft::node_id)> is_whole = [](raft::node_id) { return true; };
   std::chrono::milliseconds tick{200};
   std::chrono::milliseconds answer_timeout{2'000};
   /// After this long without a leader, ask the other members.

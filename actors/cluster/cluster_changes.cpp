@@ -1,6 +1,7 @@
 // The ClusterActor's operations. The leader carries them out one at a time; other nodes forward
 // them. All of them are idempotent and may be retried.
 #include "actors/cluster/cluster_actor.hpp"
+#include "actors/replica/promotion.hpp"
 #include "storage/base/log_line.hpp"
 
 #include <algorithm>
@@ -13,8 +14,6 @@ namespace {
 constexpr std::uint64_t k_ns_per_ms = 1'000'000;
 /// Maximum number of waiting and of forwarded operations.
 constexpr std::size_t k_operations_max = 256;
-/// Propose a learner as voter when it lags by at most this many entries. The core decides.
-constexpr std::uint64_t k_promote_lag_entries = 512;
 constexpr std::uint64_t k_promotion_ns = 5'000'000'000;
 
 }  // namespace
@@ -186,6 +185,12 @@ void cluster_state::remove_node(const raft_report& group, const proto::remove_re
     if (change.code() == errc::not_found && running_->maybe_done) return complete_ok();
     return failed(change.code(), change.error().detail);
   }
+  if (!may_remove(*group.members, change->changes.front().node, config_.is_whole)) {
+    return retry_later(
+        fmt::format("the other voters have missed a compaction, and may need the files of node {}; "
+                    "wait until one of them is ready",
+                    ask.node_id));
+  }
   if (change->changes.front().node == group.self) {
     const auto successor = best_successor(group);
     if (successor == raft::k_nobody)
@@ -326,12 +331,10 @@ void cluster_state::promote_learners() {
               return;
             }
             for (const auto& peer : group.peers) {
-              // The learner must be reachable, and have all that was written before it joined.
-              // A small lag is not enough: it may be stuck at an entry that we cannot read.
-              const bool caught_up =
-                  peer.active && peer.replicating() && peer.match >= group.members_index &&
-                  peer.match.value() + k_promote_lag_entries >= group.commit.value();
-              if (!caught_up || !raft::holds(group.members->learners, peer.node)) continue;
+              if (!raft::holds(group.members->learners, peer.node) ||
+                  !may_promote(peer, group.members_index, group.commit,
+                               config_.is_whole(peer.node)))
+                continue;
               operation op{.what = promotion_request{peer.node}};
               op.deadline_ns = now_ns() + k_promotion_ns;
               return submit(std::move(op));

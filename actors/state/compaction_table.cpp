@@ -292,6 +292,16 @@ bool compaction_table::begin(const expiry_time& now, bool takes_all) {
   return true;
 }
 
+void compaction_table::forget_ranges(std::uint64_t id, const v1::CompactionRow::Goal& reached) {
+  const auto& all = transactions_.aborted().all();
+  for (auto it = all.lower_bound({id, 0}); it != all.end() && it->first.first == id;) {
+    const auto [at, range] = *it++;
+    if (range.end > reached.stable_offset()) continue;
+    if (on_forget_) on_forget_(id, {at.second, range.end});
+    transactions_.forget_range(at);
+  }
+}
+
 // A stream keeps two goals, so it advances even if a slow member is always some rounds behind.
 bool compaction_table::finish(std::uint64_t passed_round) {
   if (passed_round <= finished_round() || passed_round > round()) return false;
@@ -303,7 +313,7 @@ bool compaction_table::finish(std::uint64_t passed_round) {
     if (row.unfinished().round() > passed_round) continue;
     const bool is_done = row.latest().round() <= passed_round;
     const v1::CompactionRow::Goal& reached = is_done ? row.latest() : row.unfinished();
-    transactions_.forget_aborted(id, reached.stable_offset());
+    forget_ranges(id, reached);
     if (reached.compact_to() > row.compacted_offset()) {
       row.set_compacted_offset(reached.compact_to());
       row.set_compacted_ms(state_.applied().timestamp_ms);

@@ -5,6 +5,7 @@
 #include "actors/state/expiry_time.hpp"
 #include "actors/state/row_sweep.hpp"
 #include "actors/state/state_table.hpp"
+#include "actors/state/transaction_ranges.hpp"
 #include "proto/cairn/v1/compaction.pb.h"
 #include "proto/topic_policy.hpp"
 
@@ -79,6 +80,10 @@ public:
   void finish_restore(const std::function<void(std::uint64_t, const stream_settings&)>& set);
   /// All members must have the same. Only tests change it.
   void set_round_ranges(std::size_t count) { round_ranges_ = count; }
+  /// From now on, `watcher` gets each aborted range that a round forgets, with its stream's id.
+  void watch_forgetting(std::function<void(std::uint64_t, offset_span)> watcher) {
+    on_forget_ = std::move(watcher);
+  }
 
   void put_head(state_rows& to) const override;
   void mark_all_changed() override;
@@ -104,6 +109,7 @@ private:
   [[nodiscard]] bool is_too_soon(const expiry_time& now) const;
   [[nodiscard]] bool begin(const expiry_time& now, bool takes_all);
   [[nodiscard]] bool finish(std::uint64_t passed_round);
+  void forget_ranges(std::uint64_t id, const v1::CompactionRow::Goal& reached);
   void requeue(std::uint64_t id, entry& e);
   void touch(std::uint64_t id, entry& e);
 
@@ -111,6 +117,7 @@ private:
   topic_table& topics_;
   transaction_table& transactions_;
   std::size_t round_ranges_ = k_round_ranges;
+  std::function<void(std::uint64_t, offset_span)> on_forget_;  // may be empty
   v1::RoundsRow head_;
   std::map<std::uint64_t, entry> entries_;  // all of streams that exist
 

@@ -169,7 +169,7 @@ public:
   /// Its lowest open offset, else its next one; at least floor_of(s).offset. Never falls.
   [[nodiscard]] std::uint64_t stable_offset(const stream& s) const;
   [[nodiscard]] const compaction_table& compaction() const { return *compaction_; }
-  /// Only for compaction_table::set_round_ranges().
+  /// Only for compaction_table::set_round_ranges() and watch_forgetting().
   [[nodiscard]] compaction_table& compaction() { return *compaction_; }
   /// Fills in `compacted_offset`, `purged_offset`, `awaits_compact` and `live_bytes`.
   void describe_compaction(const stream& s, stream_info& to) const;

@@ -268,10 +268,14 @@ void transaction_table::stream_removed(std::uint64_t stream_id) {
 
 void transaction_table::forget_aborted(std::uint64_t stream_id, std::uint64_t offset) {
   for (auto one = aborted_.next(stream_id); one && one->end <= offset;
-       one = aborted_.next(stream_id)) {
-    aborted_shares_.remove(aborted_.remove({stream_id, one->first}).holder);
-    journal_.forgot(stream_id, *one);
-  }
+       one = aborted_.next(stream_id))
+    forget_range({stream_id, one->first});
+}
+
+void transaction_table::forget_range(const transaction_ranges::key& at) {
+  const transaction_ranges::range gone = aborted_.remove(at);
+  journal_.forgot(at.first, {at.second, gone.end});
+  aborted_shares_.remove(gone.holder);
 }
 
 std::vector<std::string> transaction_table::take_expired(const expiry_time& now) {

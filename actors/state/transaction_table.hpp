@@ -68,6 +68,8 @@ public:
   /// The lowest of these among the streams that the prefix selects; see prefix_selects().
   [[nodiscard]] std::optional<std::uint64_t> first_open_under(std::string_view prefix) const;
 
+  /// False: this log has never had a transactional id.
+  [[nodiscard]] bool was_used() const { return last_row_ != 0; }
   [[nodiscard]] const transaction* find(std::string_view id) const;
   [[nodiscard]] const std::map<std::string_view, transaction*>& all() const { return by_id_; }
   /// The oldest first.
@@ -102,6 +104,8 @@ public:
   /// Forgets the stream's aborted ranges that end at or before `offset`. @pre no member and no pack
   /// has their records.
   void forget_aborted(std::uint64_t stream_id, std::uint64_t offset);
+  /// Likewise for one range.
+  void forget_range(const transaction_ranges::key& at);
 
   /// For the leader: commands that abort transactions after their timeout, and forget idle ids.
   /// Returns them again until they are applied, but at most a few times a second.

@@ -174,6 +174,11 @@ bool applied_streams::is_stale(const stream_state& state) const {
   return files_round_ < state.compaction().finished_round();
 }
 
+bool applied_streams::is_whole(raft::node_id member) const {
+  const std::lock_guard lock(mutex_);
+  return rounds.is_whole(*state_, member);
+}
+
 streams_summary applied_streams::summary() const {
   const std::lock_guard lock(mutex_);
   return {.applied = state_->applied(),

@@ -180,6 +180,8 @@ public:
   /// True if the files have missed a finished round. They may have aborted or deleted records that
   /// the state no longer hides. Call it inside with_state().
   [[nodiscard]] bool is_stale(const stream_state& state) const;
+  /// See round_driver::is_whole().
+  [[nodiscard]] bool is_whole(raft::node_id member) const;
 
   /// For the history_keeper: this node and a majority have read all packs below this position.
   void confirm_to(record_offset position) { confirmed_to_ = position; }

@@ -43,8 +43,10 @@ std::vector<std::string> round_driver::take_commands(const stream_state& state,
     return {};
   std::vector<std::string> bodies;
   const std::uint64_t in_packs = round_of_packs(state);
-  if (const auto passed = std::min(progress_.passed, in_packs); passed > rounds.finished_round())
+  if (const auto passed = std::min(progress_.passed, in_packs); passed > rounds.finished_round()) {
     bodies.push_back(compaction_table::finish_command(passed));
+    finishing_ = std::max(finishing_, passed);
+  }
   if (progress_.settled >= rounds.round() && (in_packs >= rounds.round() || packs_stalled_)) {
     // A quarter, because the round of erasure that follows begins up to a third later.
     const bool takes_all =
@@ -60,6 +62,13 @@ std::vector<std::string> round_driver::take_commands(const stream_state& state,
   }
   if (!measure_.empty()) bodies.insert(bodies.begin(), std::exchange(measure_, {}));
   return bodies;
+}
+
+bool round_driver::is_whole(const stream_state& state, raft::node_id member) const {
+  const std::lock_guard lock(mutex_);
+  const auto found = progress_.passed_by.find(member);
+  return found != progress_.passed_by.end() &&
+         found->second >= std::max(finishing_, state.compaction().finished_round());
 }
 
 }  // namespace cairn::actors

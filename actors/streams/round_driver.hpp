@@ -3,8 +3,10 @@
 // docs/internals/adr/0093-gaps-and-compaction.md.
 #pragma once
 
+#include "actors/raft/types.hpp"
 #include "actors/state/expiry_time.hpp"
 
+#include <map>
 #include <mutex>
 #include <vector>
 
@@ -20,6 +22,7 @@ class stream_state;
 struct round_progress {
   std::uint64_t passed = 0;   ///< by all members, with the packs that they read
   std::uint64_t settled = 0;  ///< no member is working on this round: each has passed it, or cannot
+  std::map<raft::node_id, std::uint64_t> passed_by{};  ///< at least; it has all members
 };
 
 /// Thread-safe. Nothing here is durable.
@@ -35,14 +38,18 @@ public:
   [[nodiscard]] std::vector<std::string> take_commands(const stream_state& state,
                                                        const expiry_time& now, std::uint64_t now_ns,
                                                        std::uint64_t erase_within_ms);
+  /// True if the member's files are known to have passed each round that has finished, or that may
+  /// finish without it.
+  [[nodiscard]] bool is_whole(const stream_state& state, raft::node_id member) const;
 
 private:
-  std::mutex mutex_;  // guards the rest
+  mutable std::mutex mutex_;  // guards the rest
   round_progress progress_;
   bool packs_stalled_ = true;  // a node without a target never works on them
   std::string measure_;
   std::pair<std::uint64_t, std::uint64_t> sent_at_;  // the state's two rounds at the last command
   std::uint64_t again_ns_ = 0;
+  std::uint64_t finishing_ = 0;    // the highest round that a command has finished, applied or not
   std::uint64_t took_all_ns_ = 0;  // 0: never
 };
 

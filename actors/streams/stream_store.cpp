@@ -71,6 +71,7 @@ stream_effects stream_store::work() {
   eraser_.look();
   drive_copy();  // one that gives up leaves this turn to the others
   repair_.look();
+  compactor_.look(repair_.is_stuck());
   const upkeep_facts last = take_turn();
   // Also after a failure, new files get their second copies before those that they replace go.
   if (store_.writable && files_.is_committed() && files_.has_obsolete() &&
@@ -100,7 +101,7 @@ upkeep_facts stream_store::facts() const {
   now.copying = catch_up_.is_running() || room_.is_running() || repair_.is_running();
   now.erasure_urgent_ns = eraser_.urgent_ns();
   const bool makes_room = !now.copying && room_.is_due();  // only saved runs can be replaced
-  if (repair_.next_table()) now[job::repair] = 0;
+  if (repair_.next_table() && !compactor_.mends()) now[job::repair] = 0;
   if (makes_room || cleaner_.needs_checkpoint() || checkpoints_.is_due()) now[job::checkpoint] = 0;
   if (repair_.needs_checkpoint()) now[job::checkpoint] = 0;
   if (!files_.is_committed()) now[job::commit] = 0;
@@ -111,7 +112,7 @@ upkeep_facts stream_store::facts() const {
   now[job::erase] = eraser_.due_ns();
   now[job::clean] = cleaner_.due_ns();
   now[job::scrub] = scrubber_.scrub_due_ns();
-  if (checkpoints_.merge_is_due()) now[job::merge] = 0;
+  if (checkpoints_.merge_is_due() && !compactor_.needs_past()) now[job::merge] = 0;
   return now;
 }
 
@@ -191,7 +192,7 @@ status stream_store::let_go_of_uploaded() {
 void stream_store::release() {
   catch_up_.report();
   files_.remove_obsolete();
-  cleaner_.release_log(eraser_.needs_log_now());
+  if (!compactor_.needs_past()) cleaner_.release_log(eraser_.needs_log_now());
   files_.limit_memory(store_.config.history.table_memory_bytes);
 }
 
@@ -247,6 +248,8 @@ status stream_store::receive(raft::node_id from, peer_kind kind, const shared_by
   if (kind != peer_kind::copy) {
     const auto answer = wire::decode_copy_answer(head, body);
     if (!answer) return answer.error();
+    if (answer->id == round_ledger::question().id)
+      compactor_.ledger.hear_answer(from, answer->round);
     const std::uint64_t changes = files_.changes().tables;
     if (copy_receiver* const copy = running_copy()) copy->receive(from, *answer);
     if (changes != files_.changes().tables) compactor_.start_over();
@@ -285,7 +288,11 @@ void stream_store::clean_past(record_offset position) {
 }
 
 std::string stream_store::why_unready() const {
-  if (store_.is_stale()) return "this node has missed a compaction, and is replacing its files";
+  if (store_.is_stale()) {
+    const std::string why = compactor_.why_not_mended();
+    return "this node has missed a compaction, and " +
+           (why.empty() ? "is replacing its files" : "cannot make up for it: " + why);
+  }
   const bool lacks_packs = files_.content().local_from != 0 && store_.counts.history.lacks_target;
   return lacks_packs ? k_no_history_target : catch_up_.why_behind();
 }

@@ -369,6 +369,7 @@ void node_actors::spawn_raft(const storage::log_publisher& publisher, raft::boot
 }
 
 void node_actors::spawn_cluster() {
+  const auto is_whole = [all = streams()](raft::node_id node) { return all->is_whole(node); };
   cluster_ = system_.spawn<actors::cluster_actor>(
       actors::cluster_actor_config{.env = &env_,
                                    .hub = config_.hub,
@@ -381,7 +382,8 @@ void node_actors::spawn_cluster() {
                                    .view = cluster_view_,
                                    .on_member = config_.on_member,
                                    .events = config_.events,
-                                   .versions = member_.versions});
+                                   .versions = member_.versions,
+                                   .is_whole = is_whole});
   introduce(cluster_, "cluster", "cluster");
 }
 

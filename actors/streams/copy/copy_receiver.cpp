@@ -118,4 +118,10 @@ result<std::vector<live_run>> copy_receiver::take_runs(const wire::copy_answer& 
   return runs;
 }
 
+void copy_receiver::note_mixing(const wire::copy_answer& answer) {
+  const manifest& now = files_.content();
+  if (answer.round <= now.round || now.copied_round >= answer.round) return;
+  files_.apply({.copied = run_files{}, .copied_round = answer.round});
+}
+
 }  // namespace cairn::actors

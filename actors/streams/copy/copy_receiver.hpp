@@ -51,6 +51,8 @@ protected:
   /// Checks an answer with runs, and opens writer_ for them. `own`: the table that they replace.
   [[nodiscard]] result<std::vector<live_run>> take_runs(const wire::copy_answer& answer,
                                                         const storage::run_file* own);
+  /// The answer replaces a table, but not all earlier ones. See manifest::copied_round.
+  void note_mixing(const wire::copy_answer& answer);
 
   store_context& store_;
   file_set& files_ = store_.files;

@@ -7,6 +7,7 @@ namespace cairn::actors {
 
 void repair_copy::look() {
   if (is_running() || !store_.writable) return;
+  if (renewal_ && renewal_->round <= files_.content().round) renewal_.reset();
   if (renewal_ && renewal_->next >= renewal_->end) {
     files_.apply({.round = renewal_->round});
     renewal_.reset();
@@ -52,6 +53,7 @@ status repair_copy::take(const wire::copy_answer& answer) {
   if (renewal_ && answer.round < renewal_->round) return k_older_round;
   auto runs = take_runs(answer, table.get());
   if (!runs) return runs.error();
+  if (!renewal_ || table->begin > renewal_->next) note_mixing(answer);
   // Members that lacked a good copy of an earlier record may have one of the next.
   const raft::node_id source = std::exchange(sources_, store_.peers).back();
   std::erase(sources_, source);
@@ -73,7 +75,7 @@ status repair_copy::take(const wire::copy_answer& answer) {
   files_.apply({.removed = {table}, .added = {*made}, .whole_at = whole_at_});
   CAIRN_CHECK(files_.content().whole_at >= answer.applied, "holes would go unnoticed");
   if (renewal_ && table->begin <= renewal_->next)
-    renewal_->next = std::max(renewal_->next, answer.next);
+    renewal_ = renewal{renewal_->round, std::max(renewal_->next, answer.next), renewal_->end};
   store_.tell(stream_event::kind::repaired,
               fmt::format("repaired positions {} to {}", table->begin, answer.next));
   stop();
@@ -84,6 +86,7 @@ void repair_copy::failed(const error& why, bool was_silent) {
   constexpr std::uint64_t k_pause_ns = 30'000'000'000;
   const auto table = table_.lock();
   CAIRN_CHECK(table != nullptr, "the table was replaced during its repair");
+  if (renewal_) ++renewal_->failures;
   const bool may_pass = was_silent || renewal_ || why.code == k_older_round.code;
   failures_[*table] = may_pass ? failure{errc::unavailable, store_.now_ns() + k_retry_ns}
                                : failure{errc::corruption, store_.now_ns() + k_pause_ns};

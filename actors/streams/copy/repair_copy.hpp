@@ -16,6 +16,8 @@ public:
   [[nodiscard]] bool needs_checkpoint() const {
     return renewal_ && files_.saved().next_position.value() < renewal_->end;
   }
+  /// True if no member sends what the renewal needs.
+  [[nodiscard]] bool is_stuck() const { return renewal_ && renewal_->failures >= 2; }
   /// A damaged or stale table whose turn it is, or null.
   [[nodiscard]] std::shared_ptr<storage::run_file> next_table() const;
   void begin();
@@ -36,6 +38,7 @@ private:
     std::uint64_t round = 0;
     std::uint64_t next = 0;
     std::uint64_t end = 0;
+    std::uint64_t failures = 0;  // in a row
   };
 
   status take(const wire::copy_answer& answer) override;

@@ -110,6 +110,7 @@ status room_copy::take(const wire::copy_answer& answer) {
   }
   const auto runs = take_runs(answer, pass_.stale.front().get());
   if (!runs) return runs.error();
+  note_mixing(answer);
   std::uint64_t next = answer.next;
   for (const live_run& r : *runs) {
     if (writer_->size_bytes() + sizeof(storage::run) + r.size > pass_.room_bytes && !r.is_gap())

@@ -35,9 +35,11 @@ struct manifest {
   std::uint64_t copied_origin = 0;  ///< byte_origin() of the member that sent `copied`
   erased_point erased{};            ///< this node has no record that was dead there
   cluster_erasure all_erased{};
-  std::uint64_t local_from = 0;    ///< see run_tables::local_from
-  std::uint64_t round = 0;         ///< all tables have passed it, see compaction_table
-  std::uint64_t copied_round = 0;  ///< likewise for `copied`
+  std::uint64_t local_from = 0;  ///< see run_tables::local_from
+  std::uint64_t round = 0;       ///< all tables have passed it, see compaction_table
+  /// Likewise for `copied`. Without those: if it is above `round`, a table from a later round may
+  /// follow an older one.
+  std::uint64_t copied_round = 0;
 };
 
 /// What is wrong with the order and coverage of the files, see file_set. Empty: nothing.

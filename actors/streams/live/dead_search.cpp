@@ -19,10 +19,11 @@ constexpr std::size_t k_keys_ahead = 8;
 
 dead_search::dead_search(storage::env& env, const applied_streams& streams,
                          const storage::log_reader& log, pack_reader* packs,
-                         std::uint64_t passed_round, std::uint64_t table_bytes)
+                         std::uint64_t passed_round, std::uint64_t table_bytes, search_scope scope)
     : streams_(streams),
       log_(log),
       packs_(packs),
+      scope_(scope),
       secret_{env.random_u64(), env.random_u64()},
       marks_bytes_max_(table_bytes / 4),
       keys_(std::in_place, table_bytes) {
@@ -39,7 +40,8 @@ dead_search::dead_search(storage::env& env, const applied_streams& streams,
       if (passed_round >= rounds.finished_round()) t.keys_from = to.compacted_offset;
       t.keys_to = t.keys_from < to.compact_to || to.purged_offset > 0 ? to.compact_to : 0;
       if (planted(93) && to.compact_to == state.stable_offset(*s)) t.keys_to = s->next_offset;
-      if (t.keys_to == 0) {
+      if (scope_.purges) t.purges_to = to.purged_offset;
+      if (t.keys_to == 0 && scope_.forgotten == nullptr) {
         const auto aborted = state.transactions().aborted().next(id);
         t.from = std::max(t.from, aborted ? aborted->first : UINT64_MAX);
       }
@@ -54,6 +56,10 @@ void dead_search::start_share() {
   for (const auto& [id, t] : targets_) {
     if (t.last_position < end_) leads_.insert(t.last_position);
   }
+}
+
+bool dead_search::was_aborted(std::uint64_t stream, std::uint64_t offset) const {
+  return scope_.forgotten != nullptr && scope_.forgotten->has(stream, offset);
 }
 
 status dead_search::advance() {
@@ -127,7 +133,8 @@ status dead_search::survey() {
     const target& t = targets_.at(r.stream);
     if (r.offset > t.from && r.previous < table.from) leads_.insert(r.previous);
     if (r.is_gap()) gaps_from_ = std::min(gaps_from_, r.first_position());
-    if (!r.range) return note_dead(table.from, r.size);  // aborted, or 0 for a gap row
+    if (!r.range || was_aborted(r.stream, r.range.first))
+      return note_dead(table.from, r.size);  // aborted, or 0 for a gap row
     if (r.offset >= t.keys_to) return;
     if (found.empty() || found.back().bytes >= k_search_window_bytes) found.push_back({r.position});
     found.back().end = std::min(r.end_position(), table.end);
@@ -152,10 +159,12 @@ status dead_search::judge(const window& part, seen_keys& keys) {
     proto::record_view record;
     for (std::size_t left = r.bytes.size(); reader.next(record); left = reader.rest().size()) {
       const std::uint64_t offset = r.offset + r.cut + reader.position() - 1;
-      if (offset >= t.keys_to) break;
+      if (offset >= t.keys_to || was_aborted(r.stream, offset)) break;
       const auto bytes = static_cast<std::uint32_t>(left - reader.rest().size());
       all_bytes += bytes;
       if (!record.key) continue;
+      if (record.tombstone && offset < t.purges_to && marks_.add(r.stream, offset))
+        note_dead(part.from, bytes);
       const key_hash key = hash_of_key(*record.key, {secret_.low + r.stream, secret_.high});
       if (keys.covers(key)) found.push_back({key, r.stream, offset, bytes, offset >= t.keys_from});
     }
@@ -199,7 +208,7 @@ std::uint64_t dead_search::dead_bytes(std::uint64_t begin, std::uint64_t end) co
 void dead_search::filter(live_scan& scan) const {
   scan.remove_if([this](const storage::run& r) { return targets_.contains(r.stream); },
                  [this](const storage::run& r, std::uint64_t offset, const auto&) {
-                   return marks_.has(r.stream, offset);
+                   return marks_.has(r.stream, offset) || was_aborted(r.stream, offset);
                  });
 }
 

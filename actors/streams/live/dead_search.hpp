@@ -14,6 +14,14 @@
 
 namespace cairn::actors {
 
+/// How a search differs from the usual one.
+struct search_scope {
+  /// For stale files: aborted offsets that the state has forgotten. It must outlive the search.
+  const offset_marks* forgotten = nullptr;
+  /// For stale files, whose scans keep purged tombstones: the values that those delete are gone.
+  bool purges = false;
+};
+
 /// Owner: one thread, which waits for the disk or the bucket. Its arguments must outlive it.
 ///
 /// Invariant: a marked record has a later committed one with its key, below `compact_to`. So any
@@ -24,7 +32,8 @@ public:
   /// For files that have passed `passed_round`, up to the newest round. With `packs` it searches
   /// those, and otherwise this node's files. `env` gives the secret for hashes. Does no I/O.
   dead_search(storage::env& env, const applied_streams& streams, const storage::log_reader& log,
-              pack_reader* packs, std::uint64_t passed_round, std::uint64_t table_bytes);
+              pack_reader* packs, std::uint64_t passed_round, std::uint64_t table_bytes,
+              search_scope scope = {});
 
   [[nodiscard]] std::uint64_t round() const { return round_; }
   [[nodiscard]] bool is_done() const { return !keys_ && dirty_.empty(); }
@@ -51,6 +60,7 @@ private:
     std::uint64_t from = 0;       // nothing below it is to be removed
     std::uint64_t keys_from = 0;  // records below it replace nothing that is left
     std::uint64_t keys_to = 0;    // 0: only aborted runs are to be removed
+    std::uint64_t purges_to = 0;  // see search_scope
     std::uint64_t kept_bytes = 0;
   };
   /// Positions [from, end) that had one table when they were surveyed.
@@ -68,6 +78,7 @@ private:
   };
 
   void start_share();
+  [[nodiscard]] bool was_aborted(std::uint64_t stream, std::uint64_t offset) const;
   [[nodiscard]] window table_at(std::uint64_t position) const;
   [[nodiscard]] status read(const window& part, bool with_bytes,
                             const std::function<void(const live_run&)>& take);
@@ -78,6 +89,7 @@ private:
   const applied_streams& streams_;
   const storage::log_reader& log_;
   pack_reader* const packs_;
+  const search_scope scope_;
   const key_hash secret_;
   const std::uint64_t marks_bytes_max_;
   std::uint64_t round_ = 0;

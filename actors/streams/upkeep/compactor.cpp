@@ -10,25 +10,62 @@ bool compactor::is_behind() const {
   return files_.content().round < store_.streams->summary().round;
 }
 
-// Files from a later state may lack the records that replace others. And for stale files, the state
-// has forgotten what was aborted, so they are copied anew if there is another member.
+// Files from a later state may lack the records that replace others.
 bool compactor::must_catch_up() const {
   return store_.applied().entry.index < files_.content().whole_at ||
-         (store_.is_stale() && !(store_.peers.empty() && ledger.is_alone()));
+         (!has_no_help_ && store_.is_stale());
+}
+
+void compactor::look(bool renewal_is_stuck) {
+  has_no_help_ = renewal_is_stuck || (store_.peers.empty() && ledger.is_alone());
+  if (!recall_ || (has_no_help_ && store_.is_stale())) return;
+  search_.reset();
+  recall_.reset();
+  failure_.clear();
+}
+
+bool compactor::needs_past() const {
+  const bool is_in_doubt = store_.streams->with_state([this](const auto& state, const auto&) {
+    return store_.streams->is_stale(state) && state.transactions().was_used();
+  });
+  return is_in_doubt && !store_.space().is_short;
 }
 
 std::uint64_t compactor::due_ns() const {
   return is_behind() && !must_catch_up() ? retry_ns_ : k_never_ns;
 }
 
+void compactor::begin_search(bool purges) {
+  search_.emplace(store_.env, *store_.streams, *store_.log, nullptr, files_.content().round,
+                  store_.config.history.key_table_bytes,
+                  search_scope{recall_ ? &recall_->aborted() : nullptr, purges});
+  owes_purge_ = recall_ && !purges;
+  static_cast<void>(load_.pace_at(store_.applied().entry.index.value(), store_.now_ns()));
+}
+
+// A round may finish during any step, and the search then takes aborted records for committed ones.
+// What a step finds is used only by later steps, so it is enough to look before each.
+result<bool> compactor::prepare() {
+  const std::uint64_t passed = files_.content().round;
+  const std::uint64_t finished = store_.streams->with_state(
+      [](const stream_state& state, const auto&) { return state.compaction().finished_round(); });
+  if (search_ && search_->round() > passed && finished <= knows_to_) return true;
+  search_.reset();
+  if (finished > passed) {
+    if (!has_no_help_) return false;
+    if (!recall_) recall_.emplace(store_);
+    if (auto knows = recall_->advance(finished); !knows || !*knows) return knows;
+  }
+  knows_to_ = std::max(passed, finished);
+  begin_search(false);
+  return true;
+}
+
 result<pace> compactor::step() {
   CAIRN_CHECK(is_behind(), "no round is due");
-  if (!search_ || search_->round() <= files_.content().round) {
-    search_.emplace(store_.env, *store_.streams, *store_.log, nullptr, files_.content().round,
-                    store_.config.history.key_table_bytes);
-    static_cast<void>(load_.pace_at(store_.applied().entry.index.value(), store_.now_ns()));
-  }
-  const status done = advance(*search_);
+  const result<bool> prepared = prepare();
+  status done = prepared ? status() : prepared.error();
+  if (prepared && *prepared && search_) done = advance(*search_);
   if (auto settled = cleaner_.settle("compact", done, failure_); !settled) return settled.error();
   retry_ns_ = done ? 0 : store_.now_ns() + k_look_again_ns;
   return load_.pace_at(store_.applied().entry.index.value(), store_.now_ns());
@@ -46,16 +83,19 @@ status compactor::advance(dead_search& search) {
       scrubber_.after_read(*files_.tables()[i], read);
     return error{errc::unavailable, read.error().detail};  // it was only a read
   }
+  if (owes_purge_) {
+    begin_search(true);
+    return {};
+  }
   if (files_.content().states.empty()) return checkpoints_.save();  // there is no manifest yet
   if (!store_.streams->with_state([](const auto& state, const auto&) { return has_packs(state); }))
     store_.streams->rounds.set_measure(search.measure_command());
   CAIRN_CHECK(search.round() > files_.content().round, "round {} was passed", search.round());
-  if (store_.is_stale())
-    store_.tell(stream_event::kind::trouble,
-                "this node has missed a compaction, and has no member to copy from: records of "
-                "aborted transactions may be visible. If that matters, restore a backup");
+  if (recall_)
+    store_.tell(stream_event::kind::cleaned, "made up for the missed compaction without a copy");
   files_.apply({.round = search.round()});
   search_.reset();
+  recall_.reset();
   return files_.commit();
 }
 
@@ -96,9 +136,8 @@ void compactor::report(std::uint64_t in_packs, bool copying) {
     own.report.activity = own.report.works ? "is compacting" : "cannot compact: " + failure_;
   }
   CAIRN_CHECK(own.report.passed <= in_files, "the files have not passed the reported round");
-  for (const raft::node_id node : ledger.update(own, store_.now_ns()))
-    store_.out.messages.emplace_back(
-        node, wire::encode_copy(wire::copy_request{.compaction = own.report}));
+  for (const auto& [node, request] : ledger.update(own, store_.now_ns()))
+    store_.out.messages.emplace_back(node, wire::encode_copy(request));
   store_.streams->rounds.set_progress(ledger.progress());
 }
 

@@ -2,6 +2,8 @@
 // tables that have any, and reports. One pass covers all rounds that have begun. A restart loses
 // only the search. See docs/internals/adr/0093-gaps-and-compaction.md.
 //
+// Stale files are copied anew (repair_copy). If no member sends any, it *mends* them by itself.
+//
 // Invariant: it reports a round only when the durable manifest names no record that died in it.
 #pragma once
 
@@ -9,6 +11,7 @@
 #include "actors/streams/upkeep/checkpointer.hpp"
 #include "actors/streams/upkeep/cleaner.hpp"
 #include "actors/streams/upkeep/round_ledger.hpp"
+#include "actors/streams/upkeep/round_recall.hpp"
 
 namespace cairn::actors {
 
@@ -23,6 +26,14 @@ public:
   [[nodiscard]] result<pace> step();
   /// Another member's records have replaced some tables.
   void start_over() { search_.reset(); }
+  /// Call it before each turn. See repair_copy::is_stuck().
+  void look(bool renewal_is_stuck);
+  /// True while mending gets ahead. A copy would only interrupt it.
+  [[nodiscard]] bool mends() const { return recall_ && failure_.empty() && !must_catch_up(); }
+  /// Empty: it has not failed.
+  [[nodiscard]] std::string why_not_mended() const { return recall_ ? failure_ : ""; }
+  /// True if mending may need the log and the older state files, and the disk has room for them.
+  [[nodiscard]] bool needs_past() const;
   [[nodiscard]] bool is_idle() const { return !is_behind() && ledger.rests(); }
   /// Tells the members and the round_driver. `in_packs`: the round of the packs that readers see.
   void report(std::uint64_t in_packs, bool copying);
@@ -32,6 +43,9 @@ public:
 private:
   [[nodiscard]] bool is_behind() const;
   [[nodiscard]] bool must_catch_up() const;
+  /// True: search_ is ready for a step.
+  [[nodiscard]] result<bool> prepare();
+  void begin_search(bool purges);
   [[nodiscard]] status advance(dead_search& search);
   [[nodiscard]] status rewrite(dead_search& search, std::size_t first);
 
@@ -40,7 +54,11 @@ private:
   scrubber& scrubber_;
   checkpointer& checkpoints_;
   cleaner& cleaner_;
+  bool has_no_help_ = false;            // no member can renew stale files
+  std::optional<round_recall> recall_;  // only while it mends
   std::optional<dead_search> search_;
+  std::uint64_t knows_to_ = 0;  // the search knows what the rounds up to this one have forgotten
+  bool owes_purge_ = false;     // another search must follow: see search_scope::purges
   load_gauge load_;
   std::string failure_;  // of the last step
   std::uint64_t retry_ns_ = 0;

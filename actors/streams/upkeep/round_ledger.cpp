@@ -21,27 +21,48 @@ void round_ledger::set_members(raft::node_id self, std::span<const raft::node_id
 
 void round_ledger::hear(raft::node_id from, wire::round_report report, std::uint64_t now_ns) {
   if (const auto found = members_.find(from); found != members_.end())
-    found->second = {std::move(report), now_ns};
+    found->second = {std::move(report), now_ns, found->second.ask_at_ns};
 }
 
-std::vector<raft::node_id> round_ledger::update(const own_facts& own, std::uint64_t now_ns) {
+// An answer says nothing about packs, so it finishes no round.
+void round_ledger::hear_answer(raft::node_id from, std::uint64_t files_round) {
+  const auto found = members_.find(from);
+  if (found == members_.end()) return;
+  wire::round_report& known = found->second.report;
+  known.passed = std::max(known.passed, std::min(files_round, status_.finished));
+}
+
+round_ledger::messages round_ledger::talk(const own_facts& own, std::uint64_t now_ns) {
+  const bool repeats = std::min(own.finished, own.report.passed) < own.round;
+  const bool tells = members_[self_].report != own.report || (repeats && now_ns >= tell_at_ns_);
+  if (tells) tell_at_ns_ = now_ns + k_look_again_ns;
+  hear(self_, own.report, now_ns);
+  messages out;
+  for (auto& [node, last] : members_) {
+    if (node == self_) continue;
+    if (tells) out.emplace_back(node, wire::copy_request{.compaction = own.report});
+    if (last.report.passed >= own.finished || now_ns < last.ask_at_ns) continue;
+    last.ask_at_ns = now_ns + k_look_again_ns / 5;
+    out.emplace_back(node, question());
+  }
+  return out;
+}
+
+round_ledger::messages round_ledger::update(const own_facts& own, std::uint64_t now_ns) {
   CAIRN_CHECK(own.finished <= own.round, "round {} has finished before it began", own.finished);
   if (status_.finished == status_.round || status_.finished != own.finished)
     waits_since_ns_ = now_ns;
   status_ = {own.round, own.finished, (now_ns - waits_since_ns_) / 1'000'000};
   progress_ = {0, own.finished};
   rests_ = own.finished == own.round || !members_.contains(self_);
-  if (rests_) return {};
+  if (!members_.contains(self_)) return {};
 
-  const bool tells = members_[self_].report != own.report || now_ns >= tell_at_ns_;
-  if (tells) tell_at_ns_ = now_ns + k_look_again_ns;
-  hear(self_, own.report, now_ns);
+  messages out = talk(own, now_ns);
   progress_ = {own.round, own.round};
-  std::vector<raft::node_id> receivers;
   for (const auto& [node, last] : members_) {
-    if (tells && node != self_) receivers.push_back(node);
+    progress_.passed_by[node] = last.report.passed;
     progress_.passed = std::min(progress_.passed, last.report.passed);
-    if (last.report.passed >= own.round) continue;
+    if (std::max(last.report.passed, own.finished) >= own.round) continue;
     const bool is_silent = now_ns - std::max(last.at_ns, waits_since_ns_) > k_round_silence_ns;
     if (last.report.works && !is_silent) progress_.settled = own.finished;
     if (last.report.passed > own.finished) continue;  // it holds up only a later round
@@ -54,7 +75,7 @@ std::vector<raft::node_id> round_ledger::update(const own_facts& own, std::uint6
   CAIRN_CHECK(progress_.passed <= own.report.passed, "a round would finish without this node");
   status_.is_overdue =
       status_.delay_ms > (own.is_pressing ? k_pressing_round_overdue_ms : k_round_overdue_ms);
-  return receivers;
+  return out;
 }
 
 }  // namespace cairn::actors

@@ -1,5 +1,6 @@
 // Knows which round of compaction each member has passed. Members tell each other directly while a
 // round is unfinished, so a new leader can finish it, and every node can say what it waits for.
+// A member that has not told enough is asked, with a request that older programs answer too.
 #pragma once
 
 #include "actors/streams/round_driver.hpp"
@@ -13,6 +14,10 @@ namespace cairn::actors {
 /// Pure. Owner: one thread. Nothing here is durable.
 class round_ledger {
 public:
+  /// Asks for no records. The answer has the round of the member's files.
+  [[nodiscard]] static wire::copy_request question() { return {.sizes = true}; }
+
+  using messages = std::vector<std::pair<raft::node_id, wire::copy_request>>;
   struct own_facts {
     wire::round_report report;
     std::uint64_t round = 0;
@@ -24,8 +29,9 @@ public:
   void set_members(raft::node_id self, std::span<const raft::node_id> members);
   /// Ignores nodes that are not members.
   void hear(raft::node_id from, wire::round_report report, std::uint64_t now_ns);
-  /// Renews the values below, and returns the members that get this node's report now.
-  [[nodiscard]] std::vector<raft::node_id> update(const own_facts& own, std::uint64_t now_ns);
+  void hear_answer(raft::node_id from, std::uint64_t files_round);
+  /// Renews the values below, and returns what to send now.
+  [[nodiscard]] messages update(const own_facts& own, std::uint64_t now_ns);
 
   [[nodiscard]] const compaction_status& status() const { return status_; }
   [[nodiscard]] const round_progress& progress() const { return progress_; }
@@ -37,7 +43,10 @@ private:
   struct heard {
     wire::round_report report{};
     std::uint64_t at_ns = 0;
+    std::uint64_t ask_at_ns = 0;
   };
+
+  [[nodiscard]] messages talk(const own_facts& own, std::uint64_t now_ns);
 
   raft::node_id self_;
   std::map<raft::node_id, heard> members_;

@@ -1,0 +1,24 @@
+#include "actors/replica/promotion.hpp"
+
+#include "storage/base/planted_bug.hpp"
+
+#include <algorithm>
+
+namespace cairn::actors {
+
+// The learner must have all that was written before it joined. A small lag is not enough: it may be
+// stuck at an entry that the leader cannot read.
+bool may_promote(const raft::peer_status& learner, log_index members_index, log_index commit,
+                 bool is_whole) {
+  constexpr std::uint64_t k_lag_entries_max = 512;
+  return learner.active && learner.replicating() && learner.match >= members_index &&
+         learner.match.value() + k_lag_entries_max >= commit.value() && (is_whole || planted(96));
+}
+
+bool may_remove(const raft::configuration& members, raft::node_id gone,
+                const std::function<bool(raft::node_id)>& is_whole) {
+  const auto stays_whole = [&](raft::node_id voter) { return voter != gone && is_whole(voter); };
+  return !members.is_voter(gone) || std::ranges::any_of(members.voters, stays_whole) || planted(96);
+}
+
+}  // namespace cairn::actors

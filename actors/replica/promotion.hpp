@@ -1,0 +1,21 @@
+// The leader's rules for who may vote. Pure. A member is *whole* if its files have passed all
+// finished rounds of compaction: see applied_streams::is_whole().
+#pragma once
+
+#include "actors/raft/configuration.hpp"
+#include "actors/raft/status.hpp"
+
+#include <functional>
+
+namespace cairn::actors {
+
+/// True if the leader should propose the learner as a voter. The Raft core may still refuse.
+/// `members_index`: the entry of the newest configuration.
+[[nodiscard]] bool may_promote(const raft::peer_status& learner, log_index members_index,
+                               log_index commit, bool is_whole);
+
+/// False if `gone` is a voter, and no other voter is whole: they may need its files.
+[[nodiscard]] bool may_remove(const raft::configuration& members, raft::node_id gone,
+                              const std::function<bool(raft::node_id)>& is_whole);
+
+}  // namespace cairn::actors
