@@ -90,6 +90,33 @@ std::uint64_t aborted_from(const transaction_ranges& aborted, std::uint64_t id,
   return offset;
 }
 
+/// Likewise, with the ranges that the state has forgotten. It may be too low, but never too high.
+std::uint64_t gap_before(const v1::CompactionRow& row, const transaction_ranges& aborted,
+                         std::uint64_t id, std::uint64_t offset) {
+  offset = aborted_from(aborted, id, offset);
+  for (int i = row.forgotten_size() - 2; i >= 0; i -= 2) {
+    if (row.forgotten(i) < offset && offset <= row.forgotten(i + 1))
+      offset = aborted_from(aborted, id, row.forgotten(i));
+  }
+  return offset;
+}
+
+/// Only the last few spans stay exact. One covers the others, and the records between them.
+void note_forgotten(v1::CompactionRow& row, std::vector<offset_span> spans) {
+  constexpr int k_spans_max = 16;
+  for (int i = 0; i + 1 < row.forgotten_size(); i += 2)
+    spans.push_back({row.forgotten(i), row.forgotten(i + 1)});
+  std::ranges::sort(spans, {}, &offset_span::first);
+  auto& edges = *row.mutable_forgotten();
+  edges.Clear();
+  for (const offset_span& span : spans) {
+    if (span.end <= row.latest().stable_offset()) continue;
+    if (edges.empty() || *edges.rbegin() < span.first) edges.Resize(edges.size() + 2, span.first);
+    *edges.rbegin() = std::max(*edges.rbegin(), span.end);
+    if (edges.size() > 2 * k_spans_max) edges.erase(edges.begin() + 1, edges.begin() + 3);
+  }
+}
+
 void raise_purged(v1::CompactionRow& row) {
   // Programs wait for the last record of a partition, so it stays.
   if (row.records_end() > row.purged_offset())
@@ -189,6 +216,33 @@ bool compaction_table::wants_ranges(bool takes_all) const {
   return takes_all || transactions_.aborted().size() >= head_.covered_ranges() + round_ranges_;
 }
 
+bool compaction_table::has_new_ranges(std::uint64_t id) const {
+  const transaction_ranges& aborted = transactions_.aborted();
+  const auto known = entries_.find(id);
+  const v1::CompactionRow::Goal& goal = known == entries_.end()
+                                            ? v1::CompactionRow::Goal::default_instance()
+                                            : known->second.row.latest();
+  if (state_.rules() < proto::k_cluster_version_whole_copies) {
+    const auto range = aborted.next(id, goal.stable_offset());
+    return range && range->end <= state_.stable_offset(*state_.find(id));
+  }
+  return std::any_of(std::make_reverse_iterator(aborted.all().lower_bound({id + 1, 0})),
+                     std::make_reverse_iterator(aborted.all().lower_bound({id, 0})),
+                     [&](const auto& one) { return one.second.row > goal.aborted_row(); });
+}
+
+std::uint64_t compaction_table::take_ranges(std::uint64_t id, v1::CompactionRow::Goal& goal) const {
+  if (state_.rules() < proto::k_cluster_version_whole_copies) return 0;
+  const auto& all = transactions_.aborted().all();
+  const std::uint64_t before = goal.aborted_row();
+  std::uint64_t count = 0;
+  for (auto it = all.lower_bound({id, 0}); it != all.end() && it->first.first == id; ++it) {
+    count += it->second.row > before ? 1 : 0;
+    goal.set_aborted_row(std::max(goal.aborted_row(), it->second.row));
+  }
+  return count;
+}
+
 bool compaction_table::is_too_soon(const expiry_time& now) const {
   return round() != 0 && now.log_ms < head_.began_ms() + k_round_pause_ms;
 }
@@ -216,10 +270,7 @@ std::map<std::uint64_t, compaction_table::step> compaction_table::find_steps(
   const transaction_ranges& aborted = transactions_.aborted();
   for (auto id = aborted.first_stream_from(0); id && steps.size() < most;
        id = aborted.first_stream_from(*id + 1)) {
-    const auto known = entries_.find(*id);
-    const auto range =
-        aborted.next(*id, known == entries_.end() ? 0 : known->second.row.latest().stable_offset());
-    if (range && range->end <= state_.stable_offset(*state_.find(*id))) steps.try_emplace(*id);
+    if (has_new_ranges(*id)) steps.try_emplace(*id);
   }
   return steps;
 }
@@ -276,14 +327,17 @@ bool compaction_table::begin(const expiry_time& now, bool takes_all) {
   if (steps.empty()) return false;
   head_.set_round(round() + 1);
   head_.set_began_ms(state_.applied().timestamp_ms);
-  if (wants_ranges(takes_all)) head_.set_covered_ranges(transactions_.aborted().size());
+  const std::uint64_t ranges = transactions_.aborted().size();
+  if (wants_ranges(takes_all)) head_.set_covered_ranges(ranges);
   for (const auto& [id, next] : steps) {
     const stream_state::stream& s = *state_.find(id);
     entry& e = entries_[id];
     if (next.compact_to != 0)
       raise_compact_to(e.row, next.compact_to, open_since_ms(transactions_, s.name));
     const std::uint64_t stable = state_.stable_offset(s);
-    raise_stable(e.row, stable, aborted_from(transactions_.aborted(), id, stable));
+    raise_stable(e.row, stable, gap_before(e.row, transactions_.aborted(), id, stable));
+    if (const std::uint64_t taken = take_ranges(id, *e.row.mutable_latest()); taken > 0)
+      head_.set_covered_ranges(std::min(ranges, head_.covered_ranges() + taken));
     if (next.purges) raise_purged(e.row);
     e.row.mutable_latest()->set_round(round());
     if (unfinished_.insert(id).second) *e.row.mutable_unfinished() = e.row.latest();
@@ -292,14 +346,18 @@ bool compaction_table::begin(const expiry_time& now, bool takes_all) {
   return true;
 }
 
-void compaction_table::forget_ranges(std::uint64_t id, const v1::CompactionRow::Goal& reached) {
+void compaction_table::forget_ranges(std::uint64_t id, v1::CompactionRow& row,
+                                     const v1::CompactionRow::Goal& reached) {
+  std::vector<offset_span> unstable;
   const auto& all = transactions_.aborted().all();
   for (auto it = all.lower_bound({id, 0}); it != all.end() && it->first.first == id;) {
     const auto [at, range] = *it++;
-    if (range.end > reached.stable_offset()) continue;
+    if (range.end > reached.stable_offset() && range.row > reached.aborted_row()) continue;
+    if (range.end > row.latest().stable_offset()) unstable.push_back({at.second, range.end});
     if (on_forget_) on_forget_(id, {at.second, range.end});
     transactions_.forget_range(at);
   }
+  note_forgotten(row, std::move(unstable));
 }
 
 // A stream keeps two goals, so it advances even if a slow member is always some rounds behind.
@@ -313,7 +371,7 @@ bool compaction_table::finish(std::uint64_t passed_round) {
     if (row.unfinished().round() > passed_round) continue;
     const bool is_done = row.latest().round() <= passed_round;
     const v1::CompactionRow::Goal& reached = is_done ? row.latest() : row.unfinished();
-    forget_ranges(id, reached);
+    forget_ranges(id, row, reached);
     if (reached.compact_to() > row.compacted_offset()) {
       row.set_compacted_offset(reached.compact_to());
       row.set_compacted_ms(state_.applied().timestamp_ms);

@@ -109,7 +109,12 @@ private:
   [[nodiscard]] bool is_too_soon(const expiry_time& now) const;
   [[nodiscard]] bool begin(const expiry_time& now, bool takes_all);
   [[nodiscard]] bool finish(std::uint64_t passed_round);
-  void forget_ranges(std::uint64_t id, const v1::CompactionRow::Goal& reached);
+  void forget_ranges(std::uint64_t id, v1::CompactionRow& row,
+                     const v1::CompactionRow::Goal& reached);
+  /// True if a round would remove an aborted range of the stream that none has taken yet.
+  [[nodiscard]] bool has_new_ranges(std::uint64_t id) const;
+  /// Returns how many are new to the goal.
+  std::uint64_t take_ranges(std::uint64_t id, v1::CompactionRow::Goal& goal) const;
   void requeue(std::uint64_t id, entry& e);
   void touch(std::uint64_t id, entry& e);
 

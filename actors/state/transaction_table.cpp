@@ -93,8 +93,7 @@ std::optional<std::string> transaction_table::refuse(const transaction& t,
     bytes += k_open_bytes;
     if (aborted_.size() >= limits_.aborted_ranges_max) {
       return fmt::format(
-          "{} aborted ranges wait for all members to remove them; `cairn doctor` names the member "
-          "to start or remove",
+          "{} aborted ranges wait for their removal; `cairn doctor` says what holds it up",
           aborted_.size());
     }
     if (auto why = aborted_shares_.refusal(who, 1, aborted_.size(), limits_.aborted_ranges_max))
