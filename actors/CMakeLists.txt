@@ -55,6 +55,7 @@ cairn_library(streams
     streams/read/work_search.cpp
     streams/round_driver.cpp
     streams/stream_store.cpp
+    streams/upkeep/bucket_bypass.cpp
     streams/upkeep/checkpointer.cpp
     streams/upkeep/cleaner.cpp
     streams/upkeep/compactor.cpp

@@ -55,8 +55,8 @@ maybe_command bucket_leader::lead(const history_facts& now, history_effects& out
   if (!command) command = step(now, out);
   if (maybe_command learnt = tenure_.take_command(); !command) command = std::move(learnt);
 
-  node_.streams->rounds.set_packs_stalled(!tenure_.may_write() || compactor_.is_stalled() ||
-                                          (job_ && job_->failures > 0));
+  node_.streams->rounds.set_packs_stalled(!tenure_.may_write() ||
+                                          (job_ ? job_->failures > 0 : compactor_.is_stalled()));
   out.due_ns = std::min({out.due_ns, tenure_.due_ns(), compactor_.due_ns()});
   if (now.upload && !uploads_.is_due(now_ns())) out.due_ns = std::min(out.due_ns, uploads_.at_ns);
   return command;
@@ -167,7 +167,9 @@ maybe_command bucket_leader::choose_job(const history_facts& now) {
   if (!uploads || !swept_last_) {
     swept_last_ = true;
     if (maybe_command swept = sweep(now)) return swept;
-    if (auto command = act_on(now, job_kind::compact, compactor_.advance(now.head))) return command;
+    if (auto command =
+            act_on(now, job_kind::compact, compactor_.advance(now.head, tenure_.found().missing)))
+      return command;
   }
   if (!uploads) return tidy(now);
   CAIRN_CHECK(now.upload->first == now.packs_end, "the upload does not follow the last pack");
@@ -207,7 +209,9 @@ maybe_command bucket_leader::act_on(const history_facts& now, job_kind kind, sea
 }
 
 maybe_command bucket_leader::sweep(const history_facts& now) {
-  search_step swept = sweep_->advance(node_.env.now_ms(), now_ns());
+  const bool rounds_are_stuck =
+      compactor_.is_stalled() || node_.streams->rounds.progress().misses_member;
+  search_step swept = sweep_->advance(node_.env.now_ms(), now_ns(), rounds_are_stuck);
   if (swept.report && now.has_catalogs() && !has_no_other_packs()) {
     swept.report->mutable_swept()->clear_erased_index();
     swept.report->mutable_swept()->clear_erased_position();
@@ -385,7 +389,7 @@ void bucket_leader::abandon(const own_job& job, const error& why) {
   } else if (job.kind == job_kind::sweep) {
     sweep_->skip(job.row.end(), why);
   } else if (job.kind == job_kind::compact) {
-    compactor_.failed(why);
+    compactor_.failed(job.row.begin(), why);
   } else if (job.row.spared()) {  // the packs after it may need no PUT
     tidying_.trouble = "cannot rewrite an expired pack: " + why.detail;
     tidy_from_ = job.row.end();

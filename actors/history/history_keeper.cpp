@@ -74,7 +74,7 @@ history_effects history_keeper::work() {
   // A follower also counts the work that it expects of the leader.
   const bool expects_job =
       now.upload || now.has_expired_packs || now.head.open_token() != 0 || now.head.takes_over() ||
-      now.packs_round < now.round ||
+      (now.packs_round < now.round && !node_.streams->rounds.progress().misses_member) ||
       (now.has_catalogs() && now.head.last_commit() >= now.head.catalog().job());
   if (out.status.trouble.empty() && !has_more && !expects_job && may_submit && !command &&
       node_.streams->confirmed_to().value() >= now.packs_end)

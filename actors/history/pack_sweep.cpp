@@ -83,11 +83,16 @@ bool pack_sweep::begin_if_due(unix_ms wall_ms, std::uint64_t now_ns) {
   return round_.has_value();
 }
 
-search_step pack_sweep::advance(unix_ms wall_ms, std::uint64_t now_ns) {
+search_step pack_sweep::advance(unix_ms wall_ms, std::uint64_t now_ns, bool rounds_are_stuck) {
   if (!round_ && !begin_if_due(wall_ms, now_ns)) return {};
   CAIRN_CHECK(round_.has_value(), "no sweep is running");
   if (round_->compaction != 0) {
-    if (node_.with_state(round_of_packs) < round_->compaction) return {};
+    const auto [passed, has_held] = node_.with_state([](const stream_state& state) {
+      return std::pair(round_of_packs(state), !state.compaction().held().empty());
+    });
+    if (passed < round_->compaction && !rounds_are_stuck) return {};
+    // It still erases what it can, but replaced records may be left.
+    round_->has_skipped |= passed < round_->compaction || has_held;
     round_->compaction = 0;
     round_->last_job = node_.history(&history_table::head).last_job();
   }

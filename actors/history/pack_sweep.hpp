@@ -22,7 +22,8 @@ public:
 
   /// Begins a sweep if one is due, and reads at most one pack's table. Call it again after the job,
   /// whose failure goes to skip(). @pre no job is open.
-  [[nodiscard]] search_step advance(unix_ms wall_ms, std::uint64_t now_ns);
+  /// It waits for the packs to be compacted, unless `rounds_are_stuck`.
+  [[nodiscard]] search_step advance(unix_ms wall_ms, std::uint64_t now_ns, bool rounds_are_stuck);
   /// The running sweep goes on after this position, but it no longer proves an erasure.
   void skip(std::uint64_t position, const error& why);
   /// Why the running sweep, or else the last one, has left a pack out; empty: it has not.

@@ -138,9 +138,10 @@ void streams_actor_state::publish_counts() {
     events_.warning(event_kind::segment)
         .field("what", "delayed")
         .say(
-            "compaction is overdue: {} {}. If it is down, start it or remove it. Until then, "
-            "tombstones and aborted ranges pile up, and transactions may be refused.",
-            wait.name, wait.reason);
+            "compaction is overdue: {} {}.{} Meanwhile, tombstones and aborted ranges pile up, and "
+            "transactions may be refused.",
+            wait.name, wait.reason,
+            wait.reason == k_member_is_silent ? " If it is down, start it or remove it." : "");
   }
   config_.admission->stream_counts.set(std::move(counts));
 }

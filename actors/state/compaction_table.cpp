@@ -1,5 +1,6 @@
 #include "actors/state/compaction_table.hpp"
 
+#include "actors/state/history_table.hpp"
 #include "actors/state/stream_state.hpp"
 #include "actors/state/topic_table.hpp"
 #include "actors/state/transaction_table.hpp"
@@ -304,6 +305,7 @@ append_outcome compaction_table::apply(std::string_view body) {
   if (!c.ParseFromString(std::string(body)) || c.what_case() == v1::CompactionCommand::WHAT_NOT_SET)
     return {.code = errc::invalid_argument, .detail = "malformed command about compaction"};
   if (c.has_finish()) return {.replayed = !finish(c.finish().round())};
+  if (c.has_bypass()) return {.replayed = !bypass(c.bypass())};
   if (c.has_begin()) {
     const v1::CompactionCommand::Begin& at = c.begin();
     const expiry_time now{bounded_time(at.settled_ms()), bounded_time(at.log_ms()),
@@ -350,7 +352,8 @@ void compaction_table::forget_ranges(std::uint64_t id, v1::CompactionRow& row,
                                      const v1::CompactionRow::Goal& reached) {
   std::vector<offset_span> unstable;
   const auto& all = transactions_.aborted().all();
-  for (auto it = all.lower_bound({id, 0}); it != all.end() && it->first.first == id;) {
+  for (auto it = all.lower_bound({id, row.held_below()});
+       it != all.end() && it->first.first == id;) {
     const auto [at, range] = *it++;
     if (range.end > reached.stable_offset() && range.row > reached.aborted_row()) continue;
     if (range.end > row.latest().stable_offset()) unstable.push_back({at.second, range.end});
@@ -368,11 +371,11 @@ bool compaction_table::finish(std::uint64_t passed_round) {
   for (const std::uint64_t id : std::vector(unfinished_.begin(), unfinished_.end())) {
     entry& e = entries_.at(id);
     v1::CompactionRow& row = e.row;
-    if (row.unfinished().round() > passed_round) continue;
+    if (std::max(row.unfinished().round(), row.waits_for_round()) > passed_round) continue;
     const bool is_done = row.latest().round() <= passed_round;
     const v1::CompactionRow::Goal& reached = is_done ? row.latest() : row.unfinished();
     forget_ranges(id, row, reached);
-    if (reached.compact_to() > row.compacted_offset()) {
+    if (row.held_below() == 0 && reached.compact_to() > row.compacted_offset()) {
       row.set_compacted_offset(reached.compact_to());
       row.set_compacted_ms(state_.applied().timestamp_ms);
       if (row.earlier_offset() == 0) {
@@ -380,7 +383,7 @@ bool compaction_table::finish(std::uint64_t passed_round) {
         row.set_earlier_ms(row.compacted_ms());
       }
     }
-    if (is_done) {
+    if (is_done && row.held_below() == 0) {
       row.clear_unfinished();
       unfinished_.erase(id);
     } else {
@@ -392,6 +395,45 @@ bool compaction_table::finish(std::uint64_t passed_round) {
   const std::uint64_t covered = unfinished_.empty() ? 0 : head_.covered_ranges();
   head_.set_covered_ranges(covered - std::min(covered, forgotten));
   return true;
+}
+
+bool compaction_table::bypass(const v1::CompactionCommand::Bypass& c) {
+  if (state_.rules() < proto::k_cluster_version_whole_copies || c.packs().round() > round() ||
+      !history_.bypass(c.packs(), c.packs_end(), state_.applied().timestamp_ms))
+    return false;
+  hold(c.packs());
+  head_.set_has_bypassed(!held_.empty());
+  return true;
+}
+
+void compaction_table::follow_packs(std::string_view body) {
+  v1::HistoryCommand c;
+  if (state_.rules() >= proto::k_cluster_version_whole_copies &&
+      c.ParseFromString(std::string(body)) && c.has_compacted())
+    hold(c.compacted());
+}
+
+void compaction_table::hold(const v1::HistoryCommand::Compacted& c) {
+  std::map<std::uint64_t, std::uint64_t> listed;
+  for (const auto& one : c.held())
+    listed[one.id()] = one.below();
+  const bool releases = c.releases() && c.round() == round();
+  if (releases) head_.clear_has_bypassed();
+  for (const std::uint64_t id : unfinished_) {
+    v1::CompactionRow& row = entries_.at(id).row;
+    const std::uint64_t below = c.holds_all() ? state_.find(id)->next_offset : listed[id];
+    if (below > row.held_below()) {
+      row.set_held_below(below);
+      held_.insert(id);
+      changed_.insert(id);
+    } else if (below == 0 && releases && held_.erase(id) > 0) {
+      // Readers may still use the old packs. A round without work tells when none does.
+      head_.set_round(c.round() + 1);
+      row.set_waits_for_round(round());
+      row.clear_held_below();
+      changed_.insert(id);
+    }
+  }
 }
 
 void compaction_table::follow(std::uint64_t stream_id) {
@@ -463,6 +505,7 @@ void compaction_table::remove(std::uint64_t stream_id) {
   if (!gone) return;
   if (const auto queued_ms = gone.mapped().queued_ms) queue_.erase({*queued_ms, stream_id});
   unfinished_.erase(stream_id);
+  held_.erase(stream_id);
   topics_.spare_stream(stream_id, std::nullopt);
   changed_.insert(stream_id);
 }
@@ -530,6 +573,7 @@ void compaction_table::finish_restore(
     e.limits = proto::dirty_limits_of(topics_.row_of(state_, s.name).get());
     if (e.row.has_spared_from()) topics_.spare_stream(id, e.row.spared_from());
     if (e.row.has_unfinished()) unfinished_.insert(id);
+    if (e.row.has_unfinished() && e.row.held_below() != 0) held_.insert(id);
     requeue(id, e);
   }
 }

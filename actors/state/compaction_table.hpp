@@ -15,6 +15,7 @@
 
 namespace cairn::actors {
 
+class history_table;
 class stream_state;
 class topic_table;
 class transaction_table;
@@ -30,6 +31,9 @@ struct compaction_offsets {
 /// Rounds count from 1. Files have *passed* a round if they have no record that was replaced,
 /// purged or aborted when it began, in any stream of that round or an earlier one.
 ///
+/// A stream is *held* while packs that cannot be rewritten may have its dead records. Rounds then
+/// finish without it: its `compacted_offset` stays, and so do its aborted ranges in those packs.
+///
 /// Only streams with gaps or with a setting of compaction have a row. Pure. Owner: one thread at a
 /// time.
 class compaction_table final : public state_table {
@@ -38,8 +42,9 @@ public:
   static constexpr std::size_t k_round_ranges = 10'000;  ///< so many aborted ranges start a round
 
   /// All outlive it.
-  compaction_table(const stream_state& state, topic_table& topics, transaction_table& transactions)
-      : state_(state), topics_(topics), transactions_(transactions) {}
+  compaction_table(const stream_state& state, topic_table& topics, transaction_table& transactions,
+                   history_table& history)
+      : state_(state), topics_(topics), transactions_(transactions), history_(history) {}
   compaction_table(compaction_table&&) = delete;
 
   [[nodiscard]] compaction_offsets of(std::uint64_t stream_id) const;
@@ -56,6 +61,9 @@ public:
   [[nodiscard]] std::uint64_t finished_round() const { return head_.finished_round(); }
   /// The ids of the streams with work for files that have passed only this round. Rising.
   [[nodiscard]] std::vector<std::uint64_t> streams_after(std::uint64_t passed_round) const;
+  [[nodiscard]] const std::set<std::uint64_t>& held() const { return held_; }
+  /// True if streams may be held only because the bucket did not work.
+  [[nodiscard]] bool has_bypassed() const { return head_.has_bypassed(); }
 
   /// For the leader: the body of an op::compaction that begins a round; nothing if none is due.
   /// With `takes_all`, anything that a round could remove is due. Else it looks only at the streams
@@ -69,6 +77,8 @@ public:
   /// `body` is a v1::CompactionCommand. `replayed`: there was nothing to do. invalid_argument.
   [[nodiscard]] append_outcome apply(std::string_view body);
 
+  /// This v1::HistoryCommand was accepted.
+  void follow_packs(std::string_view body);
   /// The stream's settings, its topic's row or its floor have changed, or its restore has ended.
   void follow(std::uint64_t stream_id);
   /// After an append. @pre the stream has `compact`.
@@ -115,12 +125,15 @@ private:
   [[nodiscard]] bool has_new_ranges(std::uint64_t id) const;
   /// Returns how many are new to the goal.
   std::uint64_t take_ranges(std::uint64_t id, v1::CompactionRow::Goal& goal) const;
+  [[nodiscard]] bool bypass(const v1::CompactionCommand::Bypass& c);
+  void hold(const v1::HistoryCommand::Compacted& c);
   void requeue(std::uint64_t id, entry& e);
   void touch(std::uint64_t id, entry& e);
 
   const stream_state& state_;
   topic_table& topics_;
   transaction_table& transactions_;
+  history_table& history_;
   std::size_t round_ranges_ = k_round_ranges;
   std::function<void(std::uint64_t, offset_span)> on_forget_;  // may be empty
   v1::RoundsRow head_;
@@ -129,6 +142,7 @@ private:
   // Derived from the rows.
   std::set<std::pair<unix_ms, std::uint64_t>> queue_;  // streams with work, by when it is due
   std::set<std::uint64_t> unfinished_;
+  std::set<std::uint64_t> held_;  // all are unfinished
 
   std::set<std::uint64_t> changed_;
   row_sweep<std::uint64_t> sweep_;

@@ -182,6 +182,15 @@ bool history_table::begin(const v1::HistoryCommand::Begin& c, const place& at) {
   return true;
 }
 
+bool history_table::bypass(const v1::HistoryCommand::Compacted& c, std::uint64_t packs_end,
+                           unix_ms time_ms) {
+  if (c.last_job() != head_.last_job() || packs_end != end() || c.round() <= head_.round())
+    return false;
+  if (!head_.open_is_catalog()) cancel_job(time_ms);
+  head_.set_round(c.round());
+  return true;
+}
+
 void history_table::cancel_job(unix_ms time_ms) {
   if (head_.open_token() == 0) return;
   v1::TrashRow& row = throw_away(head_.last_job(), head_.open_token(), time_ms);

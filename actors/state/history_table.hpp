@@ -72,6 +72,9 @@ public:
   /// `body` is a v1::HistoryCommand. Changes nothing if it fails. already_exists: a discard does
   /// not fit the findings.
   [[nodiscard]] append_outcome apply(std::string_view body, const place& at);
+  /// For v1::CompactionCommand::Bypass. False: the packs or their jobs have changed meanwhile.
+  [[nodiscard]] bool bypass(const v1::HistoryCommand::Compacted& c, std::uint64_t packs_end,
+                            unix_ms time_ms);
 
   void mark_all_changed() override;
   void take_piece(state_rows& to) override;

@@ -79,8 +79,11 @@ append_outcome stream_state::manage(const proto::command& c, const context& at) 
   if (c.is<op::remove_topic>()) return remove_topic(c, at);
   if (const auto* history = c.as<op::history>()) {
     const stream* const first = lookup(k_default_stream);
-    return history_->apply(history->body, {at.entry.index, at.entry.base_offset,
-                                           at.entry.timestamp_ms, first->total_bytes, rules_});
+    append_outcome outcome = history_->apply(
+        history->body,
+        {at.entry.index, at.entry.base_offset, at.entry.timestamp_ms, first->total_bytes, rules_});
+    if (outcome.code == errc::none) compaction_->follow_packs(history->body);
+    return outcome;
   }
   if (const auto* about = c.as<op::compaction>()) {
     const std::uint64_t round_before = compaction_->round();

@@ -85,7 +85,7 @@ stream_state::stream_state(const identity_limits& limits)
       journal_(std::make_unique<journal_table>(*this)),
       transactions_(std::make_unique<transaction_table>(*this, *groups_, *journal_)),
       history_(std::make_unique<history_table>()),
-      compaction_(std::make_unique<compaction_table>(*this, *topics_, *transactions_)) {
+      compaction_(std::make_unique<compaction_table>(*this, *topics_, *transactions_, *history_)) {
   create(k_default_stream, {});
 }
 

@@ -22,6 +22,23 @@ void round_driver::set_progress(const round_progress& now) {
   progress_ = now;
 }
 
+round_progress round_driver::progress() const {
+  const std::lock_guard lock(mutex_);
+  return progress_;
+}
+
+bool round_driver::wants_bypass(bool is_silent) const {
+  const std::lock_guard lock(mutex_);
+  return waits_for_packs_ && (packs_stalled_ || is_silent) && progress_.has_passed &&
+         !progress_.misses_member;
+}
+
+void round_driver::set_bypass(std::string body) {
+  const std::lock_guard lock(mutex_);
+  bypass_ = std::move(body);
+  waits_for_packs_ = false;
+}
+
 void round_driver::set_packs_stalled(bool stalled) {
   const std::lock_guard lock(mutex_);
   packs_stalled_ = stalled;
@@ -47,7 +64,12 @@ std::vector<std::string> round_driver::take_commands(const stream_state& state,
     bodies.push_back(compaction_table::finish_command(passed));
     finishing_ = std::max(finishing_, passed);
   }
-  if (progress_.settled >= rounds.round() && (in_packs >= rounds.round() || packs_stalled_)) {
+  const bool may_bypass = state.rules() >= proto::k_cluster_version_whole_copies;
+  waits_for_packs_ = may_bypass && in_packs < rounds.round() && bypass_.empty();
+  if (!bypass_.empty()) bodies.push_back(std::exchange(bypass_, {}));
+  const bool waits_in_vain =
+      progress_.misses_member || (packs_stalled_ && !(may_bypass && progress_.has_passed));
+  if (progress_.settled >= rounds.round() && (in_packs >= rounds.round() || waits_in_vain)) {
     // A quarter, because the round of erasure that follows begins up to a third later.
     const bool takes_all =
         erase_within_ms != 0 &&

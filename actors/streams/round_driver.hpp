@@ -16,21 +16,31 @@ class stream_state;
 
 /// True if the bucket has a pack, or is about to get one.
 [[nodiscard]] bool has_packs(const stream_state& state);
-/// The round that all packs have passed. New packs must have passed it too.
+/// The round that all packs have passed, but for held streams. New packs must have passed it too.
 [[nodiscard]] std::uint64_t round_of_packs(const stream_state& state);
 
 struct round_progress {
   std::uint64_t passed = 0;   ///< by all members, with the packs that they read
   std::uint64_t settled = 0;  ///< no member is working on this round: each has passed it, or cannot
   std::map<raft::node_id, std::uint64_t> passed_by{};  ///< at least; it has all members
+  /// All members have this round in their logs. Packs lose no record to a later one: a recovery
+  /// from such a member would have neither that record nor the one that replaces it.
+  std::uint64_t begun = 0;
+  bool misses_member = false;  ///< `begun` has been behind for some seconds
+  bool has_passed = false;     ///< this node's files, the last round
 };
 
 /// Thread-safe. Nothing here is durable.
 class round_driver {
 public:
   void set_progress(const round_progress& now);
+  [[nodiscard]] round_progress progress() const;
   /// Unless the work on the packs is stalled, the next round waits for it.
   void set_packs_stalled(bool stalled);
+  /// True if this node leads, and its round waits for a bucket that is stalled or `is_silent`.
+  [[nodiscard]] bool wants_bypass(bool is_silent) const;
+  /// `body` is a v1::CompactionCommand. It is returned once.
+  void set_bypass(std::string body);
   /// See dead_search::measure_command().
   void set_measure(std::string body);
 
@@ -47,6 +57,8 @@ private:
   round_progress progress_;
   bool packs_stalled_ = true;  // a node without a target never works on them
   std::string measure_;
+  std::string bypass_;
+  bool waits_for_packs_ = false;
   std::pair<std::uint64_t, std::uint64_t> sent_at_;  // the state's two rounds at the last command
   std::uint64_t again_ns_ = 0;
   std::uint64_t finishing_ = 0;    // the highest round that a command has finished, applied or not

@@ -56,6 +56,7 @@ struct erased_point {
 
 inline constexpr const char* k_erasure_is_off = "runs without --erase-within-ms";
 inline constexpr const char* k_erasure_rests = "waits for its next round";
+inline constexpr const char* k_member_is_silent = "does not answer";
 
 /// A member that holds up a round of erasure or compaction.
 struct round_wait {

@@ -27,6 +27,7 @@ struct round_report {
   std::uint64_t passed = 0;  ///< by the sender's files, and by the packs that its readers see
   std::string activity{};    ///< why it is no further; follows its name
   bool works = false;        ///< on its files, and gets ahead
+  std::uint64_t begun = 0;   ///< the last round in its applied state; older programs send 0
 
   bool operator==(const round_report&) const = default;
 };

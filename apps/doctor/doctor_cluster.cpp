@@ -276,11 +276,14 @@ void check_history(const scrape& of, net::log_client& node, std::vector<finding>
 void check_compaction(json::object rounds, std::vector<finding>& into) {
   const double delay_s = static_cast<double>(number_of(rounds, "delay_ms").value_or(0)) / 1000;
   for (const auto& wait : objects_in(rounds, "waits_for")) {
-    into.push_back({"compaction", rounds["overdue"] == true ? weight::bad : weight::note,
-                    fmt::format("Compaction has waited for {}: {} {}.", seconds_text(delay_s),
-                                text_in(wait, "node"), text_in(wait, "reason")),
-                    "If that member is down, start it or remove it. See "
-                    "/usr/share/doc/cairn/reference/retention.md."});
+    const bool is_silent = text_in(wait, "reason") == "does not answer";
+    into.push_back(
+        {"compaction", rounds["overdue"] == true ? weight::bad : weight::note,
+         fmt::format("Compaction has waited for {}: {} {}.", seconds_text(delay_s),
+                     text_in(wait, "node"), text_in(wait, "reason")),
+         std::string(is_silent ? "If that member is down, start it or remove it. " : "") +
+             "See "
+             "/usr/share/doc/cairn/reference/retention.md."});
   }
 }
 

@@ -23,7 +23,7 @@ dead_search::dead_search(storage::env& env, const applied_streams& streams,
     : streams_(streams),
       log_(log),
       packs_(packs),
-      scope_(scope),
+      scope_(std::move(scope)),
       secret_{env.random_u64(), env.random_u64()},
       marks_bytes_max_(table_bytes / 4),
       keys_(std::in_place, table_bytes) {
@@ -32,11 +32,18 @@ dead_search::dead_search(storage::env& env, const applied_streams& streams,
     round_ = rounds.round();
     end_ = state.applied().next_position.value();
     rewrites_to_ = packs == nullptr ? end_ : state.history().end();
-    for (const std::uint64_t id : rounds.streams_after(passed_round)) {
+    if (scope_.only_surveys) rewrites_to_ = 0;
+    std::vector<std::uint64_t> ids = rounds.streams_after(passed_round);
+    if (scope_.takes_held) ids.insert(ids.end(), rounds.held().begin(), rounds.held().end());
+    const pack_row first_pack = state.history().object_after(0);
+    for (const std::uint64_t id : ids) {
       const auto* const s = state.find(id);
       CAIRN_CHECK(s != nullptr, "round {} has the deleted stream {}", round_, id);
       const compaction_offsets to = rounds.of(id);
       target t{s->last_position, state.floor_of(*s).offset};
+      t.packed_from =
+          std::max(state.floor_of(*s).position, first_pack ? first_pack->begin() : end_);
+      t.oldest = {end_, s->last_position, s->next_offset, s->next_offset};
       if (passed_round >= rounds.finished_round()) t.keys_from = to.compacted_offset;
       t.keys_to = t.keys_from < to.compact_to || to.purged_offset > 0 ? to.compact_to : 0;
       if (planted(93) && to.compact_to == state.stable_offset(*s)) t.keys_to = s->next_offset;
@@ -123,28 +130,57 @@ status dead_search::read(const window& part, bool with_bytes,
   return {};
 }
 
+void dead_search::pass_over(const window& skipped) {
+  for (auto& [id, t] : targets_) {
+    if (t.held_below == 0 && t.packed_from < skipped.end && keys_ && keys_->is_first_share()) {
+      const trail& last = t.oldest;
+      // A gap row that begins earlier may stand for records that the pack still has.
+      const bool crosses = last.position < skipped.end;
+      const bool leads_there =
+          last.previous >= std::max(skipped.from, t.packed_from) && last.previous < skipped.end;
+      const std::uint64_t below = crosses ? last.end_offset : last.offset;
+      if ((crosses || leads_there) && below > t.from) t.held_below = below;
+    }
+    if (t.held_below != 0) gaps_from_ = 0;  // its trail is lost, so any earlier pack may have it
+  }
+  surveyed_down_to(skipped.from);
+}
+
+void dead_search::surveyed_down_to(std::uint64_t position) {
+  surveyed_from_ = position;
+  leads_.erase(leads_.lower_bound(position), leads_.end());
+  if (gaps_from_ < position) leads_.insert(position - 1);
+}
+
 // Reads the rows of the last table that is left, and cuts it into windows.
 status dead_search::survey() {
+  const auto skipped = scope_.skipped.upper_bound(*leads_.rbegin());
+  if (skipped != scope_.skipped.end() && skipped->second <= *leads_.rbegin()) {
+    pass_over({skipped->second, skipped->first});
+    return {};
+  }
   window table = table_at(*leads_.rbegin());
+  if (skipped != scope_.skipped.begin())
+    table.from = std::max(table.from, std::prev(skipped)->first);
   table.end = std::min(table.end, surveyed_from_);
   CAIRN_CHECK(table.from < table.end, "position {} was surveyed before", table.from);
   std::vector<window> found;
   status scanned = read(table, false, [&](const live_run& r) {
-    const target& t = targets_.at(r.stream);
+    target& t = targets_.at(r.stream);
+    if (r.first_position() < t.oldest.position)
+      t.oldest = {r.first_position(), r.previous, r.offset, r.end_offset()};
     if (r.offset > t.from && r.previous < table.from) leads_.insert(r.previous);
     if (r.is_gap()) gaps_from_ = std::min(gaps_from_, r.first_position());
     if (!r.range || was_aborted(r.stream, r.range.first))
       return note_dead(table.from, r.size);  // aborted, or 0 for a gap row
-    if (r.offset >= t.keys_to) return;
+    if (r.offset >= t.keys_to || scope_.only_surveys) return;
     if (found.empty() || found.back().bytes >= k_search_window_bytes) found.push_back({r.position});
     found.back().end = std::min(r.end_position(), table.end);
     found.back().bytes += r.size + sizeof(keyed_record) * std::min(r.count, r.size / 4);
   });
   if (!scanned) return scanned;
   windows_ = std::move(found);
-  surveyed_from_ = table.from;
-  leads_.erase(leads_.lower_bound(table.from), leads_.end());
-  if (gaps_from_ < table.from) leads_.insert(table.from - 1);
+  surveyed_down_to(table.from);
   return {};
 }
 
@@ -228,6 +264,23 @@ std::string dead_search::measure_command() const {
     stream.set_bytes(t.kept_bytes);
   }
   return c.SerializeAsString();
+}
+
+void dead_search::tell_held(v1::HistoryCommand::Compacted& to) const {
+  CAIRN_CHECK(is_done(), "the search may not have reached the skipped packs");
+  to.set_round(round_);
+  to.set_releases(scope_.takes_held);
+  for (const auto& [id, t] : targets_) {
+    if (t.held_below == 0) continue;
+    if (to.held_size() == k_measured_streams_max) {
+      to.clear_held();
+      to.set_holds_all(true);
+      return;
+    }
+    v1::HistoryCommand::Compacted::Held& one = *to.add_held();
+    one.set_id(id);
+    one.set_below(t.held_below);
+  }
 }
 
 }  // namespace cairn::actors

@@ -9,6 +9,7 @@
 #include "actors/streams/live/live_scan.hpp"
 #include "actors/streams/live/offset_marks.hpp"
 #include "actors/streams/live/seen_keys.hpp"
+#include "proto/cairn/v1/history.pb.h"
 
 #include <set>
 
@@ -20,6 +21,10 @@ struct search_scope {
   const offset_marks* forgotten = nullptr;
   /// For stale files, whose scans keep purged tombstones: the values that those delete are gone.
   bool purges = false;
+  /// Packs that it leaves out, as their first position by their end. See tell_held().
+  std::map<std::uint64_t, std::uint64_t> skipped{};
+  bool takes_held = false;    ///< also the streams that are held, and have no newer round
+  bool only_surveys = false;  ///< it reads no records, and asks for no rewrite
 };
 
 /// Owner: one thread, which waits for the disk or the bucket. Its arguments must outlive it.
@@ -52,8 +57,17 @@ public:
   void rewritten(std::uint64_t end);
   /// The body of an op::compaction that says what is left of the streams. Empty: none has keys.
   [[nodiscard]] std::string measure_command() const;
+  /// Sets the round, and the streams that may have dead records in skipped packs. @pre is_done()
+  void tell_held(v1::HistoryCommand::Compacted& to) const;
 
 private:
+  /// Where the surveyed rows of a stream begin.
+  struct trail {
+    std::uint64_t position = 0;
+    std::uint64_t previous = 0;
+    std::uint64_t offset = 0;
+    std::uint64_t end_offset = 0;
+  };
   struct target {
     std::uint64_t last_position = 0;
     // Offsets.
@@ -61,7 +75,10 @@ private:
     std::uint64_t keys_from = 0;  // records below it replace nothing that is left
     std::uint64_t keys_to = 0;    // 0: only aborted runs are to be removed
     std::uint64_t purges_to = 0;  // see search_scope
+    std::uint64_t held_below = 0;
     std::uint64_t kept_bytes = 0;
+    std::uint64_t packed_from = 0;  // no pack has a live run of it below this position
+    trail oldest{};
   };
   /// Positions [from, end) that had one table when they were surveyed.
   struct window {
@@ -82,6 +99,8 @@ private:
   [[nodiscard]] window table_at(std::uint64_t position) const;
   [[nodiscard]] status read(const window& part, bool with_bytes,
                             const std::function<void(const live_run&)>& take);
+  void pass_over(const window& skipped);
+  void surveyed_down_to(std::uint64_t position);
   [[nodiscard]] status survey();
   [[nodiscard]] status judge(const window& part, seen_keys& keys);
   void note_dead(std::uint64_t position, std::uint64_t bytes);

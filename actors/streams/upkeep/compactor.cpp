@@ -3,8 +3,35 @@
 #include "actors/state/compaction_table.hpp"
 #include "actors/state/stream_state.hpp"
 #include "actors/state/transaction_table.hpp"
+#include "storage/base/text.hpp"
 
 namespace cairn::actors {
+namespace {
+
+/// See round_ledger::own_facts.
+std::string obstacle_of_rounds(const stream_state& state) {
+  if (const auto& held = state.compaction().held(); !held.empty()) {
+    return fmt::format("waits for the bucket to compact '{}'{}; see history.trouble on the leader",
+                       state.find(*held.begin())->name,
+                       held.size() == 1 ? "" : fmt::format(" and {} more", held.size() - 1));
+  }
+  const transaction_table& all = state.transactions();
+  if (state.rules() >= proto::k_cluster_version_whole_copies ||
+      all.aborted().size() < compaction_table::k_round_ranges)
+    return {};
+  for (const auto& [position, t] : all.open()) {
+    for (const auto& [key, part] : t->parts) {
+      if (part->firsts.empty() || !all.aborted().next(key.first, part->firsts.front())) continue;
+      return fmt::format(
+          "keeps the aborted ranges behind the open transaction '{}'; end it, or finish the "
+          "upgrade",
+          clean_text(t->row.id()));
+    }
+  }
+  return {};
+}
+
+}  // namespace
 
 bool compactor::is_behind() const {
   return files_.content().round < store_.streams->summary().round;
@@ -17,6 +44,7 @@ bool compactor::must_catch_up() const {
 }
 
 void compactor::look(bool renewal_is_stuck) {
+  bypass_.look();
   has_no_help_ = renewal_is_stuck || (store_.peers.empty() && ledger.is_alone());
   if (!recall_ || (has_no_help_ && store_.is_stale())) return;
   search_.reset();
@@ -32,6 +60,7 @@ bool compactor::needs_past() const {
 }
 
 std::uint64_t compactor::due_ns() const {
+  if (bypass_.is_due()) return 0;
   return is_behind() && !must_catch_up() ? retry_ns_ : k_never_ns;
 }
 
@@ -62,6 +91,10 @@ result<bool> compactor::prepare() {
 }
 
 result<pace> compactor::step() {
+  if (bypass_.is_due()) {
+    bypass_.step();
+    return pace::reclaim;
+  }
   CAIRN_CHECK(is_behind(), "no round is due");
   const result<bool> prepared = prepare();
   status done = prepared ? status() : prepared.error();
@@ -122,11 +155,13 @@ void compactor::report(std::uint64_t in_packs, bool copying) {
   round_ledger::own_facts own{{std::min(durable_round_, in_packs)}};
   store_.streams->with_state([&own](const stream_state& state, const auto&) {
     const transaction_table& transactions = state.transactions();
-    own.round = state.compaction().round();
+    own.obstacle = obstacle_of_rounds(state);
+    own.round = own.report.begun = state.compaction().round();
     own.finished = state.compaction().finished_round();
     own.is_pressing = 2 * transactions.aborted().size() >= transactions.limits().aborted_ranges_max;
   });
-  if (durable_round_ >= own.round) {
+  own.has_passed = durable_round_ >= own.round;
+  if (own.has_passed) {
     failure_.clear();
     if (in_packs < own.round) own.report.activity = "waits for the leader to compact the bucket";
   } else if (copying || must_catch_up()) {

@@ -8,6 +8,7 @@
 #pragma once
 
 #include "actors/streams/live/dead_search.hpp"
+#include "actors/streams/upkeep/bucket_bypass.hpp"
 #include "actors/streams/upkeep/checkpointer.hpp"
 #include "actors/streams/upkeep/cleaner.hpp"
 #include "actors/streams/upkeep/round_ledger.hpp"
@@ -25,7 +26,10 @@ public:
   /// runs.
   [[nodiscard]] result<pace> step();
   /// Another member's records have replaced some tables.
-  void start_over() { search_.reset(); }
+  void start_over() {
+    search_.reset();
+    bypass_.start_over();
+  }
   /// Call it before each turn. See repair_copy::is_stuck().
   void look(bool renewal_is_stuck);
   /// True while mending gets ahead. A copy would only interrupt it.
@@ -59,6 +63,7 @@ private:
   std::optional<dead_search> search_;
   std::uint64_t knows_to_ = 0;  // the search knows what the rounds up to this one have forgotten
   bool owes_purge_ = false;     // another search must follow: see search_scope::purges
+  bucket_bypass bypass_{store_};
   load_gauge load_;
   std::string failure_;  // of the last step
   std::uint64_t retry_ns_ = 0;

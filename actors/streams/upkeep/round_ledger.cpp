@@ -20,8 +20,10 @@ void round_ledger::set_members(raft::node_id self, std::span<const raft::node_id
 }
 
 void round_ledger::hear(raft::node_id from, wire::round_report report, std::uint64_t now_ns) {
-  if (const auto found = members_.find(from); found != members_.end())
-    found->second = {std::move(report), now_ns, found->second.ask_at_ns};
+  const auto found = members_.find(from);
+  if (found == members_.end()) return;
+  if (report.begun == 0) report.begun = found->second.report.begun;
+  found->second = {std::move(report), now_ns, found->second.ask_at_ns};
 }
 
 // An answer says nothing about packs, so it finishes no round.
@@ -30,6 +32,7 @@ void round_ledger::hear_answer(raft::node_id from, std::uint64_t files_round) {
   if (found == members_.end()) return;
   wire::round_report& known = found->second.report;
   known.passed = std::max(known.passed, std::min(files_round, status_.finished));
+  known.begun = std::max(known.begun, files_round);
 }
 
 round_ledger::messages round_ledger::talk(const own_facts& own, std::uint64_t now_ns) {
@@ -41,7 +44,8 @@ round_ledger::messages round_ledger::talk(const own_facts& own, std::uint64_t no
   for (auto& [node, last] : members_) {
     if (node == self_) continue;
     if (tells) out.emplace_back(node, wire::copy_request{.compaction = own.report});
-    if (last.report.passed >= own.finished || now_ns < last.ask_at_ns) continue;
+    const bool is_known = last.report.passed >= own.finished && last.report.begun >= own.round;
+    if (is_known || now_ns < last.ask_at_ns) continue;
     last.ask_at_ns = now_ns + k_look_again_ns / 5;
     out.emplace_back(node, question());
   }
@@ -58,24 +62,40 @@ round_ledger::messages round_ledger::update(const own_facts& own, std::uint64_t 
   if (!members_.contains(self_)) return {};
 
   messages out = talk(own, now_ns);
-  progress_ = {own.round, own.round};
+  progress_ = {
+      .passed = own.round, .settled = own.round, .begun = own.round, .has_passed = own.has_passed};
   for (const auto& [node, last] : members_) {
     progress_.passed_by[node] = last.report.passed;
     progress_.passed = std::min(progress_.passed, last.report.passed);
     if (std::max(last.report.passed, own.finished) >= own.round) continue;
+    progress_.begun = std::min(progress_.begun, last.report.begun);
     const bool is_silent = now_ns - std::max(last.at_ns, waits_since_ns_) > k_round_silence_ns;
     if (last.report.works && !is_silent) progress_.settled = own.finished;
     if (last.report.passed > own.finished) continue;  // it holds up only a later round
     rests_ |= is_silent;
     const std::string& said = last.report.activity;
-    status_.waits.push_back({node, is_silent      ? "does not answer"
+    status_.waits.push_back({node, is_silent      ? k_member_is_silent
                                    : said.empty() ? "has not begun the round"
                                                   : said});
   }
   CAIRN_CHECK(progress_.passed <= own.report.passed, "a round would finish without this node");
+  progress_.misses_member =
+      progress_.begun < own.round && now_ns - waits_since_ns_ > k_round_silence_ns;
+  name_obstacle(own, now_ns);
   status_.is_overdue =
       status_.delay_ms > (own.is_pressing ? k_pressing_round_overdue_ms : k_round_overdue_ms);
   return out;
+}
+
+// Members that merely work on the next round are not the cause.
+void round_ledger::name_obstacle(const own_facts& own, std::uint64_t now_ns) {
+  if (own.obstacle.empty()) return obstacle_since_ns_.reset();
+  if (!obstacle_since_ns_) obstacle_since_ns_ = now_ns;
+  if (now_ns - waits_since_ns_ <= k_round_silence_ns) status_.waits.clear();
+  if (status_.waits.empty()) {
+    status_.waits.push_back({self_, own.obstacle});
+    status_.delay_ms = (now_ns - *obstacle_since_ns_) / 1'000'000;
+  }
 }
 
 }  // namespace cairn::actors

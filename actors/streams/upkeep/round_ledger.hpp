@@ -23,6 +23,8 @@ public:
     std::uint64_t round = 0;
     std::uint64_t finished = 0;
     bool is_pressing = false;  ///< aborted ranges pile up
+    bool has_passed = false;   ///< the files, `round`
+    std::string obstacle{};    ///< what rounds leave undone, and why; follows the node's name
   };
 
   /// All members, with learners. Until they include `self`, no round counts as passed.
@@ -46,12 +48,14 @@ private:
     std::uint64_t ask_at_ns = 0;
   };
 
+  void name_obstacle(const own_facts& own, std::uint64_t now_ns);
   [[nodiscard]] messages talk(const own_facts& own, std::uint64_t now_ns);
 
   raft::node_id self_;
   std::map<raft::node_id, heard> members_;
   std::uint64_t tell_at_ns_ = 0;
   std::uint64_t waits_since_ns_ = 0;  // a round is unfinished since then, and none has finished
+  std::optional<std::uint64_t> obstacle_since_ns_;
   compaction_status status_;
   round_progress progress_;
   bool rests_ = true;
