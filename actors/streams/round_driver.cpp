@@ -49,6 +49,19 @@ void round_driver::set_measure(std::string body) {
   measure_ = std::move(body);
 }
 
+bool round_driver::takes_all_at(std::uint64_t now_ns, std::uint64_t erase_within_ms) const {
+  constexpr std::uint64_t k_pause_ms_min = 3000;
+  constexpr std::uint64_t k_pause_ms_max = 30'000;
+  const std::uint64_t since_ms =
+      took_all_ns_ == 0 ? UINT64_MAX : (now_ns - took_all_ns_) / 1'000'000;
+  // A quarter, because the round of erasure that follows begins up to a third later.
+  if (erase_within_ms != 0 && since_ms >= erase_within_ms / 4) return true;
+  // A disk may stay nearly full for good, so long rounds are further apart.
+  const std::uint64_t worked_ms = (std::max(worked_ns_, took_all_ns_) - took_all_ns_) / 1'000'000;
+  return progress_.needs_room &&
+         since_ms >= std::clamp(4 * worked_ms, k_pause_ms_min, k_pause_ms_max);
+}
+
 std::vector<std::string> round_driver::take_commands(const stream_state& state,
                                                      const expiry_time& now, std::uint64_t now_ns,
                                                      std::uint64_t erase_within_ms) {
@@ -70,13 +83,12 @@ std::vector<std::string> round_driver::take_commands(const stream_state& state,
   const bool waits_in_vain =
       progress_.misses_member || (packs_stalled_ && !(may_bypass && progress_.has_passed));
   if (progress_.settled >= rounds.round() && (in_packs >= rounds.round() || waits_in_vain)) {
-    // A quarter, because the round of erasure that follows begins up to a third later.
-    const bool takes_all =
-        erase_within_ms != 0 &&
-        (took_all_ns_ == 0 || (now_ns - took_all_ns_) / 1'000'000 >= erase_within_ms / 4);
+    const bool takes_all = takes_all_at(now_ns, erase_within_ms);
     auto begin = rounds.begin_command(now, takes_all);
     if (takes_all && (begin || !rounds.has_work(now, true))) took_all_ns_ = now_ns;
     if (begin) bodies.push_back(*std::move(begin));
+  } else {
+    worked_ns_ = now_ns;
   }
   if (!bodies.empty()) {
     sent_at_ = at;

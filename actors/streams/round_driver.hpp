@@ -28,6 +28,7 @@ struct round_progress {
   std::uint64_t begun = 0;
   bool misses_member = false;  ///< `begun` has been behind for some seconds
   bool has_passed = false;     ///< this node's files, the last round
+  bool needs_room = false;     ///< the disk of some member is nearly full
 };
 
 /// Thread-safe. Nothing here is durable.
@@ -53,6 +54,8 @@ public:
   [[nodiscard]] bool is_whole(const stream_state& state, raft::node_id member) const;
 
 private:
+  [[nodiscard]] bool takes_all_at(std::uint64_t now_ns, std::uint64_t erase_within_ms) const;
+
   mutable std::mutex mutex_;  // guards the rest
   round_progress progress_;
   bool packs_stalled_ = true;  // a node without a target never works on them
@@ -63,6 +66,7 @@ private:
   std::uint64_t again_ns_ = 0;
   std::uint64_t finishing_ = 0;    // the highest round that a command has finished, applied or not
   std::uint64_t took_all_ns_ = 0;  // 0: never
+  std::uint64_t worked_ns_ = 0;    // when a round was last seen running
 };
 
 }  // namespace cairn::actors

@@ -28,6 +28,7 @@ struct round_report {
   std::string activity{};    ///< why it is no further; follows its name
   bool works = false;        ///< on its files, and gets ahead
   std::uint64_t begun = 0;   ///< the last round in its applied state; older programs send 0
+  bool needs_room = false;   ///< its disk is nearly full
 
   bool operator==(const round_report&) const = default;
 };

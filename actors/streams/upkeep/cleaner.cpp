@@ -38,7 +38,8 @@ bool cleaner::should_free_compacted() const {
   const std::uint64_t freed_bytes = held_bytes - std::min(held_bytes, moved_bytes);
   const disk_space space = store_.space();
   return freed_bytes > store_.file_bytes_max() / 64 &&
-         worth_rewriting((space.is_short ? 3 : 1) * freed_bytes, held_bytes) &&
+         (worth_rewriting((space.is_short ? 3 : 1) * freed_bytes, held_bytes) ||
+          (space.is_short && freed_bytes >= store_.file_bytes_max())) &&
          std::min(moved_bytes, store_.file_bytes_max()) <= space.room_bytes;
 }
 

@@ -135,6 +135,12 @@ status compactor::advance(dead_search& search) {
 // Takes the following tables too, while they have dead records and fit in one segment.
 status compactor::rewrite(dead_search& search, std::size_t first) {
   const table_layout now = cleaner_.layout();
+  // The log drops only its oldest segments. Rewriting later ones must not take the last room.
+  if (first > now.in_log && !now.tables[first].cleaned &&
+      now.space.room_bytes < now.tables[first].kept_bytes() + 2 * now.file_bytes_max) {
+    if (const rewrite_choice oldest = now.if_room({now.in_log, first}))
+      return cleaner_.rewrite(now, oldest);
+  }
   const std::size_t end = now.one_segment({first, now.tables.size()}).end;
   rewrite_choice choice{first, first};
   for (double bytes = 0; choice.end < end; ++choice.end) {
@@ -153,13 +159,18 @@ void compactor::report(std::uint64_t in_packs, bool copying) {
   const std::uint64_t in_files = files_.content().round;
   if (files_.is_committed() || in_files < durable_round_) durable_round_ = in_files;
   round_ledger::own_facts own{{std::min(durable_round_, in_packs)}};
-  store_.streams->with_state([&own](const stream_state& state, const auto&) {
-    const transaction_table& transactions = state.transactions();
-    own.obstacle = obstacle_of_rounds(state);
-    own.round = own.report.begun = state.compaction().round();
-    own.finished = state.compaction().finished_round();
-    own.is_pressing = 2 * transactions.aborted().size() >= transactions.limits().aborted_ranges_max;
-  });
+  const bool may_have_dead =
+      store_.streams->with_state([&own](const stream_state& state, const auto&) {
+        const transaction_table& transactions = state.transactions();
+        own.obstacle = obstacle_of_rounds(state);
+        own.round = own.report.begun = state.compaction().round();
+        own.finished = state.compaction().finished_round();
+        own.is_pressing =
+            2 * transactions.aborted().size() >= transactions.limits().aborted_ranges_max;
+        return state.compaction().any_may_have_gaps();
+      });
+  // Twice the reserve, so that the round begins before appends are refused.
+  own.report.needs_room = may_have_dead && store_.space().room_bytes < 2 * store_.reserve_bytes();
   own.has_passed = durable_round_ >= own.round;
   if (own.has_passed) {
     failure_.clear();
