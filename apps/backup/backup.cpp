@@ -3,8 +3,9 @@
 // those records are dead, or have their successors.
 #include "apps/backup/backup.hpp"
 
-#include "apps/backup/gap_book.hpp"
+#include "apps/backup/journal_copy.hpp"
 #include "proto/lost_records.hpp"
+#include "storage/base/topic.hpp"
 
 #include <fmt/format.h>
 #include <future>
@@ -68,14 +69,12 @@ public:
   result<taken_backup> run(const manifest& last, bool full) {
     if (last.number != 0 && !full)
       checks_.bucket = use_ == history_use::all ? bucket_use::wanted : bucket_use::none;
+    last_position_ = last.position;
     status done = list();
     if (done) done = start(last, full);
     if (done) done = copy();
     for (int round = 1; lacks_deletions_ || (done && !is_complete()); ++round) {
-      if (round == k_rounds_max)
-        return error{errc::unavailable,
-                     "records were removed faster than the backup could copy them; increase "
-                     "--rate, or --backup-rate-bytes for a schedule"};
+      if (round == k_rounds_max) return too_slow();
       if (lacks_deletions_) start_over();
       done = list();
       if (done) done = copy();
@@ -97,7 +96,6 @@ private:
     const auto numbers = backup_numbers(to_);
     if (!numbers) return numbers.error();
     made_.number = numbers->empty() ? 1 : numbers->back() + 1;
-    last_position_ = last.position;
     auto objects = to_.list("");
     if (!objects) return objects.error();
     const status known = read_pieces(to_, last, last.streams, [this](proto::backup_page& page) {
@@ -119,6 +117,7 @@ private:
       start_over();
       book_.start_over();
     } else {
+      is_incremental_ = last.number != 0;
       made_.has_gaps = last.has_gaps;
       made_.records = last.records;
       made_.cleaned_to = last.cleaned_to;
@@ -141,15 +140,70 @@ private:
     made_.records.clear();
     made_.cleaned_to = 0;
     skipped_.reset();
-    lacks_deletions_ = false;
+    lacks_deletions_ = is_incremental_ = false;
   }
 
+  // A chain that has missed a purge starts again, which also frees its replaced records. A full
+  // backup would only miss the next one, so it goes on, and reread() mends that stream.
   status check_marks(std::span<const proto::compaction_mark> marks) {
     for (const proto::compaction_mark& mark : marks) {
-      if (listed_.contains(mark.stream))
-        lacks_deletions_ |= book_.lacks_deletions(mark, trails_[mark.stream].to);
+      if (!listed_.contains(mark.stream) || !book_.lacks_deletions(mark, trails_[mark.stream].to))
+        continue;
+      lacks_deletions_ = is_incremental_;
+      if (lacks_deletions_) return error{errc::unavailable, "tombstones were purged"};
+      overtaken_[mark.stream] = std::max(overtaken_[mark.stream], mark.compacted_offset);
+      was_overtaken_ = true;
     }
-    return lacks_deletions_ ? error{errc::unavailable, "tombstones were purged"} : status();
+    return {};
+  }
+
+  [[nodiscard]] name_set topics_where(const std::function<bool(std::uint64_t)>& has_stream) const {
+    name_set topics;
+    for (const shared_bytes& list : lists_) {
+      const auto page = proto::decode_page(list);
+      for (const proto::saved_stream& s : page->streams) {
+        if (has_stream(s.id)) topics.emplace(first_partition_of(s.name));
+      }
+    }
+    return topics;
+  }
+
+  /// Hides the copied values whose tombstones were purged. Not paced: it must outrun the rounds.
+  status reread() {
+    if (overtaken_.empty()) return {};
+    const auto is_overtaken = [this](std::uint64_t id) { return overtaken_.contains(id); };
+    for (const std::string& topic : topics_where(is_overtaken)) {
+      stream_trails seen;
+      const auto take = [&](proto::backup_page& page) -> status {
+        for (const proto::saved_run& r : page.runs) {
+          if (!is_overtaken(r.stream)) continue;
+          seen[r.stream].follow(r);
+          const std::uint64_t end = std::min(overtaken_.at(r.stream), trails_[r.stream].to);
+          if (auto hidden = book_.hide_removed(r, end); !hidden)
+            return error{hidden.code(), fmt::format("'{}' purges its tombstones too soon: {}",
+                                                    topic, hidden.error().detail)};
+        }
+        std::erase_if(page.marks, [&](const auto& mark) { return !is_overtaken(mark.stream); });
+        book_.copied(page);
+        return pace_.pass({});
+      };
+      if (auto read = cluster_.read_runs(topic, 0, copied_to(), take); !read) return read;
+      for (const auto& [id, has] : seen) {
+        const auto bounds = listed_.find(id);
+        if (bounds != listed_.end() && has.from <= bounds->second.lowest.value() &&
+            has.to >= bounds->second.next.value())
+          book_.is_clean(id, overtaken_.extract(id).mapped());
+      }
+    }
+    return {};
+  }
+
+  [[nodiscard]] error too_slow() const {
+    const name_set names = topics_where([this](std::uint64_t id) { return !has_all_of(id); });
+    return {errc::unavailable,
+            fmt::format("records were removed faster than the backup could copy them{}; increase "
+                        "--rate, or --backup-rate-bytes for a schedule",
+                        names.empty() ? "" : ", such as in '" + *names.begin() + "'")};
   }
 
   // Also for a full backup: a point before it uses the pieces of the previous one.
@@ -233,6 +287,7 @@ private:
           return error{errc::not_found, "it may have replaced records"};
         if (erases && drop_dead(page)) return error{errc::not_found, "it has dead records"};
         follow(page);
+        book_.copied(page);
         return {};
       };
       if (read_pieces(to_, made_, {&*found, 1}, take)) made_.records.push_back(*found);
@@ -272,7 +327,8 @@ private:
     consumers_ = *std::move(found);
     made_.partial = consumers_.limit_to(made_.prefix);
     made_.consumers = consumers_.names();
-    return {};
+    return journal_.read(cluster_, {record_offset(listed_from_), record_offset(made_.position)},
+                         last_position_, book_);
   }
 
   [[nodiscard]] bool is_live(const proto::saved_run& r) const {
@@ -355,7 +411,8 @@ private:
         return {};
       if (auto written = await(); !written) return written;
       begun_bytes = pace_.bytes;
-      next.has_transactions = book_.has_open_below(next.end);
+      // What the book hides in it is lost with an interruption.
+      next.has_transactions = was_overtaken_ || book_.has_open_below(next.end);
       made_.has_gaps |= next.is_later();
       writing =
           std::async(std::launch::async, [this, whole = std::exchange(next, {.begin = page.end})] {
@@ -363,20 +420,25 @@ private:
           });
       return {};
     };
-    const status read = cluster_.read_runs(made_.prefix, copied_to(), made_.position, take);
-    return read ? await() : read;
+    status done = cluster_.read_runs(made_.prefix, copied_to(), made_.position, take);
+    if (done) done = await();
+    return done ? reread() : done;
   }
 
   [[nodiscard]] bool is_complete() const {
     // Only the runs show what happened to a stream after its row was read.
     if (made_.cleaned_to > listed_from_) return false;
-    return std::ranges::all_of(listed_, [this](const auto& row) {
-      const stream_trail& has = trails_.at(row.first);
-      const std::uint64_t lowest = std::max(row.second.lowest.value(), has.trimmed_to);
-      const std::uint64_t next = std::max(row.second.next.value(), has.to);
-      return has.deleted || lowest == next ||
-             (has.from <= lowest && has.to == next && !book_.lacks_keys(row.first, row.second));
-    });
+    return std::ranges::all_of(listed_, [this](const auto& row) { return has_all_of(row.first); });
+  }
+
+  [[nodiscard]] bool has_all_of(std::uint64_t id) const {
+    const stream_trail& has = trails_.at(id);
+    const log_range& listed = listed_.at(id);
+    const std::uint64_t lowest = std::max(listed.lowest.value(), has.trimmed_to);
+    const std::uint64_t next = std::max(listed.next.value(), has.to);
+    return has.deleted || lowest == next ||
+           (has.from <= lowest && has.to == next && !overtaken_.contains(id) &&
+            !book_.lacks_keys(id, listed));
   }
 
   status note_kafka(const proto::backup_page& page) {
@@ -393,6 +455,8 @@ private:
   }
 
   status write_streams() {
+    const auto is_ours = [this](std::uint64_t id) { return trails_.contains(id); };
+    if (auto kept = made_.prefix.empty() ? status() : journal_.keep(is_ours); !kept) return kept;
     for (const shared_bytes& list : lists_) {
       proto::backup_page page = *proto::decode_page(list);
       std::erase_if(page.streams, [this](const auto& s) { return trails_[s.id].deleted; });
@@ -407,12 +471,16 @@ private:
       }
       if (&list == &lists_.back()) book_.complete(page);
       made_.has_gaps |= page.is_later();
+      if (auto current = journal_.update(page); !current) return current;
       if (auto noted = note_kafka(page); !noted) return noted;
+      if (&list == &lists_.back()) journal_.move_to(page);
       const auto written = write_piece(to_, made_, page, true);
       if (!written) return written.error();
       made_.streams.push_back(*written);
     }
     const proto::backup_page last = *proto::decode_page(lists_.back());
+    made_.has_old_offsets =
+        !journal_.covers_list() && last.has_transactions && !made_.kafka.groups.empty();
     return consumer_count(last) == 0 ? status() : consumers_.write(to_, made_, last);
   }
 
@@ -425,6 +493,10 @@ private:
   taken_backup made_;
   gap_book book_;
   bool lacks_deletions_ = false;  // see gap_book; the copy has stopped
+  bool is_incremental_ = false;
+  std::map<std::uint64_t, std::uint64_t> overtaken_;  // by a purge; with their compacted offsets
+  bool was_overtaken_ = false;
+  journal_copy journal_;
   saved_consumers consumers_;
   std::uint64_t last_position_ = 0;  // of the previous backup
   stream_trails trails_;
@@ -433,71 +505,7 @@ private:
   std::uint64_t listed_from_ = 0;  // the position when the list began
 };
 
-/// Reads pages until `take` fails, or `next` of a page is `end`.
-template <class Query>
-status read_pages(const cluster_access& cluster, Query query, std::uint64_t end,
-                  std::uint64_t proto::backup_page::*next, const page_handler& take) {
-  do {
-    const auto bytes = cluster.read({.what = query, .linearizable = true});
-    if (!bytes) return bytes.error();
-    auto page = proto::decode_page(*bytes);
-    if (!page) return page.error();
-    const std::uint64_t from = std::exchange(query.from, (*page).*next);
-    if (query.from <= from && query.from != end)
-      return error{errc::corruption,
-                   fmt::format("unexpected empty response at {}; try another node", from)};
-    if (auto taken = take(*page); !taken) return taken;
-  } while (query.from != end);
-  return {};
-}
-
 }  // namespace
-
-status cluster_access::list_streams(const std::string& prefix, const page_handler& take) const {
-  return read_pages(*this, saved_streams_query{prefix, 0, "", bucket}, 0,
-                    &proto::backup_page::next_id, take);
-}
-
-// Only a node that has consumers is asked for them, so this works with every release.
-result<saved_consumers> cluster_access::list_all(const std::string& prefix, std::string_view place,
-                                                 const page_handler& take) const {
-  // Fifty times as many as the most ranges need.
-  constexpr int k_pages_max = 6000;
-  std::uint64_t from = 0;
-  bool has_consumers = false;
-  const status listed = list_streams(prefix, [&](proto::backup_page& page) {
-    from = page.last_stream_id + 1;
-    has_consumers = consumer_count(page) > 0;
-    return take(page);
-  });
-  if (!listed) return listed.error();
-  saved_consumers found;
-  std::string next(has_consumers ? place : "");
-  for (int pages = 0; !next.empty(); ++pages) {
-    if (pages == k_pages_max)
-      return error{errc::unavailable,
-                   "subscriptions changed faster than the backup could read them; try again"};
-    const auto bytes =
-        read({.what = saved_streams_query{prefix, from, next, bucket}, .linearizable = true});
-    if (!bytes) return bytes.error();
-    auto page = proto::decode_page(*bytes);
-    if (!page) return page.error();
-    from = page->next_id != 0 ? page->next_id : page->last_stream_id + 1;
-    auto continues = page->next_id != 0 ? result<std::string>(next) : found.take(*page);
-    if (!continues) return continues.error();
-    next = *std::move(continues);
-    if (auto kept = keep_only_kafka(*page); !kept) return kept.error();
-    if (auto taken = take(*page); !taken) return taken.error();
-  }
-  return found;
-}
-
-status cluster_access::read_runs(const std::string& prefix, std::uint64_t from, std::uint64_t to,
-                                 const page_handler& take) const {
-  if (from >= to) return {};
-  return read_pages(*this, saved_runs_query{prefix, from, to, bucket}, to, &proto::backup_page::end,
-                    take);
-}
 
 status pacer::pass(const proto::backup_page& page) {
   using namespace std::chrono;

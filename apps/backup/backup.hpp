@@ -72,7 +72,8 @@ struct taken_backup : manifest {
   consumer_names consumers;
   consumer_names partial;  ///< left out, because they also read streams without the prefix
   kafka_names kafka;
-  std::string warning;  ///< set if it has gone on without the bucket of the history
+  bool has_old_offsets = false;  ///< no journal has shown the commits during its list
+  std::string warning;           ///< set if it has gone on without the bucket of the history
 };
 
 /// Adds a backup of the streams with the prefix, and of their consumers. Reuses the pieces of an

@@ -109,25 +109,32 @@ void position_map::tally::add(const proto::saved_run& r) {
 
 void position_map::pass_saved(const proto::saved_run& r) {
   const auto reached = records_before_.lower_bound(std::max(passed_, r.position + r.count));
-  for (auto wanted = records_before_.lower_bound(passed_); wanted != reached; ++wanted) {
+  for (auto wanted = records_before_.lower_bound(passed_); wanted != reached; ++wanted)
     wanted->second = saved_.records + wanted->first - std::min(wanted->first, r.position);
-    positions_.emplace(wanted->second, 0);
-  }
   passed_ = std::max(passed_, r.position + r.count);
   saved_.add(r);
 }
 
 void position_map::pass_stored(const proto::saved_run& r) {
-  const auto reached = positions_.lower_bound(stored_.records + r.count);
-  for (auto wanted = positions_.lower_bound(stored_.records); wanted != reached; ++wanted)
-    wanted->second = r.position + wanted->first - stored_.records;
+  const bool follows =
+      !jumps_.empty() && r.position - jumps_.back().second == stored_.records - jumps_.back().first;
+  if (!follows && !records_before_.empty()) jumps_.emplace_back(stored_.records, r.position);
   stored_.add(r);
+}
+
+void position_map::forget_saved() {
+  for (auto& [position, records] : records_before_)
+    records = k_all;
+  passed_ = 0;
+  saved_ = {};
 }
 
 std::uint64_t position_map::translate(std::uint64_t position, std::uint64_t end) const {
   CAIRN_CHECK(keeps_order(), "position {} has no equal among records in another order", position);
   const std::uint64_t records = records_before_.at(position);
-  return records == k_all ? end : positions_.at(records);
+  if (records == k_all) return end;
+  const auto jump = std::prev(std::ranges::upper_bound(jumps_, std::pair(records, k_all)));
+  return jump->second + records - jump->first;
 }
 
 status choose_consumers(const cluster_access& cluster, const restore_options& options,

@@ -14,8 +14,10 @@ public:
   void want(std::uint64_t position) { records_before_.emplace(position, k_all); }
   /// The next restored run, with its position in the backup and its stream's id in the cluster.
   void pass_saved(const proto::saved_run& r);
-  /// The next restored run as the cluster has it. Call it after the last pass_saved().
+  /// The next restored run as the cluster has it.
   void pass_stored(const proto::saved_run& r);
+  /// The saved runs will be passed again.
+  void forget_saved();
   /// False if the cluster has the runs in another order. That happens if a stream of an interrupted
   /// restore is deleted before the restore is resumed.
   [[nodiscard]] bool keeps_order() const { return saved_.digest == stored_.digest; }
@@ -32,8 +34,9 @@ private:
   };
 
   std::map<std::uint64_t, std::uint64_t> records_before_;  // by position in the backup
-  std::map<std::uint64_t, std::uint64_t> positions_;       // in the cluster, by records before
   std::uint64_t passed_ = 0;                               // in the backup
+  // Wherever the positions in the cluster jump: the records before, and the position.
+  std::vector<std::pair<std::uint64_t, std::uint64_t>> jumps_;
   tally saved_;
   tally stored_;
 };

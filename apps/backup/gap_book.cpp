@@ -1,5 +1,7 @@
 #include "apps/backup/gap_book.hpp"
 
+#include "proto/record_codec.hpp"
+
 #include <utility>
 
 namespace cairn::backup {
@@ -66,6 +68,7 @@ std::optional<std::uint64_t> gap_book::take_ended() {
   for (const proto::saved_range& range : std::exchange(was_open_, {})) {
     if (std::ranges::binary_search(open_, start_of_range(range), {}, start_of_range)) continue;
     ended_.add(range);
+    hide_known_aborts({range.stream, range.first, range.end - range.first, 0, 0, {}});
     from = std::min(from.value_or(range.position), range.position);
   }
   return from;
@@ -87,7 +90,18 @@ void gap_book::decided(const proto::backup_page& page) {
   }
 }
 
+void gap_book::hide_known_aborts(proto::saved_run r) {
+  while (const auto range = known_aborts_.first_in(r)) {
+    aborted_.add(*range);
+    r.count -= range->end - r.offset;
+    r.offset = range->end;
+  }
+}
+
 void gap_book::copied(const proto::backup_page& page) {
+  for (const proto::saved_run& r : page.runs) {
+    if (!r.is_gap() && known_aborts_.size() != 0) hide_known_aborts(r);
+  }
   for (const proto::compaction_mark& mark : page.marks) {
     proto::compaction_mark& most = highest_.try_emplace(mark.stream, mark).first->second;
     most.compact_to = std::max(most.compact_to, mark.compact_to);
@@ -105,6 +119,26 @@ bool gap_book::lacks_deletions(const proto::compaction_mark& mark, std::uint64_t
     copied_to = std::min(copied_to, hidden->second);
   }
   return mark.purged_offset > std::max(copied_to, clean_to);
+}
+
+status gap_book::hide_removed(const proto::saved_run& r, std::uint64_t end) {
+  constexpr std::size_t k_ranges_max = 1'000'000;
+  end = std::min(end, r.offset + r.count);
+  proto::batch_reader reader(r.bytes.span());
+  for (std::uint64_t first = r.offset; r.sparse && first < end;) {
+    byte_span record;
+    const std::uint64_t kept = reader.next(record) ? r.offset + reader.position() - 1 : end;
+    if (!reader.ok()) return reader.failure();
+    if (first < kept) aborted_.add({r.stream, first, std::min(kept, end)});
+    first = kept + 1;
+  }
+  if (aborted_.size() <= k_ranges_max) return {};
+  return error{errc::limit_reached, "the backup would have to note more than a million gaps"};
+}
+
+void gap_book::is_clean(std::uint64_t stream, std::uint64_t compacted_offset) {
+  clean_to_[stream] = compacted_offset;
+  hidden_from_.erase(stream);
 }
 
 bool gap_book::lacks_keys(std::uint64_t stream, log_range listed) const {

@@ -3,12 +3,18 @@
 #pragma once
 
 #include "proto/backup_page.hpp"
+#include "proto/journal.hpp"
 
 #include <map>
 #include <span>
 #include <unordered_map>
 
 namespace cairn::backup {
+
+/// @pre proto::is_sound(range).
+[[nodiscard]] inline proto::saved_range range_of(const v1::JournalRange& range) {
+  return {range.stream_id(), range.first(), range.first() + range.count()};
+}
 
 /// Offsets of streams. Invariant: its ranges neither overlap nor touch. Pure.
 class range_set {
@@ -18,6 +24,7 @@ public:
   /// The first range that overlaps the run, cut to it.
   [[nodiscard]] std::optional<proto::saved_range> first_in(const proto::saved_run& r) const;
   [[nodiscard]] std::vector<proto::saved_range> all() const;
+  [[nodiscard]] std::size_t size() const { return firsts_.size(); }
 
 private:
   std::map<std::pair<std::uint64_t, std::uint64_t>, std::uint64_t> firsts_;  // by stream and end
@@ -33,6 +40,8 @@ public:
   /// Call it before the pages of each list.
   void begin_list();
   void listed(const proto::backup_page& page);
+  /// After the list. A node that has forgotten the abort may still send the records.
+  void was_aborted(const proto::saved_range& range) { known_aborts_.add(range); }
 
   /// Where the records start that were open when they were copied, and have been decided since.
   /// Pass the cluster's pages from there to decided().
@@ -44,6 +53,12 @@ public:
   /// True if the chain may have a value, and can no longer get the tombstone that deletes it.
   /// `copied_to` is the stream's offset before the page that has the mark.
   [[nodiscard]] bool lacks_deletions(const proto::compaction_mark& mark, std::uint64_t copied_to);
+  /// The way out of lacks_deletions() without a new copy: read the stream's runs again, and hide
+  /// what they no longer have below `end`. That must not be above a `compacted_offset` from before
+  /// the first of those reads. limit_reached: too many ranges.
+  [[nodiscard]] status hide_removed(const proto::saved_run& r, std::uint64_t end);
+  /// hide_removed() has seen all copied offsets below this `compacted_offset`.
+  void is_clean(std::uint64_t stream, std::uint64_t compacted_offset);
   [[nodiscard]] const std::vector<proto::compaction_mark>& listed_marks() const { return marks_; }
   /// True if a record that is missing was replaced by one that the list does not have as committed.
   [[nodiscard]] bool lacks_keys(std::uint64_t stream, log_range listed) const;
@@ -52,6 +67,9 @@ public:
   void complete(proto::backup_page& page) const;
 
 private:
+  void hide_known_aborts(proto::saved_run r);
+
+  range_set known_aborts_;
   std::vector<proto::saved_range> open_;  // at the end of the list; sorted
   std::vector<proto::saved_range> was_open_;
   range_set ended_;

@@ -5,6 +5,7 @@
 #include "actors/history/catalog.hpp"
 #include "actors/streams/files/pack_reader.hpp"
 #include "actors/streams/read/stream_list.hpp"
+#include "apps/backup/whole_point.hpp"
 #include "proto/lost_records.hpp"
 #include "storage/files/posix_env.hpp"
 
@@ -12,6 +13,9 @@ namespace cairn::backup {
 namespace {
 
 using storage::run;
+
+constexpr std::string_view k_replaced_by_lost =
+    "a transaction may lack records, because newer ones that the bucket lacks have replaced them";
 
 /// The end of an object, in memory.
 class object_tail final : public storage::byte_source {
@@ -37,7 +41,9 @@ bool is_gone(errc code) {
 /// plan, in order. Only gap rows repeat offsets. One thread.
 class packed_records {
 public:
-  packed_records(target& from, bool accept_gaps) : from_(from), accept_gaps_(accept_gaps) {}
+  /// Leaves out the records from the position `end` on.
+  packed_records(target& from, bool accept_gaps, std::uint64_t end)
+      : from_(from), accept_gaps_(accept_gaps), end_(end) {}
 
   status list(std::string_view bytes, restore_plan& plan) {
     return actors::decode_stream_list(bytes, [&](actors::stream_list_part& part) {
@@ -58,7 +64,7 @@ public:
     }
     for (const v1::PackRow& row : catalog.packs()) {
       if (auto passed = pace.pass({}); !passed) return passed;
-      to.plan.source.position = row.end();
+      to.plan.source.position = std::min(row.end(), end_);
       if (auto seen = row.file_bytes() == 0 ? status() : survey(row, to); !seen) return seen;
     }
     for (auto& [id, s] : streams) {
@@ -145,7 +151,7 @@ private:
     const std::uint64_t before = source.live_bytes;
     for (const run& r : runs_) {
       const auto found = to.plan.streams.find(r.stream);
-      if (found == to.plan.streams.end()) continue;
+      if (found == to.plan.streams.end() || r.first_position() + r.cut >= end_) continue;
       follow(r, found->second, to.shortened);
       source.log_ms = std::max(source.log_ms, found->second.last_append_ms);
       if (is_wanted(r)) source.live_bytes += r.stored_bytes();
@@ -168,7 +174,8 @@ private:
         has.lowest = first;
       }
     }
-    has.next = std::max(has.next, record_offset(r.offset + r.count));
+    const std::uint64_t count = r.is_gap() ? r.count : std::min(r.count, end_ - r.position);
+    has.next = std::max(has.next, record_offset(r.offset + count));
     if (!is_wanted(r)) has.lowest = has.next;
     s.last_append_ms = std::max(s.last_append_ms, static_cast<unix_ms>(r.time_ms));
   }
@@ -210,6 +217,7 @@ private:
 
   target& from_;
   const bool accept_gaps_;
+  const std::uint64_t end_;
   const std::unique_ptr<storage::env> env_ = storage::make_posix_env();  // no file is opened
   std::unordered_map<std::uint64_t, storage::run_floor> floors_;         // by stream id
   std::vector<v1::PackRow> packs_;                                       // with wanted runs
@@ -254,6 +262,46 @@ result<v1::Catalog> choose_catalog(target& from, std::span<const std::string> na
                                             to.passed_over.front())};
 }
 
+result<v1::JournalCut> cut_of(const v1::Catalog& catalog) {
+  v1::JournalCut cut;
+  if (!catalog.has_cut()) {  // an earlier release wrote it
+    cut.set_before_position(UINT64_MAX);
+    cut.set_is_lost(true);
+  } else if (!cut.ParseFromString(catalog.cut()) ||
+             !std::ranges::all_of(cut.open(), proto::is_sound) ||
+             !std::ranges::all_of(cut.imported(), proto::is_sound)) {
+    return error{errc::corruption, "the catalog is malformed; try another with --catalog"};
+  }
+  return cut;
+}
+
+/// For the lists of earlier releases, which do not say so. Without compaction, only aborts make
+/// gaps.
+bool shows_transactions(const restore_plan& plan) {
+  return plan.hidden.size() != 0 ||
+         std::ranges::any_of(plan.compact_to, [](const auto& mark) { return mark.second == 0; });
+}
+
+/// Hides the transactions that the packs have only in part. @pre the streams have their bounds.
+void apply_cut(const v1::JournalCut& cut, history_plan& to) {
+  for (const v1::JournalRange& range : cut.open())
+    to.plan.open.add(range_of(range));
+  to.plan.hidden.add(to.plan.open.all());
+  std::vector<proto::saved_range> imported;
+  std::ranges::transform(cut.imported(), std::back_inserter(imported), range_of);
+  doubt_partial_import(imported, to.plan);
+  to.has_blind_end = cut.is_lost();
+  for (const auto& [id, s] : to.plan.streams) {
+    if (cut.may_split() && s.bounds.lowest != s.bounds.next)
+      to.plan.doubtful[k_split_transaction].insert(s.name);
+    const auto mark = to.plan.compact_to.find(id);
+    if (to.plan.has_transactions && mark != to.plan.compact_to.end() &&
+        (mark->second > s.bounds.next.value() ||
+         to.plan.open.first_in({id, 0, mark->second, 0, 0, {}})))
+      to.plan.doubtful[k_replaced_by_lost].insert(s.name);
+  }
+}
+
 }  // namespace
 
 result<history_plan> plan_from_history(target& from, const history_choice& wanted, pacer& pace) {
@@ -285,11 +333,16 @@ result<history_plan> plan_from_history(target& from, const history_choice& wante
   const auto is_pack = [](const auto& one) { return one.first.ends_with(".pack"); };
   if (catalog->packs().empty() && std::ranges::any_of(*objects, is_pack))
     made.passed_over.emplace_back("this catalog names none of the packs; try --catalog");
-  const auto records = std::make_shared<packed_records>(from, wanted.accept_gaps);
+  auto cut = cut_of(*catalog);
+  if (!cut) return cut.error();
+  const auto records =
+      std::make_shared<packed_records>(from, wanted.accept_gaps, cut->before_position());
   status done = records->list(catalog->streams(), made.plan);
   if (done) done = limit_plan(made.plan, wanted.prefix);
   if (done) done = records->survey(*catalog, made, pace);
   if (!done) return done.error();
+  if (!catalog->has_cut()) cut->set_may_split(shows_transactions(made.plan));
+  apply_cut(*cut, made);
   made.plan.source.cluster_id = catalog->cluster_id();
   made.plan.read_records = [records](const page_handler& take) { return records->read(take); };
   return made;

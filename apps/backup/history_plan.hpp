@@ -22,6 +22,8 @@ struct history_plan {
   name_set shortened;                    ///< they start after records that the cluster has removed
   name_set compacted;                    ///< they may lack keys that a lost write has replaced
   name_set reopened;                     ///< closed streams whose last records are missing
+  bool has_blind_end =
+      false;  ///< nothing shows which appends or transactions the packs' end splits
 };
 
 /// Blocks, and reads the tables of all packs. Holds one pack and a row for each stream in memory.

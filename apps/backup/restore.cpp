@@ -18,7 +18,8 @@ using proto::restore_step;
 /// Gathers rows into commands, and sends one while it builds the next.
 class page_sender {
 public:
-  page_sender(const cluster_access& cluster, restore_step step) : cluster_(cluster), page_{step} {}
+  page_sender(const cluster_access& cluster, restore_step step, bool has_transactions = false)
+      : cluster_(cluster), page_{step}, has_transactions_(has_transactions) {}
 
   status add(proto::saved_stream s) {
     const status sent = make_room(proto::saved_bytes(s));
@@ -43,6 +44,7 @@ public:
   status send() {
     if (bytes_ == 0) return {};
     bytes_ = 0;
+    page_.has_transactions = has_transactions_;
     if (!topics_.topics().empty()) proto::attach(page_, std::exchange(topics_, {}));
     std::string body = proto::encode_page(std::exchange(page_, {page_.step}));
     if (auto sent = await(); !sent) return sent;
@@ -67,6 +69,7 @@ private:
 
   const cluster_access& cluster_;
   proto::backup_page page_;
+  const bool has_transactions_;
   v1::SavedKafka topics_;
   std::size_t bytes_ = 0;
   std::future<status> sending_;
@@ -139,7 +142,7 @@ private:
     if (done) leave_out_reserved();
     if (done) done = fill(from);
     if (done) done = look();
-    if (done) done = compare(first_position);
+    if (done) done = compare(from, first_position);
     if (done) done = add_consumers();  // while the marks make a repeated restore resume
     if (done) done = add_offsets();    // likewise
     if (done) done = finish();
@@ -289,15 +292,19 @@ private:
                              able.error().detail, why)};
   }
 
-  /// Likewise, if a stream may have gaps.
+  /// Likewise, for gaps and transactions.
+  [[nodiscard]] status try_later_page() const {
+    return cluster_.write(
+        proto::encode_page({.step = restore_step::cluster, .has_transactions = true}));
+  }
+
   [[nodiscard]] status require_gaps() const {
     const bool needed = std::ranges::any_of(plan_.streams, [this](const auto& row) {
       return has_later_settings(row.second.settings) || plan_.compact_to.contains(row.first) ||
              plan_.hidden.first_in({row.first, 0, row.second.bounds.next.value(), 0, 0, {}});
     });
     if (!needed) return {};
-    const status able = cluster_.write(
-        proto::encode_page({.step = restore_step::cluster, .has_transactions = true}));
+    const status able = try_later_page();
     return able ? able : error{able.code(), able.error().detail + "\n  Nothing was restored."};
   }
 
@@ -395,29 +402,63 @@ private:
     return read ? to.finish() : read;
   }
 
-  status compare(std::uint64_t first_position) {
+  /// The cluster's retention may have taken the oldest records, also while they were read back.
+  /// Then only the live ones and those that were `read` can be compared.
+  status leave_out_expired(target& from, range_set read) {
+    bool has_expired = false;
+    for (const auto& [id, s] : plan_.streams) {
+      const existing& there = present_[id];
+      has_expired |= there.bounds.lowest > s.bounds.lowest;
+      if (there.bounds.lowest < there.bounds.next)
+        read.add({there.id, there.bounds.lowest.value(), there.bounds.next.value()});
+    }
+    if (!has_expired) return {};
+    digests_.clear();
+    positions_.forget_saved();
+    return read_planned(from, plan_, pace_, [&](proto::saved_run& r) {
+      std::uint64_t& digest = digests_[r.stream];
+      r.stream = present_[r.stream].id;
+      while (const auto range = read.first_in(r)) {
+        if (range->first > r.offset) split_off(r, range->first - r.offset);
+        const proto::saved_run part = split_off(r, range->end - r.offset);
+        add_to_digest(digest, part);
+        if (!part.is_gap()) positions_.pass_saved(part);
+      }
+      return status();
+    });
+  }
+
+  status compare(target& from, std::uint64_t first_position) {
+    range_set seen;
     std::unordered_map<std::uint64_t, std::uint64_t> stored;  // digests, by id in the cluster
     for (const auto& [id, s] : plan_.streams)
       stored[present_[id].id] = 0;
-    const status read =
+    status read =
         cluster_.read_runs(prefix_, first_position, end_position_, [&](proto::backup_page& page) {
           for (const proto::saved_run& r : page.runs) {
             const auto digest = stored.find(r.stream);
-            if (r.count == 0 || r.is_gap() || digest == stored.end()) continue;
+            if (r.count == 0 || digest == stored.end()) continue;
+            seen.add({r.stream, r.offset, r.offset + r.count});
+            if (r.is_gap()) continue;
             add_to_digest(digest->second, r);
             positions_.pass_stored(r);
           }
           return pace_.pass(page);
         });
+    // Consumers go on from the end of the restored records, so later appends must not move it.
+    const std::uint64_t end = end_position_;
+    if (read) read = look();
+    end_position_ = end;
+    if (read) read = leave_out_expired(from, std::move(seen));
     if (!read) return read;
     for (const auto& [id, s] : plan_.streams) {
       const existing& there = present_[id];
-      if (there.id == 0 || there.bounds.lowest != s.bounds.lowest ||
+      if (there.id == 0 || there.bounds.lowest < s.bounds.lowest ||
           there.bounds.next != s.bounds.next || stored[there.id] != digests_[id])
-        return error{errc::corruption,
-                     fmt::format("stream '{}' differs from the backup. Check the nodes' retention "
-                                 "flags, delete the stream, and restore again",
-                                 s.name)};
+        return error{
+            errc::corruption,
+            fmt::format("stream '{}' differs from the backup. Delete it, and restore again",
+                        s.name)};
     }
     return {};
   }
@@ -447,7 +488,10 @@ private:
   }
 
   status finish() {
-    page_sender to(cluster_, restore_step::finish);
+    // For the cluster's journal. A version that refuses the flag has none.
+    const status able = plan_.has_transactions ? try_later_page() : status();
+    if (!able && able.code() != errc::unsupported) return able;
+    page_sender to(cluster_, restore_step::finish, plan_.has_transactions && able.ok());
     for (auto& [id, s] : plan_.streams) {
       s.id = present_[id].id;
       if (auto sent = to.add(s); !sent) return sent;
@@ -479,6 +523,26 @@ private:
 };
 
 }  // namespace
+
+result<std::optional<deletion>> last_deletion(target& from, const manifest& backup,
+                                              const std::string& prefix) {
+  std::optional<deletion> found;
+  const auto look = [&](proto::backup_page& page) {
+    for (const proto::saved_run& r : page.runs) {
+      const auto event = event_of(r);
+      if (event && !event->is<proto::op::trim>() && event->stream.starts_with(prefix) &&
+          first_partition_of(event->stream) == event->stream)
+        found = {std::string(event->stream), r.position, r.time_ms};
+    }
+    return status();
+  };
+  const auto pieces =
+      std::span(backup.records).last(std::min<std::size_t>(backup.records.size(), 64));
+  for (auto p = pieces.rbegin(); p != pieces.rend() && !found; ++p) {
+    if (auto read = read_pieces(from, backup, {&*p, 1}, look); !read) return read.error();
+  }
+  return found;
+}
 
 result<restore_summary> restore(const cluster_access& cluster, target& from, restore_plan plan,
                                 const restore_options& options, pacer& pace) {

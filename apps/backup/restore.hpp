@@ -38,6 +38,14 @@ struct restore_plan {
   std::map<std::uint64_t, std::uint64_t> purged_offset;  ///< likewise
   range_set open;                 ///< those of `hidden` that a later backup decides
   bool has_transactions = false;  ///< the cluster had
+  v1::SavedJournal journal;  ///< without a head: an earlier release has taken or served the backup
+  std::uint64_t listed_from =
+      UINT64_MAX;  ///< the backup's cursors are not older than this position
+  /// Cursors and committed offsets may be of another moment. Where that can split a transaction,
+  /// there is a doubt too.
+  bool has_inexact_cursors = false;
+  /// With a doubt about transactions: the latest position before the point that is free of it.
+  std::optional<std::uint64_t> whole_before;
   /// If set, it passes on the pages with runs, and `source` has no pieces.
   std::function<status(const page_handler&)> read_records;
 
@@ -50,10 +58,21 @@ status add_to_plan(proto::backup_page& page, restore_plan& to);
 /// is that of a partition.
 status limit_plan(restore_plan& plan, const std::string& prefix);
 
-/// Plans for the streams with the prefix. not_found: no backup covers the point; invalid_argument:
+/// Plans for the streams with the prefix. A position inside an append counts as its start.
+/// not_found: no backup covers the point; invalid_argument:
 /// a wrong clock makes it impossible to find the time, or the prefix is that of a partition.
 result<restore_plan> plan_restore(target& from, const restore_point& point,
                                   const std::string& prefix, pacer& pace);
+
+struct deletion {
+  std::string stream;
+  std::uint64_t position = 0;
+  unix_ms time_ms = 0;
+};
+/// The latest deletion of a stream or topic with the prefix, in about the last 500 MB of the
+/// backup.
+result<std::optional<deletion>> last_deletion(target& from, const manifest& backup,
+                                              const std::string& prefix);
 
 /// Passes on exactly the plan's records and gaps, in order. corruption: some are missing.
 status read_planned(target& from, const restore_plan& plan, pacer& pace,

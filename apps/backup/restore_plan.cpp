@@ -1,6 +1,7 @@
 // Finds the streams and records at a point in time. Starts with the backup before that point, then
 // applies the runs of the backup after it.
 #include "apps/backup/restore.hpp"
+#include "apps/backup/whole_point.hpp"
 #include "proto/record_codec.hpp"
 #include "storage/base/text.hpp"
 #include "storage/base/topic.hpp"
@@ -28,6 +29,8 @@ constexpr std::string_view k_trim_lost =
 constexpr std::string_view k_no_id = "a deletion or trim by release 0.1.0 cannot be replayed";
 constexpr std::string_view k_undated =
     "an earlier restore may have run before or after that time (--before-position is exact)";
+constexpr std::string_view k_split_append =
+    "that position may be inside an atomic append (--time never is)";
 constexpr std::string_view k_stray =
     "these partitions lack the rest of their topic (to get a deleted topic, use the position at "
     "which its first partition was deleted)";
@@ -49,8 +52,14 @@ public:
 
   status run(target& from, const manifest& earlier, pacer& pace) {
     if (auto loaded = load_streams(from, earlier, base_); !loaded) return loaded;
-    for (const auto& [id, s] : base_.streams)
+    for (const auto& [id, s] : base_.streams) {
       trails_[id] = {s.bounds.lowest.value(), s.bounds.next.value(), s.bounds.lowest.value()};
+      listed_earlier_.insert(id);
+    }
+    auto undone = undo_steps(plan_, point_, earlier.position);
+    if (!undone) return undone.error();
+    undone_ = *std::move(undone);
+    split_search splits(plan_, base_, undone_);
     plan_.hidden.add(base_.aborted);
     log_ms_ = reached_ms_ = earlier.log_ms;
     reached_ = earlier.position;
@@ -58,7 +67,9 @@ public:
     std::erase_if(pieces, [&](const piece& p) { return p.end <= earlier.position; });
     const status read = read_pieces(from, plan_.source, pieces, [&](proto::backup_page& page) {
       for (const proto::saved_run& r : page.runs) {
-        if (r.position >= earlier.position) follow(r);
+        if (r.position < earlier.position) continue;
+        follow(r);
+        splits.pass(r, r.position < end_);
       }
       lost_.push_back(lost_events::of(page, !plan_.source.prefix.empty()));
       return pace.pass(page);
@@ -78,8 +89,10 @@ public:
       if (cleaned_ && some.reach(earlier.position, earlier.log_ms))
         lost_until_ms_ = std::max(lost_until_ms_, some.time_ms);
     }
-    plan_.kafka.keep([this](std::uint64_t id) { return !base_.streams.contains(id); });
+    recall_deleted();
     choose_streams();
+    splits.add_doubts(plan_);
+    doubt_partial_import(undone_.imported, plan_);
     choose_kafka();
     choose_consumers(earlier.number);
     return {};
@@ -102,6 +115,11 @@ private:
   [[nodiscard]] std::uint64_t decided_from(const proto::saved_stream* survivor) const {
     if (survivor == nullptr) return UINT64_MAX;
     return plan_.compact_to.contains(survivor->id) ? survivor->bounds.lowest.value() : 0;
+  }
+
+  [[nodiscard]] bool is_undecided(std::uint64_t id, std::uint64_t first, std::uint64_t end) const {
+    return !undone_.has_all_aborts && first < end &&
+           (undecided_.contains(id) || base_.open.first_in({id, first, end - first, 0, 0, {}}));
   }
 
   // A gap may be out of order, so it says nothing about the log's time.
@@ -175,14 +193,14 @@ private:
     if (unlisted_.contains(s.id) && !plan_.source.prefix.empty()) return k_unlisted;
     const std::uint64_t next = std::max(has.to, has.trimmed_to);
     const auto mark = plan_.compact_to.find(s.id);
-    if (mark != plan_.compact_to.end() ? mark->second > next : thinned_.contains(s.id))
+    const auto open =
+        undone_.open.first_in({s.id, has.trimmed_to, next - has.trimmed_to, 0, 0, {}});
+    const std::uint64_t stable = open ? open->first : next;
+    if (mark != plan_.compact_to.end() ? mark->second > stable : thinned_.contains(s.id))
       return k_compacted;
     if (lacks_tombstones(s)) return k_purged;
     const std::uint64_t first = std::max(has.from, has.trimmed_to);
-    if (const std::uint64_t end = std::min(next, decided_from(survivor));
-        first < end &&
-        (undecided_.contains(s.id) || base_.hidden.first_in({s.id, first, end - first, 0, 0, {}})))
-      return k_undecided;
+    if (is_undecided(s.id, first, std::min(next, decided_from(survivor)))) return k_undecided;
     // If the first record after the point follows on, none before it is missing at the end.
     const auto continues = continues_at_.find(s.id);
     const bool ends_right =
@@ -254,21 +272,68 @@ private:
       }
       s.last_append_ms = std::max(s.last_append_ms, has.last_ms);
       s.bounds = {record_offset(std::max(has.from, has.trimmed_to)), record_offset(next)};
-      for (cursor_info& cursor : s.cursors)
-        cursor.offset = std::min(cursor.offset, s.bounds.next);
+      choose_cursors(s, survivor);
       plan_.streams.erase(std::exchange(ids[s.name], id));  // deleted, but the event was cleaned
       plan_.streams.emplace(id, std::move(s));
     }
   }
 
-  /// Like settings and cursors, these come from the earlier backup if that has the stream.
+  /// True if the stream gets its cursors from the earlier backup, and not by the journal.
+  [[nodiscard]] bool keeps_cursors(std::uint64_t id) const {
+    return !undone_.is_known && listed_earlier_.contains(id);
+  }
+
+  void choose_cursors(proto::saved_stream& s, const proto::saved_stream* survivor) {
+    const bool had_some = !s.cursors.empty() || (survivor != nullptr && !survivor->cursors.empty());
+    plan_.has_inexact_cursors |= had_some && (!undone_.is_known || restored_later_.contains(s.id));
+    if (keeps_cursors(s.id) || !mark_of(s).empty()) return cursor_places().apply(s);
+    s.cursors = survivor != nullptr ? survivor->cursors : std::vector<cursor_info>();
+    undone_.cursors.apply(s);
+  }
+
+  /// Like settings, topics come from the earlier backup if that has the stream.
   void choose_kafka() {
-    plan_.kafka.keep([this](std::uint64_t id) { return plan_.streams.contains(id); });
-    for (auto& [id, group] : plan_.kafka.groups) {
-      for (v1::SavedKafka::Offset& one : *group.mutable_offsets())
-        one.set_offset(std::min(one.offset(), plan_.streams[one.stream_id()].bounds.next.value()));
+    auto topics = std::exchange(base_.kafka.topics, {});
+    for (auto& [id, row] : std::exchange(plan_.kafka.topics, {})) {
+      if (!listed_earlier_.contains(id)) topics[id].Swap(&row);
     }
-    plan_.kafka.add(std::move(base_.kafka));
+    const auto is_undone = [this](std::uint64_t id) {
+      return plan_.streams.contains(id) && !keeps_cursors(id);
+    };
+    undone_.cursors.apply(plan_.kafka, is_undone);
+    plan_.kafka.keep(is_undone);
+    for (auto& [id, group] : plan_.kafka.groups) {
+      if (const auto earlier = base_.kafka.groups.find(id); earlier != base_.kafka.groups.end())
+        group.set_protocol_type(earlier->second.protocol_type());
+      for (v1::SavedKafka::Offset& one : *group.mutable_offsets()) {
+        // A gap that goes on after the point is left out, and a group may be inside it.
+        if (!undone_.is_known || restored_later_.contains(one.stream_id()) ||
+            thinned_.contains(one.stream_id()))
+          one.set_offset(
+              std::min(one.offset(), plan_.streams[one.stream_id()].bounds.next.value()));
+      }
+    }
+    if (!undone_.is_known) plan_.kafka.add(std::move(base_.kafka));
+    plan_.kafka.topics = std::move(topics);
+  }
+
+  /// Takes from the journal what the later backup cannot list.
+  void recall_deleted() {
+    for (const auto& [id, last] : undone_.removals) {
+      if (plan_.streams.contains(id)) continue;
+      if (last.compact_to() != 0 || thinned_.contains(id) || plan_.compact_to.contains(id))
+        plan_.compact_to[id] = last.compact_to();
+      plan_.purged_offset[id] = last.purged_offset();
+      continues_at_.try_emplace(id, last.next_offset());
+      if (!last.has_forgotten()) undecided_.erase(id);
+      if (!unlisted_.contains(id)) continue;
+      settings_change all;
+      std::copy_n(last.settings().begin(),
+                  std::min<std::ptrdiff_t>(last.settings_size(), std::ssize(all)), all.begin());
+      base_.streams.at(id).settings = changed_by(all, {});
+      if (v1::TopicRow row; last.has_topic() && row.ParseFromString(last.topic()))
+        plan_.kafka.topics[id].Swap(&row);
+    }
   }
 
   /// No backup shows what was acknowledged between two of them. With the consumers of the earlier
@@ -291,6 +356,8 @@ private:
   std::uint64_t end_;
   std::optional<unix_ms> end_ms_;  // empty streams that were created later are left out
   restore_plan base_;
+  std::set<std::uint64_t> listed_earlier_;
+  undone_steps undone_;
   stream_trails trails_;
   std::unordered_map<std::uint64_t, unix_ms> first_ms_;
   unix_ms log_ms_ = 0;               // the highest so far
@@ -312,6 +379,30 @@ private:
 bool ends_after(const manifest& backup, const restore_point& point) {
   return backup.position > point.before_position.value_or(UINT64_MAX) ||
          backup.log_ms > point.time_ms.value_or(INT64_MAX);
+}
+
+status plan_between(target& from, const manifest& earlier, const manifest& later,
+                    restore_point point, restore_plan& plan, pacer& pace) {
+  const auto is_earlier = [&] {
+    return later.number == 0 || (earlier.number != 0 && point.before_position == earlier.position);
+  };
+  if (auto loaded = is_earlier() ? status() : load_streams(from, later, plan); !loaded)
+    return loaded;
+  result<append_start> start = append_start{};
+  if (point.before_position && !is_earlier()) {
+    start = find_append_start(from, plan, *point.before_position);
+    if (!start) return start.error();
+    point.before_position = std::max(start->position, earlier.position);
+  }
+  if (is_earlier()) {
+    plan = restore_plan();
+    const status loaded = load_streams(from, earlier, plan);
+    return loaded ? doubt_old_offsets(from, plan) : loaded;
+  }
+  const status made = rewinding(plan, point).run(from, earlier, pace);
+  if (const auto s = plan.streams.find(start->unsure_stream); s != plan.streams.end())
+    plan.doubtful[k_split_append].insert(s->second.name);
+  return made;
 }
 
 /// Takes as much from the front of the run as can be one run of a restore command.
@@ -367,6 +458,7 @@ std::string_view mark_of(const proto::saved_stream& s) {
 }
 
 status add_to_plan(proto::backup_page& page, restore_plan& to) {
+  if (!page.streams.empty()) to.listed_from = std::min(to.listed_from, page.begin);
   for (proto::saved_stream& s : page.streams)
     to.streams.emplace(s.id, std::move(s));
   std::ranges::move(page.defaults, std::back_inserter(to.cluster.defaults));
@@ -383,6 +475,9 @@ status add_to_plan(proto::backup_page& page, restore_plan& to) {
   }
   to.unsaved_consumers = consumer_count(page);
   if (page.runs.empty()) return status();
+  auto journal = proto::attached<v1::SavedJournal>(page);
+  if (!journal) return journal.error();
+  if (journal->has_head()) to.journal = *std::move(journal);
   const auto taken = to.consumers.take(page);
   return taken ? to.kafka.take(page) : taken.error();
 }
@@ -413,11 +508,8 @@ result<restore_plan> plan_restore(target& from, const restore_point& point,
         fmt::format("--time cannot find that point: a clock was wrong, and the log's time was {} "
                     "at {}. Use --before-position or --backup",
                     utc_text(later.log_ms), utc_text(later.taken_ms))};
-  const bool exact =
-      later.number == 0 || (earlier.number != 0 && point.before_position == earlier.position);
   restore_plan plan;
-  status made = load_streams(from, exact ? earlier : later, plan);
-  if (made && !exact) made = rewinding(plan, point).run(from, earlier, pace);
+  status made = plan_between(from, earlier, later, point, plan, pace);
   if (made) made = limit_plan(plan, prefix);
   if (!made) return made.error();
   return plan;

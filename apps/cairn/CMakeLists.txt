@@ -13,7 +13,8 @@ cairn_library(cli_consumers KIND cold
 
 # The commands are a library, so that tests can link them.
 cairn_library(cli KIND cold
-  SRCS append_advice.cpp append_command.cpp backup_commands.cpp backup_link.cpp bench_command.cpp
+  SRCS append_advice.cpp append_command.cpp backup_commands.cpp backup_link.cpp backup_names.cpp
+    bench_command.cpp
     cluster_command.cpp completion_command.cpp first_release_commands.cpp json_fields.cpp
     history_command.cpp largest_streams.cpp settings_command.cpp transactions_command.cpp
     log_level_command.cpp numbers.cpp progress_bar.cpp read_command.cpp ready_command.cpp

@@ -1,6 +1,7 @@
 // cairn backup and cairn restore. docs/reference/backup.md.
 #include "apps/backup/history_plan.hpp"
 #include "apps/cairn/backup_link.hpp"
+#include "apps/cairn/backup_names.hpp"
 #include "apps/cairn/choice.hpp"
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/numbers.hpp"
@@ -11,7 +12,6 @@
 #include "storage/base/text.hpp"
 
 #include <boost/json/serialize.hpp>
-#include <filesystem>
 #include <fmt/format.h>
 #include <unistd.h>
 
@@ -54,31 +54,6 @@ std::string consumers_text(const backup::consumer_names& names) {
 
 constexpr std::string_view k_wider_consumers =
     "left out, because they select streams outside --prefix";
-
-/// The target with its absolute path. Refuses names that are probably mistyped commands.
-result<std::string> full_target_name(const std::string& target, bool creates) {
-  if (target == "-") return std::string("standard output");
-  if (target.starts_with("s3://")) return target;
-  std::error_code ignored;
-  const auto type = std::filesystem::status(target, ignored).type();
-  const std::string path = std::filesystem::absolute(target, ignored).lexically_normal();
-  if (type == std::filesystem::file_type::regular)
-    return error{
-        errc::invalid_argument,
-        path + " is a file, not a directory; unpack a tar file into an empty directory first"};
-  if (type != std::filesystem::file_type::not_found) return path;
-  if (!creates) return error{errc::not_found, fmt::format("directory {} does not exist", path)};
-  for (const char* word : {"ls", "status", "show", "info", "check", "help", "create", "start",
-                           "run", "now", "restore", "delete", "rm"}) {
-    if (target == word)
-      return error{
-          errc::invalid_argument,
-          fmt::format(
-              "unknown command '{0}': use list, verify or prune. For a new directory, write ./{0}",
-              word)};
-  }
-  return path;
-}
 
 /// One run of a command.
 class backup_job {
@@ -130,6 +105,10 @@ public:
     if (made->stream_count == 0)
       warn(fmt::format("no stream name starts with '{}'", flags_.prefix));
     if (!made->warning.empty()) warn(made->warning);
+    if (made->has_old_offsets)
+      warn(
+          "the offsets of groups may be older than their transactions; finish the upgrade, and "
+          "take another backup");
     warn_if_ahead(*made);
     return {};
   }
@@ -175,6 +154,8 @@ public:
       if (read) say("it has", plan->consumers.names());
       if (read) say("it has", plan->topics_and_groups());
       warn_if_unsaved(*plan);
+      for (const auto& [reason, names] : plan->doubtful)
+        warn(std::string(reason), names);
       warn_if_ahead(plan->source);
       return read;
     });
@@ -209,6 +190,8 @@ public:
     if (auto connected = connect(); !connected) return connected;
     auto plan = flags_.history ? plan_from_history() : plan_from_backup();
     if (!plan) return plan.error();
+    if (auto valid = check_new_names(*plan, flags_); !valid) return valid;
+    const backup::manifest source = plan->source;
     const bool exact = is_exact(*plan);
     const std::optional<std::uint64_t> consumers_from = plan->consumers_from;
     warn_if_unsaved(*plan);
@@ -216,6 +199,7 @@ public:
     if (!done) return done.error();
     const status reported = report(*done);
     report(done->consumers, consumers_from);
+    if (done->streams.empty()) warn_if_deleted(source);
     if (!exact) warn("the result may be incomplete; see the warnings above");
     return reported;
   }
@@ -225,6 +209,7 @@ private:
     auto plan = backup::plan_restore(*target_, flags_.point, flags_.prefix, pace_);
     if (!plan) return plan.error();
     if (auto sure = report_doubts(*plan); !sure) return sure.error();
+    if (plan->streams.empty()) warn_if_deleted(plan->source);
     if (plan->streams.empty())
       return error{
           errc::not_found,
@@ -233,6 +218,11 @@ private:
                       flags_.point.time_ms ? " at " + utc_text(*flags_.point.time_ms) : "",
                       flags_.target)};
     const std::uint64_t position = plan->source.position;
+    if (flags_.point.before_position > position)
+      warn(fmt::format("position {} is inside an append, which is left out whole",
+                       *flags_.point.before_position));
+    if (plan->has_inexact_cursors)
+      warn("the backups do not show the cursors and committed offsets at exactly that point");
     say(fmt::format("using backup {}, before position {}", plan->source.number, position));
     expected_bytes_ = pace_.bytes + 2 * total_bytes(plan->source.records);  // write, then compare
     return plan;
@@ -267,6 +257,8 @@ private:
         "{}, subscriptions, cursors and committed offsets are lost, and recent "
         "deletions may be undone",
         source.log_ms == 0 ? "all records" : "records newer than " + utc_text(source.log_ms)));
+    if (made->has_blind_end)
+      warn("this catalog does not show if the last transactions and atomic appends are whole");
     warn("these streams have no record in the bucket, and come back empty", made->empty);
     warn("the cluster had removed records of these streams, so older ones are left out too",
          made->shortened);
@@ -289,6 +281,9 @@ private:
           "streams that existed at that point may be missing: the backups up to number {} do not "
           "show every stream that was deleted after it",
           plan.source.number));
+    if (!is_exact(plan) && plan.whole_before)
+      warn(fmt::format("--before-position {} is the latest earlier point with known transactions",
+                       *plan.whole_before));
     if (!is_exact(plan) && !flags_.accept_gaps)
       return error{errc::not_found,
                    "nothing was restored, because the streams may have been different at that "
@@ -329,7 +324,7 @@ private:
          done.lost);
     warn(
         "restored records are past their retention and expire now (to keep them, restore with --as "
-        "and --no-retention)",
+        "and --no-retention, and check 'cairn settings')",
         done.expiring);
     if (!done.reserved.empty())
       return error{errc::already_exists,
@@ -358,6 +353,17 @@ private:
           "subscriptions and cursors on the log are as of backup {}; records that were finished "
           "after it are delivered again",
           *older_backup));
+  }
+
+  /// For a restore that has found nothing to do.
+  void warn_if_deleted(const backup::manifest& source) {
+    if (flags_.history || flags_.point.time_ms || flags_.point.before_position) return;
+    const auto found = backup::last_deletion(*target_, source, flags_.prefix);
+    if (!found) return warn(found.error().detail);
+    if (const auto& last = *found)
+      warn(fmt::format(
+          "'{}' was deleted at {}; to get it back, add --before-position {} or --time {}",
+          last->stream, utc_text(last->time_ms), last->position, utc_text(last->time_ms - 1)));
   }
 
   void warn_if_unsaved(const backup::restore_plan& plan) {

@@ -95,7 +95,8 @@ class Doubts(BackupCase):
         for point in after:
             self.assertEqual(self.planned(*point), (["a/kept"], ""))
         self.assertEqual(holders(self.target, b"SECRET") + holders(self.target, b"other"), [])
-        self.assertIn("only the streams that start with 'a/'", self.planned("--prefix", "a")[1])
+        done = self.cairn("restore", self.target, "--prefix", "a", "--as", "x", "--dry-run")
+        self.assertIn(b"only the streams that start with 'a/'", done.stderr)
 
     def test_an_empty_stream_that_lived_between_two_backups_is_restored_or_named(self):
         api = self.cluster()
@@ -113,12 +114,13 @@ class Doubts(BackupCase):
             self.assertEqual(streams, ["default", "early", "kept"])
             self.assertTrue(said.endswith(": 'unclear'\n"), said)
 
-    def test_a_position_inside_a_batch_is_exact(self):
+    def test_a_position_inside_a_batch_leaves_it_out(self):
         api = self.cluster()
+        api.append("a", 0)
         position = api.append_many({"a": [1, 2, 3]})["appends"][0]["position"]
         api.append("a", 4)
         self.cairn("backup", self.target)
-        self.assertEqual(self.restored("--before-position", position + 2).values("a"), [1, 2])
+        self.assertEqual(self.restored("--before-position", position + 2).values("a"), [0])
 
 
 class Erasing(BackupCase):

@@ -141,7 +141,7 @@ class Restores(BackupCase):
         self.assertTrue(contents(new) == contents(old))
         new.append("a", 1)
 
-    def test_the_comparison_finds_records_that_the_cluster_has_lost(self):
+    def test_a_restore_names_a_stream_that_was_trimmed_meanwhile(self):
         fill(self.cluster(), "a", 12)
         self.cairn("backup", self.target)
         last = max(self.target.glob("records-*"))
@@ -151,7 +151,8 @@ class Restores(BackupCase):
         self.cairn("restore", self.target, code=1)
         new.call("POST", path("a", "/trim"), {"before_offset": 1}, 200)
         last.write_bytes(good)
-        self.assertIn(b"'a'", self.cairn("restore", self.target, code=1).stderr)
+        self.assertRegex(self.cairn("restore", self.target).stderr, b"warning: .*: 'a'")
+        self.assertEqual((len(new.values("a")), new.append("a", 1)["offset"]), (23, 24))
 
     def test_bad_pages_and_an_older_cluster_version_are_refused(self):
         api = self.cluster()

@@ -1,11 +1,30 @@
 // A page of a backup, as it may come from a target, a node or POST /v1/restore. A page that decodes
 // survives a round trip, and its runs can be split without losing or gaining a byte.
 #include "apps/backup/backup.hpp"
-#include "apps/backup/gap_book.hpp"
+#include "apps/backup/whole_point.hpp"
 #include "proto/record_codec.hpp"
+
+namespace {
+
+void fuzz_journal(const std::string& bytes) {
+  using namespace cairn;
+  const auto chunk = proto::parse_chunk(bytes);
+  if (!chunk) return;
+  const v1::JournalStep merged = proto::merge_steps(*chunk);
+  const std::uint64_t point = merged.position() + merged.span() / 2;
+  CAIRN_CHECK(proto::start_of_append(chunk->steps(0), point) <= point, "a point moves forward");
+  backup::restore_plan plan;
+  plan.journal.add_chunks(bytes);
+  const auto undone = backup::undo_steps(plan, {.before_position = point}, 0);
+  CAIRN_CHECK(undone.ok(), "a sound journal cannot be undone");
+  undone->cursors.apply(plan.kafka, [](std::uint64_t) { return true; });
+}
+
+}  // namespace
 
 extern "C" int backup_page_fuzz(const std::uint8_t* data, std::size_t size) {
   using namespace cairn;
+  fuzz_journal({reinterpret_cast<const char*>(data), size});
   auto page = proto::decode_page({nullptr, {reinterpret_cast<const std::byte*>(data), size}});
   if (!page) return 0;
   const std::string bytes = proto::encode_page(*page);

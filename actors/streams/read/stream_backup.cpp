@@ -97,7 +97,11 @@ public:
     const bool is_gap = range.is_gap;
     const std::uint64_t purged = range.purged_below;
     const bool lacks_records = is_gap || r.removed_bytes != 0 || r.offset < purged;
-    if (lacks_records && marked_.insert(r.stream).second) save_mark(state, r.stream, page);
+    if (lacks_records && marked_.insert(r.stream).second) {
+      save_mark(state, r.stream, page);
+      // Any later record of a deleted stream may have replaced them.
+      if (state.find(r.stream) == nullptr) page.marks.push_back({r.stream, k_setting_max});
+    }
     page.runs.push_back({is_event ? r.previous : r.stream,
                          r.offset + r.cut,
                          is_event ? 0 : r.count - r.cut,

@@ -108,8 +108,13 @@ void save_mark(const stream_state& state, std::uint64_t stream_id, proto::backup
 }
 
 std::uint64_t stream_list_version(const stream_state& state) {
-  const std::array facts{state.last_stream_id(), state.streams_max(), state.rules(),
-                         state.removals(),       state.revisions(),   packed_open_version(state)};
+  const std::array facts{state.last_stream_id(),
+                         state.streams_max(),
+                         state.rules(),
+                         state.removals(),
+                         state.revisions(),
+                         packed_open_version(state),
+                         std::uint64_t{state.transactions().all().empty()}};
   return checksum64(byte_span(std::as_bytes(std::span(facts))));
 }
 
@@ -123,6 +128,7 @@ std::string encode_stream_list(const applied_streams& streams) {
     v1::SavedKafka kafka;
     streams.with_state([&](const stream_state& state, const auto&) {
       part.page.streams_max = state.streams_max();
+      part.page.has_transactions = !state.transactions().all().empty();
       if (id == 0) part.page.defaults.assign(state.defaults().begin(), state.defaults().end());
       for (id = state.first_id_from(id); id <= last_id && part.floors.size() < k_look_rows;
            id = state.first_id_from(id + 1)) {

@@ -70,6 +70,8 @@ private:
       for (const proto::saved_run& r : runs_) {
         if (r.position >= page.begin && r.position < page.end) page.runs.push_back(r);
       }
+    } else if (!request.as<saved_streams_query>()->consumers.empty()) {
+      return error{errc::invalid_argument, "there is no journal, as in earlier releases"};
     } else {
       page = {.begin = position_, .end = position_, .time_ms = k_time_ms};
       page.last_stream_id = streams_.size();

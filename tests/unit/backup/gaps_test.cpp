@@ -1,5 +1,6 @@
 // Backups and restores of compacted streams and of transactions, between real stores.
 #include "actors/state/compaction_table.hpp"
+#include "actors/state/stream_state.hpp"
 #include "apps/backup/restore.hpp"
 #include "storage/sim/sim_bucket.hpp"
 #include "tests/support/keyed_writes.hpp"
@@ -28,6 +29,10 @@ struct gapped_node : testing::stored_streams {
     write({.what = proto::op::compaction{finish}});
   }
 
+  [[nodiscard]] std::uint64_t position() const {
+    return log->streams()->summary().applied.next_position.value();
+  }
+
   /// As letter_writer takes them, with a dot for each removed offset.
   [[nodiscard]] std::string letters() const {
     std::string all;
@@ -53,6 +58,9 @@ struct gapped_node : testing::stored_streams {
   cluster_access access() {
     const auto read_page = [this](const read_request& request) -> result<shared_bytes> {
       if (request.as<saved_runs_query>() != nullptr) std::exchange(before_runs, [] {})();
+      const auto* const list = request.as<saved_streams_query>();
+      if (!has_journal && list != nullptr && list->consumers == proto::k_consumers_journal)
+        return error{errc::invalid_argument, "as an earlier release"};
       const auto got = actors::stream_reader(log->streams(), log->reader()).read(request, false);
       REQUIRE(got.code == errc::none);
       return got.as<backup_reply>().page;
@@ -66,6 +74,7 @@ struct gapped_node : testing::stored_streams {
         }};
   }
 
+  bool has_journal = true;
   std::function<void()> before_runs = [] {};  ///< is called once
 };
 
@@ -195,13 +204,15 @@ TEST_CASE_FIXTURE(gapped_backups, "a restore aborts what was open, and later bac
   SUBCASE("in a full backup") {
     full = true;
   }
-  writer.put("ef");
+  writer.put("e");
+  writer.put("f");
   CHECK(restored({.before_position = back_up(full).position - 1}) == "abbc.e");
   back_up();
   CHECK(restored() == "abbc.ef");
 }
 
-TEST_CASE_FIXTURE(gapped_backups, "a point before the trim of aborted records is in doubt") {
+TEST_CASE_FIXTURE(gapped_backups, "without a journal, aborts before a trim are in doubt") {
+  old.has_journal = false;
   create({});
   writer.put("a");
   writer.put_open("B");  // a tombstone marks it as Kafka's
@@ -219,6 +230,115 @@ TEST_CASE_FIXTURE(gapped_backups, "a point before the trim of aborted records is
   REQUIRE(doubts.size() == 1);
   CHECK(doubts.begin()->first.find("aborted") != std::string_view::npos);
   CHECK(plan({.before_position = trimmed_at + 1}).doubtful.empty());
+}
+
+TEST_CASE_FIXTURE(gapped_backups, "aborted records stay out when the cluster has forgotten them") {
+  create({});
+  writer.put("a");
+  writer.put_open("B");
+  bool is_deleted = false;
+  SUBCASE("after a trim") {}
+  SUBCASE("after a deletion") {
+    is_deleted = true;
+  }
+  SUBCASE("after a backup that has them as open") {
+    back_up();
+  }
+  writer.end(false);
+  writer.put("c");
+  const restore_point point{.before_position = old.position()};
+  is_deleted ? old.write({"kept", proto::op::remove{}}) : old.write({"kept", proto::op::trim{2}});
+  if (!is_deleted) old.compact();
+  back_up();
+  CHECK(plan(point).doubtful.empty());
+  CHECK(restored(point) == "a.c");
+}
+
+TEST_CASE_FIXTURE(gapped_backups, "a deletion during a backup brings no aborted record into it") {
+  create({});
+  writer.put_open("a");
+  writer.end(false);
+  writer.put("b");
+  old.before_runs = [this] { old.write({"kept", proto::op::remove{}}); };
+  back_up();
+  CHECK(restored() == ".b");
+}
+
+TEST_CASE_FIXTURE(gapped_backups, "a point inside a transaction has none of it, or is in doubt") {
+  create({});
+  writer.put("a");
+  writer.put_open("B");
+  const restore_point point{.before_position = old.position()};
+  writer.end(true);
+  writer.put("C");
+  SUBCASE("with a journal") {
+    back_up();
+    CHECK(plan(point).doubtful.empty());
+    CHECK(restored(point) == "a.");
+  }
+  SUBCASE("without one") {
+    old.has_journal = false;
+    back_up();
+    CHECK(plan(point).doubtful.size() == 1);
+  }
+  SUBCASE("if it has replaced a record since") {
+    old.write({"kept", proto::op::configure{testing::naming({.compact = 1})}});
+    writer.put_open("a");
+    const restore_point inside{.before_position = old.position()};
+    writer.end(true);
+    old.compact();
+    back_up();
+    CHECK(plan(inside).doubtful.size() == 1);
+  }
+}
+
+TEST_CASE_FIXTURE(gapped_backups,
+                  "a restore fails if live records do not come back from the cluster") {
+  writer.put("a");
+  writer.put("b");
+  back_up();
+  gapped_node fresh;
+  fresh.env.advance_ms(3'600'000);
+  cluster_access lossy = fresh.access();
+  SUBCASE("beside expired ones") {
+    fresh.before_runs = [&fresh] { fresh.write({"kept", proto::op::trim{1}}); };
+  }
+  SUBCASE("alone") {}
+  lossy.read = [read = lossy.read](const read_request& request) -> result<shared_bytes> {
+    proto::backup_page page = *proto::decode_page(*read(request));
+    std::erase_if(page.runs, [](const auto& r) { return r.offset == 1; });
+    return shared_bytes::from(proto::encode_page(page));
+  };
+  CHECK(restore(lossy, *store, plan({}), {}, pace).code() == errc::corruption);
+}
+
+TEST_CASE_FIXTURE(gapped_backups, "a purge without tombstones does not end a chain") {
+  create({.compact = 1, .tombstone_ms = 0});
+  writer.put("ab");
+  const taken_backup first = back_up();
+  writer.put("aac");
+  old.compact();
+  old.compact();
+  CHECK(back_up().records.at(0).name() == first.records.at(0).name());
+  CHECK(restored() == "ab.ac");
+}
+
+TEST_CASE_FIXTURE(gapped_backups, "a purge that overtakes a full backup revives no key") {
+  create({.compact = 1, .tombstone_ms = 0});
+  writer.put("aab");
+  old.before_runs = [this] {  // the backup must read on after this round
+    writer.put("c");
+    old.compact();
+  };
+  bool has_purged = false;
+  pace.on_progress = [&](const pacer& now) {
+    if (now.records == 0 || std::exchange(has_purged, true)) return;
+    writer.put("Ad");
+    for (int i = 0; i < 2; ++i)
+      old.compact();
+  };
+  CHECK(back_up().records.size() == 2);  // it has not started again
+  CHECK(restored() == "..bc.d");
 }
 
 }  // namespace

@@ -4,6 +4,7 @@
 #include "actors/streams/read/stream_list.hpp"
 #include "apps/backup/history_plan.hpp"
 #include "proto/lost_records.hpp"
+#include "tests/support/keyed_writes.hpp"
 #include "tests/unit/streams/tiered_streams.hpp"
 
 namespace cairn::backup::history_test {
@@ -143,6 +144,7 @@ struct lost_node : old_node {
         *made.add_packs() = *row.second;
     });
     made.set_streams(actors::encode_stream_list(*log->streams()));
+    made.set_cut(actors::encode_cut(*log->streams(), made.packs().rbegin()->end(), UINT64_MAX));
     return made;
   }
   std::string put(const v1::Catalog& made, std::uint64_t job = 1000) {
@@ -177,6 +179,44 @@ TEST_CASE_FIXTURE(lost_node, "a history gives its records, also if reads return 
   CHECK((*restored(made.plan) == kept));
   target->bucket.set_faults({.down = true});
   CHECK(restored(made.plan).code() == errc::unavailable);
+}
+
+TEST_CASE_FIXTURE(lost_node, "a history has no transaction that was open where its packs end") {
+  testing::letter_writer writer([this](const proto::command& c) { write(c); });
+  writer.put_open("a");
+  run(20);
+  own = planned().catalog;
+  bool is_whole = false;
+  SUBCASE("only its commit is missing") {
+    is_whole = true;
+  }
+  SUBCASE("a record before its commit is missing") {
+    writer.put("b");
+  }
+  SUBCASE("the catalog of an earlier release is in doubt") {
+    v1::Catalog earlier = catalog();
+    earlier.clear_cut();
+    put(earlier);
+    CHECK(planned().plan.doubtful.size() == 1);
+    return;
+  }
+  writer.end(true);
+  put(catalog());
+  CHECK(planned().plan.doubtful.empty());
+  CHECK((*restored(planned().plan) != kept) == is_whole);
+}
+
+TEST_CASE_FIXTURE(lost_node, "a history ends before an atomic append that its packs split") {
+  const std::array parts{append_of("x", "kept"), append_of("y", "junk")};
+  const record_offset first = log->log().next_offset();
+  commit(testing::entry_of_write(parts, log->log().next_index(), first, env.now_ms()));
+  run(20);
+  own = planned().catalog;
+  v1::Catalog made = catalog();
+  made.set_cut(actors::encode_cut(*log->streams(), first.value() + 1, UINT64_MAX));
+  put(made);
+  CHECK(planned().plan.source.position == first.value());
+  CHECK((*restored(planned().plan) == kept));
 }
 
 TEST_CASE_FIXTURE(lost_node, "a history leaves out what is dead, although packs still have it") {

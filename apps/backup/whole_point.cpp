@@ -1,0 +1,157 @@
+#include "apps/backup/whole_point.hpp"
+
+#include "proto/record_codec.hpp"
+
+namespace cairn::backup {
+namespace {
+
+constexpr std::string_view k_old_offsets =
+    "the offsets of groups may be older than their transactions, because an earlier release has "
+    "taken or served this backup while the cluster was in use";
+
+/// A run may join several writes. Each but the first has the header of its command before it.
+std::uint64_t start_of_write(const proto::saved_run& r, std::uint64_t position) {
+  constexpr char k_header_tag = 0x1a;
+  std::uint64_t start = r.position;
+  proto::batch_reader reader(r.bytes.span());
+  for (byte_span record; reader.next(record) && r.position + reader.position() <= position;) {
+    if (as_text(reader.rest()).starts_with(k_header_tag)) start = r.position + reader.position();
+  }
+  return start;
+}
+
+}  // namespace
+
+result<undone_steps> undo_steps(restore_plan& plan, const restore_point& point,
+                                std::uint64_t since) {
+  proto::journal_point at{point.before_position.value_or(UINT64_MAX)};
+  if (point.time_ms) at.time_ms = static_cast<std::uint64_t>(std::max<unix_ms>(*point.time_ms, 0));
+  proto::journal_point whole = at;
+  undone_steps undone;
+  undone.is_known = at.is_within(plan.journal);
+  undone.has_all_aborts =
+      plan.journal.has_head() && plan.journal.head().lost_transactions() <= since;
+  const status read = proto::visit_steps(plan.journal, {since}, [&](const v1::JournalStep& step) {
+    for (const v1::JournalRange& range : step.aborted())
+      plan.hidden.add(range_of(range));
+    for (const v1::JournalStep::Removal& last : step.removals())
+      undone.removals[last.stream_id()] = last;
+    if (whole.splits(step) && step.commits()) whole = {step.position()};
+    if (!at.precedes(step)) return;
+    undone.blurs_commits |= at.splits(step) && step.commits();
+    plan.has_inexact_cursors |= at.splits(step) && !step.moves().empty();
+    undone.cursors.undo(step);
+    for (const v1::JournalRange& range : step.committed()) {
+      plan.hidden.add(range_of(range));
+      undone.open.add(range_of(range));
+    }
+    for (const v1::JournalRange& range : step.imported())
+      undone.imported.push_back(range_of(range));
+  });
+  if (!read) return read.error();
+  if (undone.blurs_commits) plan.whole_before = std::max(whole.position, since);
+  return undone;
+}
+
+split_search::split_search(const restore_plan& later, const restore_plan& earlier,
+                           const undone_steps& undone)
+    : is_needed_(undone.blurs_commits ||
+                 (later.has_transactions && !undone.is_known && !undone.has_all_aborts)),
+      may_go_on_(undone.blurs_commits) {
+  if (!is_needed_) return;
+  for (const proto::saved_range& range : earlier.open.all())
+    written_.insert(range.stream);
+  for (const auto& [id, group] : later.kafka.groups) {
+    const auto before = earlier.kafka.groups.find(id);
+    may_go_on_ |= before == earlier.kafka.groups.end() ||
+                  before->second.SerializeAsString() != group.SerializeAsString();
+    for (const v1::SavedKafka::Offset& one : group.offsets()) {
+      // Only the later backup has this offset, so it may be ahead of the records.
+      if (!earlier.streams.contains(one.stream_id())) written_.insert(one.stream_id());
+    }
+  }
+}
+
+void split_search::pass(const proto::saved_run& r, bool is_before_point) {
+  if (!is_needed_ || r.count == 0 || !has_kafka_fields(r)) return;
+  if (is_before_point) written_.insert(r.stream);
+  may_go_on_ |= !is_before_point;
+}
+
+void split_search::add_doubts(restore_plan& to) const {
+  for (const std::uint64_t id : written_) {
+    if (const auto s = to.streams.find(id); may_go_on_ && s != to.streams.end())
+      to.doubtful[k_split_transaction].insert(s->second.name);
+  }
+}
+
+result<append_start> find_append_start(target& from, const restore_plan& plan,
+                                       std::uint64_t position) {
+  const std::vector<piece>& all = plan.source.records;
+  const auto last = std::ranges::find_if(all, [&](const piece& p) { return p.end > position; });
+  if (last == all.end()) return append_start{position};
+  proto::saved_run before;
+  std::uint64_t neighbour = 0;  // the parts of an append are neighbours with one time
+  const auto look = [&](proto::backup_page& page) {
+    for (const proto::saved_run& r : page.runs) {
+      if (r.count == 0 || r.is_gap() || r.position > position) continue;
+      if (r.position + r.count > position) {
+        position = start_of_write(r, position);
+        if (r.position == position && r.time_ms == before.time_ms && r.stream != before.stream &&
+            (before.position + before.count == position || !plan.source.prefix.empty()))
+          neighbour = before.stream;
+      }
+      before = r;
+    }
+    return status();
+  };
+  status read =
+      read_pieces(from, plan.source, {last == all.begin() ? last : last - 1, last + 1}, look);
+  if (!read) return read.error();
+  const proto::journal_point at{position};
+  bool is_known = at.is_within(plan.journal);
+  read = proto::visit_steps(plan.journal, at, [&](const v1::JournalStep& step) {
+    if (at.splits(step) && step.has_appends() && step.is_merged()) is_known = false;
+    position = proto::start_of_append(step, position);
+  });
+  if (!read) return read.error();
+  return append_start{position, is_known ? 0 : neighbour};
+}
+
+status doubt_old_offsets(target& from, restore_plan& plan) {
+  const std::uint64_t begin = plan.listed_from;
+  if (!plan.has_transactions || plan.kafka.groups.empty() || begin >= plan.source.position)
+    return {};
+  std::vector<piece> pieces = plan.source.records;
+  std::erase_if(pieces, [begin](const piece& p) { return p.end <= begin; });
+  std::uint64_t runs_end = begin;  // a commit takes a position that no run has
+  status read = read_pieces(from, plan.source, pieces, [&](proto::backup_page& page) {
+    for (const proto::saved_run& r : page.runs) {
+      if (r.position <= runs_end)
+        runs_end = std::max(runs_end, r.position + std::max<std::uint64_t>(r.positions(), 1));
+    }
+    return status();
+  });
+  if (!read || runs_end >= plan.source.position) return read;
+  for (const auto& [id, group] : plan.kafka.groups) {
+    for (const v1::SavedKafka::Offset& one : group.offsets()) {
+      if (const auto s = plan.streams.find(one.stream_id()); s != plan.streams.end())
+        plan.doubtful[k_old_offsets].insert(s->second.name);
+    }
+  }
+  return {};
+}
+
+void doubt_partial_import(std::span<const proto::saved_range> imported, restore_plan& plan) {
+  name_set begun;
+  bool is_partial = false;
+  for (const proto::saved_range& range : imported) {
+    const auto s = plan.streams.find(range.stream);
+    if (s == plan.streams.end()) continue;
+    is_partial |= s->second.bounds.next.value() < range.end;
+    if (s->second.bounds.next.value() > range.first) begun.insert(s->second.name);
+  }
+  if (is_partial && !begun.empty()) plan.doubtful[k_split_transaction].merge(begun);
+}
+
+}  // namespace cairn::backup

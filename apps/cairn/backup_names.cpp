@@ -1,0 +1,52 @@
+#include "apps/cairn/backup_names.hpp"
+
+#include "net/text/scan.hpp"
+#include "storage/base/topic.hpp"
+
+#include <filesystem>
+#include <fmt/format.h>
+
+namespace cairn::cli {
+
+result<std::string> full_target_name(const std::string& target, bool creates) {
+  if (target == "-") return std::string("standard output");
+  if (target.starts_with("s3://")) return target;
+  std::error_code ignored;
+  const auto type = std::filesystem::status(target, ignored).type();
+  std::string path = std::filesystem::absolute(target, ignored).lexically_normal();
+  if (type == std::filesystem::file_type::regular)
+    return error{
+        errc::invalid_argument,
+        path + " is a file, not a directory; unpack a tar file into an empty directory first"};
+  if (type != std::filesystem::file_type::not_found) return path;
+  if (!creates) return error{errc::not_found, fmt::format("directory {} does not exist", path)};
+  for (const char* word : {"ls", "status", "show", "info", "check", "help", "create", "start",
+                           "run", "now", "restore", "delete", "rm"}) {
+    if (target == word)
+      return error{
+          errc::invalid_argument,
+          fmt::format(
+              "unknown command '{0}': use list, verify or prune. For a new directory, write ./{0}",
+              word)};
+  }
+  return path;
+}
+
+status check_new_names(const backup::restore_plan& plan, const backup::restore_options& flags) {
+  if (!flags.as) return {};
+  for (const auto& [id, s] : plan.streams) {
+    const std::string name = *flags.as + s.name.substr(flags.prefix.size());
+    if (net::is_stream_name(first_partition_of(name)) &&
+        name.size() <= net::k_stream_name_bytes_max)
+      continue;
+    const bool prefix_helps = net::is_stream_name(*flags.as + s.name);
+    return error{
+        errc::invalid_argument,
+        fmt::format("--as replaces --prefix, so '{}' would get the invalid name '{}'; nothing was "
+                    "restored{}",
+                    s.name, name, prefix_helps ? ". Try --as " + *flags.as + flags.prefix : "")};
+  }
+  return {};
+}
+
+}  // namespace cairn::cli
