@@ -1,5 +1,5 @@
 # Alert rules to start with. The thresholds suit disks that sync within milliseconds.
-# operations.md says what to do about each.
+# The pages that they name are also installed, in /usr/share/doc/cairn.
 groups:
   - name: cairn
     rules:
@@ -16,63 +16,67 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "There is no leader: appends are refused"
-          what_to_do: "Run `cairn console -c explain` to see why."
+          what_to_do: "Run `cairn console -c 'explain leader'`, and start the missing nodes. If you cannot, see docs/runbooks/majority_lost.md."
       - alert: CairnLeaderChanges
         expr: max by (log) (increase(cairn_raft_term[15m])) > 5
         labels: {severity: warning}
         annotations:
           summary: "More than five elections within 15 minutes"
-          what_to_do: "Usually a slow disk or network: compare cairn_log_sync_seconds with --election-ms."
+          what_to_do: "Run `cairn console -c 'events --kind election'`. Fix the slow disk or network, or raise --election-ms on all nodes."
       - alert: CairnLinkDown
         expr: cairn_peer_link_up == 0
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has no link to {{ $labels.peer }}"
+          what_to_do: "Run `cairn console -c 'events --kind link'`. If both nodes run, check the peer port in both directions, and their certificates."
       - alert: CairnPeerBehind
         expr: cairn_raft_peer_lag_records > 10000
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.peer }} is {{ $value }} records behind"
-          what_to_do: "The node was down, or its disk is slow: see its cairn_log_sync_seconds."
+          what_to_do: "Wait if LAG in `cairn cluster members` falls. If it grows, that node's disk or network is too slow."
       - alert: CairnAppendsSlow
         expr: histogram_quantile(0.99, sum by (le) (rate(cairn_append_stage_seconds_bucket{stage="total"}[5m]))) > 0.25
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "1 % of the appends take longer than {{ $value }} s"
-          what_to_do: "Group this query by stage to find the cause (docs/operate/monitor.md)."
+          what_to_do: "The longest step of `cairn console -c trace` names the slow disk or link. See also docs/runbooks/noisy_client.md."
       - alert: CairnDiskSlow
         expr: histogram_quantile(0.99, sum by (le, instance) (rate(cairn_log_sync_seconds_bucket[5m]))) > 0.1
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "fdatasync on {{ $labels.instance }} takes {{ $value }} s"
+          what_to_do: "If this node still leads, move the leadership with 'cairn cluster transfer-leader NODE'. Give the node a dedicated disk."
       - alert: CairnAppendsRefused
         expr: sum by (instance, code) (rate(cairn_log_append_failures_total{code!~"expected-offset-missed|not-found|already-exists|key-reused|sequence-.*|producer-fenced|lease-lost|subscription-.*|stream-.*|content-type-mismatch"}[5m])) > 0
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} refuses appends: {{ $labels.code }}"
+          what_to_do: "`cairn console -c 'explain writes'` gives the reason, and advice."
       - alert: CairnDiskFull
         expr: cairn_log_disk_full == 1 or cairn_disk_free_bytes < 1e9
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has little or no disk space left"
+          what_to_do: "Grow the file system, or see docs/runbooks/disk_full.md. Never delete files in a data directory."
       - alert: CairnFenced
         expr: cairn_log_fenced == 1
         labels: {severity: critical}
         annotations:
           summary: "A write or sync failed on {{ $labels.instance }}; the node is stopping"
-          what_to_do: "Check the disk (dmesg, smartctl), even if the node has restarted."
+          what_to_do: "Check the disk (dmesg, smartctl), even if the node has restarted. To replace it, see docs/runbooks/node_down.md."
       - alert: CairnDamagedOnDisk
         expr: cairn_log_damaged_entries + cairn_streams_damaged_files > 0
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has {{ $value }} damaged entries or files that no other member could replace"
-          what_to_do: "Start all members: one may have a good copy. Events of kind disk list the damaged records."
+          what_to_do: "Do not restart this node. Start all other members: one may have a good copy (docs/runbooks/damage.md)."
       - alert: CairnDiskReturnsWrongBytes
         expr: increase(cairn_log_repaired_entries_total[1d]) > 0
         labels: {severity: warning}
@@ -99,7 +103,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Erasure has lagged for {{ $value | humanizeDuration }}, as {{ $labels.instance }} sees it, and may miss its deadline"
-          what_to_do: "erasure_waits_for in GET /v1/log names the members and the reasons (docs/operate/erase.md)."
+          what_to_do: "erasure_waits_for in `cairn cluster log -o json` names the members and the reasons (docs/reference/retention.md)."
       - alert: CairnHistoryLags
         expr: cairn_history_delay_seconds > 3600
         labels: {severity: warning}
@@ -119,7 +123,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} sees flags that differ between the nodes, or that a cluster setting beats"
-          what_to_do: "'cairn settings' names the nodes and the flags (docs/reference/cluster.md)."
+          what_to_do: "Correct or remove the flag that `cairn settings` names (docs/reference/cluster.md)."
       # Only the leader's values count: a follower that is cut off shows a lag that does not exist.
       - alert: CairnSubscriptionNearRetention
         expr: max without (instance, pod) (cairn_subscription_lag_seconds / cairn_subscription_retention_seconds and on (job, instance) cairn_raft_leads == 1) > 0.8
@@ -133,12 +137,19 @@ groups:
         annotations:
           summary: "Records were removed before {{ $labels.subscription }} had finished them"
           what_to_do: "Unless a stream was trimmed or deleted on purpose, add workers or raise the retention."
+      - alert: CairnKafkaGroupLags
+        expr: max without (instance, pod) (cairn_kafka_group_lag_seconds and on (job, instance) cairn_raft_leads == 1) > 900
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The Kafka group {{ $labels.group }} is {{ $value | humanizeDuration }} behind"
+          what_to_do: "Start or add consumers, or delete the group if it is unused."
       - alert: CairnTransactionOpen
         expr: max without (instance, pod) (cairn_kafka_oldest_transaction_seconds and on (job, instance) cairn_raft_leads == 1) > 900
         labels: {severity: warning}
         annotations:
           summary: "A Kafka transaction has been open for over 15 minutes, and readers of its streams wait"
-          what_to_do: "Find it with 'cairn transactions'. Restart its producer, or abort it."
+          what_to_do: "Find it with `cairn transactions`. Restart its producer, or abort it."
       - alert: CairnSubscriptionBlocked
         expr: max without (instance, pod) (cairn_subscription_blocked and on (job, instance) cairn_raft_leads == 1) > 0
         for: 1m
@@ -158,6 +169,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its file descriptors"
+          what_to_do: "Run `cairn console -c 'metrics connections'`. Stop the client that leaks them, or raise LimitNOFILE with 'systemctl edit cairn'."
       - alert: CairnCertificateExpires
         expr: cairn_tls_expiry_timestamp_seconds - time() < 14 * 86400
         labels: {severity: warning}

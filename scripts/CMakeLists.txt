@@ -4,10 +4,11 @@ function(cairn_house_test name)
     WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
 endfunction()
 
-foreach(checker check_layers check_tidy)
+foreach(checker check_docs check_layers check_tidy)
   cairn_house_test(${checker} ${Python3_EXECUTABLE} scripts/${checker}.py ${PROJECT_SOURCE_DIR})
   cairn_house_test(${checker}_self_test ${Python3_EXECUTABLE} scripts/${checker}.py --self-test)
 endforeach()
+cairn_house_test(reference ${Python3_EXECUTABLE} scripts/reference/generate.py --check)
 cairn_house_test(known_bugs ${Python3_EXECUTABLE} scripts/check_known_bugs.py ${PROJECT_SOURCE_DIR})
 
 # scripts/test runs these with the linters, by their label. Without its tool, such a test is skipped.

@@ -41,14 +41,15 @@ class Docs(Case):
                 self.assertEqual(done.stdout, output)
 
     def test_other_pages_leave_the_names_of_the_tutorial_alone(self):
-        for page in ("README.md", "clients/python/README.md", "clients/typescript/README.md", "docs/webhooks.md"):
+        for page in ("README.md", "clients/python/README.md", "clients/typescript/README.md",
+                     "docs/build/webhooks.md", "docs/build/workers.md"):
             self.assertNotRegex((REPOSITORY / page).read_text(), r'orders/|(\("|subscriptions/)mailer', page)
 
     def test_the_readmes_and_then_the_tutorial_on_one_node(self):
         self.run_examples(REPOSITORY / "README.md")
         self.run_examples(CLIENT / "README.md")
         commands = 0
-        for language, text in blocks_of(REPOSITORY / "docs/tutorial.md"):
+        for language, text in blocks_of(REPOSITORY / "docs/start/tutorial.md"):
             if language == "python":
                 (self.dir / re.match(r"# (\w+\.py)\n", text)[1]).write_text(text)
             for step in re.split(r"^\$ ", text, flags=re.M)[1:] if language == "console" else []:

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Installs the client library, and builds and runs the example of docs/client.md with it."""
+"""Installs the client library, and builds and runs the example of docs/reference/cpp_client.md with it."""
 
 import json
 import os
@@ -24,7 +24,7 @@ class Package(Case):
         self.tool("cmake", "--install", bin_dir().parent, "--component", "client", "--prefix", prefix)
         for header in (prefix / "include/cairn").iterdir():
             self.assertNotRegex(header.read_text(), r"#include <(?!fmt/)\w+[/.]", header)
-        page = (REPOSITORY / "docs/client.md").read_text()
+        page = (REPOSITORY / "docs/reference/cpp_client.md").read_text()
         for language, name in (("cmake", "CMakeLists.txt"), ("cpp", "example.cpp")):
             (self.dir / name).write_text(re.search(f"```{language}\n(.*?)```", page, re.S)[1])
         self.tool("cmake", "-G", "Ninja", "-B", "build", f"-DCMAKE_PREFIX_PATH={prefix}")

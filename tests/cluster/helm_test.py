@@ -26,7 +26,7 @@ PROBES = ("startup", "liveness", "readiness")
 
 def example(folder, word):
     """The arguments for the values of the documentation that have this word."""
-    page = (REPOSITORY / "docs/kubernetes.md").read_text()
+    page = (REPOSITORY / "deploy/helm/cairn/README.md").read_text()
     [values] = [block for block in re.findall(r"^```yaml\n(.*?)^```", page, re.S | re.M) if word in block]
     (folder / f"{word}.yaml").write_text(values)
     return "-f", folder / f"{word}.yaml"
@@ -179,7 +179,7 @@ class Chart(Case):
         self.assertIn("CAIRN_KAFKA", refused.stderr)
 
     def test_the_dashboard_shows_metrics_that_exist(self):
-        documented = (REPOSITORY / "docs/metrics.md").read_text()
+        documented = (REPOSITORY / "docs/reference/metrics.md").read_text()
         for panel in json.loads((CHART / "files/dashboard.json").read_text())["panels"]:
             name = re.search(r"(\w+?)(_bucket)?\{", panel["targets"][0]["expr"])[1]
             self.assertTrue(f"| `{name}` |" in documented, name)
@@ -328,7 +328,7 @@ class Rehearsal(Case):
 
     def make_certificates(self):
         """With the commands of the documentation."""
-        page = (REPOSITORY / "docs/kubernetes.md").read_text()
+        page = (REPOSITORY / "docs/operate/kubernetes.md").read_text()
         self.tool("bash", "-ec", re.search(r"^cairn certs init.*?(?=^kubectl)", page, re.S | re.M)[0])
         return {file.name: file.read_text() for file in (self.dir / "certs/pods").iterdir()}
 

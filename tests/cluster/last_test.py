@@ -80,9 +80,10 @@ class Last(Case):
         api.append("k/0001", 2)
         self.assertEqual(watch.stdout.read(), b"2\n")
 
-    def test_the_readme_builds_a_key_value_store(self):
+    def test_the_manual_builds_a_key_value_store(self):
         node = self.enterContext(Node(self.dir / "n1")).start()
-        block = re.search(r"### A key-value store.*?```sh\n(.*?)```", (REPOSITORY / "README.md").read_text(), re.S)[1]
+        page = (REPOSITORY / "docs/build/modelling.md").read_text()
+        block = re.search(r"## A key-value store.*?```sh\n(.*?)```", page, re.S)[1]
         script = "\n".join(line for line in block.splitlines() if line.startswith("curl"))
         output = subprocess.check_output(["sh", "-ec", script.replace("localhost:8081", node.url)])
         history, last = (json.loads(line)["records"] for line in output.splitlines()[-2:])

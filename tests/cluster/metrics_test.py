@@ -16,6 +16,7 @@ from harness.cluster import Cluster, free_ports
 from harness.cluster_case import Case, main, wait_until
 from harness.http import Http, NotSent, Unknown
 from harness.node import STEADY_LEADER
+from harness.pages import documented_metrics, undocumented_metrics
 
 RECORDS = "/v1/streams/default/records"
 APPENDS = 60
@@ -196,29 +197,36 @@ class Metrics(Case):
         inputs = {'cairn_history_delay_seconds{instance="bad"}': "3601x10",
                   'cairn_history_delay_seconds{instance="fine"}': "3600x10",
                   'cairn_history_trouble{instance="bad"}': "1x10", 'cairn_history_trouble{instance="fine"}': "0 1x9"}
+        self.check_rules(inputs, 'count by (alertname, instance) (ALERTS{alertstate="firing",instance!=""})', "10m",
+                         [f'{{alertname="CairnHistory{alert}",instance="bad"}}' for alert in ("Lags", "Trouble")])
+
+    def check_rules(self, inputs, query, time, expected):
         (self.dir / "test.yml").write_text(json.dumps({
             "rule_files": [str(REPOSITORY / "docs/alerts.yml")],
             "tests": [{"interval": "1m", "input_series": [{"series": s, "values": v} for s, v in inputs.items()],
-                       "promql_expr_test": [{
-                           "expr": 'count by (alertname, instance) (ALERTS{alertstate="firing",instance!=""})',
-                           "eval_time": "10m",
-                           "exp_samples": [{"labels": f'{{alertname="CairnHistory{alert}",instance="bad"}}', "value": 1}
-                                           for alert in ("Lags", "Trouble")]}]}]}))
+                       "promql_expr_test": [{"expr": query, "eval_time": time,
+                                             "exp_samples": [{"labels": one, "value": 1} for one in expected]}]}]}))
         done = subprocess.run([program("promtool"), "test", "rules", str(self.dir / "test.yml")], capture_output=True,
                               text=True, timeout=60, check=False)
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
 
+    def test_a_kafka_group_lags_only_by_the_leaders_values(self):
+        inputs = {'cairn_raft_leads{instance="n1"}': "1x20", 'cairn_raft_leads{instance="n2"}': "0x20",
+                  'cairn_kafka_group_lag_seconds{instance="n1",group="slow"}': "901x20",
+                  'cairn_kafka_group_lag_seconds{instance="n1",group="burst"}': "0x10 901x9",
+                  'cairn_kafka_group_lag_seconds{instance="n2",group="fine"}': "901x20"}
+        self.check_rules(inputs, 'count by (group) (ALERTS{alertname="CairnKafkaGroupLags",alertstate="firing"})',
+                         "20m", ['{group="slow"}'])
+
     def test_everything_is_documented(self):
-        """docs/metrics.md lists every metric family, and the alerts use only those."""
-        said = (REPOSITORY / "docs" / "metrics.md").read_text()
-        documented = set(re.findall(r"`((?:cairn|process|caf)_[a-z_]+)", said))
+        """The reference has every metric family with its type and labels, and the alerts use only those."""
+        documented = set(documented_metrics())
         with Cluster(self.dir, 2).start() as cluster:
             leader = cluster.leader()
             self.append(leader, 1)
-            families = set(re.findall(r"^# TYPE ([a-z_]+) ", metrics(leader), re.M))
-        self.assertEqual(families - documented, set())
+            self.assertEqual(undocumented_metrics(metrics(leader)), set())
         used = set(re.findall(r"\b(?:cairn|process|caf)_[a-z_]+", (REPOSITORY / "docs" / "alerts.yml").read_text()))
-        known = {name + suffix for name in families | documented for suffix in ("", "_bucket", "_sum", "_count")}
+        known = {name + suffix for name in documented for suffix in ("", "_bucket", "_sum", "_count")}
         self.assertEqual(used - known, set())
 
 

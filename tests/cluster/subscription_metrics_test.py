@@ -76,7 +76,7 @@ class Subscriptions(Case):
                    lambda: sentences(node))
         page = metrics(node)
         self.assertNotIn("secret", page + json.dumps(call(node, "GET", "/v1/explain")))
-        documented = (REPOSITORY / "docs/metrics.md").read_text()
+        documented = (REPOSITORY / "docs/reference/metrics.md").read_text()
         self.assertCountEqual(re.findall(r"^# TYPE (cairn_subscription_\w+)", page, re.M),
                               re.findall(r"^\| `(cairn_subscription_\w+)", documented, re.M))
 

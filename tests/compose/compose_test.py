@@ -15,6 +15,7 @@ import time
 
 from harness.case import REPOSITORY, wait_until
 from harness.http import Http, NotSent, Unknown
+from harness.pages import blocks, check_output, steps
 
 PROJECT = f"cairn-test-{os.getpid()}"
 SUBNET = os.environ.get("CAIRN_SUBNET", "172.30.79")
@@ -138,6 +139,19 @@ class Load:
         return self.acknowledged()
 
 
+def follow_readme():
+    """Its first lines start the nodes. Only the project and the address are changed."""
+    def shell(command):
+        ours = f"{os.environ.get('CAIRN_COMPOSE', 'docker compose')} -p {PROJECT}"
+        command = command.replace("docker compose", ours).replace("localhost", PORTS_AT)
+        return run("bash", "-ec", command, timeout_s=3600, given="").stdout
+
+    shell(blocks("../README", "Cairn")[0])
+    for command, shown in steps(*blocks("../README", "Cairn", "console")):
+        check_output(shell(command), shown)
+    say("the README's first lines print what it shows")
+
+
 def check_hardening():
     for node in NODES:
         assert inside(node, "id", "-u").stdout.strip() != "0", f"{node} runs as root"
@@ -229,10 +243,8 @@ def stop_and_start():
 
 def main():
     assert shutil.which("kcat"), "no kcat: run scripts/setup --test"
-    compose("build", timeout_s=3600)
-    say("the image is built")
     try:
-        compose("up", "-d")
+        follow_readme()
         wait_until(all_are_voters, READY_S, "three healthy containers with a vote each")
         say("three healthy containers with a vote each")
         check_hardening()

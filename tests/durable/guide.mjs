@@ -1,4 +1,4 @@
-// The example of docs/durable_streams.md in chromium. Run by tests/cluster/durable_test.py.
+// The example of docs/build/browsers.md in chromium. Run by tests/cluster/durable_test.py.
 import assert from "node:assert/strict";
 import { chromium } from "playwright-core";
 import { server } from "../../docs/examples/resumable/server.mjs";

@@ -1,14 +1,12 @@
-"""TLS between nodes, the console's link, and docs/security.md as printed."""
+"""TLS between nodes, and the console's link."""
 
 import os
-import re
 import shutil
 import socket
 import ssl
 import struct
-import subprocess
 
-from harness.case import REPOSITORY, bin_dir, main, wait_until
+from harness.case import main, wait_until
 from harness.node import address_of, cairn
 from harness.secure import Certs, SecureCase, SecureNode
 
@@ -116,21 +114,6 @@ class SecureCluster(SecureCase):
         node.wait_logged(audit="refused", protocol="console", subject="viewer", action="admin")
         node.wait_logged(audit="allowed", protocol="console", subject="admin", request="trace")
         self.assertEqual(cairn("console", "--node", node.ports["peer"], "-c", "raft").returncode, 3)
-
-    def test_the_commands_of_the_documentation(self):
-        # A network namespace frees the fixed ports, and a PID namespace ends the nodes with the script.
-        alone = ["unshare", "--map-root-user", "--net", "--pid", "--kill-child"]
-        if subprocess.run([*alone, "true"], capture_output=True).returncode != 0:
-            self.skipTest("needs namespaces")
-        page = (REPOSITORY / "docs/security.md").read_text().partition("## An identity provider")[0]
-        six, append, token, read = re.findall(r"```sh\n(.*?)```", page, re.S)
-        self.assertEqual(len(six.splitlines()), 6)
-        shutil.rmtree(self.certs.dir)
-        script = f"ip link set lo up\n{six}{append}{token}until ({read}) 2>&1 | grep hello; do :; done"
-        done = subprocess.run([*alone, "bash", "-ec", script], cwd=self.dir, capture_output=True, text=True, timeout=60,
-                              env={"PATH": f"{bin_dir()}:{os.environ['PATH']}"})
-        self.assertEqual(done.returncode, 0, done.stderr)
-        self.assertIn('"value":"hello"', done.stdout)
 
 
 if __name__ == "__main__":

@@ -71,7 +71,7 @@ class BackupCase(Case):
         return {int(line.split()[0]): int(line.split()[2]) for line in lines}
 
     def erase(self, *flags):
-        """The commands that docs/backup.md gives. Returns the last."""
+        """The commands that docs/operate/erase.md gives. Returns the last."""
         self.cairn("backup", self.target, *flags)
         self.cairn("backup", self.target, "--full", *flags)
         return self.cairn("backup", "prune", self.target, "--keep", 1)

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The Helm chart and the commands of docs/kubernetes.md on a real cluster. That page says how to run this."""
+"""The Helm chart and the commands of docs/operate/kubernetes.md on a real cluster. See docs/internals/testing.md."""
 
 import collections
 import json

@@ -30,7 +30,7 @@ image_of = functools.cache(load_image)
 def require_named_cluster():
     missing = [name for name in ("KUBECONFIG", "CAIRN_KUBE_CONTEXT", "CAIRN_KUBE_LOAD") if not os.environ.get(name)]
     if missing:
-        sys.exit(f"these tests use no default cluster: set {', '.join(missing)} (see docs/kubernetes.md)")
+        sys.exit(f"these tests use no default cluster: set {', '.join(missing)} (see docs/internals/testing.md)")
 
 
 def eventually(condition, what):
@@ -66,7 +66,7 @@ class ReleaseCase(Case):
 
     def documented(self, word):
         """The commands of the documentation that have this word, for this namespace."""
-        page = (REPOSITORY / "docs/kubernetes.md").read_text()
+        page = (REPOSITORY / "docs/operate/kubernetes.md").read_text()
         [script] = [block for block in re.findall(r"^```sh\n(.*?)^```", page, re.S | re.M) if word in block]
         script = re.sub(r"\blogs\b", self.namespace, script.replace("kubectl create namespace logs\n", ""))
         return re.sub(r"REGISTRY/\S+", self.image, script).strip()

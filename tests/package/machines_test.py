@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The package in build/package on bare machines, and the commands of the README and docs/operations.md as printed.
+"""The package in build/package on bare machines, and the commands of the manual as printed.
 
 Needs root, the Debian archive and minutes: scripts/test --package runs it, ctest does not.
 CAIRN_OLD_PACKAGE names the .deb of an earlier release, to test the upgrade from it.
@@ -12,7 +12,7 @@ import time
 
 from harness import mounts
 from harness.case import REPOSITORY, Case, main
-from harness.operations import blocks, commands_in_tables, ten_commands
+from harness.pages import blocks, commands_of_alerts, ten_commands
 from machines import Machine, bare_root, switch
 
 [PACKAGE] = (REPOSITORY / "build/package").glob("*.deb")
@@ -60,8 +60,8 @@ class Machines(Case):
         machine.run(f"grep /usr/lib/cairn/libprotobuf /proc/$({PID})/maps")
 
     def install_upgrade_remove_purge(self, machine):
-        readme = re.search(r"```sh\n(apt-get install.*?)```", (REPOSITORY / "README.md").read_text(), re.S)[1]
-        self.assertIn('"offset":0', self.timed("from the package to the first record", machine, readme))
+        [install] = blocks("start/install", "The package")
+        self.assertIn('"offset":0', self.timed("from the package to the first record", machine, install))
         self.assertEqual(machine.run(f"stat -c %U /proc/$({PID}) /var/lib/cairn").split(), ["cairn"] * 2)
         machine.run(f"grep '/usr/lib/.*-linux-.*/libssl' /proc/$({PID})/maps")
         machine.run(f"! nsenter --mount --target $({PID}) touch /etc/cairn/x")
@@ -105,7 +105,7 @@ class Machines(Case):
             mounts.run("fsfreeze", "--unfreeze", disk)
         machine.run(f"{HAS_RECORD}; {is_new}")
 
-    def test_the_operations_page(self):
+    def test_the_guides_and_runbooks(self):
         n1, n2, n3, n4, admin = map(self.boot, (1, 2, 3, 4, 9))
         ten = ten_commands()
         self.timed("ten commands", admin, "\n".join(ten))
@@ -119,28 +119,28 @@ class Machines(Case):
         self.assertIn('"status":401', run("curl -s --cacert certs/ca.crt https://10.0.0.2:8080/v1/streams"))
         n1.wait("cairn backup verify /var/backups/cairn")
         run("seq 1000 | cairn append --stream orders")
-        self.note(run(blocks("Doctor")[0]))
-        for command in commands_in_tables():
+        self.note(run(blocks("operate/monitor", "Doctor")[0]))
+        for command in commands_of_alerts():
             run(command)
         before = n3.run(PID)
-        for title in ("A node is down", "A disk is full", "Replace a disk", "Renew a certificate"):
-            run("".join(blocks(title)))
+        for page in ("operate/access", "runbooks/node_down", "runbooks/disk_full", "operate/certificates"):
+            run("".join(blocks(page)))
             wait_healthy()
         self.assertEqual(n3.run(PID), before)
         # The old package is still there, and the old command line has no doctor.
         run("touch cairn_0.1.0_old.deb; cp /bin/false /usr/bin/cairn")
-        run(*blocks("Rolling upgrade"))
+        run(*blocks("operate/upgrade", "Rolling upgrade"))
         self.assertNotEqual(n3.run(PID), before)
         run("rm cairn_0.1.0_old.deb")
         wait_healthy()
         run("\n".join([*ten[3:7], ten[8]]).replace("in 1 2 3", "in 4"))
-        run(*blocks("Move to a new machine"))
+        run(*blocks("operate/members", "Move to a new machine"))
         wait_healthy()
         run("cairn -s 10.0.0.4 read --stream orders --format raw | cmp - <(seq 1000)")
 
         n2.power_off()
         n4.power_off()
-        look, confirm = blocks("A majority is lost")
+        look, confirm = blocks("runbooks/majority_lost")
         run(confirm.replace("CODE", re.search(r"--confirm (\S+)", run(look))[1]))
         run("echo 1001 | cairn append --stream orders; cairn read --stream orders --format raw | cmp - <(seq 1001)")
 
@@ -150,7 +150,7 @@ class Machines(Case):
         run("scp -r 10.0.0.1:/var/backups/cairn/2 old-backups")
         n1.run("apt-get -qy purge cairn; rm -r /var/backups/cairn")
         run("\n".join(ten[4:9]).replace("in 1 2 3", "in 1"))
-        run(*blocks("Everything is lost"))
+        run(*blocks("runbooks/site_lost", "Restore a backup"))
         run("cairn read --stream orders --format raw | cmp - <(seq 1001)")
 
 

@@ -1,4 +1,4 @@
-// nginx, Caddy and HAProxy, started with the configurations in docs/proxies.md.
+// nginx, Caddy and HAProxy, started with the configurations in docs/operate/proxies.md.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { randomInt } from "node:crypto";
@@ -24,7 +24,7 @@ const certify =
   "-addext subjectAltName=DNS:log.example,DNS:localhost";
 fs.writeFileSync(pem, execFileSync("openssl", certify.split(" "), { stdio: "pipe" }));
 
-const manual = fs.readFileSync(new URL("../../docs/proxies.md", import.meta.url), "utf8");
+const manual = fs.readFileSync(new URL("../../docs/operate/proxies.md", import.meta.url), "utf8");
 const blocks = (language) => [...manual.matchAll(new RegExp(`\`\`\`${language}\n(.*?)\`\`\``, "gs"))].map((m) => m[1]);
 const [servers, fullLocation] = blocks("nginx");
 

@@ -18,7 +18,7 @@ resources:
 
 # More flags of cairnd, such as --election-ms=1000.
 args: []
-# More variables, volumes and mounts, written as in a pod. docs/operate/kubernetes.md has examples for backups.
+# More variables, volumes and mounts, written as in a pod. README.md has examples for backups.
 env: []
 envFrom: []
 volumes: []

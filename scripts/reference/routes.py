@@ -1,0 +1,92 @@
+"""The page of HTTP routes, from net/openapi.json."""
+
+import json
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+from markup import table
+
+Json = dict[str, Any]
+METHODS = ("get", "head", "post", "put", "patch", "delete")
+FACTS = {"default": "default", "minimum": "at least", "maximum": "at most", "maxItems": "items up to",
+         "maxLength": "length up to"}
+
+
+def resolved(api: Json, item: Json) -> Json:
+    if "$ref" not in item:
+        return item
+    kind, name = item["$ref"].split("/")[-2:]
+    return dict(api["components"][kind][name])
+
+
+def type_of(schema: Json) -> str:
+    if "$ref" in schema:
+        name = schema["$ref"].rpartition("/")[2]
+        return f"[{name}](#{name.lower()}-object)"
+    for key, word in (("oneOf", " or "), ("anyOf", " or "), ("allOf", " and ")):
+        if key in schema and "type" not in schema:
+            return word.join(map(type_of, schema[key]))
+    kinds = schema.get("type", "any")
+    text = kinds if isinstance(kinds, str) else " or ".join(kinds)
+    if "enum" in schema:
+        text = ", ".join(f"`{json.dumps(one)}`" for one in schema["enum"])
+    elif "items" in schema:
+        text = f"array of {type_of(schema['items'])}"
+    facts = [f"{words} {json.dumps(schema[key])}" for key, words in FACTS.items()
+             if key in schema and (key, schema[key]) != ("minimum", 0)]
+    return "; ".join([text, *facts])
+
+
+def fields(schema: Json, path: str = "") -> Iterator[tuple[str, str, str]]:
+    for part in schema.get("allOf", []):
+        yield from fields(part, path)
+    for name, field in schema.get("properties", {}).items():
+        yield f"`{path}{name}`", type_of(field), field.get("description", "")
+        yield from fields(field.get("items", field), f"{path}{name}.")
+
+
+def content(title: str, message: Json) -> Iterator[str]:
+    schemas = {kind: one.get("schema", {}) for kind, one in message.get("content", {}).items()}
+    forms = [f"`{kind}`" + (f" ({type_of(one)})" if "$ref" in one else "") for kind, one in schemas.items()]
+    yield f"{title}: " + "; ".join(filter(None, [message.get("description", "").rstrip("."), ", ".join(forms)])) + "."
+    yield table(("field", "type", "meaning"), fields(schemas.get("application/json", {})))
+
+
+def operation(api: Json, path: str, method: str) -> Iterator[str]:
+    item = api["paths"][path]
+    call = item[method]
+    actions = [f"`{action}`" for way in call.get("security", []) for action in way.get("token", [])]
+    yield f"### {method.upper()} {path}"
+    yield f"{call['summary']}. {call.get('description', '')}".strip()
+    yield f"Permission: {', '.join(actions)}." if actions else ""
+    parameters = [resolved(api, one) for one in item.get("parameters", []) + call.get("parameters", [])]
+    yield table(("parameter", "in", "type", "meaning"),
+                ((f"`{one['name']}`", one["in"], type_of(one["schema"]), one.get("description", ""))
+                 for one in parameters if one["in"] != "path" and one["name"] != "traceparent"))
+    if "requestBody" in call:
+        yield from content("Body", call["requestBody"])
+    for status, response in call["responses"].items():
+        if "$ref" not in response:  # those are the common errors
+            yield from content(f"Answer {status}", response)
+
+
+def page(root: Path) -> Iterator[str]:
+    api = json.loads((root / "net/openapi.json").read_text())
+    groups: dict[str, list[tuple[str, str]]] = {tag["name"]: [] for tag in api["tags"]}
+    for path, item in api["paths"].items():
+        for method in filter(item.get, METHODS):
+            groups.setdefault(item[method]["tags"][0], []).append((path, method))
+    yield "# HTTP routes"
+    yield ", ".join(f"[{name}](#{name})" for name in [*groups, "objects"])
+    yield "Every node serves this as `/openapi.json`. See also the [error codes](errors.md)."
+    yield api["info"]["description"]
+    for name, calls in groups.items():
+        yield f"## {name.capitalize()}"
+        for path, method in calls:
+            yield from operation(api, path, method)
+    yield "## Objects"
+    for name, schema in sorted(api["components"]["schemas"].items()):
+        yield f"### {name} object"
+        yield schema.get("description", "")
+        yield table(("field", "type", "meaning"), fields(schema)) or type_of(schema)
