@@ -4,6 +4,7 @@
 #include "actors/state/compaction_table.hpp"
 #include "proto/record_walk.hpp"
 #include "storage/sim/sim_random.hpp"
+#include "tests/support/keyed_writes.hpp"
 #include "tests/unit/streams/tiered_streams.hpp"
 
 namespace cairn::testing::compactor_test {
@@ -73,9 +74,9 @@ struct compacting : Node {
     }
   }
 
-  [[nodiscard]] actors::compaction_offsets offsets() const {
-    return this->log->streams()->with_state([](const actors::stream_state& state, const auto&) {
-      return state.compaction().of(state.find("kept")->id);
+  [[nodiscard]] actors::compaction_offsets offsets(std::string_view stream = "kept") const {
+    return this->log->streams()->with_state([&](const actors::stream_state& state, const auto&) {
+      return state.compaction().of(state.find(stream)->id);
     });
   }
   [[nodiscard]] keys_by_offset shown() const {
@@ -323,7 +324,7 @@ TEST_CASE("compactor: packs are compacted during uploads, faults and restarts") 
   CHECK(s.counts().record_bytes < 250 * s.latest.size());
 }
 
-TEST_CASE("compactor: a bucket that is down delays the end of rounds, but not the disk") {
+TEST_CASE("compactor: a bucket that is down delays the end of its streams, but not the disk") {
   with_bucket s;
   s.put({"a", "b"});
   s.pass(15);
@@ -338,6 +339,78 @@ TEST_CASE("compactor: a bucket that is down delays the end of rounds, but not th
   s.target->bucket.set_faults({});
   s.pass(60);
   s.check_compacted();
+}
+
+TEST_CASE("compactor: a lost pack or a dead bucket holds only the streams that are there") {
+  for (const bool is_down : {false, true}) {
+    CAPTURE(is_down);
+    with_bucket s(std::make_shared<bucket_test::test_target>(), 0U, 0U);
+    const letter_writer writer([&s](const proto::command& c) { s.write(c); });
+    s.write({"hurt", proto::op::create{naming({.compact = 1, .compact_within_ms = 1000})}});
+    if (!is_down) s.put({"a", "b"}, std::string(5000, '1'));
+    s.pass(15);
+    writer.put("a", {.stream = "hurt"});
+    s.write(append_of(std::string(10'000, 'x'), "other"));
+    s.pass(15);
+    const std::string name = s.target->packs().back();
+    const std::string bytes = *s.target->bucket.find(name);
+    s.target->bucket.lose(name);
+    s.target->bucket.set_faults({.down = is_down});
+    s.restart();
+    for (int i = 0; i < 2; ++i) {
+      writer.put("a", {.stream = "hurt"});
+      s.put({"a", "a"});
+      s.pass(20);
+      s.check_compacted();
+    }
+    CHECK(s.offsets("hurt").compacted_offset == 1);
+    CHECK(s.store->counts().compaction.waits.at(0).reason.starts_with(
+        "waits for the bucket to compact 'hurt';"));
+    s.target->bucket.set_faults({});
+    REQUIRE(s.target->bucket.open()->put(name, bytes).ok());
+    s.pass(60);
+    CHECK(s.offsets("hurt").compacted_offset == 3);
+    CHECK(s.ask(with_bucket::page(0, 100, "hurt")).as<records_reply>().first_offset() ==
+          record_offset(2));
+    CHECK(s.store->counts().compaction.waits.empty());
+  }
+}
+
+TEST_CASE("compactor: packs keep a replaced record until all members have the new one") {
+  with_bucket s;
+  s.put({"a"});
+  s.pass(15);
+  s.store->set_members(k_one, {k_one, k_two});
+  for (int i = 0; i < 2; ++i) {
+    s.put({"a", "a"});
+    s.pass(15);
+  }
+  CHECK(s.offsets().compact_to == s.next);
+  CHECK(s.shown().contains(0));
+  s.store->set_members(k_one, {k_one});
+  s.pass(15);
+  s.check_compacted();
+}
+
+TEST_CASE("compactor: a disk that is nearly full starts a round, also that of another member") {
+  on_disk s(k_plain);
+  s.set(&stream_settings::compact_within_ms, 0);
+  s.put_some(300, 10);
+  s.pass();
+  REQUIRE(s.offsets().compact_to == 0);
+  const std::uint64_t full_bytes = s.env.used_bytes();
+  SUBCASE("its own") {
+    s.env.set_capacity_bytes(full_bytes + 3 * k_segment);
+  }
+  SUBCASE("another") {
+    s.store->set_members(k_one, {k_one, k_two});
+    const auto report =
+        wire::encode_copy(wire::copy_request{.compaction = wire::round_report{.needs_room = true}});
+    REQUIRE(s.store->receive(k_two, report.kind, report.head, report.body).ok());
+  }
+  s.pass(12);
+  CHECK(s.shown() == s.latest);
+  CHECK(s.env.used_bytes() < full_bytes / 2);
 }
 
 TEST_CASE("compactor: a pack that is full after a gap row contains that row") {

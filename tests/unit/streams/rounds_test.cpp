@@ -1,5 +1,6 @@
 // Compaction as state: settings, when a stream is due, and what rounds do to its three offsets.
 #include "actors/state/compaction_table.hpp"
+#include "actors/state/history_table.hpp"
 #include "actors/state/topic_table.hpp"
 #include "actors/state/transaction_table.hpp"
 #include "tests/support/keyed_writes.hpp"
@@ -154,6 +155,71 @@ TEST_CASE("rounds: aborted ranges start one, and are forgotten when it has finis
   CHECK(s.loaded->transactions().aborted().all().empty());
   CHECK(s.loaded->compaction().may_have_gaps(s.loaded->find("kept")->id));
   CHECK(s.offsets() == "0 0 0");
+}
+
+TEST_CASE("rounds: an open transaction keeps no aborted range, and the last record still stays") {
+  round_state s(stream_settings{.compact = 1, .compact_within_ms = 1000, .tombstone_ms = 0});
+  s.writer.put("aA");
+  s.writer.put_open("b");
+  const letter_writer slow = s.writer;
+  const auto abort_some = [&s](int count) {
+    while (count-- > 0) {
+      s.writer.put_open("c");
+      s.writer.end(false);
+    }
+  };
+  abort_some(2);
+  CHECK(s.begins(1000));
+  s.finish(1);
+  CHECK(s.loaded->transactions().aborted().size() == 2);
+  s.expire(proto::k_cluster_version_whole_copies);
+  CHECK(s.begins(1000));
+  abort_some(1);
+  s.finish(2);
+  CHECK(s.loaded->transactions().aborted().size() == 1);
+  slow.end(false);
+  CHECK(s.begins(1000));
+  s.finish(3);
+  CHECK(s.loaded->transactions().aborted().size() == 0);
+  CHECK(s.begins(1000));
+  CHECK(s.offsets() == "6 6 1");
+}
+
+TEST_CASE("rounds: a held stream keeps what the packs may have, until a round after its release") {
+  round_state s(stream_settings{.compact = 1, .compact_within_ms = 1000});
+  s.expire(proto::k_cluster_version_whole_copies);
+  for (int i = 0; i < 2; ++i) {
+    s.writer.put_open("a");
+    s.writer.end(false);
+  }
+  CHECK(s.begins(1000));
+  v1::HistoryCommand job;
+  const auto send_job = [&] {
+    const std::string body = job.SerializeAsString();
+    REQUIRE(s({.what = proto::op::history{body}}).code == errc::none);
+  };
+  job.mutable_begin()->set_token(actors::k_pack_token_bit);
+  send_job();
+  v1::CompactionCommand c;
+  v1::HistoryCommand::Compacted& packs = *c.mutable_bypass()->mutable_packs();
+  packs.set_round(1);
+  packs.add_held()->set_id(s.plain.find("kept")->id);
+  packs.mutable_held(0)->set_below(1);
+  CHECK_FALSE(s.send(c.SerializeAsString()));
+  packs.set_last_job(1);
+  CHECK(s.send(c.SerializeAsString()));
+  CHECK(s.loaded->history().head().open_token() == 0);
+  CHECK(s.finish(1));
+  CHECK(s.loaded->transactions().aborted().size() == 1);
+  CHECK(s.loaded->compaction().held().size() == 1);
+  packs.clear_held();
+  packs.set_releases(true);
+  *job.mutable_compacted() = packs;
+  send_job();
+  CHECK(s.offsets() == "2 0 0");
+  CHECK(s.finish(2));
+  CHECK(s.offsets() == "2 2 0");
+  CHECK(s.loaded->transactions().aborted().size() == 0);
 }
 
 TEST_CASE("compact: what it refuses, also through the defaults of a prefix") {
