@@ -96,7 +96,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Compaction waits for {{ $labels.peer }}, as {{ $labels.instance }} sees it; tombstones and aborted ranges pile up"
-          what_to_do: "Start or remove that member. If it runs, compaction.waits_for in GET /v1/log has the reason (docs/reference/retention.md)."
+          what_to_do: "compaction.waits_for in GET /v1/log has the reason (docs/reference/retention.md). If that member is down, start it or remove it."
       - alert: CairnErasureLags
         expr: cairn_erasure_delay_seconds > cairn_erasure_deadline_seconds * 2 / 3
         for: 1m
