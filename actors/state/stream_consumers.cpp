@@ -1,4 +1,5 @@
 // Connects the streams with their subscriptions and with the cursors on the log.
+#include "actors/state/journal_table.hpp"
 #include "actors/state/log_cursor_table.hpp"
 #include "actors/state/stream_state.hpp"
 #include "actors/state/subscription_table.hpp"
@@ -36,8 +37,11 @@ append_outcome stream_state::apply_consumer(std::string_view body, const context
   append_outcome outcome = c.has_cursor()
                                ? log_cursors_->apply(c, write_[0].subject, at.position, answer)
                                : subscriptions_->apply(c, write_[0].subject, step, at.out.changed);
-  if (dead != nullptr && outcome.code == errc::none)
-    put_cursor(*dead, mark, record_offset(answer.redrive().next_offset()), write_[0].subject);
+  if (dead != nullptr && outcome.code == errc::none) {
+    journal_->watch_cursor(dead->id, mark, [&] {
+      put_cursor(*dead, mark, record_offset(answer.redrive().next_offset()), write_[0].subject);
+    });
+  }
   outcome.answer = answer.SerializeAsString();
   return outcome;
 }

@@ -72,4 +72,16 @@ status cursor_places::apply(proto::backup_page& to) const {
   return {};
 }
 
+bool rewind_redrives(std::span<const cursor_info> earlier, proto::saved_stream& s) {
+  bool has_moved = false;
+  for (cursor_info& cursor : s.cursors) {
+    if (!cursor.name.starts_with(proto::redrive_cursor_of(""))) continue;
+    const auto known = std::ranges::find(earlier, cursor.name, &cursor_info::name);
+    const record_offset then = known == earlier.end() ? s.bounds.lowest : known->offset;
+    has_moved |= then < cursor.offset;
+    cursor.offset = std::min(cursor.offset, then);
+  }
+  return has_moved;
+}
+
 }  // namespace cairn::backup

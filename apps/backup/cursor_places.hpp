@@ -26,4 +26,8 @@ private:
   std::map<std::uint64_t, std::map<std::string, place>> places_;  // by stream and name
 };
 
+/// A subscription comes from the backup before a point, and lacks what was redriven since. So the
+/// cursors of redrives must go back to `earlier` too. True if one has moved.
+[[nodiscard]] bool rewind_redrives(std::span<const cursor_info> earlier, proto::saved_stream& s);
+
 }  // namespace cairn::backup

@@ -287,8 +287,10 @@ private:
     const bool had_some = !s.cursors.empty() || (survivor != nullptr && !survivor->cursors.empty());
     plan_.has_inexact_cursors |= had_some && (!undone_.is_known || restored_later_.contains(s.id));
     if (keeps_cursors(s.id) || !mark_of(s).empty()) return cursor_places().apply(s);
+    const auto earlier = listed_earlier_.contains(s.id) ? s.cursors : std::vector<cursor_info>();
     s.cursors = survivor != nullptr ? survivor->cursors : std::vector<cursor_info>();
     undone_.cursors.apply(s);
+    plan_.has_inexact_cursors |= rewind_redrives(earlier, s);
   }
 
   /// Like settings, topics come from the earlier backup if that has the stream.

@@ -312,6 +312,20 @@ TEST_CASE_FIXTURE(gapped_backups,
   CHECK(restore(lossy, *store, plan({}), {}, pace).code() == errc::corruption);
 }
 
+TEST_CASE_FIXTURE(gapped_backups, "the cursor of a redrive is as old as its subscription") {
+  writer.put("abc");
+  for (const std::uint64_t offset : {1U, 2U}) {
+    for (const char* const name : {"plain", "redrive:s"})
+      old.write({"kept", proto::op::set_cursor{name, offset}});
+    writer.put("d");
+    back_up();
+  }
+  const restore_plan made = plan({.before_position = old.position() - 1});
+  CHECK(made.streams.at(2).cursors.at(0).offset.value() == 2);
+  CHECK(made.streams.at(2).cursors.at(1).offset.value() == 1);
+  CHECK(made.has_inexact_cursors);
+}
+
 TEST_CASE_FIXTURE(gapped_backups, "a purge without tombstones does not end a chain") {
   create({.compact = 1, .tombstone_ms = 0});
   writer.put("ab");
