@@ -27,7 +27,7 @@ OURS = {
     "actors/": ["storage/", "proto/", "actors/raft/", "actors/swim/"],
     # net talks to actors and storage only through net/backend.hpp.
     "net/": ["storage/base/", "proto/"],
-    "apps/sim/": ["storage/", "proto/", "actors/"],
+    "apps/sim/": ["storage/", "proto/", "actors/", "apps/backup/"],
     "apps/": ["storage/", "proto/", "actors/", "net/", "apps/sim/"],
     "tests/": ["storage/", "proto/", "actors/", "net/", "apps/"],
     "bench/": ["storage/", "proto/", "actors/", "net/", "apps/", "tests/support/"],

@@ -4,6 +4,10 @@ cairn_library(history_checker SRCS history_checker.cpp DEPS fmt::fmt)
 # Whole clusters in one thread (docs/internals/simulation.md).
 cairn_library(sim
   SRCS
+    backups/backup_operator.cpp
+    backups/cluster_past.cpp
+    backups/restore_checker.cpp
+    backups/restore_drill.cpp
     bucket_advice.cpp
     delivery_checker.cpp
     delivery_leases.cpp
@@ -46,4 +50,4 @@ cairn_library(sim
     world_workers.cpp
   DEPS
     cairn::groups cairn::history_checker cairn::proto cairn::raft cairn::replica cairn::sim_env
-    cairn::storage cairn::wire)
+    cairn::storage cairn::wire cairn::history_plan)

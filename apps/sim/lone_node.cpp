@@ -12,7 +12,7 @@ namespace {
 
 template <class Result>
 Result surely(Result outcome) {
-  CAIRN_CHECK(outcome.ok(), "a copy of a good disk fails: {}", outcome.error().detail);
+  CAIRN_CHECK(outcome.ok(), "a good disk fails: {}", outcome.error().detail);
   return outcome;
 }
 
@@ -33,10 +33,7 @@ lone_node::lone_node(const machine& from, std::uint64_t seed,
   disk_->set_capacity_bytes(std::nullopt);
   actors::log_store_config config = from.store->config();
   config.history.target = std::move(target);
-  storage::recovery_report report;
-  store_ = *surely(actors::log_store::open(
-      *disk_, config, std::make_shared<actors::admission_control>(actors::log_limits{}),
-      std::make_shared<actors::log_observer>(), report));
+  open(config);
   last_ms_ = surely(store_->boot_state())->last_timestamp_ms;
   static_cast<void>(surely(store_->publisher().publish(from.status.visible)));
   streams_ = std::move(surely(store_->load_streams())->store);
@@ -47,33 +44,62 @@ lone_node::lone_node(const machine& from, std::uint64_t seed,
   keeper_->set_leading(true);
 }
 
+lone_node::lone_node(std::uint64_t seed, unix_ms now_ms)
+    : disk_(std::make_unique<testing::sim_env>(seed)) {
+  disk_->set_now_ms(now_ms);
+  actors::log_store_config config;
+  config.directory = k_log_directory;
+  config.log = {.segment_bytes = 16 * k_kib_bytes, .prefill_bytes = 4096, .spare_segments_max = 0};
+  open(config);
+  streams_ = std::move(surely(store_->load_streams())->store);
+  commit(actors::encode_control({{}, 0, proto::k_cluster_version_max}), 0);
+}
+
+void lone_node::open(const actors::log_store_config& config) {
+  storage::recovery_report report;
+  store_ = *surely(actors::log_store::open(
+      *disk_, config, std::make_shared<actors::admission_control>(actors::log_limits{}),
+      std::make_shared<actors::log_observer>(), report));
+}
+
 std::uint64_t lone_node::work(std::uint64_t now_ns) {
   disk_->set_monotonic_ns(now_ns + 1);
   disk_->set_now_ms(k_epoch_ms + static_cast<unix_ms>(now_ns / k_ns_per_ms));
   const actors::history_effects kept = keeper_->work();
   store_->admission().uploads.set(kept.status);
-  if (kept.command) keeper_->command_ended(write(*kept.command));
+  if (kept.command) keeper_->command_ended(write(*kept.command).code);
   const actors::stream_effects stored = streams_->work();
   if (stored.trim) store_->trim(*stored.trim);
   return std::max(now_ns + k_ns_per_ms, kept.command ? 0 : std::min(kept.due_ns, stored.due_ns));
 }
 
-errc lone_node::write(const append_item& item) {
+append_outcome lone_node::write(const append_item& item) {
+  return commit(item.payload, item.record_count).at(0);
+}
+
+void lone_node::expire_everything() {
+  commit(actors::encode_control({store_->log().next_offset()}), 0);
+}
+
+std::vector<append_outcome> lone_node::commit(const shared_bytes& payload,
+                                              std::uint32_t positions) {
   last_ms_ = std::max(last_ms_, disk_->now_ms());
   const raft::entry e{.index = store_->log().next_index(),
-                      .term = store_->term(),
-                      .record_count = item.record_count,
+                      .term = std::max(store_->term(), term_id(1)),
+                      .kind = positions == 0 ? raft::entry_kind::control : raft::entry_kind::data,
+                      .record_count = positions,
                       .base_offset = store_->log().next_offset(),
                       .timestamp_ms = last_ms_,
-                      .payload = item.payload};
+                      .payload = payload};
   raft::persist_batch batch;
+  if (e.term != store_->term()) batch.state = raft::hard_state{e.term, raft::k_nobody};
   batch.ticket = raft::persist_ticket(e.index.value());
   batch.entries.push_back(e);
   std::vector<append_outcome> outcomes;
   static_cast<void>(surely(store_->write(batch)));
   static_cast<void>(surely(store_->publisher().publish(e.index)));
   static_cast<void>(surely(store_->streams()->apply(e, outcomes)));
-  return outcomes.at(0).code;
+  return outcomes;
 }
 
 void lone_node::abort_transactions() {

@@ -1,5 +1,6 @@
-// A copy of a member's disk that runs as a cluster of its own: beside the original, or after a
-// recovery. It has the real storage and keeper, but no Raft, and commits whatever it writes.
+// A cluster of one node: a new one for a restore, or a copy of a member's disk, beside the original
+// or after a recovery. It has the real storage and keeper, but no Raft, and commits whatever it
+// writes.
 #pragma once
 
 #include "apps/sim/machine.hpp"
@@ -16,11 +17,14 @@ public:
   /// Opens a copy of the disk, but does not use `target` yet. @pre can_copy(from)
   lone_node(const machine& from, std::uint64_t seed, std::shared_ptr<storage::object_target> target,
             const std::string& cluster_id);
+  /// A new node of the newest version, without a bucket.
+  lone_node(std::uint64_t seed, unix_ms now_ms);
 
-  /// Does the background work that is due, and returns when to call it again.
+  /// Does the background work that is due, and returns when to call it again. @pre it is a copy.
   [[nodiscard]] std::uint64_t work(std::uint64_t now_ns);
-  /// Returns the outcome.
-  errc write(const append_item& item);
+  append_outcome write(const append_item& item);
+  /// As the cluster's retention would.
+  void expire_everything();
   /// As their timeouts would.
   void abort_transactions();
   /// Trims all streams, and sets a deadline. Returns the position at which all records were dead.
@@ -30,6 +34,10 @@ public:
   [[nodiscard]] record_offset erased_to() const { return streams_->counts().erasure.erased_to; }
 
 private:
+  void open(const actors::log_store_config& config);
+  /// Returns the outcomes of the entry's writes. One without positions is a control entry.
+  std::vector<append_outcome> commit(const shared_bytes& payload, std::uint32_t positions);
+
   const std::unique_ptr<testing::sim_env> disk_;  // has no faults, so its errors are fatal
   std::unique_ptr<actors::log_store> store_;
   std::unique_ptr<actors::stream_store> streams_;

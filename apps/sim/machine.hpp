@@ -89,7 +89,7 @@ struct machine {
   dead_watch dead;
   std::unique_ptr<actors::log_repair> repair;  // null in runs without rot
   std::unique_ptr<actors::read_scheduler> reads;
-  std::unique_ptr<consumer_port> consumers;  // null in runs without workers or keyed clients
+  std::unique_ptr<consumer_port> consumers;  // null in runs in which nobody uses it
   std::unique_ptr<kafka_port> kafka;         // null in runs without Kafka clients
   std::uint64_t read_alarm_ns = UINT64_MAX;  // the earliest that is set
   actors::log_observer read_observer;

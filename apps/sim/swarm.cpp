@@ -250,6 +250,42 @@ void draw_keys(swarm& s, testing::sim_random& random) {
   s.transactors = d.between(0, 3);
 }
 
+// Likewise. Most can go wrong beside transactions and compaction.
+void draw_ways_back(swarm& s, testing::sim_random& random) {
+  dice d(random);
+  const std::uint64_t one_in = s.keyed_ms != 0 ? 2 : 8;
+  s.backup_ms = d.sometimes(one_in, 1500, 5000) * s.fault_ms / swarm{}.fault_ms;
+}
+
+std::string intervals_of(const swarm& s) {
+  std::string text = "\nmean intervals in ms:";
+  const auto interval = [&text](const char* name, std::uint64_t value) {
+    if (value != 0) text += fmt::format(" {} {}", name, value);
+  };
+  interval("power-cut", s.power_cut_ms);
+  interval("kill", s.kill_ms);
+  interval("pause", s.pause_ms);
+  interval("partition", s.partition_ms);
+  interval("isolate", s.isolate_ms);
+  interval("clog", s.clog_ms);
+  interval("large-loss", s.large_loss_ms);
+  interval("sync-error", s.sync_error_ms);
+  interval("disk-full", s.disk_full_ms);
+  interval("disk-hang", s.disk_hang_ms);
+  interval("bit-flip", s.bit_flip_ms);
+  interval("rot", s.rot_ms);
+  interval("file rot", s.file_rot_ms);
+  interval("clock-jump", s.clock_jump_ms);
+  interval("members", s.member_ms);
+  interval("transfer", s.transfer_ms);
+  interval("flags", s.flag_ms);
+  interval("trim", s.trim_ms);
+  interval("backup", s.backup_ms);
+  interval("manage", s.manage_ms);
+  interval("durable-streams", s.durable_ms);
+  return text;
+}
+
 }  // namespace
 
 swarm swarm::draw(testing::sim_random& random, std::uint64_t nodes) {
@@ -274,6 +310,7 @@ swarm swarm::draw(testing::sim_random& random, std::uint64_t nodes) {
   draw_keys(s, random);
   // A small disk needs entries that are much smaller than a segment.
   if (s.small_disks == 0) s.large_one_in = dice(random).sometimes(4, 30, 150);
+  draw_ways_back(s, random);
   return s;
 }
 
@@ -284,30 +321,7 @@ std::string swarm::text() const {
       nodes, voters, segment_bytes, small_windows, append_bytes, net.delay_min_ns / 1000,
       (net.delay_min_ns + net.delay_jitter_ns) / 1000, net.loss_percent, net.replay_percent,
       net.replay_delay_ns / k_ns_per_ms, disk_delay_us, mailbox_us);
-  text += "\nmean intervals in ms:";
-  const auto interval = [&text](const char* name, std::uint64_t value) {
-    if (value != 0) text += fmt::format(" {} {}", name, value);
-  };
-  interval("power-cut", power_cut_ms);
-  interval("kill", kill_ms);
-  interval("pause", pause_ms);
-  interval("partition", partition_ms);
-  interval("isolate", isolate_ms);
-  interval("clog", clog_ms);
-  interval("large-loss", large_loss_ms);
-  interval("sync-error", sync_error_ms);
-  interval("disk-full", disk_full_ms);
-  interval("disk-hang", disk_hang_ms);
-  interval("bit-flip", bit_flip_ms);
-  interval("rot", rot_ms);
-  interval("file rot", file_rot_ms);
-  interval("clock-jump", clock_jump_ms);
-  interval("members", member_ms);
-  interval("transfer", transfer_ms);
-  interval("flags", flag_ms);
-  interval("trim", trim_ms);
-  interval("manage", manage_ms);
-  interval("durable-streams", durable_ms);
+  text += intervals_of(*this);
   if (retention_ms != 0) text += fmt::format(" (older than {} ms)", retention_ms);
   if (compress_ms != 0) text += fmt::format("; compress after {} ms", compress_ms);
   if (erase_ms != 0) text += fmt::format("; erase within {} ms", erase_ms);

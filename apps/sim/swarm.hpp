@@ -121,6 +121,8 @@ struct swarm {
   std::uint64_t key_table_bytes = 4096;  ///< for a round of compaction
   std::uint64_t transactors = 0;
 
+  std::uint64_t backup_ms = 0;  ///< a backup is taken and restored
+
   bool small_windows = false;      ///< messages and windows of a few entries
   std::uint64_t append_bytes = 0;  ///< limit per message, with small_windows
   std::uint64_t segment_bytes = 16 * 1024;

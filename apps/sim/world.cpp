@@ -1,5 +1,6 @@
 #include "apps/sim/world.hpp"
 
+#include "apps/sim/backups/backup_operator.hpp"
 #include "apps/sim/history_checker.hpp"
 #include "apps/sim/keyed_clients.hpp"
 #include "apps/sim/recovery_drill.hpp"
@@ -39,6 +40,15 @@ world::world(std::uint64_t seed, const swarm& config)
   if (config.topic_ms + config.keyed_ms != 0)
     gaps_ = std::make_unique<gap_checker>(model_, config.clock_jump_ms + config.wrong_clocks == 0);
   if (config.upload_ms != 0) bucket_ = std::make_shared<watched_bucket>(random_.next());
+  if (config.backup_ms == 0) return;
+  backups_ = std::make_unique<backup_operator>(
+      random_.next(), backup_operator::surroundings{
+                          swarm_, time_, model_, bucket_ ? &bucket_->objects() : nullptr, failure_,
+                          [this](std::function<void(machine&)> what) {
+                            on_machine(random_.coin() ? leader_or_any() : any_machine(), 0,
+                                       std::move(what));
+                          },
+                          [this](const std::string& why) { fail(k_world, why); }});
 }
 
 world::~world() = default;
@@ -183,6 +193,10 @@ run_report world::run() {
   if (failure_.empty()) calm_down();
   if (failure_.empty()) end_mishap();
   if (failure_.empty()) wait_for_agreement();
+  if (failure_.empty() && backups_) {
+    backups_->finish();
+    run_until("waits after the last backup", [this] { return calls_.empty() && converged(); });
+  }
   if (failure_.empty()) wait_for_rounds();
   if (failure_.empty()) wait_for_erasure();
   if (failure_.empty()) wait_for_uploads();
@@ -212,6 +226,7 @@ run_report world::run() {
   report.restarts = restarts_;
   if (checker_) report.deliveries = checker_->counts();
   if (gaps_) report.gaps = gaps_->counts();
+  if (backups_) report.backups = backups_->counts();
   if (groups_) report.kafka = groups_->counts;
   for (const attempts& tried : attempts_) {
     const append_call& append = tried.parts[0].second;

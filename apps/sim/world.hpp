@@ -6,6 +6,7 @@
 // within bounded time. The guarantees of truth.hpp are checked all the time, those of
 // history_checker.hpp at the end.
 
+#include "apps/sim/backups/backup_counts.hpp"
 #include "apps/sim/delivery_checker.hpp"
 #include "apps/sim/flag_book.hpp"
 #include "apps/sim/group_checker.hpp"
@@ -29,6 +30,7 @@
 
 namespace cairn::sim {
 
+class backup_operator;
 class gap_checker;
 class keyed_clients;
 class lone_node;
@@ -61,6 +63,7 @@ struct run_report {
   kafka_counts kafka;
   gap_counts gaps;
   mishap_counts mishaps;
+  backup_counts backups;
   std::string last_events;  ///< only after a violation
 };
 
@@ -419,8 +422,9 @@ private:
   std::unique_ptr<group_checker> groups_;  // null in runs without Kafka clients
   std::vector<group_member> members_;
   std::vector<batch_producer> producers_;
-  std::unique_ptr<gap_checker> gaps_;     // null in runs without keys
-  std::unique_ptr<keyed_clients> keyed_;  // null in runs without them
+  std::unique_ptr<gap_checker> gaps_;         // null in runs without keys
+  std::unique_ptr<keyed_clients> keyed_;      // null in runs without them
+  std::unique_ptr<backup_operator> backups_;  // likewise
   work_phase phase_ = work_phase::wild;
   record_offset acknowledged_;
   std::map<std::uint64_t, record_offset> deaths_;  // of values: the log's end when first seen dead

@@ -1,4 +1,5 @@
 // Streams: their background work, their operators, and the comparison with the model.
+#include "apps/sim/backups/backup_operator.hpp"
 #include "apps/sim/direct_reads.hpp"
 #include "apps/sim/keyed_clients.hpp"
 #include "apps/sim/world.hpp"
@@ -111,6 +112,7 @@ void world::follow_commits(std::uint64_t index) {
     }
     flags_.apply(e);
     checker_ ? checker_->apply(e) : model_.apply(e);
+    if (backups_) backups_->apply(e);
     if (auto broken = groups_ ? groups_->apply(e) : ""; !broken.empty()) fail(index, broken);
     if (auto broken = gaps_ ? gaps_->apply(e) : ""; !broken.empty()) fail(index, broken);
   }

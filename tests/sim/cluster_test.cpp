@@ -144,11 +144,11 @@ TEST_CASE("cluster: a seed that failed once does not fail again") {
   for (const std::uint64_t seed : seeds_that_failed()) {
     const sim::seed_result result = sim::run_seed(seed);
     CHECK_MESSAGE(result.ok(), sim::failure_text(seed, 0, result));
-    // Older seeds failed without large records, then also without keys, Kafka, workers or Durable
-    // Streams.
+    // Older seeds failed without backups, then also without large records, keys, Kafka, workers or
+    // Durable Streams.
     sim::swarm older = result.config;
-    for (std::uint64_t* const clients : {&older.large_one_in, &older.keyed_ms, &older.topic_ms,
-                                         &older.workers, &older.durable_ms}) {
+    for (std::uint64_t* const clients : {&older.backup_ms, &older.large_one_in, &older.keyed_ms,
+                                         &older.topic_ms, &older.workers, &older.durable_ms}) {
       if (std::exchange(*clients, 0) == 0) continue;
       const auto plain = sim::run_seed(seed, 0, [&older](sim::swarm& s) { s = older; });
       CHECK_MESSAGE(plain.ok(), sim::failure_text(seed, 0, plain));
