@@ -3,8 +3,8 @@ add_subdirectory(s3)
 # Backup and restore, for the command line and for a node's scheduled backups.
 cairn_library(backup KIND cold
   SRCS archive.cpp backup.cpp cluster_access.cpp consumer_restore.cpp consumers.cpp cursor_places.cpp
-    gap_book.cpp history_target.cpp journal_copy.cpp kafka.cpp restore.cpp restore_plan.cpp target.cpp
-    whole_point.cpp
+    gap_book.cpp history_target.cpp kafka.cpp restore.cpp restore_plan.cpp target.cpp
+  PLANTED journal_copy.cpp whole_point.cpp
   DEPS cairn::objects cairn::proto cairn::s3)
 
 # Restores from the packs of a history. A library of its own, because it needs the node's code.

@@ -1,5 +1,7 @@
 #include "apps/backup/journal_copy.hpp"
 
+#include "storage/base/planted_bug.hpp"
+
 namespace cairn::backup {
 
 status journal_copy::read(const cluster_access& cluster, log_range listed, std::uint64_t since,
@@ -32,7 +34,7 @@ status journal_copy::read(const cluster_access& cluster, log_range listed, std::
 status journal_copy::update(proto::backup_page& page) const {
   if (!covers_list_) return {};
   page.begin = page.end = end_;
-  return moved_.apply(page);
+  return planted(94) ? status() : moved_.apply(page);
 }
 
 status journal_copy::keep(const std::function<bool(std::uint64_t)>& stream) {

@@ -1,6 +1,7 @@
 #include "apps/backup/whole_point.hpp"
 
 #include "proto/record_codec.hpp"
+#include "storage/base/planted_bug.hpp"
 
 namespace cairn::backup {
 namespace {
@@ -42,7 +43,7 @@ result<undone_steps> undo_steps(restore_plan& plan, const restore_point& point,
     plan.has_inexact_cursors |= at.splits(step) && !step.moves().empty();
     undone.cursors.undo(step);
     for (const v1::JournalRange& range : step.committed()) {
-      plan.hidden.add(range_of(range));
+      if (!planted(95)) plan.hidden.add(range_of(range));
       undone.open.add(range_of(range));
     }
     for (const v1::JournalRange& range : step.imported())

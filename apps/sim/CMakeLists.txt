@@ -18,6 +18,7 @@ cairn_library(sim
     group_checker.cpp
     keyed_clients.cpp
     lone_node.cpp
+    member_replacer.cpp
     model.cpp
     model_durable.cpp
     model_topics.cpp

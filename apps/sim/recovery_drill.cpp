@@ -62,6 +62,9 @@ std::string recovery_drill::check_records(const model& records, record_offset en
       const auto at =
           std::ranges::lower_bound(*found, record.position, {}, &model_record::position);
       if (at != found->end() && *at == record) {
+        if (const auto& fate = s.fates.of(record.offset);
+            fate.aborted || fate.decided > end.value())
+          return fmt::format("offset {} of {} was not committed", record.offset, record.stream);
         is_due = true;
         ++known;
       } else if ((is_due || record.offset >= s.lowest) && !s.fates.is_dead(record.offset) &&

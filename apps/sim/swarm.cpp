@@ -255,6 +255,7 @@ void draw_ways_back(swarm& s, testing::sim_random& random) {
   dice d(random);
   const std::uint64_t one_in = s.keyed_ms != 0 ? 2 : 8;
   s.backup_ms = d.sometimes(one_in, 1500, 5000) * s.fault_ms / swarm{}.fault_ms;
+  if (s.member_ms != 0) s.founders = d.sometimes(one_in, 1, 3);
 }
 
 std::string intervals_of(const swarm& s) {
@@ -333,6 +334,7 @@ std::string swarm::text() const {
   text += k_mishap_texts[static_cast<std::size_t>(mishap)];
   if (segment_ms != 0) text += fmt::format("; segments of {} ms", segment_ms);
   if (upgrade_at_ms != 0) text += fmt::format("; version 6 until {} ms", upgrade_at_ms);
+  if (founders != 0) text += fmt::format("; {} founders are replaced", founders);
   if (small_disks != 0) text += fmt::format("; {} small disks", small_disks);
   if (failed_copy_percent != 0) text += fmt::format("; {} % of copies fail", failed_copy_percent);
   if (wrong_clocks != 0) text += fmt::format("; {} wrong clocks", wrong_clocks);

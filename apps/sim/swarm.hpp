@@ -63,6 +63,9 @@ struct swarm {
   std::uint64_t clock_skew_percent = 0;  ///< a node's ticks are up to this much too long or short
 
   std::uint64_t member_ms = 0;
+  /// Not 0: only this many machines start as voters, and the others replace them one by one. That
+  /// takes the place of `voters` and of the changes of `member_ms`.
+  std::uint64_t founders = 0;
   std::uint64_t transfer_ms = 0;
   std::uint64_t trim_ms = 0;       ///< retention is checked
   std::uint64_t retention_ms = 0;  ///< older records expire; 0: retention by size

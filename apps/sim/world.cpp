@@ -3,6 +3,7 @@
 #include "apps/sim/backups/backup_operator.hpp"
 #include "apps/sim/history_checker.hpp"
 #include "apps/sim/keyed_clients.hpp"
+#include "apps/sim/member_replacer.hpp"
 #include "apps/sim/recovery_drill.hpp"
 
 #include <algorithm>
@@ -40,6 +41,15 @@ world::world(std::uint64_t seed, const swarm& config)
   if (config.topic_ms + config.keyed_ms != 0)
     gaps_ = std::make_unique<gap_checker>(model_, config.clock_jump_ms + config.wrong_clocks == 0);
   if (config.upload_ms != 0) bucket_ = std::make_shared<watched_bucket>(random_.next());
+  if (config.founders != 0) {
+    swarm_.voters = config.founders;
+    replacer_ = std::make_unique<member_replacer>(
+        random_.next(),
+        member_replacer::surroundings{
+            swarm_, time_, machines_, faults_, [this] { return leader(); },
+            [this](std::uint64_t index, raft::member_change one) { propose_members(index, {one}); },
+            [this](std::uint64_t index, const std::string& why) { fail(index, why); }});
+  }
   if (config.backup_ms == 0) return;
   backups_ = std::make_unique<backup_operator>(
       random_.next(), backup_operator::surroundings{
@@ -163,7 +173,7 @@ void world::plan_all() {
   plan(fault_kind::rot, swarm_.rot_ms);
   plan(fault_kind::file_rot, swarm_.file_rot_ms);
   plan(fault_kind::clock_jump, swarm_.clock_jump_ms);
-  plan(fault_kind::members, swarm_.member_ms);
+  plan(fault_kind::members, replacer_ ? 0 : swarm_.member_ms);
   plan(fault_kind::transfer, swarm_.transfer_ms);
   plan(fault_kind::manage, swarm_.manage_ms);
   plan(fault_kind::trim, swarm_.trim_ms);
@@ -224,6 +234,8 @@ run_report world::run() {
     report.reads_ok += calls.reads.size();
   report.leaders = truth_.leader_count();
   report.restarts = restarts_;
+  for (const auto& m : machines_)
+    report.removed += m->is_removed;
   if (checker_) report.deliveries = checker_->counts();
   if (gaps_) report.gaps = gaps_->counts();
   if (backups_) report.backups = backups_->counts();

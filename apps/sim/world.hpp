@@ -34,6 +34,7 @@ class backup_operator;
 class gap_checker;
 class keyed_clients;
 class lone_node;
+class member_replacer;
 class recovery_drill;
 
 struct mishap_counts {
@@ -59,6 +60,7 @@ struct run_report {
   std::uint64_t cuts_read = 0;  ///< frames that ended inside their append
   std::uint64_t leaders = 0;    ///< terms that had a leader
   std::uint64_t restarts = 0;
+  std::uint64_t removed = 0;  ///< machines that are no members any more
   delivery_counts deliveries;
   kafka_counts kafka;
   gap_counts gaps;
@@ -422,9 +424,10 @@ private:
   std::unique_ptr<group_checker> groups_;  // null in runs without Kafka clients
   std::vector<group_member> members_;
   std::vector<batch_producer> producers_;
-  std::unique_ptr<gap_checker> gaps_;         // null in runs without keys
-  std::unique_ptr<keyed_clients> keyed_;      // null in runs without them
-  std::unique_ptr<backup_operator> backups_;  // likewise
+  std::unique_ptr<gap_checker> gaps_;          // null in runs without keys
+  std::unique_ptr<keyed_clients> keyed_;       // null in runs without them
+  std::unique_ptr<backup_operator> backups_;   // likewise
+  std::unique_ptr<member_replacer> replacer_;  // likewise
   work_phase phase_ = work_phase::wild;
   record_offset acknowledged_;
   std::map<std::uint64_t, record_offset> deaths_;  // of values: the log's end when first seen dead

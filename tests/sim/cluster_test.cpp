@@ -140,15 +140,34 @@ TEST_CASE("cluster: transactions end in every way, and readers pass the gaps of 
   CHECK_MESSAGE(std::ranges::min(counts) > 0, fmt::format("{}", fmt::join(counts, ", ")));
 }
 
+TEST_CASE("cluster: every kind of restore gives a past state, while all members are replaced") {
+  const sim::seed_result result = sim::run_seed(1, 0, [](sim::swarm& s) {
+    s = {};
+    s.nodes = 4;
+    s.founders = s.clients = 1;
+    s.streams = s.lasting_streams = 3;
+    s.keyed_ms = s.think_ms = 200;
+    s.transactors = 2;
+    s.backup_ms = s.member_ms = 200;
+    s.upload_ms = 500;
+  });
+  CHECK_MESSAGE(result.ok(), sim::failure_text(1, 0, result));
+  const sim::backup_counts& b = result.report.backups;
+  const std::array counts{b.full,        b.incremental, b.newest,  b.by_number,          b.by_time,
+                          b.by_position, b.of_history,  b.resumed, result.report.removed};
+  CHECK_MESSAGE(std::ranges::min(counts) > 0, fmt::format("{}", fmt::join(counts, ", ")));
+}
+
 TEST_CASE("cluster: a seed that failed once does not fail again") {
   for (const std::uint64_t seed : seeds_that_failed()) {
     const sim::seed_result result = sim::run_seed(seed);
     CHECK_MESSAGE(result.ok(), sim::failure_text(seed, 0, result));
-    // Older seeds failed without backups, then also without large records, keys, Kafka, workers or
-    // Durable Streams.
+    // Older seeds failed without backups and founders, then also without large records, keys,
+    // Kafka, workers or Durable Streams.
     sim::swarm older = result.config;
-    for (std::uint64_t* const clients : {&older.backup_ms, &older.large_one_in, &older.keyed_ms,
-                                         &older.topic_ms, &older.workers, &older.durable_ms}) {
+    for (std::uint64_t* const clients :
+         {&older.founders, &older.backup_ms, &older.large_one_in, &older.keyed_ms, &older.topic_ms,
+          &older.workers, &older.durable_ms}) {
       if (std::exchange(*clients, 0) == 0) continue;
       const auto plain = sim::run_seed(seed, 0, [&older](sim::swarm& s) { s = older; });
       CHECK_MESSAGE(plain.ok(), sim::failure_text(seed, 0, plain));

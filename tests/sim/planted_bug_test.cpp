@@ -40,7 +40,7 @@ void calm(sim::swarm& s) {
   s.rot_ms = s.manage_ms = s.durable_ms = s.workers = s.topic_ms = 0;
   s.small_disks = s.failed_copy_percent = s.whole_streams = s.compress_ms = s.erase_ms = 0;
   s.upload_ms = s.outage_ms = s.bucket_fault_one_in = 0;
-  s.segment_ms = s.flag_ms = s.upgrade_at_ms = s.keyed_ms = s.backup_ms = 0;
+  s.segment_ms = s.flag_ms = s.upgrade_at_ms = s.keyed_ms = s.backup_ms = s.founders = 0;
   s.mishap = sim::bucket_mishap::none;
   s.net = calm_swarm.net;
   s.disk_delay_us = calm_swarm.disk_delay_us;
@@ -385,6 +385,32 @@ TEST_CASE("planted bug 92: compaction gives records the offsets of removed ones"
 
 TEST_CASE("planted bug 93: an open record replaces a committed one") {
   must_be_found(93, 20, keys_and_transactions);
+}
+
+TEST_CASE("planted bug 94: a backup has the offsets of groups from before its position") {
+  must_be_found(94, 20, [](sim::swarm& s) {
+    keys_and_transactions(s);
+    s.keyed_ms = 40;
+    s.workers = 1;  // with a subscription, the list has a second page
+    s.subscribe_ms = s.backup_ms = 300;
+  });
+}
+
+TEST_CASE("planted bug 95: a restore to a point has a part of a later transaction") {
+  must_be_found(95, 20, [](sim::swarm& s) {
+    keys_and_transactions(s);
+    s.backup_ms = 500;
+  });
+}
+
+TEST_CASE("planted bug 96: a new member votes although its files have missed a round") {
+  must_be_found(96, 20, [](sim::swarm& s) {
+    keys_and_transactions(s);
+    s.founders = 1;
+    s.member_ms = 1000;
+    s.wrong_clocks = s.file_rot_ms = 0;
+    s.net.delay_jitter_ns = 20 * sim::k_ns_per_ms;
+  });
 }
 
 }  // namespace cairn::testing

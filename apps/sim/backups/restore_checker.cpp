@@ -67,13 +67,12 @@ public:
     if (claim_.of_history) return {};
     // A gap that spans the position does not show where the stream ended.
     if (all_.fates.empty() && got.bounds.next.value() != next_) return "has another end";
-    cursor_offsets cursors = was_.cursors.at(claim_.position);
-    for (auto& [name, offset] : cursors) {
-      if (offset <= next_) offset = std::min(offset, got.bounds.next.value());
-    }
-    if (claim_.has_inexact_cursors || got.cursors == cursors ||
-        got.cursors == was_.cursors.at(claim_.position))
-      return {};
+    const cursor_offsets& cursors = was_.cursors.at(claim_.position);
+    // One that is beyond the end may be limited to it.
+    const auto is_same = [end = got.bounds.next.value()](const auto& has, const auto& had) {
+      return has == had || (has.first == had.first && has.second == std::min(had.second, end));
+    };
+    if (claim_.has_inexact_cursors || std::ranges::equal(got.cursors, cursors, is_same)) return {};
     return fmt::format("has the cursors and offsets {}, not {}", got.cursors, cursors);
   }
 
