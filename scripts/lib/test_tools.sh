@@ -2,8 +2,8 @@
 # The servers and clients that the tests use, beyond Debian's installed packages.
 # Needs common.sh, packages.sh, npm.sh, caf.sh and debs.sh.
 
-# shellcheck source=scripts/lib/minio.sh
-. "$repo_root/scripts/lib/minio.sh"
+# shellcheck source=scripts/lib/conda.sh
+. "$repo_root/scripts/lib/conda.sh"
 # shellcheck source=scripts/lib/otlp.sh
 . "$repo_root/scripts/lib/otlp.sh"
 # shellcheck source=scripts/lib/proxies.sh
