@@ -82,6 +82,16 @@ class Cluster(Case):
         self.assertEqual(produce(kafka, numbered(3)), (Error.NONE, 3))
         self.assertEqual(kafka.values(TOPIC), [b"0", b"1", b"2", b"3"])
 
+    def test_a_dead_leader_stays_listed_but_has_no_role(self):
+        kafka, port = self.connect(self.followers[0]), self.leader.kafka_address[1]
+        wait_until(lambda: len(kafka.call(METADATA).brokers) == 3, PATIENCE_S, "all addresses are known")
+        self.leader.kill()
+        metadata = wait_until(lambda: (got := kafka.call(METADATA, topics=[{"name": TOPIC}])).topics[0].partitions and
+                              got.topics[0].partitions[0].offline and got, PATIENCE_S, "an offline replica")
+        self.assertIn(port, [broker.port for broker in metadata.brokers])
+        self.assertNotIn(port, self.named_by(kafka))
+        self.assertNotIn(port, [broker.port for broker in kafka.introduce("apache-kafka-java").call(METADATA).brokers])
+
     def test_a_node_without_a_leader_gives_only_errors_that_clients_retry(self):
         kafka = self.kafka
         self.assertEqual(produce(kafka, numbered(0)), (Error.NONE, 0))

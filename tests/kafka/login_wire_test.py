@@ -67,6 +67,15 @@ class Login(BrokerCase):
                     kafka.send(api)
                     self.assertTrue(kafka.is_closed())
 
+    def test_a_token_may_be_the_whole_content_of_its_file(self):
+        for login in ([plain(self.ada + "\n")], [plain(f"\ufeff{self.ada} \r\n")],
+                      [oauth(self.ada + "\n"), "OAUTHBEARER"]):
+            kafka = self.connect()
+            self.assertEqual(log_in(kafka, *login).error, Error.NONE)
+            self.assertEqual(kafka.produce(self.name, batch(b"a"))[0], Error.NONE)
+        for token in ("\n", self.ada + "\nx"):
+            self.assertEqual(self.connect().log_in(token), Error.SASL_AUTHENTICATION_FAILED)
+
     def test_a_handshake_is_no_login(self):
         kafka = self.connect()
         kafka.call(SASL_HANDSHAKE, mechanism="PLAIN")

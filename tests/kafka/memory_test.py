@@ -147,6 +147,23 @@ class SmallNode(Case):
         self.assertEqual([group.id for group in groups], names)
         self.assertEqual(len(groups[0].members[0].metadata), 7 * MIB)
 
+    @long
+    def test_empty_groups_keep_nothing_of_their_members(self):
+        self.kafka.wait_coordinating()
+        for group in map(str, range(150)):
+            joined = self.kafka.call(wire.JOIN_GROUP, group=group, instance="i", kind="k",
+                                     protocols=[{"name": "p", "metadata": bytes(4 * MIB)}])
+            synced = self.kafka.call(wire.SYNC_GROUP, group=group, generation=joined.generation, member=joined.member)
+            left = self.kafka.call(wire.LEAVE_GROUP, group=group, members=[{"id": joined.member}])
+            self.assertEqual({joined.error, synced.error, left.error}, {Error.NONE})
+
+    def test_members_keep_nothing_of_a_repeated_protocol(self):
+        self.kafka.wait_coordinating()
+        protocols = [{"name": "p"}, {"name": "p", "metadata": bytes(24 * MIB)}]
+        for group in map(str, range(22)):
+            joined = self.kafka.call(wire.JOIN_GROUP, group=group, instance="i", kind="k", protocols=protocols)
+            self.assertEqual(joined.error, Error.NONE)
+
     def test_one_record_wakes_many_consumers(self):
         self.assertEqual(self.kafka.create("t"), Error.NONE)
         answers = [self.connect().send(wire.FETCH, topics=one("t"), max_wait_ms=60_000) for _ in range(150)]

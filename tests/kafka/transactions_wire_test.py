@@ -3,7 +3,7 @@
 
 from harness.case import Case, long, main, wait_until
 from harness.kafka import wire
-from harness.kafka.batch import CHECKED_HEAD, HEAD, Record, batch, records_of
+from harness.kafka.batch import CHECKED_HEAD, CONTROL, HEAD, Record, batch, records_of
 from harness.kafka.brokers import Broker, BrokerCluster
 from harness.kafka.case import WireCase
 from harness.kafka.member import Member
@@ -19,6 +19,21 @@ HOUR_MS = 3_600_000
 FETCH_4 = Api(1, 4, """replica:i32=-1 max_wait_ms:i32 min_bytes:i32 max_bytes:i32=9999 isolation:i8
     topics:{name:str partitions:{index:i32 offset:i64 max_bytes:i32=9999}}""", """
     throttle:i32 topics:{name:str partitions:{index:i32 error:i16 end:i64 stable:i64 aborted:[i64] records:bytes}}""")
+# As kafka-go's Reader sends it.
+FETCH_10 = Api(1, 10, """replica:i32=-1 max_wait_ms:i32 min_bytes:i32=1 max_bytes:i32=9999 isolation:i8 session:i32
+    epoch:i32=-1 topics:{name:str partitions:{index:i32 leader_epoch:i32=-1 offset:i64 lowest:i64 max_bytes:i32=9999}}
+    forgotten:[i32]""", """throttle:i32 error:i16 session:i32
+    topics:{name:str partitions:{index:i32 error:i16 end:i64 stable:i64 lowest:i64 aborted:[i64] records:bytes}}""")
+
+
+def made_up(partition):
+    """The number of markers and empty batches."""
+    data, count = partition.records, 0
+    while data:
+        attributes, *_, records = CHECKED_HEAD.unpack_from(data, HEAD.size)
+        count += bool(attributes & CONTROL or records == 0)
+        data = data[12 + HEAD.unpack_from(data)[1]:]
+    return count
 
 
 def by_offset(partition):
@@ -118,6 +133,55 @@ class Rules(WireCase):
         self.assertEqual([shape(self.kafka.call(api, topics=topics, isolation=level, max_bytes=1))
                           for api in (FETCH, FETCH_4) for level in (COMMITTED, UNCOMMITTED)], [marker] * 3 + [empty])
         self.assertEqual(self.kafka.fetch(self.name, 3).records, b"")
+
+    def check_nothing_is_made_up(self, topic, live):
+        for start in (0, 1, live[2], live[2] + 1):
+            for max_bytes in range(1, 2000, 90):
+                got = self.kafka.fetch(topic, start, max_bytes=max_bytes)
+                offsets = list(by_offset(got))
+                self.assertEqual(made_up(got), 0, (start, max_bytes))
+                self.assertEqual(offsets, [offset for offset in live if offset >= start][:len(offsets) or 1])
+
+    def test_nothing_is_made_up_for_a_gap_that_a_record_follows(self):
+        table, live = f"{self.name}.table", {}
+        self.ok(self.kafka.create(table, settings={"cleanup.policy": "compact", "max.compaction.lag.ms": "1000"}))
+        for offset in range(200):
+            key = b"%d" % (offset % 9 == 0 and offset)
+            self.ok(self.kafka.produce(table, batch(Record(bytes(300), key)))[0])
+            live[key] = offset
+        wait_until(lambda: 197 not in by_offset(self.kafka.fetch(table, 197)), PATIENCE_S, "a round")
+        self.check_nothing_is_made_up(table, sorted(live.values()))
+
+    def test_nothing_is_made_up_between_aborted_transactions(self):
+        bob = self.producer("-bob")
+        live = [self.store(batch(b"first"))]
+        self.ok(self.ada.add(self.name), bob.add(self.name))
+        for count in (1, 3, 600):  # one read looks at 1024 ranges
+            for _ in range(count):
+                self.ok(self.ada.produce(self.name, b"no"), bob.produce(self.name, b"no"))
+            live.append(self.store(batch(b"yes")))
+        self.ok(self.ada.abort(), bob.abort())
+        self.check_nothing_is_made_up(self.name, live)
+
+    def test_kafka_go_waits_at_a_gap_at_the_end(self):
+        def fetch(offset, wait_ms=0, **fields):
+            return self.connect().send(FETCH_10, topics=one(self.name, offset=offset, **fields), max_wait_ms=wait_ms)
+        self.store(batch(b"first"))
+        self.ok(self.ada.write(self.name, b"a", b"b"), self.ada.abort())
+        waiting = fetch(1, 60_000)
+        answers = [only(answer()) for answer in (fetch(0), fetch(1), fetch(1, lowest=-1))]
+        self.store(batch(b"next"))
+        self.assertEqual([(by_offset(got), made_up(got)) for got in (*answers, only(waiting()))],
+                         [({0: b"first"}, 0), ({}, 0), ({}, 1), ({3: b"next"}, 0)])
+
+    def test_only_a_librdkafka_that_may_wait_for_a_former_coordinator_is_disconnected(self):
+        def connect(software):
+            return Transactor(self.connect().introduce(software), **self.ada.identity)
+        new, java, stalled = connect("librdkafka"), connect("apache-kafka-java"), connect("librdkafka")
+        new.identity["transaction"] += "-new"
+        self.ok(new.init(), *(each.add_group(self.name) for each in (new, java, stalled)))
+        self.assertTrue(stalled.kafka.is_closed())
+        self.ok(new.commit(), java.commit())
 
     def test_a_fenced_producer_gets_the_code_that_its_version_knows(self):
         self.ok(self.ada.write(self.name, b"old"))
@@ -238,6 +302,23 @@ class Rules(WireCase):
             listed = self.kafka.call(LIST_TRANSACTIONS, states=states, ids=[self.ada.id])
             self.assertEqual((listed.unknown, [each.name for each in listed.found]), (["Odd"], names))
 
+    def test_producers_without_open_records_are_described_until_the_topic_is_deleted(self):
+        def described():
+            found = only(self.kafka.call(DESCRIBE_PRODUCERS, topics=partitions_of(self.name))).producers
+            self.assertTrue(all(row.last_ms > 0 for row in found))
+            return [(row.id, row.epoch, row.last_sequence, row.first_offset) for row in found]
+        bob, other = self.producer("-bob"), self.producer("-eu")
+        self.ok(self.ada.write(self.name, b"a", b"b"), self.ada.commit(), bob.write(self.name, b"c"), bob.abort(),
+                other.write(self.name, b"d", partition=1))
+        self.store(batch(b"e", producer=7, epoch=3, sequence=0))
+        self.assertCountEqual(described(), [(self.ada.id, 0, 1, -1), (bob.id, 0, 0, -1), (7, 3, 0, -1)])
+        # Flink aborts what this finds, if the name starts with its own.
+        ids = [row[0] for row in described()]
+        self.assertEqual(self.kafka.call(LIST_TRANSACTIONS, states=["Ongoing"], ids=ids).found, [])
+        self.kafka.call(wire.DELETE_TOPICS, names=[self.name])
+        self.ok(self.kafka.create(self.name), other.commit())
+        self.assertEqual(described(), [])
+
     def test_the_calls_of_flinks_sink(self):
         # Each checkpoint has an id. The job dies with three open, and starts again from the first.
         sinks = [self.producer(f"-0-{checkpoint}", timeout_ms=HOUR_MS) for checkpoint in range(3)]
@@ -268,6 +349,16 @@ class Rules(WireCase):
 class Clusters(Case):
     def connect(self, node):
         return self.enterContext(Connection(node.kafka_address))
+
+    def test_producers_are_kept_from_cluster_version_11(self):
+        for version, ids in (("10", []), ("11", [7])):
+            node = self.enterContext(Broker(self.dir / version, ["--max-cluster-version", version])).start()
+            kafka = self.connect(node)
+            self.assertEqual([kafka.create("t"), kafka.produce("t", batch(b"a", producer=7, epoch=0, sequence=0))],
+                             [OK, (OK, 0)])
+            node.stop()
+            found = only(self.connect(node.start()).call(DESCRIBE_PRODUCERS, topics=partitions_of("t")))
+            self.assertEqual((found.error, [row.id for row in found.producers]), (OK, ids))
 
     def test_an_older_cluster_version_is_named(self):
         kafka = self.connect(self.enterContext(Broker(self.dir / "n1", ["--max-cluster-version", "8"])).start())

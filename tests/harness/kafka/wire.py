@@ -289,6 +289,12 @@ class Connection:
     def call(self, api, **fields):
         return self.send(api, **fields)()
 
+    def introduce(self, software):
+        """Names the client's library in an ApiVersions request."""
+        self.send(Api(18, 3, "software:str release:str", "", True), software=software, release="1")
+        self.read_frame()
+        return self
+
     def log_in(self, token):
         """Returns the error."""
         self.call(SASL_HANDSHAKE, mechanism="PLAIN")

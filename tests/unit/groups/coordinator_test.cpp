@@ -291,6 +291,51 @@ TEST_CASE("coordinator: a group has limits for its members, pending ids and byte
   CHECK(rig.stored().number() == 1);
 }
 
+TEST_CASE("coordinator: rows and answers keep no memory of what they leave out") {
+  constexpr std::size_t k_large = 100'000;
+  group_rig rig;
+  consumer a{.name = "a", .protocols = {"range", "other"}, .metadata = std::string(k_large, 'x')};
+  rig.join_all({&a});
+  CHECK(rig.describe().SpaceUsedLong() < k_large);
+  rig.sync(a, {&a});
+  CHECK(rig.describe().SpaceUsedLong() < 2 * k_large);
+  actors::group_table& table = rig.state.groups();
+  const auto* const stored = table.find("g");
+  REQUIRE(stored != nullptr);
+  CHECK(stored->row.SpaceUsedLong() > 2 * k_large);
+  rig.leave({a});
+  CHECK(stored->row.SpaceUsedLong() < 1000);
+  table.set_commit(*stored, 1, 1, std::string(4000, 'x'));
+  table.set_commit(*stored, 1, 1, "x");
+  CHECK(table.commit_of(1)->SpaceUsedLong() < 1000);
+}
+
+TEST_CASE("coordinator: answers that are given at once stay near its budget") {
+  group_rig rig({.bytes_max = 100'000});
+  consumer a{.name = "a", .type = std::string(10'000, 'x')};
+  SUBCASE("to joins") {
+    for (int i = 0; i < 50; ++i)
+      rig.join(a);
+    rig.wait(1000);
+  }
+  SUBCASE("to calls that have waited for the barrier") {
+    rig.stabilise({&a});
+    rig.answers.clear();
+    rig.holds_log = true;
+    rig.new_term();
+    for (int i = 0; i < 50; ++i)
+      rig.sync(a);
+    rig.holds_log = false;
+    rig.run();
+  }
+  std::size_t bytes = 0;
+  for (const auto& known : rig.answers)
+    bytes += known.second.ByteSizeLong();
+  CHECK(rig.answers.size() == 50);
+  CHECK(bytes > 50'000);
+  CHECK(bytes < 120'000);
+}
+
 TEST_CASE("coordinator: one subject cannot take the memory of all") {
   group_rig rig({.bytes_max = 100'000});
   const auto fill = [&rig](subject_id who) {

@@ -2,6 +2,7 @@
 #include "actors/state/group_table.hpp"
 #include "actors/state/topic_table.hpp"
 #include "proto/record_codec.hpp"
+#include "proto/transactions.hpp"
 #include "tests/unit/streams/checked_state.hpp"
 
 namespace cairn::testing {
@@ -96,6 +97,44 @@ struct kafka_state : checked_state {
 
   v1::KafkaAnswer answer;
 };
+
+TEST_CASE("recent producers: they are saved, and end with their stream") {
+  kafka_state s(proto::k_cluster_version_whole_copies);
+  REQUIRE(s.create("t", 1) == errc::none);
+  proto::command c = append_of("ten records", "t", 10);
+  c.identity = proto::append_identity{.producer = true, .epoch = 2, .batch = true};
+  c.names_producer = true;
+  c.producer_id = 7;
+  REQUIRE(s(c).code == errc::none);
+  const std::uint64_t id = s.loaded->find("t")->id;
+  CHECK(s.loaded->producers().of(id).ShortDebugString().starts_with(
+      "producers { id: 7 epoch: 2 last_sequence: 9 last_ms: "));
+  REQUIRE(s.remove("t", 1) == errc::none);
+  CHECK(s.loaded->producers().of(id).producers().empty());
+}
+
+TEST_CASE("recent producers: a list has limits, but never becomes empty") {
+  actors::recent_producers all;
+  for (std::int64_t id = 0; id < 1200; ++id) {
+    all.wrote(0, {id});
+    all.wrote(0, {0});
+  }
+  CHECK(all.of(0).producers_size() == 1000);
+  CHECK(all.of(0).producers(0).id() == 201);
+  all.wrote(0, {.id = 5, .last_ms = actors::recent_producers::k_kept_ms + 1});
+  CHECK(all.of(0).producers_size() == 1);
+
+  constexpr std::uint64_t k_fitting = actors::recent_producers::k_all_max / 10;
+  for (std::uint64_t stream = 1; stream <= k_fitting + 1; ++stream) {
+    for (std::int64_t id = 0; id <= 10; ++id)
+      all.wrote(stream, {id});
+  }
+  CHECK(all.of(k_fitting).producers_size() == 11);
+  CHECK(all.of(k_fitting + 1).producers_size() == 1);
+  all.remove(1);
+  all.wrote(k_fitting + 1, {99});
+  CHECK(all.of(k_fitting + 1).producers_size() == 2);
+}
 
 TEST_CASE("topics: runs carry the highest producer time so far, from cluster version 9") {
   using times = std::vector<std::optional<std::int64_t>>;
