@@ -308,6 +308,8 @@ append_item encode_write(std::span<const command> parts) {
   }
   // That of a Kafka group can have 8 MiB, which each thread would keep.
   if (header.capacity() > 64 * k_kib_bytes) std::string().swap(header);
+  // Budgets count a payload's size, and many small parts fill only a fifth of what was reserved.
+  if (bytes.capacity() > bytes.size() * 3 / 2 + 2 * k_header_bytes) bytes.shrink_to_fit();
   item.payload = shared_bytes::from(std::move(bytes));
   return item;
 }

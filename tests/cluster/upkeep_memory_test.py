@@ -63,6 +63,7 @@ class Rows(Case):
         with SmallMember(cls.data, "n1") as node:
             cls.empty_mib = node.start().peak_mib()
             fill(node, cls.count)
+            cls.filled_mib = node.peak_mib()
             node.stop()
 
     def setUp(self):
@@ -109,6 +110,11 @@ class SomeRows(Rows):
 class ManyRows(Rows):
     count = 1300
     growth_mib_max = 190  # likewise
+
+    @long
+    def test_entries_in_memory_take_about_what_their_budget_counts(self):
+        self.note(f"appends: {self.filled_mib} MiB")
+        self.assertLess(self.filled_mib - self.empty_mib, 80)  # Raft keeps 16 MiB of them
 
     @long
     def test_a_segment_is_compressed_and_mended(self):
