@@ -50,6 +50,27 @@ void with_prompt_workers(sim::swarm& s) {
   s.subscribe_ms = 300;
 }
 
+// Few drawn swarms have all of these, and a network that lets many backups end.
+sim::swarm with_many_backups(const sim::swarm& drawn, std::uint64_t seed) {
+  sim::swarm s;
+  for (const auto kept :
+       {&sim::swarm::segment_bytes, &sim::swarm::kill_ms, &sim::swarm::transfer_ms,
+        &sim::swarm::erase_ms, &sim::swarm::compress_ms, &sim::swarm::large_one_in,
+        &sim::swarm::keys, &sim::swarm::workers, &sim::swarm::subscribe_ms, &sim::swarm::topic_ms,
+        &sim::swarm::batch_producers, &sim::swarm::group_members, &sim::swarm::retention_ms})
+    s.*kept = drawn.*kept;
+  s.trim_ms = s.retention_ms != 0 ? drawn.trim_ms : 0;
+  s.upload_ms = seed % 2 * 200;
+  s.founders = 1 + seed % 3;
+  s.nodes = s.founders + 3;
+  s.clients = 1;
+  s.streams = 3;
+  s.transactors = 2;
+  s.keyed_ms = s.think_ms = 200;
+  s.backup_ms = s.member_ms = s.manage_ms = 400;
+  return s;
+}
+
 }  // namespace
 
 TEST_CASE("cluster: all invariants hold for every seed") {
@@ -141,21 +162,25 @@ TEST_CASE("cluster: transactions end in every way, and readers pass the gaps of 
 }
 
 TEST_CASE("cluster: every kind of restore gives a past state, while all members are replaced") {
-  const sim::seed_result result = sim::run_seed(1, 0, [](sim::swarm& s) {
-    s = {};
-    s.nodes = 4;
-    s.founders = s.clients = 1;
-    s.streams = s.lasting_streams = 3;
-    s.keyed_ms = s.think_ms = 200;
-    s.transactors = 2;
-    s.backup_ms = s.member_ms = 200;
-    s.upload_ms = 500;
-  });
-  CHECK_MESSAGE(result.ok(), sim::failure_text(1, 0, result));
-  const sim::backup_counts& b = result.report.backups;
-  const std::array counts{b.full,        b.incremental, b.newest,  b.by_number,          b.by_time,
-                          b.by_position, b.of_history,  b.resumed, result.report.removed};
-  CHECK_MESSAGE(std::ranges::min(counts) > 0, fmt::format("{}", fmt::join(counts, ", ")));
+  const std::uint64_t only = from_environment("CAIRN_SIM_SEED", 0);
+  const std::uint64_t last = only != 0 ? only : std::max<std::uint64_t>(seed_count() / 10, 3);
+  std::array<std::uint64_t, 9> counts{};
+  for (std::uint64_t seed = std::max<std::uint64_t>(only, 1); seed <= last; ++seed) {
+    const sim::seed_result result =
+        sim::run_seed(seed, 0, [seed](sim::swarm& s) { s = with_many_backups(s, seed); });
+    CHECK_MESSAGE(result.ok(), sim::failure_text(seed, 0, result));
+    const sim::backup_counts& b = result.report.backups;
+    std::ranges::transform(
+        counts,
+        std::array{b.full, b.incremental, b.newest, b.by_number, b.by_time, b.by_position,
+                   b.of_history, b.resumed, result.report.removed},
+        counts.begin(), std::plus());
+  }
+  MESSAGE(
+      fmt::format("full, incremental, newest, by number, time, position, history, resumed, "
+                  "removed: {}",
+                  fmt::join(counts, ", ")));
+  if (only == 0) CHECK(std::ranges::min(counts) > 0);
 }
 
 TEST_CASE("cluster: a seed that failed once does not fail again") {

@@ -68,8 +68,8 @@ public:
     // A gap that spans the position does not show where the stream ended.
     if (all_.fates.empty() && got.bounds.next.value() != next_) return "has another end";
     const cursor_offsets& cursors = was_.cursors.at(claim_.position);
-    // One that is beyond the end may be limited to it.
-    const auto is_same = [end = got.bounds.next.value()](const auto& has, const auto& had) {
+    const std::uint64_t end = claim_.limits_cursors ? got.bounds.next.value() : k_never;
+    const auto is_same = [end](const auto& has, const auto& had) {
       return has == had || (has.first == had.first && has.second == std::min(had.second, end));
     };
     if (claim_.has_inexact_cursors || std::ranges::equal(got.cursors, cursors, is_same)) return {};

@@ -13,6 +13,7 @@ struct restore_claim {
   /// It has no cursors, and its streams may have been created, trimmed or deleted later. It may be
   /// of any later position before the next record.
   bool of_history = false;
+  bool limits_cursors = false;  ///< one that was beyond its stream's end may be at the end
   std::map<std::string, std::uint64_t> ids{};  ///< of the restored streams, in the old cluster
   bool may_lack_streams = false;
   bool has_inexact_cursors = false;
