@@ -24,6 +24,7 @@ build_release() { # COMMIT -> $cairn_cache/releases/COMMIT/{cairnd,cairn}
 build_releases() {
   build_release f41553e  # 0.2.0
   build_release 32100909 # 0.6.0
+  build_release 3704b348 # 0.10.0
   mkdir -p "$repo_root/build"
   ln -sfnT "$cairn_cache/releases" "$repo_root/build/releases"
 }

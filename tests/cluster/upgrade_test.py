@@ -21,6 +21,7 @@ from harness.cluster_case import ClusterCase, main, wait_until
 from harness.http import Http, NotSent, Unknown
 from harness.kafka import wire
 from harness.kafka.batch import Record, batch
+from harness.kafka.transactions import Transactor
 from harness.node import STEADY_LEADER, cairn
 from harness.streams import Streams, path
 from harness.subscriptions import Subscription
@@ -336,6 +337,59 @@ class Upgrades(ClusterCase):
         Streams(n2).call("PATCH", path("old"), {"compact": True, "compact_within_ms": 1000}, 200)
         wait_compacted("old")
         self.assert_nobody_crashed(self.nodes)
+
+    @long
+    def test_transactions_rounds_and_backups_go_on_while_programs_differ(self):
+        if RELEASED < 9:
+            self.skipTest("the old programs have no transactions")
+        ports = {node: (node.host, free_ports(node.host, 1)[0]) for node in self.nodes}
+        cap, paid = "transaction_timeout_max_ms", []
+        producer = Transactor(None, "teller")
+
+        def run(node, program):
+            node.program, node.args = program, [*STEADY_LEADER, "--kafka", "%s:%d" % ports[node]]
+            node.args += ["--transaction-timeout-max-ms", "1h"] * (program == "new")
+
+        def lead(node):
+            wait_until(lambda: self.cluster.command("cluster", "transfer-leader", node.node_id).returncode == 0, 60,
+                       self.cluster.said)
+            producer.kafka = self.enterContext(wire.Connection(ports[node]))
+            producer.kafka.wait_coordinating()
+
+        def ok(*errors):
+            self.assertEqual(set(errors), {wire.Error.NONE})
+
+        def check(node):
+            wait_until(lambda: (now := node.ask(path("table", "?consistency=linearizable"))) and
+                       now["compacted_offset"] == now["next_offset"], 90, self.cluster.said)
+            self.assertEqual([Streams(node).values(name) for name in ("paid", "table")], [paid, paid[-1:]])
+
+        for node in self.nodes:
+            run(node, "old")
+        n1, n2, n3 = self.cluster.start()
+        lead(n1)
+        policy = {"cleanup.policy": "compact", "max.compaction.lag.ms": "1000"}
+        ok(producer.kafka.create("paid"), producer.kafka.create("table", 1, policy), producer.init())
+        for node, program in ((n1, "new"), (n2, "new"), (n1, "old"), (n1, "new"), (n3, "new")):
+            paid.append(f"v{len(paid)}")
+            ok(producer.write("paid", paid[-1].encode()))
+            self.assertEqual(node.stop(), 0, node.output())
+            run(node, program)
+            lead(node.start())
+            self.wait_version(NEW if node is n3 else OLD)
+            ok(producer.write("table", Record(paid[-1].encode(), b"key")), producer.commit())
+            ok(producer.write("paid", b"no"), producer.write("table", Record(b"no", b"key")), producer.abort())
+            for one in self.nodes:
+                check(one)
+            self.cluster.command("backup", self.dir / "backups", check=True)
+            if program == "new" and OLD < 11:
+                Streams(node).call("PATCH", "/v1/settings", {cap: None}, 200 if node is n3 else 501)
+        wait_until(lambda: Streams(n1).get("/v1/settings")["settings"][cap]["value"] == 3_600_000, 60,
+                   self.cluster.said)
+        self.assert_nobody_crashed(self.nodes)
+        with Member(self.dir / "restored", "n1") as node:
+            cairn("-s", node.start().url, "restore", self.dir / "backups", check=True)
+            check(node)
 
     def test_an_absent_member_holds_the_version(self):
         n1, n2, n3 = self.nodes
