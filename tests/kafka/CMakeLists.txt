@@ -2,6 +2,7 @@
 cairn_script_test(admin_test.py TIMEOUT 600)
 cairn_script_test(backup_test.py TIMEOUT 600)
 cairn_script_test(current_librdkafka_test.py TIMEOUT 900 TIER long)
+cairn_script_test(bank_soak_test.py TIMEOUT 900 TIER long COST 60)
 cairn_script_test(failover_test.py TIMEOUT 600 SANITIZE)
 cairn_script_test(gap_readers_test.py TIMEOUT 600)
 cairn_script_test(groups_test.py TIMEOUT 600)
