@@ -47,15 +47,25 @@ configure_preset() { # PRESET, with caf_root set
   cp "$repo_root/CMakePresets.json" "$dir/presets.json"
 }
 
-# Progress of the build, from ninja's counter: "[57/138] 3 min 10 s, about 4 min left".
-build_progress() { # LOG START
-  local counts built steps seconds=$((SECONDS - $2))
-  counts=$(grep -ao '^\[[0-9]*/[0-9]*\]' "$1" | tail -n 1)
-  IFS=/ read -r built steps <<<"${counts//[][]/}"
-  printf '%s %s' "$counts" "$(elapsed "$2")"
-  if [ "${built:-0}" -ge 10 ]; then
-    printf ', about %d min left' $((1 + seconds * (steps - built) / built / 60))
-  fi
+# Prints `WEIGHT OBJECT` for each object that ninja will compile. The other steps take next to no time. Joined sources
+# count with their bytes, and with an allowance for their headers.
+weigh_steps() { # BUILD_DIR [TARGET...]
+  local dir=$1 object bytes
+  ninja -C "$dir" -n "${@:2}" 2>/dev/null | sed -n 's/.*Building CXX object //p' | while read -r object; do
+    bytes=0
+    [[ $object != */Unity/* ]] ||
+      bytes=$(sed -n 's/^#include "\(.*\)"$/\1/p' "$dir/${object%.o}" | xargs -d '\n' cat 2>/dev/null | wc -c)
+    echo "$((bytes + 15000)) $object"
+  done || true
+}
+
+# Progress of the build: "[57/138] 3 min 10 s, about 4 min left".
+build_progress() { # LOG WEIGHTS START
+  printf '%s %s' "$(grep -ao '^\[[0-9]*/[0-9]*\]' "$1" | tail -n 1)" "$(elapsed "$3")"
+  awk -v seconds=$((SECONDS - $3)) '
+    FILENAME == ARGV[1] { weight[$2] = $1; all += $1; next }
+    /^\[/ { built += weight[$NF] }
+    END { if (built > all / 20) printf ", about %d min left", 1 + seconds * (all - built) / built / 60 }' "$2" "$1"
 }
 
 # Shows progress: on a terminal it updates one line, otherwise it prints a line every 30 s.
@@ -63,6 +73,7 @@ build_preset() { # PRESET [TARGET...]
   local preset=$1 dir=$repo_root/build/$1 start=$SECONDS shown=$SECONDS every=30 line='      %s\n' ninja_pid
   shift
   [ ! -t 2 ] || every=2 line='\r\033[K      %s'
+  weigh_steps "$dir" "$@" >"$dir/build.weights"
   NINJA_STATUS='[%f/%t] ' ninja -C "$dir" "$@" >"$dir/build.log" 2>&1 </dev/null &
   ninja_pid=$!
   while kill -0 "$ninja_pid" 2>/dev/null; do
@@ -70,7 +81,7 @@ build_preset() { # PRESET [TARGET...]
     if [ $((SECONDS - shown)) -ge "$every" ]; then
       shown=$SECONDS
       # shellcheck disable=SC2059 # the format is one of the two above
-      printf "$line" "$(build_progress "$dir/build.log" "$start")" >&2
+      printf "$line" "$(build_progress "$dir/build.log" "$dir/build.weights" "$start")" >&2
     fi
   done
   [ ! -t 2 ] || printf '\r\033[K' >&2
