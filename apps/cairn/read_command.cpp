@@ -205,8 +205,7 @@ int read_whole_log(net::log_client& client, const read_options& options, const s
       saved = page->next_position;
     }
     left -= std::min(left, page->count);
-    // From `latest`, the end may lie behind an open transaction.
-    if (!end) end = start.latest ? page->next_position : page->end_position;
+    if (!end) end = page->end_position;
     if (!options.follow && page->next_position >= end) break;
     // A start time holds until a record has reached it.
     const bool too_early =

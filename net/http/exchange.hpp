@@ -93,6 +93,8 @@ struct request_parameters {
   read_request read;
   read_format format = read_format::json;
   bool to_the_end = false;  ///< limit=all
+  /// It has `wait_ms`, which our clients always send. They read on until `end_position`.
+  bool pages_on = false;
   /// Replaces the stream's end in Cairn-Next-Offset, if an open transaction stops the read.
   std::optional<record_offset> readable_end;
   bool has_prefix = false;  ///< a read of the log names one

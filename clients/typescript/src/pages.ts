@@ -70,7 +70,6 @@ export async function* readPages<T>(
       throw error;
     });
     if (first && !source.follows) end = (body.end_offset ?? body.end_position)!;
-    if (from === "latest" && !source.follows) return; // its end may lie behind an open transaction
     for (const item of body.records) {
       if ((item.position ?? item.offset) >= end) return;
       // A time in the future starts at the end, before records that are still too early.

@@ -109,6 +109,7 @@ std::optional<problem> take_amounts(exchange& x, query_reader& query) {
   std::uint64_t limit = k_read_limit_default;
   std::uint64_t max_bytes = k_read_bytes_default;
   std::uint64_t wait_ms = 0;
+  x.parameters.pages_on = query.take("wait_ms").has_value();
   if (!x.parameters.to_the_end) {
     if (auto wrong = query.take_number("limit", 1, k_read_limit_max, limit)) {
       wrong->detail += ", or all, which gives application/x-ndjson";

@@ -194,7 +194,7 @@ void record_response::resume(exchange&) {
       // An empty NDJSON page can report its progress only in headers.
       const std::string lines =
           of_log() ? fmt::format("Cairn-Next-Position: {}\r\nCairn-End-Position: {}\r\n",
-                                 pages_.next().value(), pages_.end_position().value())
+                                 pages_.next().value(), shown_end().value())
                    : stream_id_line(pages_.stream_id()) + resume_line(pages_.next());
       return x_.answer(200, content_type(), piece, lines + link_line());
     }
@@ -251,7 +251,7 @@ void record_response::append_page_end(std::string& piece) const {
   piece += of_log() ? "],\"next_position\":" : "],\"next_offset\":";
   append_number(piece, pages_.next().value());
   piece += of_log() ? ",\"end_position\":" : ",\"end_offset\":";
-  append_number(piece, (of_log() ? pages_.end_position() : pages_.end()).value());
+  append_number(piece, shown_end().value());
   piece += "}\n";
 }
 

@@ -60,6 +60,9 @@ private:
   void append_page_end(std::string& piece) const;
   void fail(const failure& what);
   [[nodiscard]] bool of_log() const { return x_.parameters.read.as<log_query>() != nullptr; }
+  [[nodiscard]] record_offset shown_end() const {
+    return of_log() && !x_.parameters.pages_on ? pages_.end_position() : pages_.end();
+  }
   [[nodiscard]] bool has_next();
   [[nodiscard]] bool complete() const;
   [[nodiscard]] std::string_view content_type() const;
