@@ -151,7 +151,7 @@ void explain_that_nobody_leads(const situation& seen, std::vector<finding>& into
   const auto voters = voters_in(seen);
   if (voters.empty()) {
     add(into, weight::bad, "None of the nodes that answer belongs to a cluster yet.",
-        "Check their --join. The first node of a new cluster needs --bootstrap.");
+        "Check their --join, and start the members that it names.");
     return;
   }
   std::vector<std::string> here;

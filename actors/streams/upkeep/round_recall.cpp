@@ -26,7 +26,7 @@ std::string streams_in_doubt(const store_context& store, const auto& is_doubtful
 error refusal_to_guess(std::string_view cause, std::string_view streams) {
   return {errc::unavailable,
           fmt::format("{}. Start a member that has not missed the compaction. If there is none, "
-                      "delete these streams, and restore them from a backup: {}",
+                      "check your backup, then delete these streams, and restore them: {}",
                       cause, streams)};
 }
 
@@ -43,7 +43,7 @@ result<bool> round_recall::advance(std::uint64_t finished) {
   const std::string purged = streams_in_doubt(store_, [&](const stream_state& state, auto id) {
     return is_mixed && state.compaction().of(id).purged_offset > 0;
   });
-  if (!purged.empty()) return refusal_to_guess("its files may have deleted keys", purged);
+  if (!purged.empty()) return refusal_to_guess("its files may still hold deleted keys", purged);
 
   if (past_ && past_->compaction().finished_round() >= finished) return true;
   const std::string streams = streams_in_doubt(

@@ -141,7 +141,7 @@ TEST_CASE("missed rounds: without that log it refuses, and names the way out") {
   s.log->trim({end.next_position, end.entry.index.next()});
   s.work();
   CHECK(s.shown() == "refused");
-  CHECK(s.store->counts().unready.ends_with("from a backup: 'kept'"));
+  CHECK(s.store->counts().unready.ends_with("restore them: 'kept'"));
   s.write({.stream = "kept", .what = proto::op::remove{}});
   s.work(10);
   CHECK(s.store->counts().unready.empty());
