@@ -131,7 +131,8 @@ class AllFeatures(Case):
 
     def change_settings(self, node, number):
         """To values that keep everything, and back."""
-        values = dict.fromkeys(("retention_ms", "erase_within_ms"), 86_400_000 if number // ROUND % 2 else None)
+        values = dict.fromkeys(("retention_ms", "erase_within_ms", "transaction_timeout_max_ms"),
+                               86_400_000 if number // ROUND % 2 else None)
         status = self.request(node, "PATCH", "/v1/settings", {}, json.dumps(values).encode())
         self.assertIn(status, (200, None))
         return status
@@ -229,6 +230,10 @@ class AllFeatures(Case):
             self.assertEqual(self.records_of(node), sent)
             self.wait_compacted(node)
             self.assert_table(node)
+        self.nodes.append(self.cluster.make().spawn())  # it has missed all rounds
+        self.cluster.wait_voters(self.cluster.nodes, PATIENCE_S)
+        self.nodes[-1].wait_ready()
+        self.assert_table(self.nodes[-1])
         work = Subscription(first, "work")
         work.ack(work.one())
         work.call("POST", "/seek", {"from_time": "2001-01-01T00:00:00Z"})
