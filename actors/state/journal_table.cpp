@@ -10,6 +10,8 @@ namespace cairn::actors {
 namespace {
 
 constexpr std::size_t k_journal_levels = 3;
+/// It must reach back to the end of the packs, so it keeps only what a catalog's cut needs.
+constexpr std::size_t k_journal_cut_level = k_journal_levels - 1;
 constexpr unsigned k_journal_chunk_bits = 48;
 constexpr std::size_t k_journal_range_bytes = 24;
 
@@ -28,6 +30,58 @@ v1::JournalRange journal_range(std::uint64_t stream_id, offset_span offsets,
   return range;
 }
 
+/// Only steps of one minute are merged. So a point moves back by less than that to become exact.
+bool share_minute(const v1::JournalStep& a, const v1::JournalStep& b) {
+  constexpr std::uint64_t k_merged_ms = 60'000;
+  return a.time_ms() / k_merged_ms == b.time_ms() / k_merged_ms;
+}
+
+v1::JournalChunk steps_of_chunk(const std::string& bytes) {
+  v1::JournalChunk steps;
+  const bool parsed = steps.ParseFromString(bytes);
+  CAIRN_CHECK(parsed && !steps.steps().empty(), "a chunk of the journal is malformed");
+  return steps;
+}
+
+std::vector<v1::JournalStep> merge_by_minute(v1::JournalChunk steps) {
+  std::vector<v1::JournalStep> merged;
+  v1::JournalChunk minute;
+  for (v1::JournalStep& step : *steps.mutable_steps()) {
+    if (!minute.steps().empty() && !share_minute(minute.steps(0), step))
+      merged.push_back(proto::merge_steps(std::exchange(minute, {})));
+    minute.add_steps()->Swap(&step);
+  }
+  merged.push_back(proto::merge_steps(minute));
+  return merged;
+}
+
+void note_lost_step(const v1::JournalStep& step, v1::JournalHead& head) {
+  head.set_lost_position(step.position() + step.span() + 1);
+  head.set_lost_ms(step.time_ms() + step.span_ms());
+}
+
+void thin_for_cuts(v1::JournalChunk& steps, v1::JournalHead& head) {
+  for (v1::JournalStep& step : *steps.mutable_steps()) {
+    if (step.commits() || !step.aborted().empty())
+      head.set_lost_transactions(step.position() + step.span() + 1);
+    step.clear_moves();
+    step.clear_aborted();
+    step.clear_removals();
+  }
+}
+
+/// Moves the last step of a chunk to the front of `later`. Returns how many bytes it had.
+std::size_t reopen_last_step(std::string& bytes, v1::JournalChunk& later) {
+  v1::JournalChunk earlier = steps_of_chunk(bytes);
+  auto& steps = *later.mutable_steps();
+  steps.Add()->Swap(&*earlier.mutable_steps()->rbegin());
+  std::rotate(steps.begin(), steps.end() - 1, steps.end());
+  earlier.mutable_steps()->RemoveLast();
+  const std::size_t before = bytes.size();
+  bytes = earlier.SerializeAsString();
+  return before - bytes.size();
+}
+
 }  // namespace
 
 void journal_table::chunk::cover(const v1::JournalStep& step) {
@@ -40,7 +94,13 @@ void journal_table::chunk::cover(const v1::JournalStep& step) {
 v1::SavedJournal journal_table::save(std::optional<std::uint64_t> position) const {
   v1::SavedJournal saved;
   *saved.mutable_head() = head_;
-  for (const auto& [number, one] : chunks_) {
+  const auto first = chunks_.lower_bound(position ? 0 : first_chunk_of(k_journal_cut_level - 1));
+  if (first != chunks_.begin()) {
+    const v1::JournalChunk thinned = steps_of_chunk(std::prev(first)->second.bytes);
+    note_lost_step(*thinned.steps().rbegin(), *saved.mutable_head());
+  }
+  for (auto it = first; it != chunks_.end(); ++it) {
+    const chunk& one = it->second;
     if (!position || (one.lowest < *position && *position <= one.highest))
       saved.add_chunks(one.bytes);
   }
@@ -155,16 +215,11 @@ void journal_table::store_step() {
 }
 
 void journal_table::add(std::size_t level, const v1::JournalStep& step) {
-  if (level == k_journal_levels) {
-    head_.set_lost_position(step.position() + step.span() + 1);
-    head_.set_lost_ms(step.time_ms() + step.span_ms());
-    if (step.commits() || !step.aborted().empty())
-      head_.set_lost_transactions(head_.lost_position());
-    return;
-  }
+  if (level == k_journal_levels) return note_lost_step(step, head_);
   std::uint64_t number = first_chunk_of(level);
-  if (level_bytes_.at(level) != 0) {
-    const auto last = std::prev(chunks_.lower_bound(number + (1ULL << k_journal_chunk_bits)));
+  if (const auto end = chunks_.lower_bound(number + (1ULL << k_journal_chunk_bits));
+      end != chunks_.lower_bound(number)) {
+    const auto last = std::prev(end);
     number = last->first + (last->second.bytes.size() < limits_.chunk_bytes ? 0 : 1);
   }
   chunk& to = chunks_[number];
@@ -181,10 +236,17 @@ void journal_table::add(std::size_t level, const v1::JournalStep& step) {
     const auto oldest = chunks_.extract(chunks_.lower_bound(first_chunk_of(level)));
     level_bytes_.at(level) -= oldest.mapped().bytes.size();
     if (has_rows()) changed_.insert(oldest.key());
-    v1::JournalChunk steps;
-    const bool parsed = steps.ParseFromString(oldest.mapped().bytes);
-    CAIRN_CHECK(parsed, "chunk {} of the journal is malformed", oldest.key());
-    add(level + 1, proto::merge_steps(steps));
+    v1::JournalChunk steps = steps_of_chunk(oldest.mapped().bytes);
+    if (level + 1 == k_journal_cut_level) {
+      thin_for_cuts(steps, head_);
+      // A busy minute fills many chunks, and still becomes one step.
+      if (std::size_t& size = level_bytes_.at(level + 1); size != 0) {
+        std::string& last = std::prev(chunks_.lower_bound(first_chunk_of(level)))->second.bytes;
+        if (last.size() < limits_.chunk_bytes) size -= reopen_last_step(last, steps);
+      }
+    }
+    for (const v1::JournalStep& merged : merge_by_minute(std::move(steps)))
+      add(level + 1, merged);
   }
 }
 

@@ -18,7 +18,7 @@ class stream_state;
 /// All members must have the same. Only tests change them.
 struct journal_limits {
   std::size_t chunk_bytes = 32 * 1024;
-  /// The oldest chunk of a full level becomes one step of the next. The last level drops it.
+  /// The oldest chunk of a full level is merged into the next. The last level drops it.
   std::array<std::size_t, 3> level_bytes{8U << 20U, 4U << 20U, 4U << 20U};
 };
 
@@ -33,7 +33,8 @@ public:
   explicit journal_table(const stream_state& state) : state_(state) {}
   journal_table(journal_table&&) = delete;
 
-  /// A copy of the chunks that tell something about the point before `position`. Without one: all.
+  /// A copy of the chunks that tell something about the point before `position`. Without one:
+  /// for a backup, to which the last level counts as lost.
   [[nodiscard]] v1::SavedJournal save(std::optional<std::uint64_t> position = {}) const;
   void set_limits(const journal_limits& to) { limits_ = to; }
 

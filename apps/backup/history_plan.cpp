@@ -343,6 +343,11 @@ result<history_plan> plan_from_history(target& from, const history_choice& wante
   if (!done) return done.error();
   if (!catalog->has_cut()) cut->set_may_split(shows_transactions(made.plan));
   apply_cut(*cut, made);
+  if (!catalog->packs().empty() && cut->before_position() < catalog->packs().rbegin()->end())
+    made.passed_over.push_back(fmt::format(
+        "the packs end at position {}, which may be inside a transaction or an atomic append; "
+        "their records from position {} on are not restored",
+        catalog->packs().rbegin()->end(), cut->before_position()));
   made.plan.source.cluster_id = catalog->cluster_id();
   made.plan.read_records = [records](const page_handler& take) { return records->read(take); };
   return made;

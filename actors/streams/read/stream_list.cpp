@@ -62,7 +62,7 @@ void add_to_list(const stream_state& state, const stream_state::stream& s, strea
 /// True if a transaction may have ended at or after the position, in a step that is lost.
 bool may_have_lost_end(const stream_state& state, const v1::JournalHead& head,
                        std::uint64_t position) {
-  return head.lost_transactions() > position &&
+  return std::min(head.lost_position(), head.lost_transactions()) > position &&
          std::ranges::any_of(state.transactions().all(), [position](const auto& known) {
            return known.second->row.since_position() >= position;
          });

@@ -1,5 +1,6 @@
 // Backups beside a history whose bucket fails, and restores from that bucket alone.
 #include "actors/history/catalog.hpp"
+#include "actors/state/journal_table.hpp"
 #include "actors/state/stream_state.hpp"
 #include "actors/streams/read/stream_list.hpp"
 #include "apps/backup/history_plan.hpp"
@@ -216,7 +217,56 @@ TEST_CASE_FIXTURE(lost_node, "a history ends before an atomic append that its pa
   made.set_cut(actors::encode_cut(*log->streams(), first.value() + 1, UINT64_MAX));
   put(made);
   CHECK(planned().plan.source.position == first.value());
+  CHECK(planned().passed_over.size() == 1);
   CHECK((*restored(planned().plan) == kept));
+}
+
+struct short_journal : testing::stored_streams {
+  short_journal() : stored_streams(actors::history_config{}) {
+    log->streams()->with_state([](const actors::stream_state& state, const auto&) {
+      // NOLINTNEXTLINE(cppcoreguidelines-pro-type-const-cast): no other thread uses it
+      const_cast<actors::stream_state&>(state).journal().set_limits({200, {400, 400, 400}});
+    });
+    writer.put("a");
+  }
+  /// Returns a position inside the transaction.
+  std::uint64_t transact() {
+    writer.put_open("b");
+    const std::uint64_t inside = log->log().next_offset().value();
+    writer.put("c");
+    writer.end(true);
+    return inside;
+  }
+  void move_cursors(int count, int pause_ms = 0) {
+    for (int i = 0; i < count; ++i) {
+      env.advance_ms(pause_ms);
+      write({"kept", op::set_cursor{std::to_string(i % 50), i / 50 % 2 == 0 ? 1U : 0U}});
+    }
+  }
+  [[nodiscard]] v1::JournalCut cut(std::uint64_t end) const {
+    v1::JournalCut made;
+    REQUIRE(made.ParseFromString(actors::encode_cut(*log->streams(), end, UINT64_MAX)));
+    return made;
+  }
+
+  testing::letter_writer writer{[this](const proto::command& c) { write(c); }};
+};
+
+TEST_CASE_FIXTURE(short_journal, "moves of many cursors do not push a cut out of the journal") {
+  const std::uint64_t inside = transact();
+  move_cursors(600);
+  CHECK_FALSE(cut(inside).is_lost());
+  CHECK_FALSE(cut(inside).may_split());
+  CHECK(cut(inside).open_size() == 1);
+}
+
+TEST_CASE_FIXTURE(short_journal, "a cut does not fall back to an earlier minute") {
+  transact();
+  env.advance_ms(60'000);
+  const std::uint64_t inside = transact();
+  move_cursors(30);
+  CHECK(cut(inside).before_position() == inside);
+  CHECK(cut(inside).open_size() == 1);
 }
 
 TEST_CASE_FIXTURE(lost_node, "a history leaves out what is dead, although packs still have it") {

@@ -12,7 +12,7 @@ namespace {
 
 struct journaled_state {
   static constexpr std::uint64_t k_id = 2;
-  static constexpr actors::journal_limits k_limits{200, {800, 400, 200}};
+  static constexpr actors::journal_limits k_limits{200, {800, 600, 200}};
   struct moment {
     std::uint64_t next = 0;
     std::uint64_t stable = 0;
