@@ -185,7 +185,8 @@ void journal_table::removes(std::uint64_t stream_id) {
     step_for(move.ByteSizeLong()).add_moves()->Swap(&move);
   }
   const topic_table::row_ptr topic = state_.topics().find(stream_id);
-  // Plain streams may come and go by the million, and their runs tell enough.
+  // Plain streams may come and go by the million, and their runs tell enough. Beside transactions
+  // the step only spares a restore a doubt, so it is not worth keeping once their ids are gone.
   if (!topic && first_partition_of(s.name) == s.name && state_.transactions().all().empty() &&
       !state_.compaction().may_have_gaps(stream_id))
     return;
@@ -259,7 +260,7 @@ void journal_table::start_anew() {
   head_.set_lost_position(position);
   head_.set_lost_ms(static_cast<std::uint64_t>(state_.applied().timestamp_ms));
   head_.set_runs_end(position);
-  if (!state_.transactions().all().empty()) head_.set_lost_transactions(position);
+  if (state_.transactions().was_used()) head_.set_lost_transactions(position);
 }
 
 // --- rows ----------------------------------------------------------------------------------------

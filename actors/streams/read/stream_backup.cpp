@@ -69,7 +69,7 @@ proto::saved_stream row_of_stream(const stream_state& state, const stream_state:
 
 void save_open_ranges(const stream_state& state, std::string_view prefix, proto::backup_page& to) {
   const transaction_table& transactions = state.transactions();
-  to.has_transactions = !transactions.all().empty();
+  to.has_transactions = transactions.was_used();
   for (const auto& [start, range] : transactions.open_ranges().all()) {
     const stream_state::stream& s = *state.find(start.first);
     if (s.name.starts_with(prefix))

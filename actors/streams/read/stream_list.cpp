@@ -62,10 +62,11 @@ void add_to_list(const stream_state& state, const stream_state::stream& s, strea
 /// True if a transaction may have ended at or after the position, in a step that is lost.
 bool may_have_lost_end(const stream_state& state, const v1::JournalHead& head,
                        std::uint64_t position) {
+  const auto& ids = state.transactions().all();  // a recovery forgets them all
   return std::min(head.lost_position(), head.lost_transactions()) > position &&
-         std::ranges::any_of(state.transactions().all(), [position](const auto& known) {
-           return known.second->row.since_position() >= position;
-         });
+         (ids.empty() || std::ranges::any_of(ids, [position](const auto& known) {
+            return known.second->row.since_position() >= position;
+          }));
 }
 
 /// If `end` is no place for a cut, the result has only a lower position to try.
@@ -114,7 +115,7 @@ std::uint64_t stream_list_version(const stream_state& state) {
                          state.removals(),
                          state.revisions(),
                          packed_open_version(state),
-                         std::uint64_t{state.transactions().all().empty()}};
+                         std::uint64_t{state.transactions().was_used()}};
   return checksum64(byte_span(std::as_bytes(std::span(facts))));
 }
 
@@ -128,7 +129,7 @@ std::string encode_stream_list(const applied_streams& streams) {
     v1::SavedKafka kafka;
     streams.with_state([&](const stream_state& state, const auto&) {
       part.page.streams_max = state.streams_max();
-      part.page.has_transactions = !state.transactions().all().empty();
+      part.page.has_transactions = state.transactions().was_used();
       if (id == 0) part.page.defaults.assign(state.defaults().begin(), state.defaults().end());
       for (id = state.first_id_from(id); id <= last_id && part.floors.size() < k_look_rows;
            id = state.first_id_from(id + 1)) {

@@ -2,6 +2,7 @@
 #include "actors/history/catalog.hpp"
 #include "actors/state/journal_table.hpp"
 #include "actors/state/stream_state.hpp"
+#include "actors/state/transaction_table.hpp"
 #include "actors/streams/read/stream_list.hpp"
 #include "apps/backup/history_plan.hpp"
 #include "proto/lost_records.hpp"
@@ -267,6 +268,22 @@ TEST_CASE_FIXTURE(short_journal, "a cut does not fall back to an earlier minute"
   move_cursors(30);
   CHECK(cut(inside).before_position() == inside);
   CHECK(cut(inside).open_size() == 1);
+}
+
+TEST_CASE_FIXTURE(short_journal, "doubts about transactions outlast their ids") {
+  const std::uint64_t inside = transact();
+  v1::TransactionCommand c;
+  c.set_id("1");
+  c.mutable_forget()->set_since_position(log->log().next_offset().value() - 1);
+  write({.what = op::transaction{c.SerializeAsString()}});
+  log->streams()->with_state(
+      [](const auto& state, const auto&) { REQUIRE(state.transactions().all().empty()); });
+  move_cursors(150, 60'000);
+  CHECK(cut(inside).may_split());
+  restore_plan plan;
+  const auto take = [&](actors::stream_list_part& part) { return add_to_plan(part.page, plan); };
+  REQUIRE(actors::decode_stream_list(actors::encode_stream_list(*log->streams()), take).ok());
+  CHECK(plan.has_transactions);
 }
 
 TEST_CASE_FIXTURE(lost_node, "a history leaves out what is dead, although packs still have it") {
