@@ -187,6 +187,11 @@ bool compaction_table::any_may_have_gaps() const {
   return !entries_.empty() || !transactions_.aborted().all().empty();
 }
 
+bool compaction_table::may_have_transactions(std::uint64_t stream_id) const {
+  const auto found = entries_.find(stream_id);
+  return transactions_.was_used() && (found == entries_.end() || !found->second.row.is_plain());
+}
+
 std::optional<std::uint64_t> compaction_table::stored_bytes(std::uint64_t stream_id) const {
   const auto found = entries_.find(stream_id);
   if (found == entries_.end() || state_.find(stream_id)->settings().compact == 0)
@@ -459,6 +464,7 @@ void compaction_table::follow(std::uint64_t stream_id) {
   if (settings.compact == 0 || s.importing) {
     row.clear_slices();
     row.clear_tombstones_end();
+    row.clear_is_plain();
   } else if (row.slices().empty() && s.next_offset > row.latest().compact_to()) {
     // Of the records from before the setting, the state knows only the average size.
     const std::uint64_t passed = std::max(floor.offset, row.latest().compact_to());
@@ -474,8 +480,11 @@ void compaction_table::follow(std::uint64_t stream_id) {
 void compaction_table::stored(std::uint64_t stream_id, byte_span records, std::uint64_t count) {
   const stream_state::stream& s = *state_.find(stream_id);
   entry& e = entries_.at(stream_id);
-  if (state_.rules() >= proto::k_cluster_version_whole_copies)
+  if (state_.rules() >= proto::k_cluster_version_whole_copies) {
     note_tombstones(e.row, records, s.next_offset - count);
+    const bool was_plain = e.row.is_plain() || s.next_offset == count || !transactions_.was_used();
+    e.row.set_is_plain(was_plain && !transactions_.first_open_position(stream_id));
+  }
   auto& slices = *e.row.mutable_slices();
   const std::uint64_t lag_ms = s.settings().compact_lag_ms;
   const unix_ms now_ms = s.last_append_ms;

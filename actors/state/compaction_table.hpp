@@ -54,6 +54,8 @@ public:
   [[nodiscard]] bool may_have_gaps(std::uint64_t stream_id) const;
   /// False: that holds for all streams.
   [[nodiscard]] bool any_may_have_gaps() const;
+  /// False: no transaction of this log has written to the stream. Only `compact` keeps track.
+  [[nodiscard]] bool may_have_transactions(std::uint64_t stream_id) const;
   /// An estimate for a stream that is being compacted; nothing for others.
   [[nodiscard]] std::optional<std::uint64_t> stored_bytes(std::uint64_t stream_id) const;
   /// The last round that has begun, and the last that all members and packs have passed.

@@ -49,9 +49,15 @@ public:
     return actors::decode_stream_list(bytes, [&](actors::stream_list_part& part) {
       for (std::size_t i = 0; i < part.floors.size(); ++i)
         floors_[part.page.streams[i].id] = part.floors[i];
+      for (const proto::compaction_mark& mark : part.page.marks) {
+        if (part.page.has_transactions) transactional_.insert(mark.stream);
+      }
       return add_to_plan(part.page, plan);
     });
   }
+
+  /// The listed streams that may have both gaps and records of transactions.
+  [[nodiscard]] const std::set<std::uint64_t>& transactional() const { return transactional_; }
 
   /// Gives the streams of the plan their bounds.
   status survey(const v1::Catalog& catalog, history_plan& to, pacer& pace) {
@@ -224,6 +230,7 @@ private:
   std::map<std::uint64_t, std::uint64_t> lost_;   // first positions of lost packs, by their ends
   std::map<std::uint64_t, std::uint64_t> holes_;  // first offsets, by the next run's position
   std::set<std::uint64_t> sparse_;                // streams that may have stored gaps
+  std::set<std::uint64_t> transactional_;
   std::optional<storage::run_file> file_;
   std::vector<run> runs_;
 };
@@ -283,7 +290,8 @@ bool shows_transactions(const restore_plan& plan) {
 }
 
 /// Hides the transactions that the packs have only in part. @pre the streams have their bounds.
-void apply_cut(const v1::JournalCut& cut, history_plan& to) {
+void apply_cut(const v1::JournalCut& cut, const std::set<std::uint64_t>& transactional,
+               history_plan& to) {
   for (const v1::JournalRange& range : cut.open())
     to.plan.open.add(range_of(range));
   to.plan.hidden.add(to.plan.open.all());
@@ -295,7 +303,7 @@ void apply_cut(const v1::JournalCut& cut, history_plan& to) {
     if (cut.may_split() && s.bounds.lowest != s.bounds.next)
       to.plan.doubtful[k_split_transaction].insert(s.name);
     const auto mark = to.plan.compact_to.find(id);
-    if (to.plan.has_transactions && mark != to.plan.compact_to.end() &&
+    if (transactional.contains(id) && mark != to.plan.compact_to.end() &&
         (mark->second > s.bounds.next.value() ||
          to.plan.open.first_in({id, 0, mark->second, 0, 0, {}})))
       to.plan.doubtful[k_replaced_by_lost].insert(s.name);
@@ -342,7 +350,7 @@ result<history_plan> plan_from_history(target& from, const history_choice& wante
   if (done) done = records->survey(*catalog, made, pace);
   if (!done) return done.error();
   if (!catalog->has_cut()) cut->set_may_split(shows_transactions(made.plan));
-  apply_cut(*cut, made);
+  apply_cut(*cut, records->transactional(), made);
   if (!catalog->packs().empty() && cut->before_position() < catalog->packs().rbegin()->end())
     made.passed_over.push_back(fmt::format(
         "the packs end at position {}, which may be inside a transaction or an atomic append; "

@@ -129,12 +129,16 @@ std::string encode_stream_list(const applied_streams& streams) {
     v1::SavedKafka kafka;
     streams.with_state([&](const stream_state& state, const auto&) {
       part.page.streams_max = state.streams_max();
-      part.page.has_transactions = state.transactions().was_used();
       if (id == 0) part.page.defaults.assign(state.defaults().begin(), state.defaults().end());
       for (id = state.first_id_from(id); id <= last_id && part.floors.size() < k_look_rows;
            id = state.first_id_from(id + 1)) {
         const stream_state::stream& s = *state.find(id);
-        if (!s.name.starts_with('_')) add_to_list(state, s, part, kafka);
+        if (s.name.starts_with('_')) continue;
+        // The flag is about each stream of its part.
+        const bool has_transactions = state.compaction().may_have_transactions(id);
+        if (!part.floors.empty() && has_transactions != part.page.has_transactions) break;
+        part.page.has_transactions = has_transactions;
+        add_to_list(state, s, part, kafka);
       }
     });
     if (!kafka.topics().empty()) proto::attach(part.page, kafka);

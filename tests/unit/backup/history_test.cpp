@@ -1,5 +1,6 @@
 // Backups beside a history whose bucket fails, and restores from that bucket alone.
 #include "actors/history/catalog.hpp"
+#include "actors/state/compaction_table.hpp"
 #include "actors/state/journal_table.hpp"
 #include "actors/state/stream_state.hpp"
 #include "actors/state/transaction_table.hpp"
@@ -284,6 +285,35 @@ TEST_CASE_FIXTURE(short_journal, "doubts about transactions outlast their ids") 
   const auto take = [&](actors::stream_list_part& part) { return add_to_plan(part.page, plan); };
   REQUIRE(actors::decode_stream_list(actors::encode_stream_list(*log->streams()), take).ok());
   CHECK(plan.has_transactions);
+}
+
+TEST_CASE_FIXTURE(lost_node, "a history doubts only compacted streams that transactions wrote") {
+  testing::letter_writer writer([this](const proto::command& c) { write(c); });
+  const settings_change compact = testing::naming({.compact = 1});
+  write({"kept", op::configure{compact}});
+  writer.put("a");
+  SUBCASE("with the setting") {}
+  SUBCASE("while it was off") {
+    settings_change off = compact;
+    std::ranges::replace(off, std::optional<std::uint64_t>(1), std::optional<std::uint64_t>(0));
+    write({"kept", op::configure{off}});
+  }
+  writer.put_open("a");
+  writer.end(true);
+  write({"kept", op::configure{compact}});
+  writer.put("a");
+  write({"plain", op::create{compact}});
+  writer.put("aa", {.stream = "plain"});
+  const auto begin =
+      log->streams()->with_state([this](const actors::stream_state& state, const auto&) {
+        return state.compaction().begin_command({env.now_ms(), env.now_ms()}, true).value_or("");
+      });
+  write({.what = op::compaction{begin}});
+  put(catalog());
+  const history_plan made = planned();
+  CHECK(made.compacted.contains("plain"));
+  REQUIRE(made.plan.doubtful.size() == 1);
+  CHECK(made.plan.doubtful.begin()->second == name_set{"kept"});
 }
 
 TEST_CASE_FIXTURE(lost_node, "a history leaves out what is dead, although packs still have it") {
