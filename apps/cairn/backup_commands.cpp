@@ -285,9 +285,11 @@ private:
       warn(fmt::format("--before-position {} is the latest earlier point with known transactions",
                        *plan.whole_before));
     if (!is_exact(plan) && !flags_.accept_gaps)
-      return error{errc::not_found,
-                   "nothing was restored, because the streams may have been different at that "
-                   "point. Add --accept-gaps, or use --backup"};
+      return error{
+          errc::not_found,
+          fmt::format("nothing was restored, because the streams may have been different at that "
+                      "point. Add --accept-gaps, or {}",
+                      flags_.history ? "restore a backup" : "use --backup")};
     warn("skipped streams whose restore was still running at that point", plan.unfinished);
     warn("skipped streams that were empty at that point, or did not exist yet", plan.maybe_empty);
     if (!flags_.prefix.empty() && !flags_.prefix.starts_with(plan.source.prefix))
