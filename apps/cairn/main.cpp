@@ -131,6 +131,22 @@ void say_missing_subcommand(const CLI::App& group, const std::string& word) {
   print_error(text);
 }
 
+/// For a word too many after a command that has --stream.
+std::string advice_for_argument(const CLI::App& command, const std::string& word) {
+  const CLI::Option* file = command.get_option_no_throw("FILE");
+  if (file == nullptr || file->results().empty())
+    return fmt::format("did you mean 'cairn {} --stream {}'?", command.get_name(), word);
+  const auto is_input = [](const std::string& name) {
+    return name == "-" || ::access(name.c_str(), F_OK) == 0;
+  };
+  const std::string& first = file->results().front();
+  const bool file_is_first = is_input(first);
+  if (file_is_first == is_input(word))
+    return "give one file at a time, or records on standard input; name the stream with --stream";
+  return fmt::format("did you mean 'cairn {} --stream {} {}'?", command.get_name(),
+                     file_is_first ? word : first, file_is_first ? first : word);
+}
+
 /// Prints a better message than CLI11's, if there is one.
 bool told_better(const CLI::App& app, const CLI::ParseError& problem) {
   if (problem.get_exit_code() == 0) return false;
@@ -166,8 +182,8 @@ bool told_better(const CLI::App& app, const CLI::ParseError& problem) {
     return true;
   }
   if (command.get_option_no_throw("--stream") != nullptr) {
-    print_error(fmt::format("unexpected argument '{0}': did you mean 'cairn {1} --stream {0}'?",
-                            rest.front(), command.get_name()));
+    print_error(fmt::format("unexpected argument '{}': {}", rest.front(),
+                            advice_for_argument(command, rest.front())));
     return true;
   }
   return false;

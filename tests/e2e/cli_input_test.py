@@ -100,6 +100,16 @@ class Input(Case):
             self.append(data)
             self.assertEqual(self.stored(), VALUES)
 
+    def test_a_second_argument_gets_advice_that_tells_the_file_from_the_stream(self):
+        self.file.write_bytes(CLEAN)
+        meant = f"'cairn append --stream orders {self.file}'"
+        for words, advice in ((("orders", self.file), meant), ((self.file, "orders"), meant),
+                              ((self.file, self.file), "one file at a time"), (("orders", "{}"), "standard input")):
+            with self.subTest(words):
+                done = cairn("-s", self.node.url, "append", *words)
+                self.assertEqual(done.returncode, 2)
+                self.assertIn(advice, done.stderr.decode())
+
     def test_only_indented_values_lose_their_white_space(self):
         self.append(b'{"a": 1.50}\n{\n  "b c": [\n\n    1.50,\n    "\\u00e9 \\" "\n  ]\n}\n')
         read = cairn("-s", self.node.url, "read", "--stream", self.stream, "--format", "raw")
