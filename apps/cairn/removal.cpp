@@ -99,7 +99,7 @@ result<removal_forecast> forecast_of_stream(net::log_client& client, const remov
     const double share = 1 - static_cast<double>(kept) / static_cast<double>(now->bytes);
     made.count_by_size = std::max<std::uint64_t>(
         1, static_cast<std::uint64_t>(share * static_cast<double>(now->count())));
-    if (made.count_by_size > made.count) made.cause = bytes_text(kept) + " are kept";
+    if (made.count_by_size > made.count) made.cause = "the size limit is " + bytes_text(kept);
   }
   // The node refuses to let `default` expire.
   if (const auto idle_ms = new_limit(change, "expire_ms");

@@ -104,6 +104,7 @@ class Care(Case):
         self.assertEqual(screen.wait(60), 0)
         self.assertIn(self.kept("s"), range(1, 9))
         self.assertIn(f"Removed {10 - self.kept('s')} records", screen.text())
+        self.assertIn("the size limit is 200 B", screen.text())
 
     def test_only_yes_means_yes(self):
         self.fill("s")
