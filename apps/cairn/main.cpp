@@ -124,7 +124,9 @@ void say_missing_subcommand(const CLI::App& group, const std::string& word) {
         "to revoke a token, add the line 'r, ID' to the policy file of every node. 'cairn tokens "
         "show FILE' prints the id as 'jti'";
   } else if (takes_back && name == "certs") {
-    text = "to revoke a client's certificate, remove its name from the policy file of every node";
+    text =
+        "a certificate cannot be revoked: remove its name from the policy file of every node, and "
+        "issue the next one under another name";
   } else if (const std::string meant = similar_command(group, word); !meant.empty()) {
     text += fmt::format("; did you mean 'cairn {} {}'?", name, meant);
   }

@@ -28,6 +28,7 @@ class WithoutANode(Commands):
         for line, advice in (("streams create t --retention 7d", "--retention-ms"), ("read -all", "'--all'"),
                              ("streams create t --retention-days 7", "--retention-ms"), ("tokens revoke x", "'r, ID'"),
                              ("subscriptions set s --attempts 3", "--max-attempts"), ("streams lst", "streams list'"),
+                             ("certs revoke x", "under another name"),
                              ("streams list --format json", "--output"), ("--json streams list", "after the command")):
             self.assertIn(advice, self.said(line, 2))
 
