@@ -208,8 +208,9 @@ private:
 
   // Also for a full backup: a point before it uses the pieces of the previous one.
   status settle_transactions() {
-    return cluster_.read_runs(made_.prefix, book_.take_ended().value_or(UINT64_MAX),
-                              std::max(copied_to(), last_position_),
+    const auto from = book_.take_ended();
+    if (!from || journal_.has_all_aborts(last_position_)) return {};
+    return cluster_.read_runs(made_.prefix, *from, std::max(copied_to(), last_position_),
                               [this](proto::backup_page& page) {
                                 book_.decided(page);
                                 return pace_.pass(page);

@@ -18,6 +18,10 @@ public:
 
   /// True if update() knows all moves of cursors during the list.
   [[nodiscard]] bool covers_list() const { return covers_list_; }
+  /// True if read() has told the book every abort since `since`.
+  [[nodiscard]] bool has_all_aborts(std::uint64_t since) const {
+    return journal_.has_head() && journal_.head().lost_transactions() <= since;
+  }
   /// Brings a page of the list to the list's end, and says so in its `begin`. corruption.
   [[nodiscard]] status update(proto::backup_page& page) const;
   /// Forgets the names and texts that belong to other streams. corruption.

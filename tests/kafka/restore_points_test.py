@@ -15,6 +15,7 @@ from harness.kafka.transactions import Transactor
 from harness.kafka.wire import PATIENCE_S, Connection, Error
 from harness.node import address_of, cairn
 from harness.streams import Streams, path
+from harness.uploads import DirectoryTarget, store, wait_moved
 
 
 @contextmanager
@@ -80,6 +81,24 @@ class Bank(BackupCase):
 
 
 class Transactions(Bank):
+    def test_an_incremental_backup_needs_no_pack_to_learn_how_a_transaction_ended(self):
+        bucket = DirectoryTarget(self.dir / "bucket")
+        self.bank("--history-after-ms", "1s", "--history-target", bucket.name)
+        self.debit(self.ada, 1)
+        self.debit(self.bob, 2)
+        wait_moved([self.node], store(self.node, {"mark": [1]}))
+        self.cairn("settings", "set", "history_after_ms", "1h")
+        self.cairn("backup", self.target)
+        self.ok(self.ada.commit(), self.bob.abort())
+        self.node.stop()
+        for name in bucket.packs():
+            bucket.delete(name)
+        self.start().append("mark", 2)
+        self.cairn("backup", self.target)
+        self.api = self.cluster()
+        self.cairn("restore", self.target)
+        self.assertEqual(self.keys(), [[1], []])
+
     def back_up_during_transfers(self, streams, *args):
         self.bank(*args)
         self.api.call("PUT", "/v1/subscriptions/s", {"prefix": "jobs/"}, 201)

@@ -164,6 +164,7 @@ TEST_CASE_FIXTURE(gapped_backups, "a chain that has missed a tombstone starts ag
 TEST_CASE_FIXTURE(gapped_backups, "no restore silently undoes a purged tombstone") {
   create({.compact = 1, .tombstone_ms = 0});
   writer.put("ab");
+  std::string latest = ".b.cd";
   SUBCASE("that no backup has") {
     back_up();
     writer.put("Ac");
@@ -173,12 +174,13 @@ TEST_CASE_FIXTURE(gapped_backups, "no restore silently undoes a purged tombstone
     writer.put("c");
     back_up();
     writer.end(true);
+    latest = "abAcd";  // the chain has the tombstone, and the journal its commit
   }
   old.compact();
   old.compact();
   writer.put("d");
   CHECK(plan({.before_position = back_up().position - 1}).doubtful.size() == 1);
-  CHECK(restored() == ".b.cd");
+  CHECK(restored() == latest);
   writer.put("ef");
   CHECK(plan({.before_position = back_up().position - 1}).doubtful.empty());
 }
