@@ -353,7 +353,8 @@ private:
     if (older_backup && !done.restored.empty())
       warn(fmt::format(
           "subscriptions and cursors on the log are as of backup {}; records that were finished "
-          "after it are delivered again",
+          "after it are delivered again, and the appends of their acks are stored again. --backup "
+          "is exact",
           *older_backup));
   }
 
