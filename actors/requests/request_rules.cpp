@@ -52,9 +52,16 @@ settings_change* settings_in(proto::operation& what) {
   return defaults != nullptr ? &defaults->settings : nullptr;
 }
 
-// Applying must not depend on a setting, so the coordinator checks this one.
+// Applying must not depend on a setting, so the coordinator checks this one. An open transaction
+// keeps its timeout: a program such as Flink loses records if that is cut short.
 status check_transaction_timeout(std::string_view body, const applied_streams& streams) {
-  const std::int32_t timeout_ms = transaction_command(body).init().timeout_ms();
+  const v1::TransactionCommand c = transaction_command(body);
+  const auto of_next_transaction = [&c](const stream_state& state, const auto&) {
+    const auto* const t = state.transactions().find(c.id());
+    return t == nullptr || t->is_open() ? 0 : t->row.timeout_ms();
+  };
+  const std::int32_t timeout_ms =
+      c.has_add() ? streams.with_state(of_next_transaction) : c.init().timeout_ms();
   if (timeout_ms <= 0) return {};
   const std::uint64_t most = streams.settings().transaction_timeout_max_ms;
   if (std::cmp_less_equal(timeout_ms, most)) return {};

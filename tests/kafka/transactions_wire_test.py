@@ -88,9 +88,12 @@ class Rules(WireCase):
         def cap(ms):
             Streams(self.node).call("PATCH", "/v1/settings", {"transaction_timeout_max_ms": ms}, 200)
         self.addCleanup(cap, None)
+        self.ok(self.ada.write(self.name, b"begun"))
         cap(60_000)
         self.assertEqual(self.ada.init(timeout_ms=60_001), Error.INVALID_TRANSACTION_TIMEOUT)
-        self.ok(self.ada.write(self.name, b"not fenced"), self.ada.commit(), self.ada.init(timeout_ms=60_000))
+        self.ok(self.ada.write(self.name, b"not fenced"), self.ada.commit())
+        self.assertEqual(self.ada.add(self.name), Error.INVALID_TRANSACTION_TIMEOUT)
+        self.ok(self.ada.init(timeout_ms=60_000), self.ada.add(self.name))
         cap(None)
         self.ok(self.ada.init(timeout_ms=24 * HOUR_MS))
 

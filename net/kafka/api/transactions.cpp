@@ -215,25 +215,24 @@ void send_transaction(exchange& x, v1::TransactionCommand c, bool knows_fenced,
   CAIRN_CHECK(all.term != 0, "member {} leads without a term", all.leader);
   c.set_term(all.term);
   const std::string body = c.SerializeAsString();
-  x.write(
-      {.what = proto::op::transaction{body}}, 0,
-      [done, knows_fenced, id = c.id(), inits = c.has_init()](const outcome<append_receipt>& got) {
-        const auto* const failed = std::get_if<failure>(&got);
-        if (failed != nullptr) log_refused_transaction(id, failed->detail);
-        if (inits && failed != nullptr && failed->code == errc::invalid_argument)
-          return done(static_cast<error_code>(v1::TXN_INVALID_TIMEOUT), {});
-        v1::TransactionAnswer answer;
-        // Never timed_out: librdkafka would abort a transaction that may be committed.
-        if (failed != nullptr || !answer.ParseFromString(std::get<append_receipt>(got).answer))
-          return done(error_code::no_coordinator, {});
-        log_refused_transaction(id, answer.detail());
-        if (answer.error() == v1::TXN_FENCED) log_fenced_producer(id);
-        if (answer.error() == v1::TXN_FENCED && !knows_fenced)
-          return done(error_code::invalid_producer_epoch, {});
-        if (answer.error() != v1::TXN_OK)
-          return done(static_cast<error_code>(answer.error()), answer);
-        done(static_cast<error_code>(answer.offsets().error()), answer);
-      });
+  x.write({.what = proto::op::transaction{body}}, 0,
+          [done, knows_fenced, id = c.id()](const outcome<append_receipt>& got) {
+            const auto* const failed = std::get_if<failure>(&got);
+            if (failed != nullptr) log_refused_transaction(id, failed->detail);
+            if (failed != nullptr && failed->code == errc::invalid_argument)
+              return done(static_cast<error_code>(v1::TXN_INVALID_TIMEOUT), {});
+            v1::TransactionAnswer answer;
+            // Never timed_out: librdkafka would abort a transaction that may be committed.
+            if (failed != nullptr || !answer.ParseFromString(std::get<append_receipt>(got).answer))
+              return done(error_code::no_coordinator, {});
+            log_refused_transaction(id, answer.detail());
+            if (answer.error() == v1::TXN_FENCED) log_fenced_producer(id);
+            if (answer.error() == v1::TXN_FENCED && !knows_fenced)
+              return done(error_code::invalid_producer_epoch, {});
+            if (answer.error() != v1::TXN_OK)
+              return done(static_cast<error_code>(answer.error()), answer);
+            done(static_cast<error_code>(answer.offsets().error()), answer);
+          });
 }
 
 std::unique_ptr<exchange> make_init_producer_id(session& owner) {
