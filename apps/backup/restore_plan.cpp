@@ -126,6 +126,7 @@ private:
   void follow_gap(const proto::saved_run& r) {
     if (r.position >= end_ || r.time_ms > point_.time_ms.value_or(INT64_MAX)) {
       continues_at_.try_emplace(r.stream, r.offset);
+      later_gaps_.add({r.stream, r.offset, r.offset + r.count});
     } else {
       first_ms_.try_emplace(r.stream, r.time_ms);
       trails_[r.stream].follow(r);
@@ -309,10 +310,10 @@ private:
         group.set_protocol_type(earlier->second.protocol_type());
       for (v1::SavedKafka::Offset& one : *group.mutable_offsets()) {
         // A gap that goes on after the point is left out, and a group may be inside it.
+        const std::uint64_t end = plan_.streams[one.stream_id()].bounds.next.value();
         if (!undone_.is_known || restored_later_.contains(one.stream_id()) ||
-            thinned_.contains(one.stream_id()))
-          one.set_offset(
-              std::min(one.offset(), plan_.streams[one.stream_id()].bounds.next.value()));
+            later_gaps_.first_in({one.stream_id(), end, 1, 0, 0, {}}))
+          one.set_offset(std::min(one.offset(), end));
       }
     }
     if (!undone_.is_known) plan_.kafka.add(std::move(base_.kafka));
@@ -360,6 +361,7 @@ private:
   restore_plan base_;
   std::set<std::uint64_t> listed_earlier_;
   undone_steps undone_;
+  range_set later_gaps_;  // they end after the point
   stream_trails trails_;
   std::unordered_map<std::uint64_t, unix_ms> first_ms_;
   unix_ms log_ms_ = 0;               // the highest so far

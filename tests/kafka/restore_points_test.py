@@ -81,6 +81,15 @@ class Bank(BackupCase):
 
 
 class Transactions(Bank):
+    def test_an_offset_beyond_the_end_stays_there_after_an_abort(self):
+        self.bank()
+        self.transfer(1, commits=False)
+        self.transfer(70)
+        points = self.points()
+        self.transfer(71)
+        self.cairn("backup", self.target)
+        self.assertEqual([self.copy(*point) for point in points], [([70], [70], 70)] * 2)
+
     def test_an_incremental_backup_needs_no_pack_to_learn_how_a_transaction_ended(self):
         bucket = DirectoryTarget(self.dir / "bucket")
         self.bank("--history-after-ms", "1s", "--history-target", bucket.name)
