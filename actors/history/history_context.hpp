@@ -3,6 +3,7 @@
 
 #include "actors/history/backoff.hpp"
 #include "actors/history/owned_bucket.hpp"
+#include "actors/state/history_table.hpp"
 #include "actors/state/stream_state.hpp"
 #include "actors/streams/live/live_scan.hpp"
 
