@@ -55,6 +55,13 @@ std::string consumers_text(const backup::consumer_names& names) {
 constexpr std::string_view k_wider_consumers =
     "left out, because they select streams outside --prefix";
 
+boost::json::object json_of_backup(const backup::manifest& m) {
+  return {{"backup", m.number},        {"time", utc_text(m.taken_ms)},
+          {"position", m.position},    {"streams", m.stream_count},
+          {"records", m.record_count}, {"restore_bytes", total_bytes(m.pieces())},
+          {"prefix", m.prefix}};
+}
+
 /// One run of a command.
 class backup_job {
 public:
@@ -110,6 +117,7 @@ public:
           "the offsets of groups may be older than their transactions; finish the upgrade, and "
           "take another backup");
     warn_if_ahead(*made);
+    if (flags_.target != "-") print_json(json_of_backup(*made));
     return {};
   }
 
@@ -118,16 +126,10 @@ public:
     status listed = for_backups(true, [&](std::uint64_t number) -> status {
       const auto m = backup::read_manifest(*target_, number);
       if (!m) return m.error();
-      all.push_back(boost::json::object{{"backup", number},
-                                        {"time", utc_text(m->taken_ms)},
-                                        {"position", m->position},
-                                        {"streams", m->stream_count},
-                                        {"records", m->record_count},
-                                        {"restore_bytes", total_bytes(m->pieces())},
-                                        {"prefix", m->prefix}});
+      all.push_back(json_of_backup(*m));
       return {};
     });
-    fmt::print("{{\"backups\":{}}}\n", boost::json::serialize(all));
+    print_json({{"backups", all}});
     return listed;
   }
 
@@ -153,6 +155,7 @@ public:
       if (read) say(fmt::format("backup {} is complete and undamaged", number));
       if (read) say("it has", plan->consumers.names());
       if (read) say("it has", plan->topics_and_groups());
+      if (read) print_json(json_of_backup(plan->source));
       warn_if_unsaved(*plan);
       for (const auto& [reason, names] : plan->doubtful)
         warn(std::string(reason), names);
@@ -182,6 +185,7 @@ public:
     if (!freed) return freed.error();
     say(fmt::format("removed {} and freed {}", count_of(freed->backups, "old backup"),
                     bytes_text(freed->bytes)));
+    print_json({{"removed", freed->backups}, {"freed_bytes", freed->bytes}});
     if (target_->keeps_versions()) warn(std::string(backup::k_versions_warning));
     return {};
   }
@@ -199,7 +203,7 @@ public:
     if (!done) return done.error();
     const status reported = report(*done);
     report(done->consumers, consumers_from);
-    if (done->streams.empty()) warn_if_deleted(source);
+    if (done->streams.empty() || !flags_.prefix.empty()) warn_if_deleted(source);
     if (!exact) warn("the result may be incomplete; see the warnings above");
     return reported;
   }
@@ -358,7 +362,7 @@ private:
           *older_backup));
   }
 
-  /// For a restore that has found nothing to do.
+  /// For a restore that may be meant to bring a deleted stream back.
   void warn_if_deleted(const backup::manifest& source) {
     if (flags_.history || flags_.point.time_ms || flags_.point.before_position) return;
     const auto found = backup::last_deletion(*target_, source, flags_.prefix);
@@ -375,6 +379,10 @@ private:
           "an older release took this backup, and did not save the subscriptions and cursors on "
           "the log (there were {})",
           plan.unsaved_consumers));
+  }
+
+  void print_json(const boost::json::object& result) const {
+    if (flags_.output == "json") fmt::print("{}\n", boost::json::serialize(result));
   }
 
   /// Prints even with --quiet.
@@ -526,6 +534,7 @@ void add_backup_commands(CLI::App& app, const global_options& global, int& code)
     CLI::App* const command = parent.add_subcommand(name, help);
     command->add_option("TARGET", flags->target,
                         "Where the backups are: a directory, or s3://BUCKET/PATH (required)");
+    add_output_option(*command, flags->output);
     command->callback([flags, command, what, &global, &code] {
       if (!command->get_subcommands().empty()) return;
       if (flags->target.empty()) throw CLI::RequiredError("TARGET");
@@ -545,9 +554,8 @@ void add_backup_commands(CLI::App& app, const global_options& global, int& code)
       "with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION and AWS_ENDPOINT_URL, with a\n"
       "profile (AWS_PROFILE), or with a web identity.\n\nExamples:\n"
       "  cairn backup ./backups\n  cairn backup verify s3://backups/cairn\n");
-  const auto [list, listing] =
-      add(*take, "list", "List the backups in a target", &backup_job::list);
-  add_output_option(*list, listing->output);
+  CLI::App* const list =
+      add(*take, "list", "List the backups in a target", &backup_job::list).first;
   list->footer("Example:\n  cairn backup list ./backups\n");
   const auto [verify, verifying] =
       add(*take, "verify", "Read the newest backup and verify its checksums", &backup_job::verify);
@@ -562,7 +570,6 @@ void add_backup_commands(CLI::App& app, const global_options& global, int& code)
       app, "restore", "Add the streams and subscriptions of a backup to a new or running cluster",
       &backup_job::restore);
   add_restore_flags(*restore, *restoring);
-  add_output_option(*restore, restoring->output);
   restore->footer(
       "The same command resumes an interrupted restore. Set --rate if the cluster is in "
       "use.\n\nExamples:\n"

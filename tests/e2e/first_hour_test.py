@@ -75,7 +75,8 @@ class WithANode(Commands):
         for line in ("append", "read", "tail", "streams list", "streams list --largest", "streams describe",
                      "streams create b", "streams defaults x/", "streams cursors --set c --to 0", "subscriptions list",
                      "cluster members", "cluster version", "cluster log", "settings", "transactions", "ready",
-                     "log-level", "backup list saved", "restore saved --prefix a --as z --dry-run"):
+                     "log-level", "backup saved", "backup list saved", "backup verify saved",
+                     "backup prune saved --keep 9", "restore saved --prefix a --as z --dry-run"):
             for flag in ("-o json", "--json"):
                 with self.subTest(line=line, flag=flag):
                     self.assertTrue(json.loads(self.run_cairn(f"{line} {flag}").stdout))

@@ -154,7 +154,10 @@ class Transactions(Bank):
         settings = self.api.get(path("bank"))["settings"]
         self.api.call("DELETE", path("bank"), status=204)
         self.ok(self.ada.commit())
+        self.api.append("banks", 1)
         self.cairn("backup", self.target)
+        of_prefix = self.cairn("restore", self.target, "--prefix", "bank", "--as", "old", "--dry-run")
+        self.assertIn(b"'bank' was deleted at", of_prefix.stderr)
         said = self.cairn("restore", self.target, "--skip-existing", "--dry-run").stderr.decode()
         position = self.api.log("bank")[0]["position"]
         self.assertRegex(said, f"'bank' was deleted at .* --before-position {position} or --time")
