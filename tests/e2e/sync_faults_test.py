@@ -17,6 +17,10 @@ class SyncFails(Case):
         shim = Shim(self.dir)
         history = History()
         with ShimmedNode(self.dir / "n1", shim).start() as node, node.client() as client:
+            # Soon after its start the node logs its HTTP address. That entry must not get the failed sync.
+            [store] = node.directory.glob("logs/default/*.store")
+            address = node.url.removeprefix("http://").encode()
+            wait_until(lambda: address in store.read_bytes(), 60, "the node's own entry")
             for i in range(20):
                 entry, _ = append(client, history, [f"before-{i}"])
                 self.assertEqual(entry.outcome, OK)
