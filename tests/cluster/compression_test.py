@@ -167,7 +167,8 @@ class Compression(Case):
         middle = api.get(path("orders/1", "/records?from=1000&limit=1"))["records"][0]
         reads = [path("orders/1", f"/records?{query}&limit=50")
                  for query in ("from=0", "from=1234", "from=-70", f"from_time={middle['timestamp']}")]
-        reads += ["/v1/log/records?from=3001&limit=50&prefix=orders/2", "/v1/streams"]
+        # The page ends inside a run. Between runs, `next_position` depends on where the files end.
+        reads += ["/v1/log/records?from=3001&limit=55&prefix=orders/2", "/v1/streams"]
         answers, records, before = [api.get(target) for target in reads], api.log(), disk_bytes(node.directory)
         self.assertEqual(log_of(node)["saved_bytes"], 0)
         self.assertEqual(node.stop(), 0)
