@@ -286,7 +286,9 @@ private:
 
   void choose_cursors(proto::saved_stream& s, const proto::saved_stream* survivor) {
     const bool had_some = !s.cursors.empty() || (survivor != nullptr && !survivor->cursors.empty());
-    plan_.has_inexact_cursors |= had_some && (!undone_.is_known || restored_later_.contains(s.id));
+    // No list shows the cursors that a deleted stream got after the earlier backup.
+    plan_.has_inexact_cursors |= undone_.is_known ? had_some && restored_later_.contains(s.id)
+                                                  : had_some || survivor == nullptr;
     if (keeps_cursors(s.id) || !mark_of(s).empty()) return cursor_places().apply(s);
     const auto earlier = listed_earlier_.contains(s.id) ? s.cursors : std::vector<cursor_info>();
     s.cursors = survivor != nullptr ? survivor->cursors : std::vector<cursor_info>();

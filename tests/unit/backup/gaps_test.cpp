@@ -328,6 +328,22 @@ TEST_CASE_FIXTURE(gapped_backups, "the cursor of a redrive is as old as its subs
   CHECK(made.has_inexact_cursors);
 }
 
+TEST_CASE_FIXTURE(gapped_backups, "only a journal knows the cursors of a deleted stream") {
+  SUBCASE("with one") {}
+  SUBCASE("without") {
+    old.has_journal = false;
+  }
+  writer.put("a");
+  back_up();
+  old.write({"kept", proto::op::set_cursor{"plain", 1}});
+  const std::uint64_t point = old.position();
+  old.write({"kept", proto::op::remove{}});
+  back_up();
+  const restore_plan made = plan({.before_position = point});
+  CHECK(made.streams.at(2).cursors.empty() == !old.has_journal);
+  CHECK(made.has_inexact_cursors == !old.has_journal);
+}
+
 TEST_CASE_FIXTURE(gapped_backups, "a purge without tombstones does not end a chain") {
   create({.compact = 1, .tombstone_ms = 0});
   writer.put("ab");
