@@ -2,19 +2,19 @@
 cairn_library(streams
   SRCS
     state/first_release_rules.cpp
-    state/floor_steps.cpp
-    state/group_table.cpp
-    state/history_table.cpp
-    state/identity_table.cpp
-    state/journal_table.cpp
+    state/streams/floor_steps.cpp
+    state/kafka/group_table.cpp
+    state/upkeep/history_table.cpp
+    state/producers/identity_table.cpp
+    state/kafka/journal_table.cpp
     state/kafka_backup.cpp
-    state/log_cursor_table.cpp
-    state/producer_fences.cpp
-    state/producer_times.cpp state/recent_producers.cpp
-    state/range_table.cpp
+    state/streams/log_cursor_table.cpp
+    state/producers/producer_fences.cpp
+    state/producers/producer_times.cpp state/producers/recent_producers.cpp
+    state/subscriptions/range_table.cpp
     state/recovery_writes.cpp
-    state/row_owners.cpp
-    state/settings_table.cpp
+    state/rows/row_owners.cpp
+    state/streams/settings_table.cpp
     state/stream_consumers.cpp
     state/stream_durable.cpp
     state/stream_import.cpp
@@ -22,12 +22,12 @@ cairn_library(streams
     state/stream_room.cpp
     state/stream_rows.cpp
     state/stream_topics.cpp
-    state/subscription_backup.cpp
-    state/subscription_rows.cpp
-    state/subscription_table.cpp
-    state/topic_table.cpp
-    state/transaction_ranges.cpp
-    state/transaction_rules.cpp
+    state/subscriptions/subscription_backup.cpp
+    state/subscriptions/subscription_rows.cpp
+    state/subscriptions/subscription_table.cpp
+    state/streams/topic_table.cpp
+    state/kafka/transaction_ranges.cpp
+    state/kafka/transaction_rules.cpp
     streams/copy/catch_up_copy.cpp
     streams/copy/copy_receiver.cpp
     streams/copy/copy_sender.cpp
@@ -67,9 +67,9 @@ cairn_library(streams
     streams/upkeep/round_ledger.cpp
     streams/upkeep/round_recall.cpp
     streams/upkeep/scrubber.cpp
-  PLANTED state/identity_batches.cpp state/stream_commands.cpp state/stream_groups.cpp
-    state/stream_state.cpp state/subscription.cpp state/subscription_leases.cpp
-    state/compaction_table.cpp state/transaction_table.cpp
+  PLANTED state/producers/identity_batches.cpp state/stream_commands.cpp state/stream_groups.cpp
+    state/stream_state.cpp state/subscriptions/subscription.cpp state/subscriptions/subscription_leases.cpp
+    state/upkeep/compaction_table.cpp state/kafka/transaction_table.cpp
     streams/applied_streams.cpp streams/live/liveness.cpp
     streams/live/dead_search.cpp
     streams/live/rewriter.cpp

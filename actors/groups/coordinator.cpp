@@ -1,6 +1,6 @@
 #include "actors/groups/coordinator.hpp"
 
-#include "actors/state/group_table.hpp"
+#include "actors/state/kafka/group_table.hpp"
 #include "proto/command.hpp"
 #include "storage/base/planted_bug.hpp"
 

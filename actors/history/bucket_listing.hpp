@@ -1,7 +1,7 @@
 // Compares the objects in a bucket with those that a state names. Pure.
 #pragma once
 
-#include "actors/state/history_table.hpp"
+#include "actors/state/upkeep/history_table.hpp"
 #include "storage/objects/object_store.hpp"
 
 namespace cairn::actors {

@@ -3,7 +3,7 @@
 // docs/internals/formats/history.md.
 #pragma once
 
-#include "actors/state/history_table.hpp"
+#include "actors/state/upkeep/history_table.hpp"
 #include "storage/objects/object_store.hpp"
 
 namespace cairn::actors {

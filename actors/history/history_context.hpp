@@ -3,8 +3,8 @@
 
 #include "actors/history/backoff.hpp"
 #include "actors/history/owned_bucket.hpp"
-#include "actors/state/history_table.hpp"
 #include "actors/state/stream_state.hpp"
+#include "actors/state/upkeep/history_table.hpp"
 #include "actors/streams/live/live_scan.hpp"
 
 namespace cairn::actors {

@@ -1,7 +1,7 @@
 #include "actors/history/history_keeper.hpp"
 
 #include "actors/replica/log_store.hpp"
-#include "actors/state/compaction_table.hpp"
+#include "actors/state/upkeep/compaction_table.hpp"
 
 namespace cairn::actors {
 namespace {

@@ -1,6 +1,6 @@
 #include "actors/history/pack_compactor.hpp"
 
-#include "actors/state/compaction_table.hpp"
+#include "actors/state/upkeep/compaction_table.hpp"
 
 namespace cairn::actors {
 

@@ -1,6 +1,6 @@
 #include "actors/history/pack_sweep.hpp"
 
-#include "actors/state/compaction_table.hpp"
+#include "actors/state/upkeep/compaction_table.hpp"
 #include "actors/streams/upkeep/budget.hpp"
 
 namespace cairn::actors {

@@ -4,7 +4,7 @@
 
 #include "actors/raft/ready.hpp"
 #include "actors/replica/entry_times.hpp"
-#include "actors/state/room_use.hpp"
+#include "actors/state/rows/room_use.hpp"
 #include "storage/base/append.hpp"
 #include "storage/base/bytes.hpp"
 #include "storage/base/errc.hpp"

@@ -1,7 +1,7 @@
 #include "actors/requests/request_rules.hpp"
 
+#include "actors/state/kafka/transaction_rules.hpp"
 #include "actors/state/stream_state.hpp"
-#include "actors/state/transaction_rules.hpp"
 #include "actors/streams/applied_streams.hpp"
 #include "proto/backup_page.hpp"
 #include "proto/cluster_version.hpp"

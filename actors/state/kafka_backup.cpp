@@ -1,7 +1,7 @@
 #include "actors/state/kafka_backup.hpp"
 
-#include "actors/state/group_table.hpp"
-#include "actors/state/topic_table.hpp"
+#include "actors/state/kafka/group_table.hpp"
+#include "actors/state/streams/topic_table.hpp"
 #include "proto/journal.hpp"
 
 #include <fmt/format.h>

@@ -1,7 +1,7 @@
 #include "actors/state/recovery_writes.hpp"
 
+#include "actors/state/kafka/transaction_table.hpp"
 #include "actors/state/stream_state.hpp"
-#include "actors/state/transaction_table.hpp"
 
 namespace cairn::actors {
 

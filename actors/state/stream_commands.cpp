@@ -1,12 +1,12 @@
 // Applies the commands that are not appends.
-#include "actors/state/compaction_table.hpp"
-#include "actors/state/group_table.hpp"
-#include "actors/state/history_table.hpp"
-#include "actors/state/journal_table.hpp"
+#include "actors/state/kafka/group_table.hpp"
+#include "actors/state/kafka/journal_table.hpp"
+#include "actors/state/kafka/transaction_table.hpp"
 #include "actors/state/stream_state.hpp"
-#include "actors/state/subscription_table.hpp"
-#include "actors/state/topic_table.hpp"
-#include "actors/state/transaction_table.hpp"
+#include "actors/state/streams/topic_table.hpp"
+#include "actors/state/subscriptions/subscription_table.hpp"
+#include "actors/state/upkeep/compaction_table.hpp"
+#include "actors/state/upkeep/history_table.hpp"
 #include "storage/base/planted_bug.hpp"
 
 #include <fmt/format.h>

@@ -1,8 +1,8 @@
 // Connects the streams with their subscriptions and with the cursors on the log.
-#include "actors/state/journal_table.hpp"
-#include "actors/state/log_cursor_table.hpp"
+#include "actors/state/kafka/journal_table.hpp"
 #include "actors/state/stream_state.hpp"
-#include "actors/state/subscription_table.hpp"
+#include "actors/state/streams/log_cursor_table.hpp"
+#include "actors/state/subscriptions/subscription_table.hpp"
 
 namespace cairn::actors {
 namespace {

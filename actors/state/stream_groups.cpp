@@ -1,10 +1,10 @@
 // Applies the commands about Kafka's consumer groups, and passes the end of a transaction on to
 // groups and readers. See docs/internals/formats/kafka.md.
-#include "actors/state/group_table.hpp"
-#include "actors/state/journal_table.hpp"
+#include "actors/state/kafka/group_table.hpp"
+#include "actors/state/kafka/journal_table.hpp"
+#include "actors/state/kafka/transaction_rules.hpp"
 #include "actors/state/stream_state.hpp"
-#include "actors/state/subscription_table.hpp"
-#include "actors/state/transaction_rules.hpp"
+#include "actors/state/subscriptions/subscription_table.hpp"
 #include "storage/base/planted_bug.hpp"
 
 namespace cairn::actors {

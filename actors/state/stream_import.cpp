@@ -1,11 +1,11 @@
 // Applies restore commands. See docs/internals/adr/0060-backups.md.
-#include "actors/state/compaction_table.hpp"
-#include "actors/state/group_table.hpp"
-#include "actors/state/journal_table.hpp"
+#include "actors/state/kafka/group_table.hpp"
+#include "actors/state/kafka/journal_table.hpp"
 #include "actors/state/kafka_backup.hpp"
-#include "actors/state/stream_ids.hpp"
 #include "actors/state/stream_state.hpp"
-#include "actors/state/subscription_table.hpp"
+#include "actors/state/streams/stream_ids.hpp"
+#include "actors/state/subscriptions/subscription_table.hpp"
+#include "actors/state/upkeep/compaction_table.hpp"
 #include "proto/saved_consumers.hpp"
 
 #include <fmt/format.h>

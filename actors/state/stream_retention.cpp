@@ -1,7 +1,7 @@
 // Decides which records and streams have expired. See docs/internals/adr/0025-the-logs-time.md.
-#include "actors/state/journal_table.hpp"
+#include "actors/state/kafka/journal_table.hpp"
 #include "actors/state/stream_state.hpp"
-#include "actors/state/topic_table.hpp"
+#include "actors/state/streams/topic_table.hpp"
 
 namespace cairn::actors {
 namespace {

@@ -1,6 +1,6 @@
 // Tells the leader what a write would do for a full disk. Changes nothing.
+#include "actors/state/kafka/transaction_rules.hpp"
 #include "actors/state/stream_state.hpp"
-#include "actors/state/transaction_rules.hpp"
 
 namespace cairn::actors {
 namespace {

@@ -1,13 +1,13 @@
 // Saves and restores the state as rows. See docs/internals/formats/streams.md.
-#include "actors/state/compaction_table.hpp"
-#include "actors/state/group_table.hpp"
-#include "actors/state/history_table.hpp"
-#include "actors/state/journal_table.hpp"
-#include "actors/state/log_cursor_table.hpp"
+#include "actors/state/kafka/group_table.hpp"
+#include "actors/state/kafka/journal_table.hpp"
+#include "actors/state/kafka/transaction_table.hpp"
 #include "actors/state/stream_state.hpp"
-#include "actors/state/subscription_table.hpp"
-#include "actors/state/topic_table.hpp"
-#include "actors/state/transaction_table.hpp"
+#include "actors/state/streams/log_cursor_table.hpp"
+#include "actors/state/streams/topic_table.hpp"
+#include "actors/state/subscriptions/subscription_table.hpp"
+#include "actors/state/upkeep/compaction_table.hpp"
+#include "actors/state/upkeep/history_table.hpp"
 #include "proto/cairn/v1/state.pb.h"
 
 #include <fmt/format.h>
@@ -124,14 +124,14 @@ void stream_state::take_cursors(state_rows& to) {
   cursor_sweep_.take(cursors_, to, [&](const auto& known) { put(known.second.row, &known); });
 }
 
-void stream_state::take_piece(state_rows& to) {
+void stream_state::take_slice(state_rows& to) {
   for (state_table* const table : tables()) {
-    if (table != subscriptions_.get()) table->take_piece(to);
+    if (table != subscriptions_.get()) table->take_slice(to);
   }
   take_held(to);
   take_streams(to);
   take_cursors(to);
-  subscriptions_->take_piece(to);  // last, because it looks at all subscriptions
+  subscriptions_->take_slice(to);  // last, because it looks at all subscriptions
 }
 
 void stream_state::mark_all_changed() {
@@ -151,7 +151,7 @@ state_rows stream_state::take_changes(bool all) {
   put_head(rows);
   for (const state_table* const table : tables())
     table->put_head(rows);
-  take_piece(rows);
+  take_slice(rows);
   return rows;
 }
 

@@ -6,16 +6,16 @@
 // happens when one expires.
 #pragma once
 
-#include "actors/state/expiry_time.hpp"
-#include "actors/state/floor_steps.hpp"
-#include "actors/state/identity_table.hpp"
-#include "actors/state/log_control.hpp"
-#include "actors/state/name_index.hpp"
-#include "actors/state/producer_times.hpp"
-#include "actors/state/recent_producers.hpp"
-#include "actors/state/room_use.hpp"
-#include "actors/state/settings_pool.hpp"
-#include "actors/state/settings_table.hpp"
+#include "actors/state/producers/identity_table.hpp"
+#include "actors/state/producers/producer_times.hpp"
+#include "actors/state/producers/recent_producers.hpp"
+#include "actors/state/rows/name_index.hpp"
+#include "actors/state/rows/room_use.hpp"
+#include "actors/state/streams/expiry_time.hpp"
+#include "actors/state/streams/floor_steps.hpp"
+#include "actors/state/streams/log_control.hpp"
+#include "actors/state/streams/settings_pool.hpp"
+#include "actors/state/streams/settings_table.hpp"
 #include "proto/backup_page.hpp"
 #include "storage/base/result.hpp"
 #include "storage/base/topic.hpp"
@@ -221,7 +221,7 @@ public:
   /// Entries may be applied between pieces: a row that changes again is taken again. So the rows of
   /// a final take_changes(false), followed by the pieces from the last to the first, are a
   /// checkpoint of the state at that final call.
-  void take_piece(state_rows& to);
+  void take_slice(state_rows& to);
   /// Starts a complete checkpoint, without visiting the rows.
   void mark_all_changed();
   /// Loads a row into a new state. Pass the newest checkpoint first, each key only once, and no

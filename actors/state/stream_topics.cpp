@@ -1,8 +1,8 @@
 // Applies the commands about Kafka topics, and passes the others on. See
 // docs/internals/formats/kafka.md.
-#include "actors/state/compaction_table.hpp"
 #include "actors/state/stream_state.hpp"
-#include "actors/state/topic_table.hpp"
+#include "actors/state/streams/topic_table.hpp"
+#include "actors/state/upkeep/compaction_table.hpp"
 
 #include <charconv>
 

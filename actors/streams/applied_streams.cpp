@@ -1,12 +1,12 @@
 #include "actors/streams/applied_streams.hpp"
 
-#include "actors/state/compaction_table.hpp"
-#include "actors/state/group_table.hpp"
-#include "actors/state/history_table.hpp"
+#include "actors/state/kafka/group_table.hpp"
+#include "actors/state/kafka/transaction_table.hpp"
 #include "actors/state/stream_state.hpp"
-#include "actors/state/subscription_table.hpp"
-#include "actors/state/topic_table.hpp"
-#include "actors/state/transaction_table.hpp"
+#include "actors/state/streams/topic_table.hpp"
+#include "actors/state/subscriptions/subscription_table.hpp"
+#include "actors/state/upkeep/compaction_table.hpp"
+#include "actors/state/upkeep/history_table.hpp"
 #include "storage/base/planted_bug.hpp"
 
 namespace cairn::actors {
@@ -294,7 +294,7 @@ checkpoint applied_streams::take_checkpoint(bool complete, const std::function<v
     // To catch up, a piece makes up for the commands since the last one, and pieces slowly grow.
     state_rows& piece = pieces.emplace_back();
     piece.room = k_piece_rows + std::min(2 * commands, 4 * k_piece_rows) + pieces.size() / 4;
-    state_->take_piece(piece);
+    state_->take_slice(piece);
     if (!piece.is_full()) break;
     const std::uint64_t before = unsaved_commands_;
     lock.unlock();

@@ -2,10 +2,10 @@
 // entries, a stream_store writes checkpoints and cleans, and any thread reads (stream_reader.hpp).
 #pragma once
 
-#include "actors/state/expiry_time.hpp"
-#include "actors/state/log_control.hpp"
-#include "actors/state/state_rows.hpp"
-#include "actors/state/subscription_tasks.hpp"
+#include "actors/state/rows/state_rows.hpp"
+#include "actors/state/streams/expiry_time.hpp"
+#include "actors/state/streams/log_control.hpp"
+#include "actors/state/subscriptions/subscription_tasks.hpp"
 #include "actors/streams/fair_mutex.hpp"
 #include "actors/streams/round_driver.hpp"
 #include "proto/command.hpp"

@@ -1,8 +1,8 @@
 #include "actors/streams/round_driver.hpp"
 
-#include "actors/state/compaction_table.hpp"
-#include "actors/state/history_table.hpp"
 #include "actors/state/stream_state.hpp"
+#include "actors/state/upkeep/compaction_table.hpp"
+#include "actors/state/upkeep/history_table.hpp"
 #include "proto/cluster_version.hpp"
 
 namespace cairn::actors {

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "actors/raft/types.hpp"
-#include "actors/state/expiry_time.hpp"
+#include "actors/state/streams/expiry_time.hpp"
 
 #include <map>
 #include <mutex>

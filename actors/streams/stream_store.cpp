@@ -1,7 +1,7 @@
 #include "actors/streams/stream_store.hpp"
 
-#include "actors/state/history_table.hpp"
 #include "actors/state/stream_state.hpp"
+#include "actors/state/upkeep/history_table.hpp"
 
 #include <ranges>
 

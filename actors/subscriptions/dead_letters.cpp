@@ -1,6 +1,6 @@
 #include "actors/subscriptions/dead_letters.hpp"
 
-#include "actors/state/subscription.hpp"
+#include "actors/state/subscriptions/subscription.hpp"
 #include "proto/record_walk.hpp"
 #include "storage/base/text.hpp"
 

@@ -1,6 +1,7 @@
 // Serves the pulls of one client thread. The leases themselves are decided when a command is
-// applied (actors/state/subscription.hpp). This only decides when such a command is worth writing,
-// so that a waiting pull writes nothing, and a new record does not make every waiting pull write.
+// applied (actors/state/subscriptions/subscription.hpp). This only decides when such a command is
+// worth writing, so that a waiting pull writes nothing, and a new record does not make every
+// waiting pull write.
 //
 // The pulls of a subscription stand in one line. The line looks at this node's state, and waits
 // there while it shows no work. It then writes an advance if one is needed, and lease commands for

@@ -2,7 +2,7 @@
 // counts the lag of new subscriptions. Whatever fails is found again at the leader's next tick.
 #pragma once
 
-#include "actors/state/subscription_tasks.hpp"
+#include "actors/state/subscriptions/subscription_tasks.hpp"
 #include "actors/subscriptions/log_access.hpp"
 
 #include <set>

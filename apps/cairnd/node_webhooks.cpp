@@ -1,7 +1,7 @@
 #include "apps/cairnd/node_webhooks.hpp"
 
 #include "actors/state/stream_state.hpp"
-#include "actors/state/subscription_table.hpp"
+#include "actors/state/subscriptions/subscription_table.hpp"
 #include "actors/streams/applied_streams.hpp"
 #include "net/tls/openssl.hpp"
 #include "net/webhook/pusher.hpp"

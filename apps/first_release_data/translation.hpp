@@ -5,7 +5,7 @@
 #pragma once
 
 #include "actors/raft/types.hpp"
-#include "actors/state/state_rows.hpp"
+#include "actors/state/rows/state_rows.hpp"
 #include "apps/first_release_data/old_formats.hpp"
 #include "proto/cluster_version.hpp"
 #include "storage/log/log_start.hpp"

@@ -2,8 +2,8 @@
 
 #include "actors/inspect/inspect_question.hpp"
 #include "actors/inspect/inspect_type_ids.hpp"
-#include "actors/state/history_table.hpp"
 #include "actors/state/stream_state.hpp"
+#include "actors/state/upkeep/history_table.hpp"
 #include "apps/config/config_values.hpp"
 #include "apps/gateway/actor_port.hpp"
 #include "apps/gateway/port_failure.hpp"

@@ -1,8 +1,8 @@
 #include "apps/metrics/doomed_jobs.hpp"
 
 #include "actors/state/stream_state.hpp"
-#include "actors/state/subscription_table.hpp"
-#include "actors/state/topic_table.hpp"
+#include "actors/state/streams/topic_table.hpp"
+#include "actors/state/subscriptions/subscription_table.hpp"
 #include "actors/streams/applied_streams.hpp"
 
 namespace cairn::apps {

@@ -1,6 +1,6 @@
 #include "apps/metrics/group_metrics.hpp"
 
-#include "actors/state/group_table.hpp"
+#include "actors/state/kafka/group_table.hpp"
 #include "actors/state/stream_state.hpp"
 #include "actors/streams/read/stream_reader.hpp"
 

@@ -1,7 +1,7 @@
 // Metrics of the log and its Raft group, collected at each scrape.
 
-#include "actors/state/history_table.hpp"
 #include "actors/state/stream_state.hpp"
+#include "actors/state/upkeep/history_table.hpp"
 #include "apps/metrics/node_metrics.hpp"
 
 #include <prometheus/metric_type.h>

@@ -1,7 +1,7 @@
 #include "apps/metrics/subscription_creators.hpp"
 
 #include "actors/state/stream_state.hpp"
-#include "actors/state/subscription_table.hpp"
+#include "actors/state/subscriptions/subscription_table.hpp"
 #include "actors/streams/read/stream_reader.hpp"
 
 namespace cairn::apps {

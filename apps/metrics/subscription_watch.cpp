@@ -1,8 +1,8 @@
 #include "apps/metrics/subscription_watch.hpp"
 
 #include "actors/state/stream_state.hpp"
-#include "actors/state/subscription_table.hpp"
-#include "actors/state/topic_table.hpp"
+#include "actors/state/streams/topic_table.hpp"
+#include "actors/state/subscriptions/subscription_table.hpp"
 #include "actors/streams/read/stream_reader.hpp"
 #include "apps/metrics/subscription_creators.hpp"
 #include "apps/metrics/transaction_metrics.hpp"

@@ -1,7 +1,7 @@
 #include "apps/metrics/transaction_metrics.hpp"
 
+#include "actors/state/kafka/transaction_table.hpp"
 #include "actors/state/stream_state.hpp"
-#include "actors/state/transaction_table.hpp"
 
 namespace cairn::apps {
 

@@ -14,7 +14,7 @@
 #include "actors/log/streams_actor.hpp"
 #include "actors/node/node_actor.hpp"
 #include "actors/state/recovery_writes.hpp"
-#include "actors/state/stream_ids.hpp"
+#include "actors/state/streams/stream_ids.hpp"
 #include "actors/streams/stream_store.hpp"
 #include "actors/type_ids.hpp"
 #include "actors/wire/envelope_parts.hpp"

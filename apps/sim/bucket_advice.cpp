@@ -1,7 +1,7 @@
 #include "apps/sim/bucket_advice.hpp"
 
-#include "actors/state/history_table.hpp"
 #include "actors/state/stream_state.hpp"
+#include "actors/state/upkeep/history_table.hpp"
 
 namespace cairn::sim {
 

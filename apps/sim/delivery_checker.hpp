@@ -7,7 +7,7 @@
 #pragma once
 
 #include "actors/state/stream_state.hpp"
-#include "actors/state/subscription_table.hpp"
+#include "actors/state/subscriptions/subscription_table.hpp"
 #include "apps/sim/delivery_notes.hpp"
 #include "storage/base/lease.hpp"
 

@@ -1,7 +1,7 @@
 #include "apps/sim/gap_checker.hpp"
 
-#include "actors/state/compaction_table.hpp"
-#include "actors/state/transaction_table.hpp"
+#include "actors/state/kafka/transaction_table.hpp"
+#include "actors/state/upkeep/compaction_table.hpp"
 
 namespace cairn::sim {
 namespace {

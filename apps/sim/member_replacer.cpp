@@ -1,8 +1,8 @@
 #include "apps/sim/member_replacer.hpp"
 
 #include "actors/replica/promotion.hpp"
-#include "actors/state/compaction_table.hpp"
 #include "actors/state/stream_state.hpp"
+#include "actors/state/upkeep/compaction_table.hpp"
 
 namespace cairn::sim {
 

@@ -1,7 +1,7 @@
 #include "apps/sim/model.hpp"
 
-#include "actors/state/log_control.hpp"
-#include "actors/state/stream_ids.hpp"
+#include "actors/state/streams/log_control.hpp"
+#include "actors/state/streams/stream_ids.hpp"
 #include "apps/sim/kafka_clients.hpp"
 #include "apps/sim/records.hpp"
 #include "storage/base/topic.hpp"

@@ -1,7 +1,7 @@
 // History in a bucket: the nodes' keepers, the reads that need the bucket, its faults, and its
 // operator.
-#include "actors/state/history_table.hpp"
 #include "actors/state/stream_state.hpp"
+#include "actors/state/upkeep/history_table.hpp"
 #include "apps/sim/recovery_drill.hpp"
 #include "apps/sim/world.hpp"
 

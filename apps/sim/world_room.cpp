@@ -1,7 +1,7 @@
 // Small disks and failing copies. Checks that such a member harms no other, that it knows when it
 // is half filled, and that the cap on the log's size counts only live records.
 #include "actors/state/stream_state.hpp"
-#include "actors/state/topic_table.hpp"
+#include "actors/state/streams/topic_table.hpp"
 #include "actors/streams/live/stream_holes.hpp"
 #include "apps/sim/world.hpp"
 

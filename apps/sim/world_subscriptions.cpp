@@ -1,5 +1,5 @@
 // The operator of subscriptions, and the checks that need a node or the end of the faults.
-#include "actors/state/transaction_table.hpp"
+#include "actors/state/kafka/transaction_table.hpp"
 #include "apps/sim/records.hpp"
 #include "apps/sim/world.hpp"
 

@@ -42,7 +42,7 @@ actors::state_rows rows_of(actors::history_table& table) {
   actors::state_rows rows;
   table.put_head(rows);
   table.mark_all_changed();
-  table.take_piece(rows);
+  table.take_slice(rows);
   return rows;
 }
 

@@ -1,8 +1,8 @@
 // Commands as they may come from a peer: a write that parses can be applied, and the resulting
 // state can be saved and loaded. Also rows and runs as they may come in a copy.
-#include "actors/state/compaction_table.hpp"
+#include "actors/state/kafka/transaction_table.hpp"
 #include "actors/state/stream_state.hpp"
-#include "actors/state/transaction_table.hpp"
+#include "actors/state/upkeep/compaction_table.hpp"
 
 namespace stream_state_fuzzer {
 

@@ -4,7 +4,7 @@
 // A lease id or a position is hard to guess, so the input is a list of choices, one byte each. It
 // can also give a command or a checkpoint row as raw bytes.
 #include "actors/state/stream_state.hpp"
-#include "actors/state/subscription_table.hpp"
+#include "actors/state/subscriptions/subscription_table.hpp"
 #include "actors/subscriptions/log_access.hpp"
 
 namespace subscriptions_fuzzer {

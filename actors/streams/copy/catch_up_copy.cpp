@@ -1,7 +1,7 @@
 #include "actors/streams/copy/catch_up_copy.hpp"
 
-#include "actors/state/compaction_table.hpp"
 #include "actors/state/stream_state.hpp"
+#include "actors/state/upkeep/compaction_table.hpp"
 #include "actors/streams/files/byte_origin.hpp"
 
 namespace cairn::actors {

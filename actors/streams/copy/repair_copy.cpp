@@ -1,7 +1,7 @@
 #include "actors/streams/copy/repair_copy.hpp"
 
-#include "actors/state/compaction_table.hpp"
 #include "actors/state/stream_state.hpp"
+#include "actors/state/upkeep/compaction_table.hpp"
 
 namespace cairn::actors {
 

@@ -1,6 +1,6 @@
 #include "actors/streams/files/pack_reader.hpp"
 
-#include "actors/state/history_table.hpp"
+#include "actors/state/upkeep/history_table.hpp"
 #include "actors/streams/files/byte_origin.hpp"
 #include "storage/files/paths.hpp"
 

@@ -1,9 +1,9 @@
 #include "actors/streams/live/dead_search.hpp"
 
-#include "actors/state/compaction_table.hpp"
-#include "actors/state/history_table.hpp"
+#include "actors/state/kafka/transaction_table.hpp"
 #include "actors/state/stream_state.hpp"
-#include "actors/state/transaction_table.hpp"
+#include "actors/state/upkeep/compaction_table.hpp"
+#include "actors/state/upkeep/history_table.hpp"
 #include "storage/base/planted_bug.hpp"
 
 namespace cairn::actors {

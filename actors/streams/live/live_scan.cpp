@@ -1,7 +1,7 @@
 #include "actors/streams/live/live_scan.hpp"
 
 #include "actors/state/stream_state.hpp"
-#include "actors/state/topic_table.hpp"
+#include "actors/state/streams/topic_table.hpp"
 
 namespace cairn::actors {
 

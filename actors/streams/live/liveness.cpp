@@ -1,8 +1,8 @@
 #include "actors/streams/live/liveness.hpp"
 
-#include "actors/state/compaction_table.hpp"
+#include "actors/state/kafka/transaction_table.hpp"
 #include "actors/state/stream_state.hpp"
-#include "actors/state/transaction_table.hpp"
+#include "actors/state/upkeep/compaction_table.hpp"
 #include "storage/base/checksum.hpp"
 #include "storage/base/planted_bug.hpp"
 

@@ -10,7 +10,7 @@
 // Invariants: members with the same entry applied agree, and a dead record stays dead.
 #pragma once
 
-#include "actors/state/transaction_ranges.hpp"
+#include "actors/state/kafka/transaction_ranges.hpp"
 #include "proto/record_codec.hpp"
 #include "storage/base/bytes.hpp"
 #include "storage/runs/run.hpp"

@@ -1,6 +1,6 @@
 #include "actors/streams/live/rewriter.hpp"
 
-#include "actors/state/history_table.hpp"
+#include "actors/state/upkeep/history_table.hpp"
 #include "storage/base/checksum.hpp"
 #include "storage/base/planted_bug.hpp"
 

@@ -1,7 +1,7 @@
 #include "actors/streams/live/stream_holes.hpp"
 
-#include "actors/state/compaction_table.hpp"
 #include "actors/state/stream_state.hpp"
+#include "actors/state/upkeep/compaction_table.hpp"
 #include "actors/streams/files/file_set.hpp"
 #include "actors/streams/live/rewriter.hpp"
 

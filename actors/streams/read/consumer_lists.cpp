@@ -1,7 +1,7 @@
 // Describes subscriptions and cursors, with their lag.
-#include "actors/state/log_cursor_table.hpp"
 #include "actors/state/selected_streams.hpp"
-#include "actors/state/topic_table.hpp"
+#include "actors/state/streams/log_cursor_table.hpp"
+#include "actors/state/streams/topic_table.hpp"
 #include "actors/streams/read/consumer_search.hpp"
 #include "storage/base/invalid.hpp"
 

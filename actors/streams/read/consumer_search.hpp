@@ -3,7 +3,7 @@
 // this folder.
 #pragma once
 
-#include "actors/state/subscription_table.hpp"
+#include "actors/state/subscriptions/subscription_table.hpp"
 #include "actors/streams/live/liveness.hpp"
 #include "actors/streams/read/run_search.hpp"
 #include "proto/topics.hpp"

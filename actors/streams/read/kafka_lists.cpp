@@ -1,8 +1,8 @@
 // Lists Kafka topics, and describes transactions, and consumer groups with their lag.
-#include "actors/state/group_table.hpp"
+#include "actors/state/kafka/group_table.hpp"
+#include "actors/state/kafka/transaction_table.hpp"
 #include "actors/state/selected_streams.hpp"
-#include "actors/state/topic_table.hpp"
-#include "actors/state/transaction_table.hpp"
+#include "actors/state/streams/topic_table.hpp"
 #include "actors/streams/read/consumer_search.hpp"
 
 #include <charconv>

@@ -1,9 +1,9 @@
 // Finds the last record of many streams. A stream knows the position of its last run, so the work
 // for it depends neither on its length nor on the number of streams. Runs are looked up and read in
 // the order of the log, so that neighbours share a block.
-#include "actors/state/compaction_table.hpp"
+#include "actors/state/kafka/transaction_table.hpp"
 #include "actors/state/selected_streams.hpp"
-#include "actors/state/transaction_table.hpp"
+#include "actors/state/upkeep/compaction_table.hpp"
 #include "actors/streams/read/consumer_search.hpp"
 #include "proto/lost_records.hpp"
 #include "proto/record_walk.hpp"

@@ -1,6 +1,6 @@
 #include "actors/streams/read/log_search.hpp"
 
-#include "actors/state/compaction_table.hpp"
+#include "actors/state/upkeep/compaction_table.hpp"
 #include "actors/streams/read/prefix_scan.hpp"
 
 namespace cairn::actors {

@@ -1,7 +1,7 @@
 #include "actors/streams/read/prefix_scan.hpp"
 
-#include "actors/state/compaction_table.hpp"
 #include "actors/state/selected_streams.hpp"
+#include "actors/state/upkeep/compaction_table.hpp"
 
 namespace cairn::actors {
 namespace {

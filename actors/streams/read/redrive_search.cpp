@@ -1,5 +1,5 @@
 // Reads dead letters and finds their original records, because applying a redrive can do neither.
-#include "actors/state/subscription_table.hpp"
+#include "actors/state/subscriptions/subscription_table.hpp"
 #include "actors/streams/read/run_search.hpp"
 #include "proto/record_walk.hpp"
 

@@ -1,8 +1,8 @@
 #include "actors/streams/read/run_search.hpp"
 
-#include "actors/state/compaction_table.hpp"
-#include "actors/state/history_table.hpp"
-#include "actors/state/transaction_table.hpp"
+#include "actors/state/kafka/transaction_table.hpp"
+#include "actors/state/upkeep/compaction_table.hpp"
+#include "actors/state/upkeep/history_table.hpp"
 #include "proto/record_walk.hpp"
 
 namespace cairn::actors {

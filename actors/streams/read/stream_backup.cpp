@@ -1,11 +1,11 @@
 // Reads the pages of a backup (proto/backup_page.hpp): the list of streams, their consumers, and
 // their runs.
-#include "actors/state/compaction_table.hpp"
-#include "actors/state/journal_table.hpp"
+#include "actors/state/kafka/journal_table.hpp"
+#include "actors/state/kafka/transaction_table.hpp"
 #include "actors/state/kafka_backup.hpp"
-#include "actors/state/log_cursor_table.hpp"
-#include "actors/state/subscription_table.hpp"
-#include "actors/state/transaction_table.hpp"
+#include "actors/state/streams/log_cursor_table.hpp"
+#include "actors/state/subscriptions/subscription_table.hpp"
+#include "actors/state/upkeep/compaction_table.hpp"
 #include "actors/streams/read/run_search.hpp"
 #include "actors/streams/read/stream_list.hpp"
 #include "proto/saved_consumers.hpp"

@@ -1,7 +1,7 @@
 #include "actors/streams/read/stream_reader.hpp"
 
-#include "actors/state/compaction_table.hpp"
-#include "actors/state/transaction_table.hpp"
+#include "actors/state/kafka/transaction_table.hpp"
+#include "actors/state/upkeep/compaction_table.hpp"
 #include "actors/streams/read/consumer_search.hpp"
 #include "actors/streams/read/log_search.hpp"
 #include "actors/streams/read/run_search.hpp"

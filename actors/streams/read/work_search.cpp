@@ -1,5 +1,5 @@
 // Finds the work that a subscription has for a lease, and counts its backlog.
-#include "actors/state/transaction_table.hpp"
+#include "actors/state/kafka/transaction_table.hpp"
 #include "actors/streams/read/consumer_search.hpp"
 #include "proto/cluster_version.hpp"
 

@@ -2,7 +2,7 @@
 // begins every third of the deadline, so a round may take nearly two thirds.
 #pragma once
 
-#include "actors/state/log_control.hpp"
+#include "actors/state/streams/log_control.hpp"
 #include "actors/streams/stream_messages.hpp"
 
 #include <algorithm>

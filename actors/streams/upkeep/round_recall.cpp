@@ -1,8 +1,8 @@
 #include "actors/streams/upkeep/round_recall.hpp"
 
-#include "actors/state/compaction_table.hpp"
+#include "actors/state/kafka/transaction_table.hpp"
 #include "actors/state/stream_state.hpp"
-#include "actors/state/transaction_table.hpp"
+#include "actors/state/upkeep/compaction_table.hpp"
 #include "actors/streams/stored_entry.hpp"
 
 namespace cairn::actors {

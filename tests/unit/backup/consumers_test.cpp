@@ -1,5 +1,5 @@
 // Subscriptions in a backup: their pages, their restore commands, and their positions.
-#include "actors/state/subscription_table.hpp"
+#include "actors/state/subscriptions/subscription_table.hpp"
 #include "apps/backup/consumer_restore.hpp"
 #include "tests/unit/streams/checked_state.hpp"
 

@@ -1,6 +1,6 @@
 // Backups and restores of compacted streams and of transactions, between real stores.
-#include "actors/state/compaction_table.hpp"
 #include "actors/state/stream_state.hpp"
+#include "actors/state/upkeep/compaction_table.hpp"
 #include "apps/backup/restore.hpp"
 #include "storage/sim/sim_bucket.hpp"
 #include "tests/support/keyed_writes.hpp"

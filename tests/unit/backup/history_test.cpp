@@ -1,9 +1,9 @@
 // Backups beside a history whose bucket fails, and restores from that bucket alone.
 #include "actors/history/catalog.hpp"
-#include "actors/state/compaction_table.hpp"
-#include "actors/state/journal_table.hpp"
+#include "actors/state/kafka/journal_table.hpp"
+#include "actors/state/kafka/transaction_table.hpp"
 #include "actors/state/stream_state.hpp"
-#include "actors/state/transaction_table.hpp"
+#include "actors/state/upkeep/compaction_table.hpp"
 #include "actors/streams/read/stream_list.hpp"
 #include "apps/backup/history_plan.hpp"
 #include "proto/lost_records.hpp"

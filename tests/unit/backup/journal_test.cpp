@@ -1,7 +1,7 @@
 // What a journal that merges and drops its steps still tells about each point, against the state.
-#include "actors/state/journal_table.hpp"
+#include "actors/state/kafka/journal_table.hpp"
+#include "actors/state/kafka/transaction_table.hpp"
 #include "actors/state/stream_state.hpp"
-#include "actors/state/transaction_table.hpp"
 #include "apps/backup/whole_point.hpp"
 #include "tests/support/keyed_writes.hpp"
 

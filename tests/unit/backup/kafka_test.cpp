@@ -1,5 +1,5 @@
 // Kafka's topics and groups in backups and restores, with the real applied state as the cluster.
-#include "actors/state/group_table.hpp"
+#include "actors/state/kafka/group_table.hpp"
 #include "actors/state/kafka_backup.hpp"
 #include "apps/backup/restore.hpp"
 #include "proto/record_codec.hpp"

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "actors/groups/coordinator.hpp"
-#include "actors/state/group_table.hpp"
+#include "actors/state/kafka/group_table.hpp"
 #include "actors/state/stream_state.hpp"
 
 #include <deque>

@@ -65,7 +65,7 @@ struct checked_state {
     actors::applied_entry ignored;
     REQUIRE(pieced.apply(e, ignored).ok());
     actors::state_rows piece{.blocks = {""}, .room = ++pieces};
-    pieced.take_piece(piece);
+    pieced.take_slice(piece);
     pieced_rows.insert(0, piece.blocks.at(0));
     if (piece.is_full()) return false;
     pieces = 0;

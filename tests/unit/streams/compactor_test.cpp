@@ -1,7 +1,7 @@
 // Rounds of compaction on a simulated disk and bucket, compared with a model.
 #include "actors/history/loss_search.hpp"
 #include "actors/history/upload_survey.hpp"
-#include "actors/state/compaction_table.hpp"
+#include "actors/state/upkeep/compaction_table.hpp"
 #include "proto/record_walk.hpp"
 #include "storage/sim/sim_random.hpp"
 #include "tests/support/keyed_writes.hpp"

@@ -1,6 +1,6 @@
 // The stored form of gaps, on members that cut and merge their files differently.
-#include "actors/state/compaction_table.hpp"
 #include "actors/state/stream_state.hpp"
+#include "actors/state/upkeep/compaction_table.hpp"
 #include "actors/streams/live/stream_holes.hpp"
 #include "actors/streams/upkeep/loss_acceptor.hpp"
 #include "storage/runs/table_mending.hpp"

@@ -1,5 +1,5 @@
 // Restore commands in the applied state. Each step also goes through a checkpoint.
-#include "actors/state/stream_ids.hpp"
+#include "actors/state/streams/stream_ids.hpp"
 #include "tests/unit/streams/checked_state.hpp"
 
 namespace cairn::testing {

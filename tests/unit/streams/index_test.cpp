@@ -1,7 +1,7 @@
 // The tables of the state, against the standard library's.
-#include "actors/state/hash_index.hpp"
-#include "actors/state/id_table.hpp"
-#include "actors/state/name_index.hpp"
+#include "actors/state/rows/hash_index.hpp"
+#include "actors/state/rows/id_table.hpp"
+#include "actors/state/rows/name_index.hpp"
 #include "storage/base/checksum.hpp"
 #include "storage/runs/run_table.hpp"
 

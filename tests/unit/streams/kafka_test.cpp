@@ -1,6 +1,6 @@
 // Topics, committed offsets and batch sequences. checked_state reloads after every write.
-#include "actors/state/group_table.hpp"
-#include "actors/state/topic_table.hpp"
+#include "actors/state/kafka/group_table.hpp"
+#include "actors/state/streams/topic_table.hpp"
 #include "proto/record_codec.hpp"
 #include "proto/transactions.hpp"
 #include "tests/unit/streams/checked_state.hpp"

@@ -1,5 +1,5 @@
 // live_scan and rewriter against a plain model.
-#include "actors/state/history_table.hpp"
+#include "actors/state/upkeep/history_table.hpp"
 #include "actors/streams/live/rewriter.hpp"
 #include "storage/sim/sim_random.hpp"
 #include "tests/unit/streams/tiered_streams.hpp"

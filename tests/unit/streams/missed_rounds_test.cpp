@@ -1,7 +1,7 @@
 // Files that have missed a finished round: who counts as whole, and what a node does without help.
 #include "actors/replica/promotion.hpp"
-#include "actors/state/compaction_table.hpp"
 #include "actors/state/stream_state.hpp"
+#include "actors/state/upkeep/compaction_table.hpp"
 #include "proto/record_walk.hpp"
 #include "tests/support/keyed_writes.hpp"
 #include "tests/unit/streams/stored_streams.hpp"

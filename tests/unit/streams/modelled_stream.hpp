@@ -1,7 +1,7 @@
 // A stored stream with gaps and transactions, for tests of reads.
 #pragma once
 
-#include "actors/state/compaction_table.hpp"
+#include "actors/state/upkeep/compaction_table.hpp"
 #include "proto/cairn/v1/transaction.pb.h"
 #include "proto/record_walk.hpp"
 #include "storage/sim/sim_random.hpp"

@@ -70,7 +70,7 @@ TEST_CASE("pieces: none has more rows than it has room for") {
     std::size_t total = 0;
     for (bool more = true; more;) {
       actors::state_rows piece{.blocks = {}, .room = 100};
-      s.plain.take_piece(piece);
+      s.plain.take_slice(piece);
       more = piece.is_full();
       std::size_t count = 0;
       const std::string rows = joined_rows(piece);

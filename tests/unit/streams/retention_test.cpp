@@ -1,5 +1,5 @@
 // The cluster's retention: the topics that it spares, and logs without appends.
-#include "actors/state/topic_table.hpp"
+#include "actors/state/streams/topic_table.hpp"
 #include "tests/unit/streams/checked_state.hpp"
 #include "tests/unit/streams/stored_streams.hpp"
 

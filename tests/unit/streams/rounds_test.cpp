@@ -1,8 +1,8 @@
 // Compaction as state: settings, when a stream is due, and what rounds do to its three offsets.
-#include "actors/state/compaction_table.hpp"
-#include "actors/state/history_table.hpp"
-#include "actors/state/topic_table.hpp"
-#include "actors/state/transaction_table.hpp"
+#include "actors/state/kafka/transaction_table.hpp"
+#include "actors/state/streams/topic_table.hpp"
+#include "actors/state/upkeep/compaction_table.hpp"
+#include "actors/state/upkeep/history_table.hpp"
 #include "tests/support/keyed_writes.hpp"
 #include "tests/unit/streams/checked_state.hpp"
 

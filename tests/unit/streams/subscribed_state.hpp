@@ -1,7 +1,7 @@
 // An applied state with subscriptions, for tests.
 #pragma once
 
-#include "actors/state/subscription_table.hpp"
+#include "actors/state/subscriptions/subscription_table.hpp"
 #include "actors/subscriptions/log_access.hpp"
 #include "tests/unit/streams/checked_state.hpp"
 

@@ -1,6 +1,6 @@
 // The position of a subscription, the limits of all of them, and cursors on the log.
-#include "actors/state/log_cursor_table.hpp"
-#include "actors/state/transaction_ranges.hpp"
+#include "actors/state/kafka/transaction_ranges.hpp"
+#include "actors/state/streams/log_cursor_table.hpp"
 #include "storage/sim/sim_random.hpp"
 #include "tests/unit/streams/subscribed_state.hpp"
 

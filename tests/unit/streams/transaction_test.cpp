@@ -1,6 +1,6 @@
 // Transactions as state. checked_state reloads after every write.
-#include "actors/state/group_table.hpp"
-#include "actors/state/transaction_rules.hpp"
+#include "actors/state/kafka/group_table.hpp"
+#include "actors/state/kafka/transaction_rules.hpp"
 #include "tests/unit/streams/checked_state.hpp"
 
 #include <random>
@@ -356,7 +356,7 @@ TEST_CASE_FIXTURE(txn_state, "transactions: a checkpoint does not repeat a trans
         state->apply(entry_of_write({&c, 1}, at.entry.index.next(), at.next_position, now_ms), out)
             .ok());
     actors::state_rows piece;
-    state->transactions().take_piece(piece);
+    state->transactions().take_slice(piece);
     saved_rows.push_back(SIZE_MAX - piece.room);
   }
   CHECK(table().open_ranges().size() == 20);

@@ -1,0 +1,41 @@
+// The highest timestamp so far of each stream that Kafka clients write. Runs carry it, so the run
+// tables are an index of the producers' times. A part of stream_state.
+#pragma once
+
+#include "actors/state/rows/row_sweep.hpp"
+#include "actors/state/rows/state_table.hpp"
+#include "storage/base/ids.hpp"
+
+#include <set>
+
+namespace cairn::actors {
+
+/// Invariant: no record of a stream, from `first_offset` on, has a time above `highest_ms`. A
+/// record without a producer's time has that of its append. Pure. Owner: one thread at a time.
+class producer_times final : public state_table {
+public:
+  struct index {
+    std::uint64_t first_offset = 0;
+    unix_ms highest_ms = 0;  ///< at least 1. It never falls, so its record may be gone
+  };
+
+  /// Null: the stream has no index. Valid until the next change.
+  [[nodiscard]] const index* find(std::uint64_t stream_id) const { return all_.find(stream_id); }
+  /// Takes in a batch at `offset`, and returns storage::run::producer_ms for it. An index begins if
+  /// `begins` is set, or if the first record has a producer's time.
+  [[nodiscard]] std::uint64_t add(std::uint64_t stream_id, std::uint64_t offset, byte_span records,
+                                  unix_ms log_ms, bool begins);
+  void remove(std::uint64_t stream_id);
+
+  void mark_all_changed() override;
+  void take_slice(state_rows& to) override;
+  bool restore(row_subkind subkind, std::uint64_t number, const std::string& body,
+               varint_reader& from) override;
+
+private:
+  id_table<index> all_;
+  std::set<std::uint64_t> changed_;
+  row_sweep<std::uint64_t> sweep_;
+};
+
+}  // namespace cairn::actors

@@ -1,0 +1,44 @@
+// Which subject has made each stream, cursor or other row of one kind, so that it counts towards
+// that subject's share.
+#pragma once
+
+#include "actors/state/rows/row_sweep.hpp"
+#include "actors/state/rows/state_table.hpp"
+#include "storage/base/shared_limit.hpp"
+#include "storage/base/stream.hpp"
+
+#include <set>
+
+namespace cairn::actors {
+
+/// The outcome of a write that `shares` refuses; nothing if it does not.
+[[nodiscard]] std::optional<append_outcome> over_share(const shared_limit& shares, subject_id who,
+                                                       std::uint64_t more, std::uint64_t used,
+                                                       std::uint64_t limit);
+
+/// Costs nothing, in memory or on disk, for rows without a subject. Pure. Owner: one thread at a
+/// time.
+class row_owners final : public state_table {
+public:
+  /// `subkind`: of the rows that it saves. `what`: see shared_limit.
+  row_owners(row_subkind subkind, std::string_view what) : subkind_(subkind), shares_(what) {}
+
+  /// Replaces the owner. Set k_no_subject when the row is removed.
+  void set(std::uint64_t number, subject_id who);
+  [[nodiscard]] subject_id of(std::uint64_t number) const;
+  [[nodiscard]] const shared_limit& shares() const { return shares_; }
+
+  void mark_all_changed() override;
+  void take_slice(state_rows& to) override;
+  bool restore(row_subkind subkind, std::uint64_t number, const std::string& body,
+               varint_reader& from) override;
+
+private:
+  const row_subkind subkind_;
+  id_table<subject_id> owners_;
+  shared_limit shares_;  // counts owners_
+  std::set<std::uint64_t> changed_;
+  row_sweep<std::uint64_t> sweep_;
+};
+
+}  // namespace cairn::actors
