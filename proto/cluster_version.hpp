@@ -28,7 +28,9 @@ inline constexpr std::uint32_t k_cluster_version_gaps = 9;
 inline constexpr std::uint32_t k_cluster_version_pieces = 10;
 /// New members, backups and recoveries have whole transactions; one stream holds up no round.
 inline constexpr std::uint32_t k_cluster_version_whole_copies = 11;
+/// Removals can be undone; retention counts no dead records; more conditions.
+inline constexpr std::uint32_t k_cluster_version_undo = 12;
 /// This program supports all versions up to this one.
-inline constexpr std::uint32_t k_cluster_version_max = 11;
+inline constexpr std::uint32_t k_cluster_version_max = 12;
 
 }  // namespace cairn::proto
