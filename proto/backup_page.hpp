@@ -77,7 +77,7 @@ struct backup_page {
   std::vector<std::pair<std::string, stream_settings>> defaults{};
   std::vector<saved_stream> streams{};
   std::vector<saved_run> runs{};
-  /// With streams: the cluster knows transactional ids. In a piece with runs: some may be open.
+  /// With streams: the cluster knows transactional ids. In a parcel with runs: some may be open.
   bool has_transactions = false;
   /// Of its streams that may have gaps, or of those that lack records in its runs.
   std::vector<compaction_mark> marks{};

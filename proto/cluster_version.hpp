@@ -20,8 +20,13 @@ inline constexpr std::uint32_t k_cluster_version_kafka = 5;
 inline constexpr std::uint32_t k_cluster_version_history = 6;
 /// Nothing is deleted on one node's word: cluster settings, spared topics, catalogs in the bucket.
 inline constexpr std::uint32_t k_cluster_version_settings = 7;
-/// Seek, redrive, delays, whole topics and webhook headers; suspect records run alone.
-inline constexpr std::uint32_t k_cluster_version_daily_use = 8;
+/// Seek, redrive, delays and webhook headers; suspect records run alone.
+inline constexpr std::uint32_t k_cluster_version_redelivery = 8;
+/// One prefix selects all partitions of a topic.
+inline constexpr std::uint32_t k_cluster_version_whole_topics = 8;
+/// A command can spare the cursors that Kafka groups have committed.
+inline constexpr std::uint32_t k_cluster_version_group_cursors = 8;
+inline constexpr std::uint32_t k_cluster_version_daily_use = k_cluster_version_redelivery;
 /// Allows gaps in streams, compaction by key, and transactions.
 inline constexpr std::uint32_t k_cluster_version_gaps = 9;
 /// Large appends are stored as several runs.

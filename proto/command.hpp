@@ -173,7 +173,7 @@ struct command {
   /// the first append of a write, and from k_cluster_version_consumers.
   std::string_view acks{};
   /// Refused with `forbidden` if a Kafka group has committed its cursor(). From
-  /// k_cluster_version_daily_use.
+  /// k_cluster_version_group_cursors.
   bool spares_groups = false;
   /// `producer_id` becomes a recent producer of the stream. Only with the identity of a batch, and
   /// from k_cluster_version_whole_copies.

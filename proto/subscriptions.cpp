@@ -61,7 +61,7 @@ status check_start(const v1::SeekOptions& start) {
   return {};
 }
 
-std::string_view daily_use_in(const v1::ConsumerCommand& c) {
+std::string_view redelivery_feature_in(const v1::ConsumerCommand& c) {
   const v1::SubscriptionRow& row = c.restore().subscription();
   const v1::SubscriptionSettings& settings = c.has_create()   ? c.create().settings()
                                              : c.has_change() ? c.change().settings()

@@ -48,8 +48,8 @@ inline constexpr std::size_t k_worker_bytes_max = 128;
 [[nodiscard]] v1::SeekOptions start_of(const v1::SubscriptionSettings& settings);
 /// invalid_argument unless it names exactly one start.
 [[nodiscard]] status check_start(const v1::SeekOptions& start);
-/// What the command uses of k_cluster_version_daily_use, in words. Empty: nothing.
-[[nodiscard]] std::string_view daily_use_in(const v1::ConsumerCommand& c);
+/// What the command uses of k_cluster_version_redelivery, in words. Empty: nothing.
+[[nodiscard]] std::string_view redelivery_feature_in(const v1::ConsumerCommand& c);
 /// The cursor on the dead-letter stream that a redrive moves.
 [[nodiscard]] inline std::string redrive_cursor_of(const std::string& subscription) {
   return "redrive:" + subscription;

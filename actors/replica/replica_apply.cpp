@@ -67,7 +67,7 @@ void replica::release_early() {
     i = i.next();
 }
 
-// A snapshot only names the newest checkpoint. The follower asks for its pieces itself, so the
+// A snapshot only names the newest checkpoint. The follower asks for its portions itself, so the
 // leader never waits.
 void replica::give_snapshots(const std::vector<raft::snapshot_needed>& wanted) {
   for (const raft::snapshot_needed& want : wanted) {

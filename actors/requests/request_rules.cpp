@@ -117,7 +117,7 @@ result<append_item> request_rules::prepare_write(std::span<proto::command> parts
 
 status request_rules::check_read(const read_request& request) {
   if (!reads_whole_topic(request)) return {};
-  return require(proto::k_cluster_version_daily_use, "reading a whole topic");
+  return require(proto::k_cluster_version_whole_topics, "reading a whole topic");
 }
 
 bool request_rules::has_version(std::uint32_t needed) {
@@ -131,7 +131,7 @@ status request_rules::require(std::uint32_t needed, std::string_view feature) {
 
 // Older members cannot read the flag, so until they are gone this node's own copy decides.
 status request_rules::spare_groups_here(proto::command& c, const applied_streams* streams) {
-  if (!c.spares_groups || has_version(proto::k_cluster_version_daily_use)) return {};
+  if (!c.spares_groups || has_version(proto::k_cluster_version_group_cursors)) return {};
   c.spares_groups = false;
   if (streams == nullptr) return error{errc::unavailable, "this node has not opened its log yet"};
   return streams->with_state([&](const stream_state& state, const auto&) {
@@ -142,11 +142,11 @@ status request_rules::spare_groups_here(proto::command& c, const applied_streams
 status request_rules::check_features(const proto::command& c) {
   const auto* const consumer = c.as<proto::op::consumer>();
   const std::string_view body = consumer != nullptr ? consumer->body : c.acks;
-  if (!body.empty() && !has_version(proto::k_cluster_version_daily_use)) {
+  if (!body.empty() && !has_version(proto::k_cluster_version_redelivery)) {
     v1::ConsumerCommand parsed;
     if (parsed.ParseFromArray(body.data(), static_cast<int>(body.size()))) {
-      if (const std::string_view feature = proto::daily_use_in(parsed); !feature.empty())
-        return require(proto::k_cluster_version_daily_use, feature);
+      if (const std::string_view feature = proto::redelivery_feature_in(parsed); !feature.empty())
+        return require(proto::k_cluster_version_redelivery, feature);
     }
   }
   // Some fields of an append came with later kinds of commands.

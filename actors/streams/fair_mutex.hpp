@@ -1,4 +1,4 @@
-// A mutex for work that is done in pieces so that other threads get their turn.
+// A mutex for work that is done in steps so that other threads get their turn.
 #pragma once
 
 #include <mutex>

@@ -47,7 +47,7 @@ envelope_parts encode_copy(const copy_answer& answer) {
   head.set_saved_bytes(answer.saved_bytes);
   head.set_local_from(answer.local_from);
   head.set_round(answer.round);
-  return {peer_kind::copy_answer, peer_lane::bulk, head_bytes(head), answer.piece};
+  return {peer_kind::copy_answer, peer_lane::bulk, head_bytes(head), answer.portion};
 }
 
 result<copy_request> decode_copy_request(const shared_bytes& head, const shared_bytes& body) {

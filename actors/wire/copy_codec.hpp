@@ -33,8 +33,8 @@ struct round_report {
   bool operator==(const round_report&) const = default;
 };
 
-/// Asks for the next piece: of the checkpoint at entry `state` from byte `from` on, or, if `state`
-/// is 0, of the live runs in the positions [from, end).
+/// Asks for the next portion: of the checkpoint at entry `state` from byte `from` on, or, if
+/// `state` is 0, of the live runs in the positions [from, end).
 struct copy_request {
   std::uint64_t id = 0;
   log_index state{};
@@ -47,17 +47,17 @@ struct copy_request {
 
 struct copy_answer {
   std::uint64_t id = 0;
-  std::string refusal{};   ///< why there is no piece; empty: there is one
+  std::string refusal{};   ///< why there is no portion; empty: there is one
   std::uint64_t next = 0;  ///< `from` of the next request
   /// Of a checkpoint: its size, which changes when the sender merges files. With `sizes`: the bytes
   /// of the live records.
   std::uint64_t end = 0;
-  shared_bytes piece{};  ///< has its own checksums
-  log_index applied{};   ///< runs that were dead at this entry are left out; 0: unknown
+  shared_bytes portion{};  ///< has its own checksums
+  log_index applied{};     ///< runs that were dead at this entry are left out; 0: unknown
   /// With `sizes`: the least that their run tables take; in the last answer, plus the checkpoint.
   std::uint64_t other_bytes = 0;
   std::uint64_t origin = 0;  ///< see actors/streams/files/byte_origin.hpp
-  /// The sender stores some of these records compressed. The piece itself never is.
+  /// The sender stores some of these records compressed. The portion itself never is.
   bool compressed = false;
   std::uint64_t saved_bytes = 0;  ///< with `sizes`: how much less than `end` they take there
   std::uint64_t local_from = 0;   ///< runs below this position are in the bucket, and left out

@@ -35,8 +35,8 @@ std::optional<std::uint64_t> number_of_manifest(std::string_view name) {
   return manifest_name(number) == name ? std::optional(number) : std::nullopt;
 }
 
-// Seeded, so that a piece of another cluster or prefix fails the check.
-std::uint64_t piece_checksum(const manifest& of, std::string_view bytes) {
+// Seeded, so that a parcel of another cluster or prefix fails the check.
+std::uint64_t parcel_checksum(const manifest& of, std::string_view bytes) {
   return checksum64(as_byte_span(bytes),
                     checksum64(as_byte_span(of.cluster_id + '\n' + of.prefix)));
 }
@@ -49,7 +49,7 @@ error still_there(const std::string& name) {
   return {errc::io_error, fmt::format("{} was removed, but is still in the target", name)};
 }
 
-/// The bytes after the object's checksum. The pieces of a damaged manifest are pruned, so one bad
+/// The bytes after the object's checksum. The parcels of a damaged manifest are pruned, so one bad
 /// read must not count as damage: two must agree.
 result<shared_bytes> get_sealed(target& from, const std::string& name) {
   std::optional<shared_bytes> previous;
@@ -94,20 +94,20 @@ shared_bytes split_sparse(shared_bytes& bytes, std::uint64_t count) {
 
 }  // namespace
 
-std::string piece::name() const {
+std::string parcel::name() const {
   return fmt::format("{}-{:016}-{:016}-{:016x}", has_streams ? "streams" : "records", begin, end,
                      checksum);
 }
 
-std::optional<piece> piece::named(std::string_view name, std::uint64_t size_bytes) {
+std::optional<parcel> parcel::named(std::string_view name, std::uint64_t size_bytes) {
   std::string_view rest = name;
-  const piece found{name.starts_with("streams"), next_number(rest), next_number(rest),
-                    next_number(rest, 16), size_bytes};
+  const parcel found{name.starts_with("streams"), next_number(rest), next_number(rest),
+                     next_number(rest, 16), size_bytes};
   return found.name() == name ? std::optional(found) : std::nullopt;
 }
 
-std::vector<piece> manifest::pieces() const {
-  std::vector<piece> all = streams;
+std::vector<parcel> manifest::parcels() const {
+  std::vector<parcel> all = streams;
   all.insert(all.end(), records.begin(), records.end());
   return all;
 }
@@ -144,9 +144,9 @@ proto::saved_run split_off(proto::saved_run& r, std::uint64_t count) {
   return front;
 }
 
-std::uint64_t total_bytes(std::span<const piece> pieces) {
+std::uint64_t total_bytes(std::span<const parcel> parcels) {
   std::uint64_t bytes = 0;
-  for (const piece& one : pieces)
+  for (const parcel& one : parcels)
     bytes += one.size_bytes;
   return bytes;
 }
@@ -180,7 +180,7 @@ result<manifest> read_manifest(target& from, std::uint64_t number) {
   in.numbers(m.number, m.position, m.log_ms, m.taken_ms, m.cleaned_to, m.stream_count,
              m.record_count, m.live_bytes);
   while (!in.empty()) {
-    piece p;
+    parcel p;
     in.numbers(p.has_streams, p.begin, p.end, p.checksum, p.size_bytes);
     (p.has_streams ? m.streams : m.records).push_back(p);
   }
@@ -201,7 +201,7 @@ result<manifest> newest_manifest(target& from) {
 }
 
 status check_present(const manifest& backup, const storage::object_list& objects) {
-  for (const piece& one : backup.pieces()) {
+  for (const parcel& one : backup.parcels()) {
     const auto found = objects.find(one.name());
     if (found == objects.end() || found->second.size_bytes != one.size_bytes)
       return error{errc::corruption,
@@ -222,35 +222,35 @@ status write_manifest(target& to, const manifest& m) {
   put_text(body, m.prefix);
   put_numbers(body, m.number, m.position, m.log_ms, m.taken_ms, m.cleaned_to, m.stream_count,
               m.record_count, m.live_bytes);
-  for (const piece& p : m.pieces())
+  for (const parcel& p : m.parcels())
     put_numbers(body, p.has_streams, p.begin, p.end, p.checksum, p.size_bytes);
   std::string bytes;
   put_fixed(bytes, checksum64(as_byte_span(body)));
   return to.put(manifest_name(m.number), bytes + body);
 }
 
-result<piece> write_piece(target& to, const manifest& of, const proto::backup_page& page,
-                          bool has_streams) {
+result<parcel> write_parcel(target& to, const manifest& of, const proto::backup_page& page,
+                            bool has_streams) {
   const std::string bytes = proto::encode_page(page);
-  const piece made{has_streams, page.begin, page.end, piece_checksum(of, bytes), bytes.size()};
+  const parcel made{has_streams, page.begin, page.end, parcel_checksum(of, bytes), bytes.size()};
   if (auto stored = to.put(made.name(), bytes); !stored) return stored.error();
   return made;
 }
 
-status read_pieces(target& from, const manifest& of, std::span<const piece> pieces,
-                   const page_handler& take) {
+status read_parcels(target& from, const manifest& of, std::span<const parcel> parcels,
+                    const page_handler& take) {
   const auto read = [&](std::size_t i) -> result<proto::backup_page> {
-    const auto bytes = from.get(pieces[i].name());
+    const auto bytes = from.get(parcels[i].name());
     if (!bytes) return bytes.error();
-    if (piece_checksum(of, bytes->text()) != pieces[i].checksum)
-      return damaged_object(pieces[i].name());
+    if (parcel_checksum(of, bytes->text()) != parcels[i].checksum)
+      return damaged_object(parcels[i].name());
     return proto::decode_page(*bytes);
   };
   std::future<result<proto::backup_page>> ahead;
-  for (std::size_t i = 0; i < pieces.size(); ++i) {
+  for (std::size_t i = 0; i < parcels.size(); ++i) {
     auto page = i == 0 ? read(0) : ahead.get();
     if (!page) return page.error();
-    if (i + 1 < pieces.size()) ahead = std::async(std::launch::async, read, i + 1);
+    if (i + 1 < parcels.size()) ahead = std::async(std::launch::async, read, i + 1);
     if (auto taken = take(*page); !taken) return taken;
   }
   return {};
@@ -270,22 +270,23 @@ result<prune_summary> prune(target& in, std::size_t keep, const page_handler& on
         numbers->back() == newest->number ? newest : read_manifest(in, numbers->back());
     if (kept.code() == errc::corruption) continue;
     if (!kept) return kept.error();
-    for (const piece& one : kept->pieces())
+    for (const parcel& one : kept->parcels())
       unused->erase(one.name());
   }
   bool removes_records = false;
   std::erase_if(*unused, [&](const auto& object) {
     const std::string& name = object.first;
     const std::string whole = name.substr(0, name.rfind(storage::k_temporary_suffix));
-    const auto found = piece::named(whole, 0);
+    const auto found = parcel::named(whole, 0);
     if (!found) return whole == name || !number_of_manifest(whole);
     removes_records |= !found->has_streams;
     return false;
   });
   if (removes_records) {  // they may be the only good copy
-    if (auto read = read_pieces(in, *newest, newest->pieces(), on_read); !read) return read.error();
+    if (auto read = read_parcels(in, *newest, newest->parcels(), on_read); !read)
+      return read.error();
   }
-  // Manifests first: an interruption must not leave a backup without its pieces.
+  // Manifests first: an interruption must not leave a backup without its parcels.
   for (const std::uint64_t number : *numbers) {
     if (auto removed = in.remove(manifest_name(number)); !removed) return removed.error();
   }

@@ -1,4 +1,4 @@
-// The backups in a target: manifests, and the pieces that they share.
+// The backups in a target: manifests, and the parcels that they share.
 // docs/internals/formats/backup.md. All functions block, and may fail with the errors of the
 // target.
 #pragma once
@@ -12,7 +12,7 @@
 namespace cairn::backup {
 
 /// An object in the target that holds one backup_page.
-struct piece {
+struct parcel {
   bool has_streams = false;  ///< false: it has runs
   std::uint64_t begin = 0;
   std::uint64_t end = 0;
@@ -20,8 +20,8 @@ struct piece {
   std::uint64_t size_bytes = 0;
 
   [[nodiscard]] std::string name() const;
-  /// Parses a name; nullopt if it does not name a piece.
-  [[nodiscard]] static std::optional<piece> named(std::string_view name, std::uint64_t size_bytes);
+  /// Parses a name; nullopt if it does not name a parcel.
+  [[nodiscard]] static std::optional<parcel> named(std::string_view name, std::uint64_t size_bytes);
 };
 
 /// Describes one backup. The backup is complete once its manifest is stored.
@@ -38,10 +38,10 @@ struct manifest {
   std::uint64_t live_bytes = 0;
   bool has_kafka = false;  ///< it has topics or groups, so earlier releases must refuse it
   bool has_gaps = false;   ///< likewise: one of its pages is_later()
-  std::vector<piece> streams;
-  std::vector<piece> records;  ///< by position, from 0 and without gaps
+  std::vector<parcel> streams;
+  std::vector<parcel> records;  ///< by position, from 0 and without gaps
 
-  [[nodiscard]] std::vector<piece> pieces() const;
+  [[nodiscard]] std::vector<parcel> parcels() const;
   /// True if a wrong clock has moved the log's time into the future.
   [[nodiscard]] bool is_ahead() const { return log_ms > taken_ms + 60'000; }
 };
@@ -52,7 +52,7 @@ struct lost_events {
   std::uint64_t position = 0;
   unix_ms time_ms = 0;
 
-  /// `filtered`: the page is a piece of a backup with a prefix.
+  /// `filtered`: the page is a parcel of a backup with a prefix.
   [[nodiscard]] static lost_events of(const proto::backup_page& page, bool filtered);
   /// Adds these to the events that the page lacks. @pre the page is new, or was passed to this.
   void add_to(proto::backup_page& page) const;
@@ -66,7 +66,7 @@ struct lost_events {
 /// gap. @pre count <= r.count.
 proto::saved_run split_off(proto::saved_run& r, std::uint64_t count);
 
-[[nodiscard]] std::uint64_t total_bytes(std::span<const piece> pieces);
+[[nodiscard]] std::uint64_t total_bytes(std::span<const parcel> parcels);
 
 /// Oldest first.
 result<std::vector<std::uint64_t>> backup_numbers(target& from);
@@ -74,18 +74,18 @@ result<std::vector<std::uint64_t>> backup_numbers(target& from);
 result<manifest> read_manifest(target& from, std::uint64_t number);
 /// The newest one that is not damaged. Its number is 0 if there is none.
 result<manifest> newest_manifest(target& from);
-/// corruption: one of its pieces is missing.
+/// corruption: one of its parcels is missing.
 status write_manifest(target& to, const manifest& backup);
-/// corruption: a piece is not among `objects`, or has the wrong size.
+/// corruption: a parcel is not among `objects`, or has the wrong size.
 status check_present(const manifest& backup, const storage::object_list& objects);
 
-result<piece> write_piece(target& to, const manifest& of, const proto::backup_page& page,
-                          bool has_streams);
+result<parcel> write_parcel(target& to, const manifest& of, const proto::backup_page& page,
+                            bool has_streams);
 using page_handler = std::function<status(proto::backup_page&)>;
 /// Stops at the first error. Reads ahead on another thread, so `take` must not use the target.
 /// not_found, corruption, unsupported.
-status read_pieces(target& from, const manifest& of, std::span<const piece> pieces,
-                   const page_handler& take);
+status read_parcels(target& from, const manifest& of, std::span<const parcel> parcels,
+                    const page_handler& take);
 
 struct prune_summary {
   std::size_t backups = 0;

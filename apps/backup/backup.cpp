@@ -15,7 +15,7 @@ namespace cairn::backup {
 namespace {
 
 constexpr int k_rounds_max = 10;
-constexpr std::uint64_t k_piece_bytes = 2 * proto::k_page_bytes;
+constexpr std::uint64_t k_parcel_bytes = 2 * proto::k_page_bytes;
 /// Dead records cause a full backup only above this size.
 constexpr std::uint64_t k_waste_bytes = 16 * 1024 * 1024;
 
@@ -34,7 +34,7 @@ bool is_same_run(const proto::saved_run& a, const proto::saved_run& b) {
           b.bytes.text().ends_with(a.bytes.text()));
 }
 
-/// A gap of an earlier piece may cover a sparse run, so only other records in its place count.
+/// A gap of an earlier parcel may cover a sparse run, so only other records in its place count.
 bool agrees_with(const proto::backup_page& page, const proto::saved_run& newest) {
   const auto is_newest = [&](const auto& r) { return is_same_run(r, newest); };
   const auto is_in_place = [&](const proto::saved_run& r) {
@@ -98,7 +98,7 @@ private:
     made_.number = numbers->empty() ? 1 : numbers->back() + 1;
     auto objects = to_.list("");
     if (!objects) return objects.error();
-    const status known = read_pieces(to_, last, last.streams, [this](proto::backup_page& page) {
+    const status known = read_parcels(to_, last, last.streams, [this](proto::backup_page& page) {
       book_.inherit(page);
       for (const proto::saved_stream& s : page.streams) {
         // Without the bucket, the cluster may name a lower offset than it did then.
@@ -124,7 +124,7 @@ private:
     }
     for (const std::uint64_t number : *numbers) {
       const auto other = read_manifest(to_, number);
-      for (const piece& used : other ? other->records : std::vector<piece>())
+      for (const parcel& used : other ? other->records : std::vector<parcel>())
         objects->erase(used.name());
     }
     const std::size_t checked = made_.records.size();
@@ -206,7 +206,7 @@ private:
                         names.empty() ? "" : ", such as in '" + *names.begin() + "'")};
   }
 
-  // Also for a full backup: a point before it uses the pieces of the previous one.
+  // Also for a full backup: a point before it uses the parcels of the previous one.
   status settle_transactions() {
     const auto from = book_.take_ended();
     if (!from || journal_.has_all_aborts(last_position_)) return {};
@@ -218,7 +218,7 @@ private:
   }
 
   // The bucket may have positions after the last backup, but no live record in them: commands take
-  // positions too. Only is_complete() can tell. The piece waits for that, because a later backup
+  // positions too. Only is_complete() can tell. The parcel waits for that, because a later backup
   // would resume with it.
   status skip_bucket() {
     if (copied_to() >= made_.position) return {};
@@ -234,10 +234,10 @@ private:
   }
 
   status write_skipped() {
-    const auto written = write_piece(to_, made_, *skipped_, false);
+    const auto written = write_parcel(to_, made_, *skipped_, false);
     if (!written) return written.error();
-    const auto place = std::ranges::find(made_.records, written->begin, &piece::begin);
-    CAIRN_CHECK(place != made_.records.end(), "no piece begins at {}", written->begin);
+    const auto place = std::ranges::find(made_.records, written->begin, &parcel::begin);
+    CAIRN_CHECK(place != made_.records.end(), "no parcel begins at {}", written->begin);
     *place = *written;
     return {};
   }
@@ -249,9 +249,9 @@ private:
   }
 
   // A node that starts from an old copy of its disk reuses positions, terms and offsets. If the
-  // newest live run in the pieces' range matches the cluster's, all earlier runs match too.
-  status check_history(std::span<const piece> pieces, unix_ms end_ms) {
-    if (!pieces.empty() && pieces.back().end > made_.position) return other_history();
+  // newest live run in the parcels' range matches the cluster's, all earlier runs match too.
+  status check_history(std::span<const parcel> parcels, unix_ms end_ms) {
+    if (!parcels.empty() && parcels.back().end > made_.position) return other_history();
     for (const auto& [id, bounds] : listed_) {
       if (bounds.next.value() < trails_[id].to) return other_history();
     }
@@ -268,18 +268,18 @@ private:
     const auto compare = [&](proto::backup_page& page) {
       return agrees_with(page, *newest) ? status() : other_history();
     };
-    for (auto p = pieces.rbegin(); p != pieces.rend(); ++p) {
+    for (auto p = parcels.rbegin(); p != parcels.rend(); ++p) {
       if (auto read = checks_.read_runs(made_.prefix, p->begin, p->end, find); !read) return read;
-      if (newest) return read_pieces(to_, made_, {&*p, 1}, compare);
+      if (newest) return read_parcels(to_, made_, {&*p, 1}, compare);
     }
     return {};
   }
 
-  // The names sort by position. A piece that cannot be read is copied again. So is, for a backup
+  // The names sort by position. A parcel that cannot be read is copied again. So is, for a backup
   // that `erases`, one with records that have died since it was written.
   void resume(const storage::object_list& unused, bool erases) {
     for (const auto& [name, facts] : unused) {
-      const auto found = piece::named(name, facts.size_bytes);
+      const auto found = parcel::named(name, facts.size_bytes);
       if (!found || found->has_streams || found->begin != copied_to() || pace_.stop) continue;
       const auto take = [&](proto::backup_page& page) -> status {
         if (page.has_transactions) return error{errc::not_found, "it may have aborted records"};
@@ -291,7 +291,7 @@ private:
         book_.copied(page);
         return {};
       };
-      if (read_pieces(to_, made_, {&*found, 1}, take)) made_.records.push_back(*found);
+      if (read_parcels(to_, made_, {&*found, 1}, take)) made_.records.push_back(*found);
     }
   }
 
@@ -377,7 +377,7 @@ private:
   status copy() {
     if (auto settled = settle_transactions(); !settled) return settled;
     if (auto whole = check_marks(book_.listed_marks()); !whole) return whole;
-    std::future<result<piece>> writing;
+    std::future<result<parcel>> writing;
     const auto await = [&]() -> status {
       if (!writing.valid()) return {};
       const auto written = writing.get();
@@ -407,7 +407,7 @@ private:
       made_.cleaned_to = std::max(made_.cleaned_to, page.cleaned_to);
       next.end = page.end;
       next.cleaned_to = made_.cleaned_to;
-      if (next.end < made_.position && pace_.bytes - begun_bytes < k_piece_bytes &&
+      if (next.end < made_.position && pace_.bytes - begun_bytes < k_parcel_bytes &&
           next.runs.size() < 8 * proto::k_page_rows)
         return {};
       if (auto written = await(); !written) return written;
@@ -417,7 +417,7 @@ private:
       made_.has_gaps |= next.is_later();
       writing =
           std::async(std::launch::async, [this, whole = std::exchange(next, {.begin = page.end})] {
-            return write_piece(to_, made_, whole, false);
+            return write_parcel(to_, made_, whole, false);
           });
       return {};
     };
@@ -475,7 +475,7 @@ private:
       if (auto current = journal_.update(page); !current) return current;
       if (auto noted = note_kafka(page); !noted) return noted;
       if (&list == &lists_.back()) journal_.move_to(page);
-      const auto written = write_piece(to_, made_, page, true);
+      const auto written = write_parcel(to_, made_, page, true);
       if (!written) return written.error();
       made_.streams.push_back(*written);
     }

@@ -76,7 +76,7 @@ struct taken_backup : manifest {
   std::string warning;           ///< set if it has gone on without the bucket of the history
 };
 
-/// Adds a backup of the streams with the prefix, and of their consumers. Reuses the pieces of an
+/// Adds a backup of the streams with the prefix, and of their consumers. Reuses the parcels of an
 /// interrupted backup and, unless `full`, those of the newest backup. With `full`, it has no dead
 /// record from before the newest backup. Blocks. invalid_argument: see check_owner(), or the target
 /// has records that the log has lost; unavailable: records were removed faster than they were

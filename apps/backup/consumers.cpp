@@ -49,7 +49,7 @@ consumer_names saved_consumers::names() const {
 }
 
 status saved_consumers::write(target& to, manifest& backup, const proto::backup_page& last) const {
-  constexpr int k_piece_ranges = 8192;
+  constexpr int k_parcel_ranges = 8192;
   v1::SavedConsumers part;
   for (const auto& [name, row] : subscriptions)
     *part.add_subscriptions() = row;
@@ -57,9 +57,9 @@ status saved_consumers::write(target& to, manifest& backup, const proto::backup_
     *part.add_cursors() = row;
   auto next = ranges.begin();
   do {
-    for (; next != ranges.end() && part.ranges_size() < k_piece_ranges; ++next)
+    for (; next != ranges.end() && part.ranges_size() < k_parcel_ranges; ++next)
       *part.add_ranges() = next->second;
-    // Readers take the limits from the last piece, also those that ignore the rest of this one.
+    // Readers take the limits from the last parcel, also those that ignore the rest of this one.
     proto::backup_page page{.begin = last.end,
                             .end = last.end,
                             .time_ms = last.time_ms,
@@ -67,7 +67,7 @@ status saved_consumers::write(target& to, manifest& backup, const proto::backup_
                             .streams_max = last.streams_max};
     proto::attach(page, part);
     part.Clear();
-    const auto written = write_piece(to, backup, page, true);
+    const auto written = write_parcel(to, backup, page, true);
     if (!written) return written.error();
     backup.streams.push_back(*written);
   } while (next != ranges.end());

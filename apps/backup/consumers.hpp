@@ -31,7 +31,7 @@ struct saved_consumers {
   /// Keeps those that read only streams with the prefix. Returns the others that read some of them.
   consumer_names limit_to(std::string_view prefix);
   [[nodiscard]] consumer_names names() const;
-  /// Adds them to a backup as pieces with the header of `last`, the last page of its streams.
+  /// Adds them to a backup as parcels with the header of `last`, the last page of its streams.
   /// Blocks, and may fail with the errors of the target.
   status write(target& to, manifest& backup, const proto::backup_page& last) const;
 };

@@ -35,7 +35,7 @@ class gap_book {
 public:
   /// A page of the previous backup's list.
   void inherit(const proto::backup_page& page);
-  /// The previous backup's pieces are not used.
+  /// The previous backup's parcels are not used.
   void start_over() { aborted_ = {}; }
   /// Call it before the pages of each list.
   void begin_list();
@@ -73,7 +73,7 @@ private:
   std::vector<proto::saved_range> open_;  // at the end of the list; sorted
   std::vector<proto::saved_range> was_open_;
   range_set ended_;
-  range_set aborted_;                                        // pieces have their records
+  range_set aborted_;                                        // parcels have their records
   std::vector<proto::compaction_mark> marks_;                // of the list, and of decided()
   std::map<std::uint64_t, proto::compaction_mark> highest_;  // that a page has shown
   // The first offset that decided() has taken as aborted. It may be a purged tombstone instead.

@@ -392,7 +392,7 @@ private:
         if (able) able = require_kafka("The backup has records of Kafka clients");
         if (!able) return able;
       }
-      // A small run keeps its whole piece in memory.
+      // A small run keeps its whole parcel in memory.
       if (pace_.bytes - sent_at_bytes > 16 * proto::k_page_bytes) {
         sent_at_bytes = pace_.bytes;
         if (auto sent = to.send(); !sent) return sent;
@@ -536,10 +536,10 @@ result<std::optional<deletion>> last_deletion(target& from, const manifest& back
     }
     return status();
   };
-  const auto pieces =
+  const auto parcels =
       std::span(backup.records).last(std::min<std::size_t>(backup.records.size(), 64));
-  for (auto p = pieces.rbegin(); p != pieces.rend() && !found; ++p) {
-    if (auto read = read_pieces(from, backup, {&*p, 1}, look); !read) return read.error();
+  for (auto p = parcels.rbegin(); p != parcels.rend() && !found; ++p) {
+    if (auto read = read_parcels(from, backup, {&*p, 1}, look); !read) return read.error();
   }
   return found;
 }

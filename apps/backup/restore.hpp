@@ -1,5 +1,5 @@
 // Restores streams into a running cluster. All functions block, and may fail with the errors of
-// read_pieces().
+// read_parcels().
 #pragma once
 
 #include "apps/backup/backup.hpp"
@@ -16,7 +16,7 @@ struct restore_point {
 
 /// The streams as they were at a restore_point.
 struct restore_plan {
-  manifest source;             ///< with the point's position, and the pieces up to it
+  manifest source;             ///< with the point's position, and the parcels up to it
   proto::backup_page cluster;  ///< defaults and limits
   std::map<std::uint64_t, proto::saved_stream> streams;  ///< by id
   /// Names of streams that may have been different at the point, grouped by reason.
@@ -46,7 +46,7 @@ struct restore_plan {
   bool has_inexact_cursors = false;
   /// With a doubt about transactions: the latest position before the point that is free of it.
   std::optional<std::uint64_t> whole_before;
-  /// If set, it passes on the pages with runs, and `source` has no pieces.
+  /// If set, it passes on the pages with runs, and `source` has no parcels.
   std::function<status(const page_handler&)> read_records;
 
   [[nodiscard]] kafka_names topics_and_groups() const;

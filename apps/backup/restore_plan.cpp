@@ -37,8 +37,8 @@ constexpr std::string_view k_stray =
 
 status load_streams(target& from, const manifest& backup, restore_plan& to) {
   to.source = backup;
-  return read_pieces(from, backup, backup.streams,
-                     [&to](proto::backup_page& page) { return add_to_plan(page, to); });
+  return read_parcels(from, backup, backup.streams,
+                      [&to](proto::backup_page& page) { return add_to_plan(page, to); });
 }
 
 /// Turns the plan of a backup into that of an earlier point.
@@ -63,9 +63,9 @@ public:
     plan_.hidden.add(base_.aborted);
     log_ms_ = reached_ms_ = earlier.log_ms;
     reached_ = earlier.position;
-    std::vector<piece>& pieces = plan_.source.records;
-    std::erase_if(pieces, [&](const piece& p) { return p.end <= earlier.position; });
-    const status read = read_pieces(from, plan_.source, pieces, [&](proto::backup_page& page) {
+    std::vector<parcel>& parcels = plan_.source.records;
+    std::erase_if(parcels, [&](const parcel& p) { return p.end <= earlier.position; });
+    const status read = read_parcels(from, plan_.source, parcels, [&](proto::backup_page& page) {
       for (const proto::saved_run& r : page.runs) {
         if (r.position < earlier.position) continue;
         follow(r);
@@ -75,8 +75,8 @@ public:
       return pace.pass(page);
     });
     if (!read) return read;
-    std::erase_if(pieces, [&](const piece& p) { return p.begin >= end_; });
-    pieces.insert(pieces.begin(), earlier.records.begin(), earlier.records.end());
+    std::erase_if(parcels, [&](const parcel& p) { return p.begin >= end_; });
+    parcels.insert(parcels.begin(), earlier.records.begin(), earlier.records.end());
     plan_.source.position = end_;
     if (earlier.number != 0) plan_.cluster.defaults = base_.cluster.defaults;
     const auto is_after_point = [this](const lost_events& some) {
@@ -568,7 +568,7 @@ status read_planned(target& from, const restore_plan& plan, pacer& pace,
   };
   const status read = plan.read_records
                           ? plan.read_records(take_page)
-                          : read_pieces(from, plan.source, plan.source.records, take_page);
+                          : read_parcels(from, plan.source, plan.source.records, take_page);
   if (!read) return read;
   for (const auto& [id, range] : missing) {
     if (range.first != range.second)

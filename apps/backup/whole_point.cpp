@@ -88,8 +88,8 @@ void split_search::add_doubts(restore_plan& to) const {
 
 result<append_start> find_append_start(target& from, const restore_plan& plan,
                                        std::uint64_t position) {
-  const std::vector<piece>& all = plan.source.records;
-  const auto last = std::ranges::find_if(all, [&](const piece& p) { return p.end > position; });
+  const std::vector<parcel>& all = plan.source.records;
+  const auto last = std::ranges::find_if(all, [&](const parcel& p) { return p.end > position; });
   if (last == all.end()) return append_start{position};
   proto::saved_run before;
   std::uint64_t neighbour = 0;  // the parts of an append are neighbours with one time
@@ -107,7 +107,7 @@ result<append_start> find_append_start(target& from, const restore_plan& plan,
     return status();
   };
   status read =
-      read_pieces(from, plan.source, {last == all.begin() ? last : last - 1, last + 1}, look);
+      read_parcels(from, plan.source, {last == all.begin() ? last : last - 1, last + 1}, look);
   if (!read) return read.error();
   const proto::journal_point at{position};
   bool is_known = at.is_within(plan.journal);
@@ -123,10 +123,10 @@ status doubt_old_offsets(target& from, restore_plan& plan) {
   const std::uint64_t begin = plan.listed_from;
   if (!plan.has_transactions || plan.kafka.groups.empty() || begin >= plan.source.position)
     return {};
-  std::vector<piece> pieces = plan.source.records;
-  std::erase_if(pieces, [begin](const piece& p) { return p.end <= begin; });
+  std::vector<parcel> parcels = plan.source.records;
+  std::erase_if(parcels, [begin](const parcel& p) { return p.end <= begin; });
   std::uint64_t runs_end = begin;  // a commit takes a position that no run has
-  status read = read_pieces(from, plan.source, pieces, [&](proto::backup_page& page) {
+  status read = read_parcels(from, plan.source, parcels, [&](proto::backup_page& page) {
     for (const proto::saved_run& r : page.runs) {
       if (r.position <= runs_end)
         runs_end = std::max(runs_end, r.position + std::max<std::uint64_t>(r.positions(), 1));

@@ -51,12 +51,12 @@ struct append_start {
 };
 
 /// Where the append begins that has this position of the plan's backup; else `position`. Blocks.
-/// Errors of read_pieces().
+/// Errors of read_parcels().
 [[nodiscard]] result<append_start> find_append_start(target& from, const restore_plan& plan,
                                                      std::uint64_t position);
 
 /// Adds a doubt if a transaction may have been committed after the backup had read the offsets of
-/// its group. Only a backup without a journal can be so. Blocks. Errors of read_pieces().
+/// its group. Only a backup without a journal can be so. Blocks. Errors of read_parcels().
 [[nodiscard]] status doubt_old_offsets(target& from, restore_plan& plan);
 
 /// Adds a doubt if the plan has only a part of what an earlier restore has brought into the

@@ -58,7 +58,7 @@ constexpr std::string_view k_wider_consumers =
 boost::json::object json_of_backup(const backup::manifest& m) {
   return {{"backup", m.number},        {"time", utc_text(m.taken_ms)},
           {"position", m.position},    {"streams", m.stream_count},
-          {"records", m.record_count}, {"restore_bytes", total_bytes(m.pieces())},
+          {"records", m.record_count}, {"restore_bytes", total_bytes(m.parcels())},
           {"prefix", m.prefix}};
 }
 
@@ -141,7 +141,7 @@ public:
       const auto m = backup::read_manifest(*target_, number);
       if (!m) return m.error();
       fmt::print(k_row, number, utc_text(m->taken_ms), m->position, m->stream_count,
-                 m->record_count, bytes_text(total_bytes(m->pieces())), m->prefix);
+                 m->record_count, bytes_text(total_bytes(m->parcels())), m->prefix);
       return {};
     });
   }

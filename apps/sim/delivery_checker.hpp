@@ -49,8 +49,8 @@ public:
   }
   [[nodiscard]] unix_ms log_ms() const { return state_.applied().timestamp_ms; }
   /// The cluster's version allows seeks, redrives and delays.
-  [[nodiscard]] bool has_daily_use() const {
-    return state_.rules() >= proto::k_cluster_version_daily_use;
+  [[nodiscard]] bool has_redelivery() const {
+    return state_.rules() >= proto::k_cluster_version_redelivery;
   }
   /// True if every retained record is finished, or with `or_parked` waits for a resume.
   [[nodiscard]] bool is_drained(bool or_parked);

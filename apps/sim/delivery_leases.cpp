@@ -92,7 +92,7 @@ void delivery_checker::acknowledge(account& a, const v1::ConsumerCommand::Acknow
                           held ? "is lost, although nothing has ended its lease"
                                : "succeeds, although its lease has ended"));
     }
-    if (held && acks.only_unseen() && has_daily_use() &&
+    if (held && acks.only_unseen() && has_redelivery() &&
         !a.leases.at(lease_of(acks.acks(i)).lease).unseen)
       continue;
     if (held) end_lease(a, acks, i);

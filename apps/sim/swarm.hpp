@@ -49,7 +49,7 @@ struct swarm {
   /// The disks of this many machines, fewer than half of the voters, stop growing at some time.
   /// After the faults they get only as much as the live records need.
   std::uint64_t small_disks = 0;
-  std::uint64_t failed_copy_percent = 0;  ///< of the pieces of copies arrive incomplete
+  std::uint64_t failed_copy_percent = 0;  ///< of the portions of copies arrive incomplete
   std::uint64_t disk_hang_ms = 0;         ///< a disk hangs for a few seconds
   std::uint64_t bit_flip_ms = 0;          ///< on the disk of a machine that is down
   std::uint64_t recorder_bytes = 0;  ///< not 0: each core is recorded, and replayed when it stops

@@ -62,7 +62,7 @@ void world::manage_subscription() {
   const std::string name = fmt::format("sub/{}", random_.below(swarm_.subscriptions));
   const actors::subscription* const known = checker_->subscriptions().find({name});
   v1::ConsumerCommand c = proto::command_for({name, known && random_.coin() ? known->id : 0});
-  const std::uint64_t choice = random_.below(checker_->has_daily_use() ? 23 : 16);
+  const std::uint64_t choice = random_.below(checker_->has_redelivery() ? 23 : 16);
   if (known == nullptr || choice == 0) {
     c.clear_id();
     v1::SubscriptionSettings& settings = *c.mutable_create()->mutable_settings();
@@ -72,9 +72,9 @@ void world::manage_subscription() {
       settings.clear_prefix();
       settings.set_stream(stream_name(random_.below(swarm_.streams)));
     }
-    if (checker_->has_daily_use() && random_.coin())
+    if (checker_->has_redelivery() && random_.coin())
       settings.set_due_header(std::string(k_due_header));
-    if (checker_->has_daily_use() && random_.one_in(3)) {
+    if (checker_->has_redelivery() && random_.one_in(3)) {
       draw_start(settings, truth_.end().value(), checker_->log_ms(), random_);
     } else if (random_.one_in(3)) {
       settings.set_from(v1::SubscriptionSettings::LATEST);

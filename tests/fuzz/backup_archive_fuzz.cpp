@@ -15,8 +15,8 @@ status ignore_page(const proto::backup_page&) {
 }
 
 void try_whole(std::string_view input) {
-  if (const auto named = backup::piece::named(input, 0))
-    CAIRN_CHECK(named->name() == input, "a piece has another name");
+  if (const auto named = backup::parcel::named(input, 0))
+    CAIRN_CHECK(named->name() == input, "a parcel has another name");
   testing::sim_env world;
   testing::sim_bucket bucket(world);
   const auto store = bucket.open();
@@ -30,7 +30,7 @@ void try_whole(std::string_view input) {
   static_cast<void>(backup::prune(target, 1, ignore_page));
 }
 
-/// Adds a backup that has the pieces of `made`, and the next two pages.
+/// Adds a backup that has the parcels of `made`, and the next two pages.
 bool add_backup(varint_reader& from, backup::target& to, backup::manifest& made) {
   const auto streams = proto::decode_page({nullptr, as_byte_span(from.text())});
   const auto runs = proto::decode_page({nullptr, as_byte_span(from.text())});
@@ -40,13 +40,13 @@ bool add_backup(varint_reader& from, backup::target& to, backup::manifest& made)
   made.position = streams->end;
   made.log_ms = made.taken_ms = streams->time_ms;
   made.cleaned_to = runs->cleaned_to;
-  made.streams = {*backup::write_piece(to, made, *streams, true)};
-  made.records.push_back(*backup::write_piece(to, made, *runs, false));
+  made.streams = {*backup::write_parcel(to, made, *streams, true)};
+  made.records.push_back(*backup::write_parcel(to, made, *runs, false));
   CAIRN_CHECK(backup::write_manifest(to, made).ok(), "a backup is not stored");
   const auto read = backup::read_manifest(to, made.number);
-  CAIRN_CHECK(
-      read.ok() && read->position == made.position && read->pieces().size() == made.pieces().size(),
-      "a manifest changes in a round trip");
+  CAIRN_CHECK(read.ok() && read->position == made.position &&
+                  read->parcels().size() == made.parcels().size(),
+              "a manifest changes in a round trip");
   return true;
 }
 

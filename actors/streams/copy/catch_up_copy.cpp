@@ -98,7 +98,7 @@ bool catch_up_copy::follow_origin(std::uint64_t origin) {
 }
 
 status catch_up_copy::take_size(const wire::copy_answer& answer) {
-  if (answer.piece.empty()) {  // an older program sends the records instead
+  if (answer.portion.empty()) {  // an older program sends the records instead
     if (follow_origin(answer.origin)) {
       needed_bytes_ = 0;
       ask(copied_end());
@@ -129,9 +129,9 @@ status catch_up_copy::take_state(const wire::copy_answer& answer) {
   if (request_.from == 0) state_.bytes = answer.end;
   if (answer.end != state_.bytes)
     return error{errc::unavailable, "the leader has a newer checkpoint"};
-  if (answer.piece.empty() || answer.next != request_.from + answer.piece.size())
-    return k_bad_piece;
-  state_writer_->add_bytes(answer.piece.text());
+  if (answer.portion.empty() || answer.next != request_.from + answer.portion.size())
+    return k_bad_portion;
+  state_writer_->add_bytes(answer.portion.text());
   ask(answer.next);
   if (answer.next < answer.end) return {};
   if (auto written = std::exchange(state_writer_, {})->finish(); !written) return written;
@@ -171,7 +171,7 @@ status catch_up_copy::finish() {
   auto state = files_.disk().read_state({&state_, 1});
   if (!state) return state.error();
   const applied_point at = (*state)->applied();
-  if (at.next_position != wanted_.end) return k_bad_piece;
+  if (at.next_position != wanted_.end) return k_bad_portion;
   const auto old = std::span(files_.tables()).subspan(replaces_all_ ? 0 : files_.cleaned_count());
   file_edit edit{run_files(old.begin(), old.end()), copied_, state_, true, at, run_files{}};
   // A later round may concern entries that the log will bring. If the files that this node keeps

@@ -49,7 +49,7 @@ private:
   copy_wanted wanted_;
   std::uint64_t needed_bytes_ = 0;
   std::uint64_t origin_ = 0;
-  std::uint64_t round_ = 0;    // the lowest of its pieces
+  std::uint64_t round_ = 0;    // the lowest of its portions
   bool replaces_all_ = false;  // it keeps no cleaned segment of this node
   state_file_info state_;
   std::unique_ptr<storage::block_writer> state_writer_;

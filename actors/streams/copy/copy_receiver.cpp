@@ -70,7 +70,7 @@ void copy_receiver::drive() {
 
 void copy_receiver::receive(raft::node_id from, const wire::copy_answer& answer) {
   if (!asks(from) || answer.id != request_.id) return;
-  store_.counts.copied_bytes += answer.piece.size();
+  store_.counts.copied_bytes += answer.portion.size();
   const bool lacks_some = request_.state == log_index{} && request_.from < answer.local_from;
   if (lacks_some && packs_.must_keep_below(answer.local_from))
     return fail({errc::unavailable,

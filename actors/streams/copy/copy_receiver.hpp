@@ -1,5 +1,5 @@
 // What the three kinds of copy share: catch_up_copy, repair_copy and room_copy. Each asks a member
-// for one piece at a time, and writes the runs in the answers to new cleaned segments.
+// for one portion at a time, and writes the runs in the answers to new cleaned segments.
 //
 // Invariants: at most one copy runs, and meanwhile nothing else replaces a table. The edit that
 // adds a file also raises manifest::whole_at to the entry at which its runs were chosen.

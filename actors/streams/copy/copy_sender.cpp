@@ -6,7 +6,7 @@
 namespace cairn::actors {
 namespace {
 
-constexpr std::uint64_t k_piece_bytes = k_mib_bytes;
+constexpr std::uint64_t k_portion_bytes = k_mib_bytes;
 constexpr int k_steps_per_answer = 64;
 /// Both members unpack them, which takes far more memory than small records do.
 constexpr std::size_t k_rows_per_answer = 16 * k_look_rows;
@@ -17,22 +17,22 @@ status serve_state(const file_set& files, scrubber& scrubs, const wire::copy_req
                    wire::copy_answer& answer) {
   const auto& all = files.content().states;
   auto state = std::ranges::find(all.rbegin(), all.rend(), request.state, &state_file_info::index);
-  std::string piece;
+  std::string portion;
   answer.next = request.from;
   for (; state != all.rend(); answer.end += (state++)->bytes) {
     storage::block_reader file(files.disk().env(), files.disk().path(state->name()));
-    while (piece.size() < k_piece_bytes && answer.next < answer.end + state->bytes) {
+    while (portion.size() < k_portion_bytes && answer.next < answer.end + state->bytes) {
       const auto block = file.block(answer.next - answer.end, state->bytes);
       if (!block) {
         scrubs.after_read(files.disk().check_rows({&*state, 1}));  // the request may be wrong
         return block.error();
       }
-      storage::put_block(piece, block->text());
-      answer.next = request.from + piece.size();
+      storage::put_block(portion, block->text());
+      answer.next = request.from + portion.size();
     }
   }
-  if (piece.empty()) return error{errc::not_found, "the leader has a newer checkpoint"};
-  answer.piece = shared_bytes::from(std::move(piece));
+  if (portion.empty()) return error{errc::not_found, "the leader has a newer checkpoint"};
+  answer.portion = shared_bytes::from(std::move(portion));
   return {};
 }
 
@@ -65,20 +65,20 @@ status serve_runs(live_scan& scan, wire::copy_answer& answer) {
     answer.compressed |= scan.file() != nullptr && scan.file()->info.compressed();
   };
   int steps = 0;
-  for (; steps < k_steps_per_answer && records.size() < k_piece_bytes; ++steps) {
-    if (runs.size() >= k_rows_per_answer || !scan.next(k_piece_bytes - records.size())) break;
+  for (; steps < k_steps_per_answer && records.size() < k_portion_bytes; ++steps) {
+    if (runs.size() >= k_rows_per_answer || !scan.next(k_portion_bytes - records.size())) break;
     take_step();
   }
-  // The next piece may come from another member, so this one needs the gaps that cross its end.
+  // The next portion may come from another member, so this one needs the gaps that cross its end.
   if (steps > 0) scan.stop();
-  if (scan.next(k_piece_bytes)) take_step();
+  if (scan.next(k_portion_bytes)) take_step();
   if (!scan.outcome()) return scan.outcome();
   std::string rows;
   storage::encode_runs(rows, runs);
-  std::string piece;
-  put_fixed(piece, checksum64(as_byte_span(rows), scan.position()));
-  put_text(piece, rows);
-  answer.piece = shared_bytes::from(std::move(piece += records));
+  std::string portion;
+  put_fixed(portion, checksum64(as_byte_span(rows), scan.position()));
+  put_text(portion, rows);
+  answer.portion = shared_bytes::from(std::move(portion += records));
   return {};
 }
 
@@ -109,14 +109,14 @@ served_copy serve_copy(const store_context& store, scrubber& scrubs,
 
 result<std::vector<live_run>> runs_in(const wire::copy_request& request,
                                       const wire::copy_answer& answer) {
-  varint_reader piece(answer.piece.text());
-  const auto checksum = piece.fixed<std::uint64_t>();
-  const std::string_view text = piece.text();
+  varint_reader portion(answer.portion.text());
+  const auto checksum = portion.fixed<std::uint64_t>();
+  const std::string_view text = portion.text();
   std::vector<storage::run> rows;
   std::uint64_t position = request.from;
   if (checksum != checksum64(as_byte_span(text), answer.next) ||
       !storage::decode_runs(text, rows) || answer.next <= position || answer.next > request.end)
-    return k_bad_piece;
+    return k_bad_portion;
   std::vector<live_run> runs;
   runs.reserve(rows.size());
   for (const storage::run& r : rows) {
@@ -124,17 +124,17 @@ result<std::vector<live_run>> runs_in(const wire::copy_request& request,
       if (r.position < position || r.gap_span - 1 > r.position ||
           r.first_position() >= answer.next || r.previous > r.first_position() || r.count == 0 ||
           (r.size | r.cut) != 0 || r.stream == storage::k_event_stream)
-        return k_bad_piece;
+        return k_bad_portion;
       runs.push_back({r, {}});
       continue;
     }
-    const std::size_t at = answer.piece.size() - piece.rest().size();
+    const std::size_t at = answer.portion.size() - portion.rest().size();
     const bool fits = r.position >= position && r.position < answer.next &&
                       (r.previous <= r.position || r.stream == storage::k_event_stream) &&
                       r.count > r.cut && r.count <= answer.next - r.position;
-    if (!fits || checksum32(as_byte_span(piece.bytes(r.size))) != r.checksum || !piece.ok())
-      return k_bad_piece;
-    runs.push_back({r, {}, false, answer.piece.slice(at, r.size)});
+    if (!fits || checksum32(as_byte_span(portion.bytes(r.size))) != r.checksum || !portion.ok())
+      return k_bad_portion;
+    runs.push_back({r, {}, false, answer.portion.slice(at, r.size)});
     position = r.position + r.count;
   }
   return runs;

@@ -18,6 +18,6 @@ struct served_copy {
 [[nodiscard]] result<std::vector<live_run>> runs_in(const wire::copy_request& request,
                                                     const wire::copy_answer& answer);
 
-inline const error k_bad_piece{errc::corruption, "a member has sent damaged data"};
+inline const error k_bad_portion{errc::corruption, "a member has sent damaged data"};
 
 }  // namespace cairn::actors

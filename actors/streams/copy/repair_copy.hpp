@@ -1,5 +1,6 @@
-// Replaces a damaged table with the records of other members, piece by piece from whoever has them.
-// If the files have missed a finished round of compaction, it *renews* them all in the same way.
+// Replaces a damaged table with the records of other members, portion by portion from whoever has
+// them. If the files have missed a finished round of compaction, it *renews* them all in the same
+// way.
 #pragma once
 
 #include "actors/streams/copy/copy_receiver.hpp"

@@ -74,7 +74,7 @@ status room_copy::go_on() {
 }
 
 status room_copy::take_measured(const wire::copy_answer& answer) {
-  if (!answer.piece.empty()) return error{errc::unsupported, "the leader runs an older version"};
+  if (!answer.portion.empty()) return error{errc::unsupported, "the leader runs an older version"};
   pass_.live_bytes += answer.end;
   const auto complete = take_sizes(answer);
   if (!complete || !*complete) return complete ? status() : complete.error();

@@ -15,7 +15,7 @@ public:
 
   explicit copy_hold(std::uint64_t delay_ns_max) : delay_ns_max_(delay_ns_max) {}
 
-  /// A member has asked for a piece.
+  /// A member has asked for a portion.
   void asked(std::uint64_t now_ns) { copies_until_ns_ = now_ns + k_silence_ns; }
 
   /// There is work to do. True: it must wait. Once it has waited too long, or `too_costly()` was

@@ -9,7 +9,7 @@ constexpr auto k_unordered = v1::SubscriptionSettings::NONE;
 
 struct queue_state : subscribed_state {
   explicit queue_state(v1::SubscriptionSettings::Order order, std::uint64_t attempts = 1,
-                       std::uint32_t version = proto::k_cluster_version_daily_use)
+                       std::uint32_t version = proto::k_cluster_version_redelivery)
       : subscribed_state(to_prefix_s(order)) {
     apply({plain.applied().entry.index.next(), term, raft::entry_kind::control, 0, 0,
            plain.applied().next_position, now_ms,

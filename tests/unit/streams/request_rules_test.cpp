@@ -171,7 +171,7 @@ TEST_CASE("request rules: refusals, and which of them come before the log is ope
 }
 
 TEST_CASE("request rules: a whole topic is read only when every member can") {
-  ruled_node node(proto::k_cluster_version_daily_use - 1);
+  ruled_node node(proto::k_cluster_version_redelivery - 1);
   CHECK(node.rules.check_read({log_query{.prefix = "t"}}).ok());
   CHECK(node.rules.check_read({log_query{.prefix = "t~"}}).code() == errc::unsupported);
   CHECK(node.rules.check_read({last_query{.prefix = "t~"}}).code() == errc::unsupported);

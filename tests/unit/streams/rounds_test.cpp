@@ -255,7 +255,7 @@ TEST_CASE("compact: the cluster's retention spares the stream from then on") {
 }
 
 TEST_CASE("compact: a topic that had the policy before stays whole until it opts in") {
-  round_state s(proto::k_cluster_version_daily_use);
+  round_state s(proto::k_cluster_version_redelivery);
   const std::map<std::string, std::string> policy{{"cleanup.policy", "compact"},
                                                   {"max.compaction.lag.ms", "5"}};
   s.topic(policy);
