@@ -3,6 +3,7 @@
 #include "storage/files/file_window.hpp"
 
 #include <algorithm>
+#include <cstring>
 #include <limits>
 
 namespace cairn::storage {
@@ -10,7 +11,8 @@ namespace cairn::storage {
 namespace {
 
 bool all_zero(byte_span bytes) {
-  return std::ranges::all_of(bytes, [](std::byte b) { return b == std::byte{0}; });
+  return bytes.empty() || (bytes[0] == std::byte{} &&
+                           std::memcmp(bytes.data(), bytes.data() + 1, bytes.size() - 1) == 0);
 }
 
 }  // namespace
@@ -103,6 +105,7 @@ result<tail_evidence> search_tail(file& store, const store_header& header, std::
     // Headers may begin in this piece and end in the next.
     auto piece = bytes.at(at, k_step_bytes + k_frame_header_bytes);
     if (!piece) return piece.error();
+    if (all_zero(*piece)) continue;  // reserved room
     for (std::uint64_t i = 0; i < k_step_bytes && i + k_frame_header_bytes <= piece->size();
          i += k_frame_align_bytes) {
       if (load_le<std::uint64_t>(piece->data() + i) == 0) continue;
