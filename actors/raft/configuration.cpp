@@ -19,6 +19,7 @@ void erase(node_set& set, node_id node) {
 
 node_set united(const node_set& a, const node_set& b) {
   node_set both;
+  both.reserve(a.size() + b.size());
   std::set_union(a.begin(), a.end(), b.begin(), b.end(), std::back_inserter(both));
   return both;
 }

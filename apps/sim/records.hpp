@@ -83,8 +83,8 @@ struct record_sizes {
   if (record.kind == proto::value_kind::json) return k_pointer_value;
   const byte_span value =
       record.value.empty() ? as_byte_span(header_of(record, k_tombstone_header)) : record.value;
-  if (value.size() < k_record_bytes_min ||
-      as_text(value).find_first_not_of(as_text(value)[0], 8) != std::string_view::npos)
+  if (value.size() < k_record_bytes_min || value[8] != value[0] ||
+      as_text(value).substr(9) != as_text(value).substr(8, value.size() - 9))
     return std::nullopt;
   return load_le<std::uint64_t>(value.data());
 }

@@ -33,7 +33,7 @@ std::vector<std::pair<std::string, shared_bytes>> contents_of(machine& m) {
     for (const std::string& name : m.disk.names(directory)) {
       const std::string path = storage::join_path(directory, name);
       if (path != files.directory())
-        all.emplace_back(path, shared_bytes::copy_of(m.disk.bytes(path)));
+        all.emplace_back(path, shared_bytes::copy_of(m.disk.written_bytes(path)));
     }
   }
   if (!m.up()) return all;

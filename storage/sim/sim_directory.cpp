@@ -4,7 +4,7 @@
 
 namespace cairn::testing {
 
-sim_node sim_directory::find(const std::string& name) const {
+sim_node sim_directory::find(std::string_view name) const {
   const auto found = cached_.find(name);
   return found == cached_.end() ? sim_node{} : found->second;
 }

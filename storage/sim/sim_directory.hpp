@@ -30,11 +30,11 @@ enum class name_order : std::uint8_t {
 
 class sim_directory {
 public:
-  using names = std::map<std::string, sim_node>;
+  using names = std::map<std::string, sim_node, std::less<>>;
 
   [[nodiscard]] const names& cached() const { return cached_; }
   [[nodiscard]] const names& durable() const { return durable_; }
-  [[nodiscard]] sim_node find(const std::string& name) const;
+  [[nodiscard]] sim_node find(std::string_view name) const;
 
   void add(const std::string& name, sim_node node);
   void remove(const std::string& name);

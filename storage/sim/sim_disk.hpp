@@ -33,6 +33,10 @@ public:
   /// Makes page `number` the same as in `from`.
   void take_page(const sparse_image& from, std::uint64_t number);
   [[nodiscard]] bool same_page(const sparse_image& other, std::uint64_t number) const;
+  /// A position from which all bytes are zero.
+  [[nodiscard]] std::uint64_t zeros_from() const {
+    return pages_.empty() ? 0 : (pages_.rbegin()->first + 1) * k_sim_page_bytes;
+  }
 
 private:
   using page = std::array<std::byte, k_sim_page_bytes>;
@@ -57,6 +61,7 @@ private:
 class sim_inode {
 public:
   [[nodiscard]] std::uint64_t size() const { return size_; }
+  [[nodiscard]] std::uint64_t zeros_from() const { return cached_.zeros_from(); }
   [[nodiscard]] std::uint64_t allocated_bytes() const {
     return allocated_.count() * k_sim_page_bytes;
   }

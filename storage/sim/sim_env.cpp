@@ -339,6 +339,14 @@ std::vector<std::byte> sim_env::bytes(const std::string& path) const {
   return all;
 }
 
+std::vector<std::byte> sim_env::written_bytes(const std::string& path) const {
+  const std::lock_guard guard(state_->mutex);
+  const auto inode = state_->must_find_file(path);
+  std::vector<std::byte> all(std::min(inode->size(), inode->zeros_from()));
+  [[maybe_unused]] const auto count = inode->read(0, all);
+  return all;
+}
+
 std::vector<std::string> sim_env::names(const std::string& path) const {
   const std::lock_guard guard(state_->mutex);
   const auto node = state_->find(path);

@@ -130,6 +130,8 @@ public:
   [[nodiscard]] std::vector<std::string> durable_names(const std::string& path) const;
   /// The bytes that a read would return.
   [[nodiscard]] std::vector<std::byte> bytes(const std::string& path) const;
+  /// Likewise, but it may leave out zeros at the end, such as reserved room.
+  [[nodiscard]] std::vector<std::byte> written_bytes(const std::string& path) const;
   /// Names in a directory, sorted.
   [[nodiscard]] std::vector<std::string> names(const std::string& path) const;
   /// Returns a copy of this disk as it would be after crash(keep).

@@ -47,24 +47,25 @@ bool changes_disk(sim_op kind) {
   return kind <= sim_op::lock;
 }
 
-}  // namespace
-
-std::vector<std::string> sim_split_path(const std::string& path) {
-  std::vector<std::string> names;
+/// The components of a path, without empty ones and ".".
+std::vector<std::string_view> sim_split_path(std::string_view path) {
+  std::vector<std::string_view> names;
   names.reserve(4);
   std::size_t begin = 0;
   while (begin <= path.size()) {
     const auto end = std::min(path.find('/', begin), path.size());
-    auto name = path.substr(begin, end - begin);
-    if (!name.empty() && name != ".") names.push_back(std::move(name));
+    const auto name = path.substr(begin, end - begin);
+    if (!name.empty() && name != ".") names.push_back(name);
     begin = end + 1;
   }
   return names;
 }
 
+}  // namespace
+
 std::string sim_base_name(const std::string& path) {
   auto names = sim_split_path(path);
-  return names.empty() ? std::string{} : std::move(names.back());
+  return names.empty() ? std::string{} : std::string(names.back());
 }
 
 sim_verdict sim_state::begin(sim_op kind, const std::string& path, std::uint64_t position,
@@ -168,7 +169,7 @@ void sim_state::make_parents(const std::string& path) {
     auto next = at->find(names[i]).directory;
     if (!next) {
       next = std::make_shared<sim_directory>();
-      at->add(names[i], {nullptr, next});
+      at->add(std::string(names[i]), {nullptr, next});
       at->sync();
     }
     at = next.get();

@@ -89,8 +89,6 @@ private:
   std::deque<logged> recent_;
 };
 
-/// The components of a path, without empty ones and ".".
-[[nodiscard]] std::vector<std::string> sim_split_path(const std::string& path);
 /// The name after the last slash.
 [[nodiscard]] std::string sim_base_name(const std::string& path);
 
