@@ -203,8 +203,10 @@ void collect_log(const node_metric_sources& from, metric_families& to) {
   collect_history(from, log);
   collect_settings(from, to);
   log.gauge("cairn_log_size_bytes", "Size of the log on disk", admission.size_bytes.load());
-  log.gauge("cairn_log_first_position", "Records of all streams below this position have expired",
-            from.streams->summary().applied.first_position.value());
+  log.gauge(
+      "cairn_log_first_position",
+      "Records below this position have expired, except in spared topics and compacted streams",
+      from.streams->summary().applied.first_position.value());
   log.gauge("cairn_log_next_position", "Position of the next record, as seen by readers",
             from.reader->end_offset().value());
   log.gauge("cairn_log_fenced", "1 after a failed write or sync; the log then rejects all writes",
