@@ -2,6 +2,7 @@
 
 #include "proto/record_codec.hpp"
 #include "storage/base/planted_bug.hpp"
+#include "storage/base/topic.hpp"
 
 namespace cairn::backup {
 namespace {
@@ -19,6 +20,14 @@ std::uint64_t start_of_write(const proto::saved_run& r, std::uint64_t position) 
     if (as_text(reader.rest()).starts_with(k_header_tag)) start = r.position + reader.position();
   }
   return start;
+}
+
+/// True if the run is an event that deletes a partition other than the first. Only the command
+/// that deletes the whole topic does that.
+bool continues_deletion(const proto::saved_run& r) {
+  const auto event = event_of(r);
+  return event && event->is<proto::op::remove>() &&
+         first_partition_of(event->stream) != event->stream;
 }
 
 }  // namespace
@@ -93,8 +102,15 @@ result<append_start> find_append_start(target& from, const restore_plan& plan,
   if (last == all.end()) return append_start{position};
   proto::saved_run before;
   std::uint64_t neighbour = 0;  // the parts of an append are neighbours with one time
+  log_range events;             // the positions of the last command that has left events
   const auto look = [&](proto::backup_page& page) {
     for (const proto::saved_run& r : page.runs) {
+      if (r.count == 0 && r.position <= position) {
+        if (r.position != events.next.value() || !continues_deletion(r))
+          events.lowest = record_offset(r.position);
+        events.next = record_offset(r.position + 1);
+        if (r.position == position) position = events.lowest.value();
+      }
       if (r.count == 0 || r.is_gap() || r.position > position) continue;
       if (r.position + r.count > position) {
         position = start_of_write(r, position);

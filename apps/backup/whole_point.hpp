@@ -50,8 +50,8 @@ struct append_start {
   std::uint64_t unsure_stream = 0;
 };
 
-/// Where the append begins that has this position of the plan's backup; else `position`. Blocks.
-/// Errors of read_parcels().
+/// Where the append or the deletion of a topic begins that has this position of the plan's backup;
+/// else `position`. Blocks. Errors of read_parcels().
 [[nodiscard]] result<append_start> find_append_start(target& from, const restore_plan& plan,
                                                      std::uint64_t position);
 

@@ -223,7 +223,7 @@ private:
                       flags_.target)};
     const std::uint64_t position = plan->source.position;
     if (flags_.point.before_position > position)
-      warn(fmt::format("position {} is inside an append, which is left out whole",
+      warn(fmt::format("position {} is inside an append or a deletion, which is left out whole",
                        *flags_.point.before_position));
     if (plan->has_inexact_cursors)
       warn("the backups do not show the cursors and committed offsets at exactly that point");

@@ -324,9 +324,12 @@ TEST_CASE_FIXTURE(kafka_backups, "restore of topics: each point has the partitio
     CHECK(fresh.commits() == lines{"g  grows 7 first", "g  grows~3 0 "});
   }
   CHECK(plan({{}, deleted_at}).doubtful.empty());
-  const restore_plan split = plan({{}, deleted_at + 1});
-  REQUIRE(split.doubtful.size() == 1);
-  CHECK(split.doubtful.begin()->second == name_set{"goes~1"});
+  // A position inside the deletion of a topic counts as its start.
+  CHECK(plan({{}, deleted_at + 1}).source.position == deleted_at);
+  state_cluster inside;
+  CHECK(plan({{}, deleted_at + 4}).doubtful.empty());
+  REQUIRE(restore_to(inside, {{}, deleted_at + 4}).ok());
+  CHECK(inside.topics() == lines{"brief 3 -", "grows 4 delete"});
 }
 
 TEST_CASE_FIXTURE(kafka_backups, "restore of topics: an earlier cluster version refuses") {
