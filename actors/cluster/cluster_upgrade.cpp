@@ -33,6 +33,10 @@ bool cluster_state::announcement_lost() const {
   std::optional<member_flags> kept = config_.self.flags;
   if (kept && known->flags && of_leader < proto::k_cluster_version_whole_copies)
     kept->values.transaction_timeout_max_ms = known->flags->values.transaction_timeout_max_ms;
+  if (kept && known->flags && of_leader < proto::k_cluster_version_undo) {
+    kept->values.undo_ms = known->flags->values.undo_ms;
+    kept->values.backup_keep_days = known->flags->values.backup_keep_days;
+  }
   return known->flags != kept && of_leader >= proto::k_cluster_version_settings;
 }
 

@@ -57,7 +57,7 @@ result<raft::configuration> decode(const shared_bytes& payload, log_index index,
 member_flags flags_of(const log_store_config& config) {
   return {{config.retention.ms, config.retention.bytes, config.backup_keep,
            config.history.upload_after_ms, config.history.erase_within_ms,
-           config.transaction_timeout_max_ms},
+           config.transaction_timeout_max_ms, config.undo_ms, config.backup_keep_days},
           config.flags_given,
           config.history.target != nullptr};
 }

@@ -48,6 +48,8 @@ struct log_store_config {
   history_config history{};
   std::uint64_t backup_keep = 0;
   std::uint64_t transaction_timeout_max_ms = k_longest_transaction_ms;
+  std::uint64_t undo_ms = 0;
+  std::uint64_t backup_keep_days = 0;
   std::uint32_t flags_given = 0;  ///< see member_flags
 };
 

@@ -184,9 +184,13 @@ status request_rules::check_flags(const proto::command& c, const applied_streams
   if (sent == nullptr) return {};
   const auto patch = proto::decode_patch(sent->body);
   if (!patch) return patch.error();
-  if (const auto later = patch->lower_bound(k_first_cluster_settings); later != patch->end()) {
-    const status known = require_version(cluster_version_(), proto::k_cluster_version_whole_copies,
-                                         k_cluster_settings.at(later->first).name);
+  if (!patch->empty() && patch->rbegin()->first >= k_first_cluster_settings) {
+    const std::size_t newest = patch->rbegin()->first;
+    const std::uint32_t needed = newest < k_cluster_settings_before_undo
+                                     ? proto::k_cluster_version_whole_copies
+                                     : proto::k_cluster_version_undo;
+    const status known =
+        require_version(cluster_version_(), needed, k_cluster_settings.at(newest).name);
     if (!known) return known.error();
   }
   flags_by_member members = streams.report_settings().members;

@@ -116,6 +116,8 @@ node_actors_config actors_config(const node_config& config, const data_directory
   out.log.retention = config.retention;
   out.log.history = config.history;
   out.log.backup_keep = config.backup.keep;
+  out.log.backup_keep_days = config.backup.keep_days;
+  out.log.undo_ms = config.undo_ms;
   out.log.transaction_timeout_max_ms = config.kafka.transaction_timeout_max_ms;
   out.log.flags_given = config.flags_given;
   out.limits = config.limits;

@@ -39,6 +39,7 @@ struct backup_config {
   std::uint64_t interval_ms = 86'400'000;
   std::uint64_t offset_ms = 0;
   std::uint64_t keep = 14;  ///< 0: all
+  std::uint64_t keep_days = 0;
   std::uint64_t rate_bytes = 100 * k_mib_bytes;
 };
 
@@ -79,6 +80,7 @@ struct node_config {
   storage::log_config log;
   actors::retention_config retention;
   actors::history_config history{.compress_after_ms = 86'400'000};
+  std::uint64_t undo_ms = k_undo_ms_default;
   std::uint32_t flags_given = 0;  ///< see member_flags
   std::uint64_t retention_check_ms = 30'000;
   std::uint64_t scrub_interval_ms = 7 * 86'400'000;

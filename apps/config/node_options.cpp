@@ -385,6 +385,11 @@ std::vector<node_option> history_options() {
        parsed(
            parse_milliseconds,
            [](node_config & c) -> auto& { return c.history.compress_after_ms; })},
+      {"undo-ms", "TIME", "1h",
+       "keep removed records this long for 'cairn undo', if the disks have room; 0: not at all. "
+       "See 'cairn settings'",
+       cluster_flag(
+           "undo_ms", [](node_config & c) -> auto& { return c.undo_ms; })},
       {"erase-within-ms", "TIME", "0",
        "remove deleted, trimmed and expired records from the disk within this time, at least 1s; "
        "0: no deadline. See 'cairn settings'",
@@ -459,6 +464,10 @@ std::vector<node_option> backup_options() {
        "remove all but the newest N backups; 0: keep all. See 'cairn settings'",
        cluster_flag(
            "backup_keep", [](node_config & c) -> auto& { return c.backup.keep; })},
+      {"backup-keep-days", "N", "0",
+       "also keep the first backup of each of the last N days. See 'cairn settings'",
+       cluster_flag(
+           "backup_keep_days", [](node_config & c) -> auto& { return c.backup.keep_days; })},
       {"backup-rate-bytes", "SIZE", "100MiB", "bytes per second that a backup copies; 0: no limit",
        parsed(
            bytes(0), [](node_config & c) -> auto& { return c.backup.rate_bytes; })},

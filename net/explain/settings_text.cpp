@@ -7,7 +7,7 @@
 namespace cairn::console {
 
 std::string setting_text(const cluster_setting& setting, std::uint64_t value) {
-  if (value == 0) return "0 (no limit)";
+  if (value == 0) return setting.least == 0 ? "0 (none)" : "0 (no limit)";
   if (setting.name.ends_with("_ms")) return fmt::format("{} ({})", value, duration_text(value));
   if (setting.name.ends_with("_bytes")) return fmt::format("{} ({})", value, bytes_text(value));
   return std::to_string(value);
@@ -23,7 +23,9 @@ settings_forecast forecast_settings(const cluster_settings& from, const cluster_
                                      setting_text(setting, before), setting_text(setting, after)));
     if (!keeps_less(setting, before, after)) continue;
     made.deletes = true;
-    made.lines.back() += setting.value == &cluster_settings::backup_keep
+    made.lines.back() += setting.value == &cluster_settings::undo_ms
+                             ? " Older removals will become FINAL."
+                         : setting.name.starts_with("backup_")
                              ? " Older backups will be DELETED."
                              : " Older records of all streams will be DELETED, except in topics "
                                "with cleanup.policy=compact.";

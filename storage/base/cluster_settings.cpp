@@ -114,7 +114,14 @@ cluster_settings settings_in_effect(const set_values& set, const flags_by_member
   return values;
 }
 
+// A round of erasure waits this long, and must not become urgent by that alone.
+std::uint64_t undo_window_ms(const cluster_settings& settings) {
+  if (settings.erase_within_ms == 0) return settings.undo_ms;
+  return std::min(settings.undo_ms, settings.erase_within_ms / 6);
+}
+
 bool keeps_less(const cluster_setting& setting, std::uint64_t from, std::uint64_t to) {
+  if (setting.least == 0) return to < from;
   return setting.careful == careful_rule::zero_or_largest && to != 0 && (from == 0 || to < from);
 }
 

@@ -15,6 +15,7 @@
 namespace cairn {
 
 inline constexpr std::uint64_t k_longest_transaction_ms = 86'400'000;
+inline constexpr std::uint64_t k_undo_ms_default = 3'600'000;
 
 struct cluster_settings {
   std::uint64_t retention_ms = 0;     ///< 0: no limit
@@ -23,6 +24,8 @@ struct cluster_settings {
   std::uint64_t history_after_ms = 0;
   std::uint64_t erase_within_ms = 0;  ///< 0: no deadline
   std::uint64_t transaction_timeout_max_ms = k_longest_transaction_ms;
+  std::uint64_t undo_ms = k_undo_ms_default;  ///< 0: removals are final
+  std::uint64_t backup_keep_days = 0;
 
   bool operator==(const cluster_settings&) const = default;
 };
@@ -42,7 +45,7 @@ struct cluster_setting {
 inline constexpr std::uint64_t k_duration_ms_max = 100ULL * 366 * 86'400'000;
 
 /// A setting's place here is its *number*, also on disk. Applying depends on the limits.
-inline constexpr std::array<cluster_setting, 6> k_cluster_settings{{
+inline constexpr std::array<cluster_setting, 8> k_cluster_settings{{
     {"retention_ms", "--retention-ms", &cluster_settings::retention_ms,
      cluster_setting::rule::zero_or_largest, 1, k_duration_ms_max},
     {"retention_bytes", "--retention-bytes", &cluster_settings::retention_bytes,
@@ -56,9 +59,15 @@ inline constexpr std::array<cluster_setting, 6> k_cluster_settings{{
     {"transaction_timeout_max_ms", "--transaction-timeout-max-ms",
      &cluster_settings::transaction_timeout_max_ms, cluster_setting::rule::largest, 1000,
      k_longest_transaction_ms},
+    {"undo_ms", "--undo-ms", &cluster_settings::undo_ms, cluster_setting::rule::largest, 0,
+     k_duration_ms_max},
+    {"backup_keep_days", "--backup-keep-days", &cluster_settings::backup_keep_days,
+     cluster_setting::rule::largest, 0, 36'600},
 }};
 /// Programs below cluster version 11 know only so many. They count with the defaults of the others.
 inline constexpr std::size_t k_first_cluster_settings = 5;
+/// Likewise below cluster version 12.
+inline constexpr std::size_t k_cluster_settings_before_undo = 6;
 
 /// By number. Nothing: the flags decide.
 using set_values = std::array<std::optional<std::uint64_t>, k_cluster_settings.size()>;
@@ -101,6 +110,8 @@ struct settings_conflict {
 /// To see what a removal or a recovery changes, call it with the members that remain.
 [[nodiscard]] cluster_settings settings_in_effect(const set_values& set,
                                                   const flags_by_member& members);
+/// How long a removal can be undone: `undo_ms`, unless erasure needs the time.
+[[nodiscard]] std::uint64_t undo_window_ms(const cluster_settings& settings);
 /// True if going from one value to the other may delete records or backups.
 [[nodiscard]] bool keeps_less(const cluster_setting& setting, std::uint64_t from, std::uint64_t to);
 /// At most one for each setting: flags that differ, a given flag that another set value beats, or a

@@ -64,7 +64,8 @@ class OneNode(Case):
     def test_a_set_value_beats_the_flag_until_it_is_reset(self):
         node = self.start("--retention-ms", "1h")
         flags = {"retention_ms": HOUR_MS, "retention_bytes": 0, "backup_keep": 14, "history_after_ms": 24 * HOUR_MS,
-                 "erase_within_ms": 0, "transaction_timeout_max_ms": 24 * HOUR_MS}
+                 "erase_within_ms": 0, "transaction_timeout_max_ms": 24 * HOUR_MS, "undo_ms": HOUR_MS,
+                 "backup_keep_days": 0}
         before = {name: {"value": value, "source": "flags", "flags": {"n1": value}} for name, value in flags.items()}
         self.assertEqual(settings(node), before)
         self.assertEqual(patch(node, backup_keep=3)["conflicts"], [], "that flag was not given")
@@ -84,7 +85,8 @@ class OneNode(Case):
         before = settings(node)
         bad = {"retention_ms": (-1, 1.5, "7d", True, [], 2**63), "retention_bytes": (1 << 30,), "segment_ms": (1, None),
                "history_after_ms": (0, 999), "erase_within_ms": (999,), "backup_keep": (2**31,),
-               "transaction_timeout_max_ms": (0, 999, 24 * HOUR_MS + 1)}
+               "transaction_timeout_max_ms": (0, 999, 24 * HOUR_MS + 1), "undo_ms": (-1, "1h", 2**62),
+               "backup_keep_days": (36_601,)}
         for name, values in bad.items():
             for value in values:
                 refused = patch(node, 400, **{"backup_keep": 3, name: value})
@@ -111,7 +113,7 @@ class OneNode(Case):
         done = cairn("-s", node.url, "settings", "set", "backup_keep", "2", "-o", "json")
         self.assertEqual(json.loads(done.stdout)["settings"]["backup_keep"]["value"], 2)
         self.assertIn(b"backup_keep", done.stderr)
-        self.assertEqual(cairn("complete-words", "settings", "set", "b").stdout, b"backup_keep\n")
+        self.assertEqual(cairn("complete-words", "settings", "set", "b").stdout, b"backup_keep\nbackup_keep_days\n")
 
     def test_both_retentions_apply_without_a_restart(self):
         node = self.start(*SMALL)
