@@ -30,6 +30,7 @@ envelope_parts encode_copy(const copy_request& request) {
     to.set_works(report->works);
     to.set_begun(report->begun);
     to.set_needs_room(report->needs_room);
+    to.set_ends_through(report->ends_through.value());
   }
   return {peer_kind::copy, peer_lane::control, head_bytes(head), {}};
 }
@@ -55,8 +56,9 @@ result<copy_request> decode_copy_request(const shared_bytes& head, const shared_
   if (auto parsed = parse_head(head, body, from); !parsed) return parsed.error();
   copy_request request{from.id(), log_index(from.state()), from.from(), from.end(), from.sizes()};
   if (const v1::RoundReport& round = from.compaction(); from.has_compaction())
-    request.compaction = round_report{round.passed(), clean_text(round.activity()), round.works(),
-                                      round.begun(), round.needs_room()};
+    request.compaction =
+        round_report{round.passed(), clean_text(round.activity()), round.works(),
+                     round.begun(),  round.needs_room(),           log_index(round.ends_through())};
   if (!from.has_erasure()) return request;
   const v1::ErasureReport& told = from.erasure();
   erasure_report report{record_offset(told.erased_to()),

@@ -29,6 +29,7 @@ struct round_report {
   bool works = false;        ///< on its files, and gets ahead
   std::uint64_t begun = 0;   ///< the last round in its applied state; older programs send 0
   bool needs_room = false;   ///< its disk is nearly full
+  log_index ends_through{};  ///< it cannot keep the removals up to this entry
 
   bool operator==(const round_report&) const = default;
 };
