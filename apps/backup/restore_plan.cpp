@@ -406,8 +406,10 @@ status plan_between(target& from, const manifest& earlier, const manifest& later
     return loaded ? doubt_old_offsets(from, plan) : loaded;
   }
   const status made = rewinding(plan, point).run(from, earlier, pace);
-  if (const auto s = plan.streams.find(start->unsure_stream); s != plan.streams.end())
-    plan.doubtful[k_split_append].insert(s->second.name);
+  for (const std::uint64_t id : start->unsure_streams) {
+    if (const auto s = plan.streams.find(id); s != plan.streams.end())
+      plan.doubtful[k_split_append].insert(s->second.name);
+  }
   return made;
 }
 

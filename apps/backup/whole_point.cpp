@@ -30,6 +30,45 @@ bool continues_deletion(const proto::saved_run& r) {
          first_partition_of(event->stream) != event->stream;
 }
 
+/// What the runs alone say about the write that has a position. The parts of an append have one
+/// time and different streams. A part may have no run: it was only a condition, or was cleaned.
+class start_search {
+public:
+  start_search(std::uint64_t position, bool may_lack_runs)
+      : position_(position), may_go_on_(may_lack_runs) {}
+
+  /// In the order of the log.
+  void pass(const proto::saved_run& r) {
+    if (is_done_ || r.is_gap()) return;
+    const bool joins = r.count > 0 && r.time_ms == last_.time_ms && r.stream != last_.stream;
+    if (r.position != last_.position + 1 || last_.count > 0 || !continues_deletion(r))
+      command_start_ = r.position;
+    is_done_ = r.position + std::max<std::uint64_t>(r.count, 1) > position_;
+    if (!is_done_) {
+      if (!joins) neighbours_.clear();
+      if (r.count > 0) neighbours_.insert(r.stream);
+      last_ = r;
+    } else if (r.position > position_) {
+      may_go_on_ |= joins;
+    } else {
+      position_ = r.count == 0 ? command_start_ : start_of_write(r, position_);
+      may_go_on_ = joins && r.position == position_;
+    }
+  }
+
+  [[nodiscard]] append_start found() const {
+    return may_go_on_ ? append_start{position_, neighbours_} : append_start{position_};
+  }
+
+private:
+  std::uint64_t position_;
+  bool may_go_on_;  // the append of `last_`, at `position_`
+  bool is_done_ = false;
+  proto::saved_run last_;
+  std::uint64_t command_start_ = 0;     // of the last event
+  std::set<std::uint64_t> neighbours_;  // streams that the append of `last_` may have
+};
+
 }  // namespace
 
 result<undone_steps> undo_steps(restore_plan& plan, const restore_point& point,
@@ -100,39 +139,25 @@ result<append_start> find_append_start(target& from, const restore_plan& plan,
   const std::vector<parcel>& all = plan.source.records;
   const auto last = std::ranges::find_if(all, [&](const parcel& p) { return p.end > position; });
   if (last == all.end()) return append_start{position};
-  proto::saved_run before;
-  std::uint64_t neighbour = 0;  // the parts of an append are neighbours with one time
-  log_range events;             // the positions of the last command that has left events
-  const auto look = [&](proto::backup_page& page) {
-    for (const proto::saved_run& r : page.runs) {
-      if (r.count == 0 && r.position <= position) {
-        if (r.position != events.next.value() || !continues_deletion(r))
-          events.lowest = record_offset(r.position);
-        events.next = record_offset(r.position + 1);
-        if (r.position == position) position = events.lowest.value();
-      }
-      if (r.count == 0 || r.is_gap() || r.position > position) continue;
-      if (r.position + r.count > position) {
-        position = start_of_write(r, position);
-        if (r.position == position && r.time_ms == before.time_ms && r.stream != before.stream &&
-            (before.position + before.count == position || !plan.source.prefix.empty()))
-          neighbour = before.stream;
-      }
-      before = r;
-    }
+  start_search search(position, plan.source.cleaned_to > position);
+  const auto look = [&search](proto::backup_page& page) {
+    for (const proto::saved_run& r : page.runs)
+      search.pass(r);
     return status();
   };
   status read =
       read_parcels(from, plan.source, {last == all.begin() ? last : last - 1, last + 1}, look);
   if (!read) return read.error();
-  const proto::journal_point at{position};
+  append_start found = search.found();
+  const proto::journal_point at{found.position};
   bool is_known = at.is_within(plan.journal);
   read = proto::visit_steps(plan.journal, at, [&](const v1::JournalStep& step) {
     if (at.splits(step) && step.has_appends() && step.is_merged()) is_known = false;
-    position = proto::start_of_append(step, position);
+    found.position = proto::start_of_append(step, found.position);
   });
   if (!read) return read.error();
-  return append_start{position, is_known ? 0 : neighbour};
+  if (is_known) found.unsure_streams.clear();
+  return found;
 }
 
 status doubt_old_offsets(target& from, restore_plan& plan) {

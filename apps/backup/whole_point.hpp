@@ -46,8 +46,8 @@ private:
 
 struct append_start {
   std::uint64_t position = 0;
-  /// If not 0: the run before it is of this stream, and may be a part of the same append.
-  std::uint64_t unsure_stream = 0;
+  /// Their last runs before it may be parts of the same append.
+  std::set<std::uint64_t> unsure_streams{};
 };
 
 /// Where the append or the deletion of a topic begins that has this position of the plan's backup;

@@ -163,14 +163,32 @@ std::set<std::uint64_t> ends_before_next_record(const model& records, std::uint6
   return {ends.upper_bound(position), ends.upper_bound(next)};
 }
 
+/// The end of the append that `position` is inside, if only parts without records are left of it.
+std::set<std::uint64_t> end_of_conditions(const cluster_past& past, std::uint64_t position) {
+  const std::uint64_t start = past.start_of_write(position);
+  std::uint64_t end = position;
+  while (past.start_of_write(end) != end)
+    ++end;
+  bool has_begun = false;
+  for (const auto& [id, s] : past.records().streams()) {
+    for (const model_record& record : s.records) {
+      if (record.position >= position && record.position < end) return {};
+      has_begun |= record.position >= start && record.position < position;
+    }
+  }
+  return has_begun ? std::set{end} : std::set<std::uint64_t>();
+}
+
 }  // namespace
 
 std::string check_restored(const actors::log_store& node, const restore_claim& claim,
                            const cluster_past& past) {
   std::string wrong = check_at_position(node, claim, past);
-  if (wrong.empty() || !claim.of_history) return wrong;
+  if (wrong.empty() || (!claim.of_history && !claim.asked)) return wrong;
   restore_claim later = claim;
-  for (const std::uint64_t end : ends_before_next_record(past.records(), claim.position)) {
+  for (const std::uint64_t end : claim.asked
+                                     ? end_of_conditions(past, *claim.asked)
+                                     : ends_before_next_record(past.records(), claim.position)) {
     later.position = end;
     if (check_at_position(node, later, past).empty()) return {};
   }

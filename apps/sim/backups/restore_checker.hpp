@@ -10,6 +10,8 @@ namespace cairn::sim {
 /// What a restore has promised, and what it has warned of. The sets have names of streams.
 struct restore_claim {
   std::uint64_t position = 0;
+  /// By --before-position. An append may be there whole if all its records are before it.
+  std::optional<std::uint64_t> asked{};
   /// It has no cursors, and its streams may have been created, trimmed or deleted later. It may be
   /// of any later position before the next record.
   bool of_history = false;

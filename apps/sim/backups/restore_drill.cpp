@@ -60,6 +60,7 @@ std::string restore_drill::to_point(backup::target& from, const backup::restore_
                                     std::uint64_t position, std::uint64_t& sure_count) {
   const auto plan = backup::plan_restore(from, point, "", pace_);
   const restore_claim claim{.position = position,
+                            .asked = point.before_position,
                             .limits_cursors = point.time_ms || point.before_position};
   const std::string wrong = plan ? carry_out(from, *plan, claim, sure_count) : plan.error().detail;
   return wrong.empty() ? "" : fmt::format("restore{}: {}", flag_of(point), wrong);

@@ -27,8 +27,8 @@ public:
 
   append_outcome apply(const proto::command& c) {
     const actors::applied_point at = state.applied();
-    const raft::entry e =
-        testing::entry_of_write({&c, 1}, at.entry.index.next(), at.next_position, now_ms_ += 10);
+    const raft::entry e = testing::entry_of_write({&c, 1}, at.entry.index.next(), at.next_position,
+                                                  now_ms_ += step_ms);
     REQUIRE(state.apply(e, out_).ok());
     for (const storage::run& r : out_.runs) {
       const bool is_event = r.stream == storage::k_event_stream;
@@ -129,6 +129,7 @@ public:
   }
 
   actors::stream_state state;
+  unix_ms step_ms = 10;
   int writes_left = INT_MAX;
   std::function<void()> after_write = [] {};
 
@@ -330,6 +331,22 @@ TEST_CASE_FIXTURE(kafka_backups, "restore of topics: each point has the partitio
   CHECK(plan({{}, deleted_at + 4}).doubtful.empty());
   REQUIRE(restore_to(inside, {{}, deleted_at + 4}).ok());
   CHECK(inside.topics() == lines{"brief 3 -", "grows 4 delete"});
+}
+
+TEST_CASE_FIXTURE(kafka_backups, "restore without a journal: all parts of an append are in doubt") {
+  old.append("earlier");
+  old.append("a");
+  old.step_ms = 0;
+  old.append("b");
+  const std::uint64_t without_run = old.position();
+  old.apply({"b", proto::op::set_cursor{"like-a-condition", 0}});
+  old.append("c");
+  back_up();
+  for (const std::uint64_t position : {without_run, without_run + 1}) {
+    const restore_plan split = plan({{}, position});
+    REQUIRE(split.doubtful.size() == 1);
+    CHECK(split.doubtful.begin()->second == name_set{"a", "b"});
+  }
 }
 
 TEST_CASE_FIXTURE(kafka_backups, "restore of topics: an earlier cluster version refuses") {
