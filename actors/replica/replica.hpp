@@ -30,6 +30,7 @@
 #include "actors/replica/entry_times.hpp"
 #include "actors/replica/log_clock.hpp"
 #include "actors/replica/messages.hpp"
+#include "actors/state/streams/outage_log.hpp"
 #include "actors/streams/applied_streams.hpp"
 #include "actors/streams/stream_messages.hpp"
 #include "actors/wire/append_codec.hpp"
@@ -320,6 +321,8 @@ private:
   // replica_time.cpp
   void watch_clocks();
   void watch_expiry();
+  [[nodiscard]] bool takes_appends() const;
+  void note_refusal(const append_item& item);
   void watch_subscriptions();
   void propose_control();
   [[nodiscard]] bool trim_is_due() const;
@@ -403,6 +406,7 @@ private:
   std::uint64_t clock_ticks_ = 0;
   std::uint64_t last_tick_ns_ = 0;
   std::uint64_t no_expiry_until_ns_ = 0;
+  outage_log outages_{static_cast<std::int64_t>(hold_ns() / 1'000'000)};
   std::optional<std::uint64_t> leads_since_ns_;  // with a clock that is set
   std::optional<std::uint64_t> served_ns_;       // the last tick at which a leader was known
   term_id served_term_;                          // its term

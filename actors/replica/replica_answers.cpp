@@ -42,6 +42,7 @@ void replica::fail(open_item item, errc code, const std::string& detail) {
 }
 
 void replica::refuse(const waiting_item& item, errc code, std::string detail) {
+  if (code == errc::disk_full) note_refusal(item.item);
   open_item out{item.from, {}, item.item.payload.size(), 0};
   out.outcome.id = item.item.id;
   fail(std::move(out), code, detail);

@@ -1,6 +1,8 @@
 // Log time, detection of wrong clocks, and retention. The leader decides through the log.
 
+#include "actors/raft/quorum.hpp"
 #include "actors/replica/replica.hpp"
+#include "actors/state/stream_state.hpp"
 #include "storage/segment/frame.hpp"
 
 #include <algorithm>
@@ -92,6 +94,33 @@ void replica::propose_control() {
   room_ = {room_.bytes - k_control_bytes_max, room_.frames - 1};
 }
 
+// A leader that has lost its majority leads on for a moment, and what it proposes then may be
+// committed after the outage. A follower does not see what the leader refuses for lack of space.
+bool replica::takes_appends() const {
+  if (core_.leader() == raft::k_nobody || !why_not().empty() || !clock_.is_set()) return false;
+  if (!leads()) return !room_.is_short && !disk_full();
+  const std::uint64_t silent_ns = config_.core.election_ticks * config_.tick_ns;
+  return raft::is_quorum(members(), [&](raft::node_id node) {
+    const auto peer = had_room_ns_.find(node);
+    if (peer == had_room_ns_.end()) return node == config_.core.self;
+    return now_.monotonic_ns - peer->second.value_or(now_.monotonic_ns) < silent_ns;
+  });
+}
+
+void replica::note_refusal(const append_item& item) {
+  byte_span rest = item.payload.span();
+  CAIRN_CHECK(proto::next_write(rest, write_), "a malformed append was admitted");
+  if (!write_[0].is<proto::op::append>() || streams_->is_futile(write_)) return;
+  streams_->with_state([this](const stream_state& state, const auto&) {
+    for (const proto::command& part : write_) {
+      const auto* const s = part.body().count > 0 ? state.find(part.stream) : nullptr;
+      if (s == nullptr || s->settings().expire_ms == 0) continue;
+      outages_.refused(s->id, static_cast<std::int64_t>(s->settings().expire_ms),
+                       static_cast<std::int64_t>(now_.monotonic_ns / 1'000'000));
+    }
+  });
+}
+
 void replica::watch_expiry() {
   // No client could use a stream while the leader was paused, so that time does not count towards
   // expiry.
@@ -100,15 +129,20 @@ void replica::watch_expiry() {
   if (before_ns != 0 && was_paused(config_, now_ns - before_ns)) {
     no_expiry_until_ns_ =
         std::max(no_expiry_until_ns_, now_ns + std::min(now_ns - before_ns, k_renewal_ns_max));
+    outages_.interrupt();
   }
+  const bool serves = takes_appends();
+  if (!serves || served_term_ != core_.term()) outages_.interrupt();
+  if (serves) outages_.serve(static_cast<std::int64_t>(now_ns / 1'000'000));
   control_may_reserve_ = true;
-  const expiry_time time = clock_.for_expiry(members());
+  expiry_time time = clock_.for_expiry(members());
+  time.outages = &outages_;
   if (!leads() || !why_not().empty() || !clock_.is_set()) return leads_since_ns_.reset();
   const std::uint64_t led_ns = now_ns - leads_since_ns_.value_or(now_ns);
   leads_since_ns_ = now_ns - led_ns;
   if (control_proposed_ <= visible_ && streams_->wants_time(time)) control_wanted_ = true;
   if (waiting_.size() + open_items_ >= config_.forwarded_items_max / 8) return;
-  if (now_ns < no_expiry_until_ns_) return;
+  if (!serves || now_ns < no_expiry_until_ns_) return;
   const unix_ms leads_since_ms = time.settled_ms - static_cast<unix_ms>(led_ns / 1'000'000);
   const auto submit = [&](const proto::command& c) {
     // A late message may lower the estimate while the command waits for its entry.
