@@ -47,7 +47,7 @@ cairn_library(net
   SRCS service/client_limit.cpp service/cursors.cpp service/groups.cpp service/names.cpp
     service/request.cpp service/subscriptions.cpp service/writes.cpp
     loop/client_connection.cpp loop/event_loop.cpp loop/gateway.cpp loop/listener.cpp
-    http/dispatch.cpp http/exchange.cpp http/http_metrics.cpp http/request_log.cpp
+    http/conditions.cpp http/dispatch.cpp http/exchange.cpp http/http_metrics.cpp http/request_log.cpp
     http/session.cpp http/session_read.cpp http/session_write.cpp http/worker.cpp
     http/durable/fields.cpp http/durable/fork.cpp http/durable/reader.cpp http/durable/writer.cpp
     http/api/append.cpp http/api/append_identity.cpp http/api/backup.cpp http/api/change.cpp

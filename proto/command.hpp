@@ -154,6 +154,16 @@ void put_durable_write(std::string& to, const durable_write& write);
 /// Fails the reader if the bytes are malformed. The result points into them.
 [[nodiscard]] durable_write take_durable_write(varint_reader& from);
 
+/// What must hold for a command, besides its expected offset. From k_cluster_version_undo.
+struct conditions {
+  std::optional<std::uint64_t> stream_id{};  ///< a missing stream has the id 0
+  /// Whether the stream, cursor or subscription that the command names exists.
+  std::optional<bool> exists{};
+
+  [[nodiscard]] bool any() const { return stream_id || exists; }
+  bool operator==(const conditions&) const = default;
+};
+
 /// An operation, and the fields that the header of every kind can carry. Does not own its strings
 /// and bytes.
 struct command {
@@ -182,6 +192,9 @@ struct command {
   /// it. Only with the identity of a batch, and from k_cluster_version_gaps.
   std::string_view transaction{};
   std::int64_t producer_id = 0;
+  /// The removal of a cursor checks `expected` only with `exists`, because older nodes wrote it to
+  /// no effect.
+  conditions only_if{};
 
   template <class Op>
   [[nodiscard]] bool is() const {

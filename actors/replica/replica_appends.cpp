@@ -106,7 +106,8 @@ append_item replica::without_futile_records(const append_item& item) {
   const auto* const first = write_[0].as<proto::op::append>();
   if (first == nullptr) return item;
   const bool plain = write_.size() == 1 &&
-                     (first->records.empty() || (!write_[0].identity && !write_[0].expected));
+                     (first->records.empty() ||
+                      (!write_[0].identity && !write_[0].expected && !write_[0].only_if.any()));
   if (plain || !streams_->is_futile(write_)) return item;
   for (proto::command& part : write_)
     std::get<proto::op::append>(part.what).records = {};

@@ -33,8 +33,16 @@ append_item encode_with_partitions(std::span<const proto::command> parts,
   const std::string removals = proto::removals_of(c.stream, topic->partitions);
   const proto::command all{
       .stream = c.stream,
-      .what = proto::op::remove_topic{as_byte_span(removals), topic->partitions}};
+      .what = proto::op::remove_topic{as_byte_span(removals), topic->partitions},
+      .expected = c.expected,
+      .only_if = c.only_if};
   return proto::encode_write({&all, 1});
+}
+
+/// Older members would apply the command without checking it.
+bool has_later_condition(const proto::command& c) {
+  return c.only_if.any() ||
+         (c.expected && !c.is<proto::op::append>() && !c.is<proto::op::set_cursor>());
 }
 
 bool appends_tombstone(const proto::command& c) {
@@ -107,6 +115,10 @@ result<append_item> request_rules::prepare_write(std::span<proto::command> parts
   if (streams == nullptr) return append_item{};
   if (const status known = check_compaction(c); !known) return known.error();
   if (const status known = check_features(c); !known) return known.error();
+  if (std::ranges::any_of(parts, has_later_condition) &&
+      !has_version(proto::k_cluster_version_undo))
+    return require_version(version_, proto::k_cluster_version_undo, "the condition of this request")
+        .error();
   // Older members would show an empty value.
   if ((parts.size() > 1 || c.body().count > 0) && !has_version(proto::k_cluster_version_kafka) &&
       std::ranges::any_of(parts, appends_tombstone))

@@ -41,6 +41,9 @@ void put(v1::ForwardedOutcome* to, const append_outcome& outcome) {
   to->set_part(outcome.part);
   for (const record_offset offset : outcome.other_offsets)
     to->add_other_offsets(offset.value());
+  to->set_stream_id(outcome.stream_id);
+  for (const std::uint64_t id : outcome.other_stream_ids)
+    to->add_other_stream_ids(id);
   if (!outcome.answer.empty()) to->set_answer(outcome.answer);
   if (outcome.durable.generation == 0) return;
   v1::DurableOutcome& durable = *to->mutable_durable();
@@ -89,6 +92,9 @@ result<append_outcome> decode_outcome(const v1::ForwardedOutcome& from) {
   outcome.answer = from.answer();
   for (const std::uint64_t offset : from.other_offsets())
     outcome.other_offsets.emplace_back(offset);
+  outcome.stream_id = from.stream_id();
+  outcome.other_stream_ids.assign(from.other_stream_ids().begin(), from.other_stream_ids().end());
+  outcome.other_stream_ids.resize(outcome.other_offsets.size());  // an older leader sends none
   const v1::DurableOutcome& durable = from.durable();
   outcome.durable = {durable.generation(), durable.end(), durable.epoch(), durable.seq(),
                      durable.closed()};
@@ -133,7 +139,7 @@ result<forwarded_appends> decode_appends(const shared_bytes& head, const shared_
 }
 
 std::vector<envelope_parts> encode_outcomes(const forwarded_outcomes& outcomes) {
-  constexpr std::size_t k_outcome_head_bytes = 150;  // its numbers at their longest
+  constexpr std::size_t k_outcome_head_bytes = 170;  // its numbers at their longest
   v1::ForwardedOutcomes head;
   head.set_incarnation(outcomes.incarnation);
   head.set_batch(outcomes.batch);
@@ -150,7 +156,7 @@ std::vector<envelope_parts> encode_outcomes(const forwarded_outcomes& outcomes) 
   for (const auto& item : outcomes.outcomes.items) {
     CAIRN_CHECK(item.id < k_items_max, "outcome of item {}", item.id);
     put(head.add_items(), item);
-    size_bytes += k_outcome_head_bytes + 10 * item.other_offsets.size() + item.answer.size() +
+    size_bytes += k_outcome_head_bytes + 20 * item.other_offsets.size() + item.answer.size() +
                   std::min(item.detail.size(), k_detail_bytes_max);
     if (size_bytes >= k_head_bytes_wanted) flush();
   }

@@ -33,6 +33,7 @@ struct streams_options {
   bool largest = false;
   bool confirmed = false;
   std::uint64_t before_offset = 0;
+  net::stream_condition only_if;
 };
 
 /// Returns what to tell the user, if anything.
@@ -179,14 +180,14 @@ int trim_stream(const streams_options& options, const global_options& global) {
   const std::uint64_t offset = options.before_offset;
   return run_removal(
       {.stream = options.stream, .before_offset = offset, .confirmed = options.confirmed}, global,
-      [&](auto& client) { return client.trim(options.stream, offset); },
+      [&](auto& client) { return client.trim(options.stream, offset, options.only_if); },
       fmt::format("{} was trimmed before offset {}.", options.stream, offset));
 }
 
 int delete_stream(const streams_options& options, const global_options& global) {
   return run_removal(
       {.stream = options.stream, .deletes = true, .confirmed = options.confirmed}, global,
-      [&](auto& client) { return client.remove(options.stream); },
+      [&](auto& client) { return client.remove(options.stream, options.only_if); },
       options.stream + " was deleted.");
 }
 
@@ -251,6 +252,18 @@ void add_settings(CLI::App& command, streams_options& options) {
   add("tombstone_ms", duration, "Keep the deletion of a key at least this long (default: 1d)");
 }
 
+void add_condition_options(CLI::App& command, net::stream_condition& to) {
+  command
+      .add_option("--expected-offset", to.expected_offset,
+                  "Only if this is the stream's next offset")
+      ->transform(whole_number(0))
+      ->option_text("OFFSET");
+  command
+      .add_option("--expected-stream-id", to.expected_stream_id, "Only if the stream has this id")
+      ->transform(whole_number(0))
+      ->option_text("ID");
+}
+
 void add_list_options(CLI::App& command, net::list_call& list) {
   command.add_option("--prefix", list.prefix, "Only names that start with this");
   command.add_option("--after", list.after, "Only names after this one");
@@ -310,6 +323,8 @@ void add_streams_command(CLI::App& app, const global_options& global, int& code)
   trim.add_option("--before-offset,--before", options->before_offset, "The first offset to keep")
       ->transform(whole_number(0))
       ->required();
+  for (auto* command : {&trim, &remove})
+    add_condition_options(*command, options->only_if);
   for (auto* command : {&set, &trim, &remove})
     command->add_flag("--yes,-y", options->confirmed, "Do not ask before removing records");
 }

@@ -168,7 +168,10 @@ void actor_port::receive_appends(append_outcomes& outcomes) {
       if (outcome.code == errc::unavailable || outcome.code == errc::outcome_unknown) {
         failure.leader = backend_.leader();
       }
-      if (outcome.code == errc::expected_offset_missed) failure.next_offset = outcome.offset;
+      if (outcome.code == errc::expected_offset_missed) {
+        failure.next_offset = outcome.offset;
+        failure.stream_id = outcome.stream_id;
+      }
       const bool told = outcome.code == errc::sequence_gap ||
                         (outcome.code == errc::sequence_too_old && outcome.expected_seq > 0);
       if (told) failure.expected_seq = outcome.expected_seq;

@@ -7,6 +7,17 @@
 #include <fmt/format.h>
 
 namespace cairn::net {
+namespace {
+
+void add_condition(cluster_call& call, const stream_condition& only_if) {
+  auto& fields = call.request.fields;
+  if (only_if.expected_offset)
+    fields.emplace_back("Cairn-Expected-Offset", std::to_string(*only_if.expected_offset));
+  if (only_if.expected_stream_id)
+    fields.emplace_back("Cairn-Expected-Stream-Id", std::to_string(*only_if.expected_stream_id));
+}
+
+}  // namespace
 
 std::string random_identity() {
   std::random_device random;
@@ -25,12 +36,15 @@ result<http_answer> ask(cluster_link& link, node_choice to, std::string target) 
 }
 
 result<http_answer> tell_leader(cluster_link& link, std::string_view method, std::string target,
-                                const boost::json::value& body) {
+                                const boost::json::value& body, const stream_condition& only_if) {
   const auto text = body.is_null() ? std::string() : boost::json::serialize(body);
   cluster_call call{
       .request = {method, std::move(target), {}, text.empty() ? "" : "application/json", text},
       .to = node_choice::leader,
       .repeatable = method == "PUT" || method == "PATCH"};
+  add_condition(call, only_if);
+  // An older node would ignore the condition, but it refuses this parameter.
+  if (!call.request.fields.empty()) call.request.target += "?conditional=true";
   return link.run(call);
 }
 
@@ -45,6 +59,8 @@ result<std::string> appends_array(cluster_link& link, const std::vector<append_p
     body += R"({"stream":)" + boost::json::serialize(boost::json::string_view(part.stream));
     if (part.expected_offset)
       body += fmt::format(R"(,"expected_offset":{})", *part.expected_offset);
+    if (part.expected_stream_id)
+      body += fmt::format(R"(,"expected_stream_id":{})", *part.expected_stream_id);
     body += R"(,"records":[)";
     for (const client_record& record : part.records) {
       const auto object = to_record_object(record);
@@ -65,9 +81,7 @@ cluster_call call_to_append(const append_call& append, const std::optional<produ
                                 append.body},
                     .to = node_choice::leader};
   auto& fields = call.request.fields;
-  if (append.expected_offset) {
-    fields.emplace_back("Cairn-Expected-Offset", std::to_string(*append.expected_offset));
-  }
+  add_condition(call, {append.expected_offset, append.expected_stream_id});
   if (!append.idempotency_key.empty())
     fields.emplace_back("Idempotency-Key", append.idempotency_key);
   if (place) {
@@ -84,7 +98,7 @@ result<receipt> take_receipt(cluster_link& link, const http_answer& answer,
   const auto count = number_of(told, "count");
   if (!offset || !count) return invalid_answer(link, answer, true);
   link.saw_term(number_of(told, "term").value_or(0));
-  return receipt{*offset, *count, answer.replayed};
+  return receipt{*offset, *count, answer.replayed, number_of(told, "stream_id").value_or(0)};
 }
 
 result<std::vector<receipt>> post_appends(cluster_link& link, std::string target,

@@ -18,7 +18,8 @@ result<http_answer> ask(cluster_link& link, node_choice to, std::string target);
 
 /// Only PUT and PATCH are idempotent, so only they are retried after an unknown outcome.
 result<http_answer> tell_leader(cluster_link& link, std::string_view method, std::string target,
-                                const boost::json::value& body = {});
+                                const boost::json::value& body = {},
+                                const stream_condition& only_if = {});
 
 status without_answer(const result<http_answer>& answer);
 

@@ -375,13 +375,14 @@ status log_client::set_defaults(std::string_view prefix, const setting_values& s
   return without_answer(tell_leader(*link_, "PUT", "/v1/defaults", body));
 }
 
-status log_client::trim(std::string_view stream, std::uint64_t before_offset) {
+status log_client::trim(std::string_view stream, std::uint64_t before_offset,
+                        const stream_condition& only_if) {
   const boost::json::object body{{"before_offset", before_offset}};
-  return without_answer(tell_leader(*link_, "POST", stream_path(stream) + "/trim", body));
+  return without_answer(tell_leader(*link_, "POST", stream_path(stream) + "/trim", body, only_if));
 }
 
-status log_client::remove(std::string_view stream) {
-  return without_answer(tell_leader(*link_, "DELETE", stream_path(stream)));
+status log_client::remove(std::string_view stream, const stream_condition& only_if) {
+  return without_answer(tell_leader(*link_, "DELETE", stream_path(stream), nullptr, only_if));
 }
 
 result<std::map<std::string, std::uint64_t>> log_client::cursors(std::string_view stream) {

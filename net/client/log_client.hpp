@@ -17,7 +17,14 @@ class cluster_link;
 struct receipt {
   std::uint64_t offset = 0;  ///< of the first record
   std::uint64_t count = 0;
-  bool replayed = false;  ///< the caller's identity had been stored already
+  bool replayed = false;        ///< the caller's identity had been stored already
+  std::uint64_t stream_id = 0;  ///< 0: the stream does not exist, or an older node does not say
+};
+
+/// What must hold for a trim or a deletion. Otherwise it fails with expected_offset_missed.
+struct stream_condition {
+  std::optional<std::uint64_t> expected_offset{};  ///< the stream's next offset
+  std::optional<std::uint64_t> expected_stream_id{};
 };
 
 /// Identifies an append of a producer to one stream.
@@ -35,13 +42,15 @@ struct append_call {
   // At most one of these. They are needed only to repeat a whole call, as after a crash.
   std::string_view idempotency_key{};  ///< 1 to 255 printable ASCII characters
   std::optional<producer_place> producer{};
+  std::optional<std::uint64_t> expected_stream_id{};  ///< 0: the stream must not exist
 };
 
-/// One stream's part of an atomic append. Without records it only checks `expected_offset`.
+/// One stream's part of an atomic append. Without records it only checks its conditions.
 struct append_part {
   std::string stream;
   std::vector<client_record> records{};
   std::optional<std::uint64_t> expected_offset{};
+  std::optional<std::uint64_t> expected_stream_id{};
 };
 
 /// Where to start: at most one of `offset`, `time` and `latest`; default: the earliest record.
@@ -177,8 +186,9 @@ public:
   status set_defaults(std::string_view prefix, const setting_values& settings);
   /// These two are not retried after an unknown outcome, because that could affect a new stream of
   /// the same name.
-  status trim(std::string_view stream, std::uint64_t before_offset);
-  status remove(std::string_view stream);
+  status trim(std::string_view stream, std::uint64_t before_offset,
+              const stream_condition& only_if = {});
+  status remove(std::string_view stream, const stream_condition& only_if = {});
 
   /// The offsets of all cursors of a stream, by name. not_found: no such stream.
   result<std::map<std::string, std::uint64_t>> cursors(std::string_view stream);

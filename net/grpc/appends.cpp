@@ -108,7 +108,7 @@ status add_records(const call& c, std::string_view message, proto::batch_encoder
 }
 
 std::optional<failure> take_conditions(const v1::AppendRequest& asked, proto::command& to) {
-  if (asked.has_expected_offset()) to.expected = record_offset(asked.expected_offset());
+  take_stream_conditions(asked, to);
   if (asked.has_idempotency_key()) {
     if (auto wrong = check_identity_name("field", "idempotency_key", asked.idempotency_key())) {
       return wrong;
@@ -147,6 +147,7 @@ v1::AppendResponse response_of(const std::string& stream, const append_receipt& 
   out.set_durable_on(receipt.durable_on);
   out.set_replicas(receipt.replicas);
   out.set_replayed(receipt.replayed);
+  out.set_stream_id(receipt.stream_id);
   return out;
 }
 
@@ -176,7 +177,8 @@ bool take_appends(call& c, std::string_view message, atomic_append& to) {
     to.appends.push_back(
         {.stream = asked.stream(),
          .expected = conditions.expected,
-         .batch = {.payload = std::move(records.payload), .record_count = records.record_count}});
+         .batch = {.payload = std::move(records.payload), .record_count = records.record_count},
+         .expected_stream_id = conditions.only_if.stream_id});
   }
   return true;
 }

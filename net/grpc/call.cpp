@@ -41,6 +41,11 @@ std::optional<failure> find_unknown(const google::protobuf::Message& message) {
   return std::nullopt;
 }
 
+bool is_http_condition(std::string_view name) {
+  return name == "if-match" || name == "if-none-match" || name == "if-unmodified-since" ||
+         name.ends_with("expected-offset") || name.ends_with("expected-stream-id");
+}
+
 }  // namespace
 
 call::call(call_owner& owner, call_context& shared, std::int32_t id)
@@ -98,6 +103,10 @@ void call::on_header(std::string_view name, std::string_view value) {
   } else if (name.starts_with("cairn-") || name == "idempotency-key") {
     // Refuse HTTP's conditions and keys, so that the client does not rely on them.
     bad_header_ = bad_argument(fmt::format("unknown metadata key '{}'", name));
+  } else if (is_http_condition(name) && method_ != nullptr &&
+             (method_->writes() || method_->path.ends_with("/Pull"))) {
+    bad_header_ = bad_argument(fmt::format(
+        "the metadata '{}' is not supported; conditions are fields of the request", name));
   }
 }
 

@@ -29,6 +29,13 @@ struct read_amounts {
 void put_stored_record(std::string& out, record_offset offset, unix_ms timestamp_ms,
                        std::string_view record);
 
+/// Copies `expected_offset` and `expected_stream_id` of a request.
+template <class Request>
+void take_stream_conditions(const Request& asked, proto::command& to) {
+  if (asked.has_expected_offset()) to.expected = record_offset(asked.expected_offset());
+  if (asked.has_expected_stream_id()) to.only_if.stream_id = asked.expected_stream_id();
+}
+
 // log_reads.cpp
 void read_log(call& c);
 void tail_log(call& c);

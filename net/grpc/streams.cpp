@@ -76,6 +76,8 @@ void submit_cursor(call& c, bool removes) {
   proto::command command{.stream = c.stream, .what = op::set_cursor{asked.name(), asked.offset()}};
   if (removes) command.what = op::remove_cursor{asked.name()};
   if (asked.has_expected()) command.expected = record_offset(asked.expected());
+  if (asked.has_expected() && removes) command.only_if.exists = true;
+  if (asked.has_expected_stream_id()) command.only_if.stream_id = asked.expected_stream_id();
   submit_command(c, command);
 }
 
@@ -84,6 +86,8 @@ void submit_cursor(call& c, bool removes) {
 void get_stream(call& c) {
   v1::GetStreamRequest asked;
   if (!c.parse(c.take(), asked) || !c.use_stream(asked.stream())) return;
+  if (asked.has_expected_offset() || asked.has_expected_stream_id())
+    return c.fail(bad_argument("expected_offset and expected_stream_id are only for DeleteStream"));
   c.read(stream_query{c.stream},
          [&c](const stream_reply& got) { c.answer(stream_of(got.info, c.service().node)); });
 }
@@ -128,13 +132,17 @@ void get_cursors(call& c) {
 void trim_stream(call& c) {
   v1::TrimStreamRequest asked;
   if (!c.parse(c.take(), asked) || !c.use_stream(asked.stream())) return;
-  submit_command(c, {.stream = c.stream, .what = op::trim{asked.before_offset()}});
+  proto::command command{.stream = c.stream, .what = op::trim{asked.before_offset()}};
+  take_stream_conditions(asked, command);
+  submit_command(c, command);
 }
 
 void delete_stream(call& c) {
   v1::GetStreamRequest asked;
   if (!c.parse(c.take(), asked) || !c.use_stream(asked.stream())) return;
-  submit_command(c, {.stream = c.stream, .what = op::remove{}});
+  proto::command command{.stream = c.stream, .what = op::remove{}};
+  take_stream_conditions(asked, command);
+  submit_command(c, command);
 }
 
 void create_stream(call& c) {

@@ -1,6 +1,7 @@
 #include "net/http/dispatch.hpp"
 
 #include "net/http/accept.hpp"
+#include "net/http/conditions.hpp"
 #include "net/http/web_access.hpp"
 #include "net/records/body_text.hpp"
 #include "net/service/names.hpp"
@@ -200,17 +201,12 @@ std::optional<problem> check_request(exchange& x, const request_head& head,
   const auto needed = action_of(row.needs);
   if (auto wrong = needed ? x.who.require(*needed, stream) : std::nullopt) return wrong;
   if (match.stream || (needed && is_about_streams(*needed))) x.stream = stream;
-  // A client relies on its condition, so an append must not ignore it.
-  if (row.method == http_method::post && !head.condition.empty()) {
-    return bad_argument(
-        fmt::format("the header {} is not supported on a POST; for a conditional append, send "
-                    "Cairn-Expected-Offset to /v1/streams/{{stream}}/records",
-                    head.condition));
-  }
   query_reader query;
   if (auto wrong = query.parse(target.query)) return wrong;
   check_input in{head, query, match.item};
   if (auto wrong = row.check(x, in)) return wrong;
+  if (auto wrong = row.method == http_method::get ? std::nullopt : take_conditions(x, head))
+    return wrong;
   return has_trait(&row, k_durable) ? std::nullopt : query.refuse_unknown();
 }
 

@@ -100,7 +100,6 @@ struct request_parameters {
   bool has_prefix = false;  ///< a read of the log names one
   consumer_page consumers;
   content_class content;
-  std::optional<record_offset> expected_offset;
   std::optional<proto::append_identity> identity;
   std::uint64_t timeout_ms = k_append_timeout_ms_default;
   std::uint64_t max_record_bytes = 0;

@@ -49,7 +49,7 @@ struct request_head {
   std::optional<std::string_view> content_type;
   std::string_view coding;  ///< the first Content-Encoding but `identity`; empty: none
   bool has_more_codings = false;
-  std::string_view condition;  ///< the name of an If-... field that could apply to a write
+  std::vector<header_field> conditions;  ///< the If-... fields that could apply to a write
   std::optional<std::string_view> authorization;
   std::optional<std::string_view> traceparent;
   std::optional<std::string_view> last_event_id;

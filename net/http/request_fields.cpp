@@ -37,6 +37,8 @@ std::string_view meant_by(std::string_view name) {
   if (iequals(name.substr(0, 2), "X-")) name.remove_prefix(2);
   if (iequals(name, "Expected-Offset") || iequals(name, "Cairn_Expected_Offset"))
     return "Cairn-Expected-Offset";
+  if (iequals(name, "Expected-Stream-Id") || iequals(name, "Cairn_Expected_Stream_Id"))
+    return "Cairn-Expected-Stream-Id";
   for (const std::string_view start : {"Cairn-Expect", "Cairn-Header-", "Cairn-Producer-"}) {
     if (iequals(name.substr(0, start.size()), start)) return name;
   }
@@ -107,7 +109,7 @@ std::optional<problem> field_reader::take(const header_field& field) {
     // Two are as invalid as a malformed one, which only starts a new trace.
     head_.traceparent = head_.traceparent ? std::string_view() : field.value;
   } else if (is_write_condition(field.name)) {
-    head_.condition = field.name;
+    head_.conditions.push_back(field);
   } else if (iequals(field.name, "Idempotency-Key") ||
              (field.name.size() > 6 && iequals(field.name.substr(0, 6), "Cairn-"))) {
     head_.cairn_fields.push_back(field);

@@ -38,12 +38,18 @@ enum class permission : std::uint8_t {
   open,  ///< no authentication
 };
 
-enum route_trait : std::uint8_t {
+enum route_trait : std::uint16_t {
   k_pipelined = 1,  ///< cheap: the connection's next request may start meanwhile
   k_vital = 2,      ///< answered even beyond max_connections
   k_durable = 4,    ///< Durable Streams: adds its headers, ignores unknown parameters
   k_names_log = 8,  ///< the first release had it: errors name the stream as `log`, too
   k_any_body = 16,  ///< the body need not be JSON, so the handler gets it with any byte order mark
+  // The conditions that applying the route's command checks. See conditions.hpp.
+  k_if_offset = 32,
+  k_if_stream_id = 64,
+  k_if_exists = 128,      ///< a PUT that may create what it names
+  k_always_exists = 256,  ///< a PUT of something that cannot be missing
+  k_if_stream = k_if_offset | k_if_stream_id,
 };
 
 struct route {
@@ -52,7 +58,7 @@ struct route {
   permission needs;
   check_function check;
   run_function run;
-  std::uint8_t traits = 0;
+  std::uint16_t traits = 0;
 };
 
 // Null stands for an unknown path, or a request that was refused before its path was known.

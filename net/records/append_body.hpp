@@ -33,6 +33,7 @@ struct stream_append {
   std::string stream;
   std::optional<record_offset> expected;
   encoded_batch batch;  ///< may be empty
+  std::optional<std::uint64_t> expected_stream_id{};
 };
 
 /// Parses the body of POST /v1/append, in UTF-8 without a mark; errors as parse_append_body().

@@ -84,16 +84,19 @@ private:
   status read_append(simdjson::simdjson_result<ondemand::value>& append, const std::string& path) {
     std::optional<std::string_view> stream;
     std::optional<record_offset> expected;
+    std::optional<std::uint64_t> stream_id;
     bool has_records = false;
     const auto read = [&](std::string_view name, ondemand::value value) -> status {
       const std::string where = child(path, name);
       if (name == "stream") return read_string(value, stream, where);
-      if (name == "expected_offset") {
+      if (name == "expected_offset" || name == "expected_stream_id") {
         std::uint64_t number = 0;
         if (value.get_uint64().get(number) != simdjson::SUCCESS)
           return at(where, "expected a whole number, 0 or more");
-        return std::exchange(expected, record_offset(number)) ? at(where, "duplicate field")
-                                                              : status();
+        const bool repeats = name == "expected_offset"
+                                 ? std::exchange(expected, record_offset(number)).has_value()
+                                 : std::exchange(stream_id, number).has_value();
+        return repeats ? at(where, "duplicate field") : status();
       }
       if (name != "records") return at(where, "unknown field");
       if (std::exchange(has_records, true)) return at(where, "duplicate field");
@@ -106,7 +109,7 @@ private:
         !good)
       return good;
     if (!stream) return at(child(path, "stream"), "missing field");
-    appends_.push_back({std::string(*stream), expected, to_batch(encoder_.finish())});
+    appends_.push_back({std::string(*stream), expected, to_batch(encoder_.finish()), stream_id});
     return {};
   }
 

@@ -50,6 +50,17 @@ status read_whole_number(simdjson::dom::element value, std::string_view name, st
   return at(name, "expected a whole number, 0 or more");
 }
 
+/// `to` has the value of the header with the same meaning, if any.
+template <class Number>
+status read_condition(const body_field& field, std::string_view name, std::optional<Number>& to) {
+  if (!field) return {};
+  std::uint64_t number = 0;
+  if (auto good = read_whole_number(*field, name, number); !good) return good;
+  if (to && *to != Number(number)) return at(name, "differs from the condition in the header");
+  to = Number(number);
+  return {};
+}
+
 status read_settings(simdjson::dom::element value, std::string_view path, settings_change& to) {
   std::vector<std::string_view> names;
   for (const stream_setting& setting : k_stream_settings)
@@ -91,14 +102,14 @@ status parse_command_body(std::string_view body, proto::command& c, std::string&
     c.stream = prefix = given;
     return read_settings(*fields->back(), "settings", to->settings);
   }
-  std::vector<std::string_view> names{c.is<op::trim>() ? "before_offset" : "streams_max"};
-  if (c.is<op::set_cursor>()) names = {"offset", "expected"};
+  std::vector<std::string_view> names{"streams_max"};
+  if (c.is<op::trim>()) names = {"before_offset", "expected_offset", "expected_stream_id"};
+  if (c.is<op::set_cursor>()) names = {"offset", "expected", "expected_stream_id"};
   const auto fields = fields_of(root, "body", names, 1);
   if (!fields) return fields.error();
-  if (names.size() > 1 && fields->back()) {
-    std::uint64_t expected = 0;
-    if (auto good = read_whole_number(*fields->back(), names[1], expected); !good) return good;
-    c.expected = record_offset(expected);
+  if (names.size() > 1) {
+    if (auto good = read_condition((*fields)[1], names[1], c.expected); !good) return good;
+    if (auto good = read_condition((*fields)[2], names[2], c.only_if.stream_id); !good) return good;
   }
   std::uint64_t number = 0;
   if (auto good = read_whole_number(*fields->front(), names[0], number); !good) return good;

@@ -24,7 +24,8 @@ void send_command(request& from, const v1::ConsumerCommand& c, Done done) {
   from.write({&write, 1}, [&from, of_cursor = c.has_cursor(),
                            done = std::move(done)](outcome<append_receipt> got) mutable {
     if (auto* const failed = std::get_if<failure>(&got)) {
-      if (of_cursor) failed->position = std::exchange(failed->next_offset, {});
+      const auto actual = std::exchange(failed->next_offset, {});
+      if (of_cursor) failed->position = actual;
       return from.fail(*failed);
     }
     v1::ConsumerAnswer answer;

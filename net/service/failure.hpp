@@ -45,6 +45,7 @@ struct failure {
   std::optional<record_offset> position{};  ///< where a cursor on the log is
   std::optional<denial> denied{};           ///< with errc::forbidden
   token_fault token = token_fault::none;
+  std::uint64_t stream_id = 0;  ///< the actual one, if expected_offset_missed; 0: none
 
   /// True if a write that fails like this, or an earlier attempt, may be stored. Otherwise nothing
   /// was stored and nothing will be.
@@ -71,6 +72,7 @@ struct failure {
     if (denied) tell("action", denied->action);
     if (denied && denied->prefix) tell("prefix", *denied->prefix);
     if (!stream.empty()) tell("stream", stream);
+    if (stream_id != 0) tell("stream_id", stream_id);
     if (bounds)
       tell(code == errc::offset_removed ? "resume_offset" : "lowest_offset",
            bounds->lowest.value());

@@ -45,6 +45,9 @@ void request::submit(std::span<proto::command> parts, completion<append_receipt>
   if (tracer != nullptr && parts[0].is<proto::op::append>())
     span_ = tracer->watch({door_, stream, parent_, started}, done);
   parts[0].subject = who.id();
+  if (expected) parts[0].expected = expected;
+  if (only_if.stream_id) parts[0].only_if.stream_id = only_if.stream_id;
+  if (only_if.exists) parts[0].only_if.exists = only_if.exists;
   if (!parts[0].cursor().empty()) spare_groups(parts[0], done);
   // Otherwise one subject could fence another's producer, or test guesses of its records.
   if (auto& identity = parts[0].identity; identity && !who.subject().empty()) {

@@ -85,6 +85,9 @@ public:
   steady_time started{};
   steady_time deadline = steady_time::max();  ///< then the protocol gives up; see overdue()
   bool waits = false;  ///< may wait for ever: ends when the client leaves or the node stops
+  /// Conditions from outside the body. write() adds them to its first command.
+  std::optional<record_offset> expected;
+  proto::conditions only_if;
 
   [[nodiscard]] client_service& service() const { return *service_; }
 

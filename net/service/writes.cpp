@@ -19,9 +19,10 @@ std::optional<failure> check_appends(std::span<const proto::command> parts, call
     if (auto wrong = check_stream_name(part.stream)) return wrong;
     if (!names.insert(part.stream).second)
       return bad_argument(fmt::format("appends: stream '{}' is named twice", part.stream));
-    if (part.body().count == 0 && !part.expected)
-      return bad_argument(
-          fmt::format("appends: stream '{}' needs records or an expected_offset", part.stream));
+    if (part.body().count == 0 && !part.expected && !part.only_if.any())
+      return bad_argument(fmt::format(
+          "appends: stream '{}' needs records or an expected_offset or expected_stream_id",
+          part.stream));
     if (auto wrong =
             who.require(part.body().count == 0 ? action::read : action::append, part.stream))
       return wrong;
@@ -46,7 +47,8 @@ std::vector<proto::command> commands_of(std::span<const stream_append> appends) 
   for (const stream_append& one : appends) {
     parts.push_back({.stream = one.stream,
                      .what = proto::op::append{one.batch.payload.span(), one.batch.record_count},
-                     .expected = one.expected});
+                     .expected = one.expected,
+                     .only_if = {.stream_id = one.expected_stream_id}});
   }
   return parts;
 }
@@ -69,12 +71,15 @@ void append_atomically(request& from, std::span<proto::command> parts,
     // The node's receipt is that of the first part. Each part takes at least one position.
     auto& next = std::get<append_receipt>(got);
     const std::vector<record_offset> offsets = std::exchange(next.other_offsets, {});
+    std::vector<std::uint64_t> ids = std::exchange(next.other_stream_ids, {});
+    ids.resize(offsets.size());
     all.resize(std::min(all.size(), offsets.size() + 1));
     std::uint32_t count = all[0].receipt.count;
     all[0].receipt = next;
     for (std::size_t i = 1; i < all.size(); ++i) {
       next.position = next.position.plus(std::max(count, 1U));
       next.offset = offsets[i - 1];
+      next.stream_id = ids[i - 1];
       next.count = count = all[i].receipt.count;
       all[i].receipt = next;
     }

@@ -51,6 +51,10 @@ struct append_outcome {
   durable_outcome durable{};
   std::string
       answer{};  ///< cairn.v1.ConsumerAnswer, to a consumer command or to acks; or KafkaAnswer
+  /// Of the first append, or of the stream whose condition was missed. 0: the stream does not
+  /// exist, or the outcome is from before cluster version 12 and does not say.
+  std::uint64_t stream_id = 0;
+  std::vector<std::uint64_t> other_stream_ids{};  ///< one for each of `other_offsets`
 };
 
 struct append_outcomes {

@@ -18,7 +18,7 @@ enum class errc : std::uint8_t {
   offset_not_written = 5,       ///< at or beyond the end: wait, or read lower
   offset_trimmed = 6,           ///< below the lowest kept: start at `earliest`
   offset_removed = 9,           ///< in a gap: go on at the failure's lowest offset
-  expected_offset_missed = 7,   ///< conditional append: wrong offset; nothing was stored
+  expected_offset_missed = 7,   ///< a condition does not hold; nothing was changed
   unsupported = 8,              ///< this node does not implement the request
   stream_closed = 50,           ///< the stream takes no more records
   content_type_mismatch = 51,   ///< the stream takes another content type

@@ -55,6 +55,8 @@ public:
       item.position = record_offset(number());
       item.part = static_cast<std::uint32_t>(random_.below(3));
       item.other_offsets.resize(random_.below(3), item.position);
+      item.stream_id = item.offset.value() / 2;
+      item.other_stream_ids.resize(item.other_offsets.size(), item.stream_id + 1);
       item.count = static_cast<std::uint32_t>(random_.below(5));
       item.timestamp_ms = static_cast<unix_ms>(number());
       item.term = term_id(number());

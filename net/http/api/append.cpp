@@ -1,6 +1,7 @@
 // Appending: POST /v1/streams/{stream}/records, POST /v1/append and proglog's POST /.
 #include "net/http/api/append_identity.hpp"
 #include "net/http/api/handlers.hpp"
+#include "net/http/conditions.hpp"
 #include "net/records/append_body.hpp"
 #include "net/records/proglog_json.hpp"
 #include "net/records/record_format.hpp"
@@ -37,14 +38,7 @@ std::optional<problem> check_cairn_fields(exchange& x, const request_head& head)
             fmt::format("the header {} applies to a single record; for a batch, put it in the body",
                         field.name));
       }
-    } else if (iequals(field.name, "Cairn-Expected-Offset")) {
-      const auto offset = parse_exact_u64(field.value);
-      if (!offset || x.parameters.expected_offset) {
-        return bad_argument(fmt::format(
-            "invalid Cairn-Expected-Offset '{}': expected exactly one offset", field.value));
-      }
-      x.parameters.expected_offset = record_offset(*offset);
-    } else if (!identity.take(field)) {
+    } else if (!identity.take(field) && !is_stream_condition(field.name)) {
       return bad_argument(fmt::format("unknown header {}", field.name));
     }
   }
@@ -84,6 +78,10 @@ void append_receipt_json(std::string& out, std::string_view stream, const append
   append_number(out, receipt.durable_on);
   out += ",\"replicas\":";
   append_number(out, receipt.replicas);
+  if (receipt.stream_id != 0) {
+    out += ",\"stream_id\":";
+    append_number(out, receipt.stream_id);
+  }
   out += "}\n";
 }
 
@@ -111,9 +109,8 @@ void on_appended(exchange& x, const append_receipt& receipt) {
 void submit(exchange& x, const encoded_batch& batch) {
   proto::command append{.stream = x.stream,
                         .what = proto::op::append{batch.payload.span(), batch.record_count},
-                        .expected = x.parameters.expected_offset,
                         .identity = x.parameters.identity};
-  append.forgets_refusal = x.old_words != nullptr && append.identity && append.expected;
+  append.forgets_refusal = x.old_words != nullptr && append.identity && x.expected;
   x.write({&append, 1}, [&x](const append_receipt& receipt) { on_appended(x, receipt); });
 }
 

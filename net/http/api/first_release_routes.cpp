@@ -190,7 +190,7 @@ std::span<const route> routes_of_all_releases() {
     std::vector<route> all{
         {get, "/v1/logs/{log}/records", read, check_read_range, read_log_records, k_pipelined},
         {post, "/v1/logs/{log}/records", append, check_append, append_to_log,
-         k_pipelined | k_any_body},
+         k_pipelined | k_any_body | k_if_stream},
         {get, "/v1/logs/{log}/records/{offset}", read, check_read_record, run_read_record,
          k_pipelined},
         {get, "/v1/logs", read, check_json_only, describe_as_log},

@@ -121,7 +121,8 @@ void answer_read(exchange& x, int status) {
 void on_changed(exchange& x, const proto::operation& kind, const std::string& body,
                 outcome<append_receipt> got) {
   if (auto* failed = std::get_if<failure>(&got)) {
-    failed->offset = std::exchange(failed->next_offset, {});  // of the cursor
+    const bool of_cursor = !x.parameters.item.empty();
+    if (of_cursor) failed->offset = std::exchange(failed->next_offset, {});
     return x.fail(*failed);
   }
   const auto& receipt = std::get<append_receipt>(got);
@@ -192,12 +193,14 @@ void run_describe_streams(exchange& x, const request_head&, std::string_view) {
 std::optional<problem> check_change_stream(exchange& x, check_input& in) {
   if (x.method != http_method::del) x.body_limit_bytes = 4 * k_kib_bytes;
   x.parameters.item = in.item;
+  // Clients send this with a condition, so that a node that would ignore the condition refuses.
+  if (has_trait(x.route, k_if_offset)) static_cast<void>(in.query.take("conditional"));
   if (auto wrong = check_json_only(x, in)) return wrong;
   return take_timeout(x, in.query);
 }
 
 void run_command(exchange& x, const proto::operation& kind, std::string_view body) {
-  proto::command c{.stream = x.stream, .what = kind};
+  proto::command c{.stream = x.stream, .what = kind, .expected = x.expected, .only_if = x.only_if};
   if (c.is<op::set_cursor>()) c.what = op::set_cursor{x.parameters.item};
   if (c.is<op::remove_cursor>()) c.what = op::remove_cursor{x.parameters.item};
   std::string prefix;

@@ -81,8 +81,9 @@ inline std::string shown(const wire::forwarded_outcomes& all) {
   auto text = fmt::format("{} {} on {} of {} leader {}:", all.incarnation, all.batch,
                           all.outcomes.durable_on, all.outcomes.replicas, all.leader.value());
   for (const auto& item : all.outcomes.items)
-    text += fmt::format("{} {} {} {}", shown(item), item.position.value(), item.part,
-                        item.other_offsets.size());
+    text += fmt::format("{} {} {} {} {} {}", shown(item), item.position.value(), item.part,
+                        item.other_offsets.size(), item.stream_id,
+                        fmt::join(item.other_stream_ids, ","));
   return text;
 }
 
