@@ -6,8 +6,10 @@ cairn_library(sim
   SRCS
     backups/backup_operator.cpp
     backups/cluster_past.cpp
+    backups/page_reader.cpp
     backups/restore_checker.cpp
     backups/restore_drill.cpp
+    backups/restored_stream.cpp
     bucket_advice.cpp
     delivery_checker.cpp
     delivery_leases.cpp

@@ -30,6 +30,13 @@ inline actors::read_outcome read_at_last(const actors::log_store& store,
   }
 }
 
+inline result<shared_bytes> read_backup_page(const actors::log_store& store,
+                                             const read_request& request) {
+  const actors::read_outcome got = read_at_last(store, request);
+  if (got.code != errc::none) return error{got.code, got.detail};
+  return got.as<backup_reply>().page;
+}
+
 /// The live records, at least up to position `end`.
 inline result<std::vector<model_record>> read_log(const actors::log_store& store,
                                                   record_offset end) {

@@ -77,6 +77,17 @@ append_outcome lone_node::write(const append_item& item) {
   return commit(item.payload, item.record_count).at(0);
 }
 
+status lone_node::restore(std::string_view bytes) {
+  const auto page = proto::decode_page({nullptr, as_byte_span(bytes)});
+  if (!page) return page.error();
+  proto::command c{.what = proto::op::restore{as_byte_span(bytes),
+                                              static_cast<std::uint32_t>(page->positions())}};
+  if (page->step == proto::restore_step::none)
+    c.what = proto::op::consumer{page->runs.at(0).bytes.text()};
+  const append_outcome outcome = write(item_of(c));
+  return outcome.code == errc::none ? status() : error{outcome.code, outcome.detail};
+}
+
 void lone_node::expire_everything() {
   commit(actors::encode_control({store_->log().next_offset()}), 0);
 }

@@ -23,6 +23,8 @@ public:
   /// Does the background work that is due, and returns when to call it again. @pre it is a copy.
   [[nodiscard]] std::uint64_t work(std::uint64_t now_ns);
   append_outcome write(const append_item& item);
+  /// As POST /v1/restore does with a page.
+  [[nodiscard]] status restore(std::string_view bytes);
   /// As the cluster's retention would.
   void expire_everything();
   /// As their timeouts would.

@@ -7,6 +7,7 @@
 #include "proto/cluster_version.hpp"
 #include "proto/command.hpp"
 
+#include <algorithm>
 #include <array>
 #include <map>
 #include <set>
@@ -45,6 +46,13 @@ public:
     /// Only for topics: the epoch and next number of each producer.
     std::map<hash128, std::pair<std::uint64_t, std::uint64_t>> batch_producers;
     std::string cleanup_policy;
+
+    /// Its next offset when the log ended there.
+    [[nodiscard]] std::uint64_t offset_at(std::uint64_t position) const {
+      return static_cast<std::uint64_t>(
+          std::ranges::lower_bound(records, position, {}, &model_record::position) -
+          records.begin());
+    }
   };
   struct topic {
     std::uint32_t partitions = 0;  ///< 0: it does not exist

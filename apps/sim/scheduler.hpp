@@ -3,6 +3,7 @@
 
 #include "storage/sim/sim_random.hpp"
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <queue>
@@ -38,7 +39,7 @@ public:
   /// Runs the next event. If none is due before `end_ns`, sets the clock to it and returns false.
   bool run_one(std::uint64_t end_ns) {
     if (queue_.empty() || queue_.top().time_ns >= end_ns) {
-      now_ns_ = end_ns;
+      now_ns_ = std::max(now_ns_, end_ns);  // an event may have run later ones
       return false;
     }
     const entry next = queue_.top();

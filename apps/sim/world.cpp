@@ -50,15 +50,16 @@ world::world(std::uint64_t seed, const swarm& config)
             [this](std::uint64_t index, raft::member_change one) { propose_members(index, {one}); },
             [this](std::uint64_t index, const std::string& why) { fail(index, why); }});
   }
-  if (config.backup_ms == 0) return;
-  backups_ = std::make_unique<backup_operator>(
-      random_.next(), backup_operator::surroundings{
-                          swarm_, time_, model_, bucket_ ? &bucket_->objects() : nullptr, failure_,
-                          [this](std::function<void(machine&)> what) {
-                            on_machine(random_.coin() ? leader_or_any() : any_machine(), 0,
-                                       std::move(what));
-                          },
-                          [this](const std::string& why) { fail(k_world, why); }});
+  const operator_surroundings around{swarm_, time_, failure_,
+                                     [this](std::function<void(machine&)> what) {
+                                       on_machine(random_.coin() ? leader_or_any() : any_machine(),
+                                                  0, std::move(what));
+                                     },
+                                     [this](const std::string& why) { fail(k_world, why); }};
+  if (config.backup_ms != 0) {
+    backups_ = std::make_unique<backup_operator>(random_.next(), around, model_,
+                                                 bucket_ ? &bucket_->objects() : nullptr);
+  }
 }
 
 world::~world() = default;

@@ -1,39 +1,11 @@
 #include "apps/sim/backups/restore_checker.hpp"
 
-#include "apps/sim/direct_reads.hpp"
+#include "apps/sim/backups/restored_stream.hpp"
 
 #include <fmt/ranges.h>
 
 namespace cairn::sim {
 namespace {
-
-struct restored_stream {
-  log_range bounds;
-  std::map<std::uint64_t, model_record> records;  // by offset
-  cursor_offsets cursors;
-};
-
-result<restored_stream> read_restored(const actors::log_store& node, const std::string& name) {
-  restored_stream found;
-  std::vector<model_record> records;
-  for (records_query query{.stream = name};;) {
-    const actors::read_outcome got = read_at_last(node, {query});
-    if (got.code != errc::none) return error{got.code, got.detail};
-    const auto& page = got.as<records_reply>();
-    for (const record_frame& frame : page.frames)
-      add_records(records, frame, name);
-    found.bounds = page.bounds;
-    if (page.searched_to >= page.bounds.next) break;
-    if (page.searched_to <= page.start) return error{errc::unavailable, "a read got nothing"};
-    query.page.start = page.searched_to;
-  }
-  for (const model_record& record : records) {
-    if (record.offset >= found.bounds.lowest.value()) found.records[record.offset] = record;
-  }
-  found.cursors = node.streams()->with_state(
-      [&](const auto& state, const auto&) { return cursors_in(state, *state.find(name)); });
-  return found;
-}
 
 /// Judges one stream of the old cluster. The functions return what is wrong with it.
 class stream_judge {
@@ -43,9 +15,7 @@ public:
         was_(past.streams().at(id)),
         all_(*past.records().find(id)),
         lowest_(claim.of_history ? all_.lowest : was_.lowest.at(claim.position)),
-        next_(static_cast<std::uint64_t>(
-            std::ranges::lower_bound(all_.records, claim.position, {}, &model_record::position) -
-            all_.records.begin())) {}
+        next_(all_.offset_at(claim.position)) {}
 
   [[nodiscard]] std::string check_absent() const {
     const bool is_gone =
@@ -55,15 +25,19 @@ public:
   }
 
   [[nodiscard]] std::string check(const restored_stream& got) const {
-    for (const auto& [offset, record] : got.records) {
-      if (offset >= all_.records.size() || record.value != all_.records[offset].value ||
-          record.time_ms != all_.records[offset].time_ms)
-        return fmt::format("has a record that nobody wrote at offset {}", offset);
-    }
+    const past_records then(all_, claim_.position);
+    if (std::string wrong = then.check_written(got); !wrong.empty()) return wrong;
     if (claim_.doubtful.contains(was_.name)) return {};
     if (was_.deleted <= claim_.position) return "is back, although it was deleted";
-    if (std::string wrong = check_shown(got); !wrong.empty()) return wrong;
-    if (std::string wrong = check_missing(got); !wrong.empty()) return wrong;
+    // Expired and replaced records may come back. The new cluster removes them again.
+    if (std::string wrong = then.check_shown(got, was_.trimmed.at(claim_.position)); !wrong.empty())
+      return wrong;
+    const std::uint64_t first = claim_.expiring.contains(was_.name)
+                                    ? std::max(lowest_, got.bounds.lowest.value())
+                                    : lowest_;
+    if (std::string wrong = then.check_missing(got, first, !claim_.compacted.contains(was_.name));
+        !wrong.empty())
+      return wrong;
     if (claim_.of_history) return {};
     // A gap that spans the position does not show where the stream ended.
     if (all_.fates.empty() && got.bounds.next.value() != next_) return "has another end";
@@ -82,46 +56,6 @@ public:
   }
 
 private:
-  [[nodiscard]] std::string about(std::string_view what, std::uint64_t offset) const {
-    return fmt::format("{} at offset {} (position {}, {})", what, offset,
-                       all_.records[offset].position, all_.fates.of(offset).text());
-  }
-
-  // Expired and replaced records may come back. The new cluster removes them again.
-  [[nodiscard]] std::string check_shown(const restored_stream& got) const {
-    for (const auto& [offset, record] : got.records) {
-      const record_fate& fate = all_.fates.of(offset);
-      if (fate.aborted) return about("has an aborted record", offset);
-      if (offset >= next_) return about("has a later record", offset);
-      if (fate.decided > claim_.position) return about("has an open record", offset);
-      if (offset < was_.trimmed.at(claim_.position)) return about("has a trimmed record", offset);
-    }
-    return {};
-  }
-
-  // Only compaction may leave out a committed record, and each key must keep its latest value.
-  [[nodiscard]] std::string check_missing(const restored_stream& got) const {
-    const std::uint64_t first = claim_.expiring.contains(was_.name)
-                                    ? std::max(lowest_, got.bounds.lowest.value())
-                                    : lowest_;
-    std::set<std::string> has_value;
-    std::map<std::string, std::uint64_t> lacked;  // keys that differ, and the offset they lack
-    for (std::uint64_t offset = first; offset < next_; ++offset) {
-      const record_fate& fate = all_.fates.of(offset);
-      if (fate.aborted || fate.decided > claim_.position) continue;
-      const bool is_there = got.records.contains(offset);
-      if (!is_there && fate.dead == k_never) return about("lacks the record", offset);
-      if (!fate.key) continue;
-      if (is_there && fate.tombstone) has_value.erase(*fate.key);
-      if (is_there && !fate.tombstone) has_value.insert(*fate.key);
-      lacked.erase(*fate.key);
-      if (!is_there && (!fate.tombstone || has_value.contains(*fate.key)))
-        lacked[*fate.key] = offset;
-    }
-    if (lacked.empty() || claim_.compacted.contains(was_.name)) return {};
-    return about("lacks the latest record of a key", lacked.begin()->second);
-  }
-
   const restore_claim& claim_;
   const cluster_past::stream& was_;
   const model::stream& all_;

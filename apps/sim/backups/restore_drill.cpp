@@ -1,7 +1,6 @@
 #include "apps/sim/backups/restore_drill.hpp"
 
 #include "apps/backup/history_plan.hpp"
-#include "apps/sim/bucket_advice.hpp"
 #include "apps/sim/direct_reads.hpp"
 #include "apps/sim/lone_node.hpp"
 
@@ -10,24 +9,6 @@ namespace {
 
 /// About as many as a restore sends.
 constexpr std::uint64_t k_restore_commands = 10;
-
-/// As POST /v1/restore does.
-status write_restore_page(lone_node& to, std::string_view bytes) {
-  const auto page = proto::decode_page({nullptr, as_byte_span(bytes)});
-  if (!page) return page.error();
-  proto::command c{.what = proto::op::restore{as_byte_span(bytes),
-                                              static_cast<std::uint32_t>(page->positions())}};
-  if (page->step == proto::restore_step::none)
-    c.what = proto::op::consumer{page->runs.at(0).bytes.text()};
-  const append_outcome outcome = to.write(item_of(c));
-  return outcome.code == errc::none ? status() : error{outcome.code, outcome.detail};
-}
-
-result<shared_bytes> read_backup_page(const lone_node& from, const read_request& request) {
-  const actors::read_outcome got = read_at_last(from.store(), request);
-  if (got.code != errc::none) return error{got.code, got.detail};
-  return got.as<backup_reply>().page;
-}
 
 std::string flag_of(const backup::restore_point& point) {
   if (point.backup) return fmt::format(" --backup {}", *point.backup);
@@ -96,10 +77,10 @@ std::string restore_drill::carry_out(backup::target& from, const backup::restore
   const std::uint64_t expires_at = some_command();
   std::uint64_t commands = 0;
   const backup::cluster_access cluster{
-      "new", [&](const read_request& request) { return read_backup_page(fresh, request); },
+      "new", [&](const read_request& request) { return read_backup_page(fresh.store(), request); },
       [&](std::string_view page) {
         if (++commands == breaks_at) return status(error{errc::unavailable, "the link is lost"});
-        status written = write_restore_page(fresh, page);
+        status written = fresh.restore(page);
         if (commands == expires_at) fresh.expire_everything();
         return written;
       }};
