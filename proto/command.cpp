@@ -31,13 +31,14 @@ constexpr unsigned k_continues = 1024;
 constexpr unsigned k_spares_groups = 2048;
 constexpr unsigned k_has_transaction = 4096;
 constexpr unsigned k_names_producer = 8192;
-constexpr unsigned k_has_conditions = 16384;
+constexpr unsigned k_has_extras = 16384;
 constexpr unsigned k_flags_end = 32768;
 
 constexpr unsigned k_expects_stream_id = 1;
 constexpr unsigned k_expects_present = 2;
 constexpr unsigned k_expects_absent = 4;
 constexpr unsigned k_expects_end = k_expects_present | k_expects_absent;
+constexpr unsigned k_names_sender = 8;
 
 constexpr std::uint64_t k_append_kind = operation(op::append{}).index();
 constexpr std::uint64_t k_restore_kind = operation(op::restore{}).index();
@@ -138,34 +139,42 @@ std::uint64_t body_hash_of(std::span<const command> parts) {
 }
 
 /// Older clients parse deletions and trims in backups, and would skip one with an unknown flag. So
-/// these have their conditions in the text argument, which they do not use otherwise.
-bool has_conditions_as_text(const command& c) {
+/// these have their *extras*, the conditions and the sender, in their unused text argument.
+bool has_extras_as_text(const command& c) {
   return c.is<op::remove>() || c.is<op::trim>();
 }
 
-std::string encode_conditions(const conditions& all) {
+std::string encode_extras(const command& c) {
+  const conditions& all = c.only_if;
   std::string bytes;
   put_numbers(bytes, (all.stream_id ? k_expects_stream_id : 0) |
                          (all.exists == true ? k_expects_present : 0) |
-                         (all.exists == false ? k_expects_absent : 0));
+                         (all.exists == false ? k_expects_absent : 0) |
+                         (c.sender.empty() ? 0 : k_names_sender));
   if (all.stream_id) put_numbers(bytes, *all.stream_id);
+  if (!c.sender.empty()) put_text(bytes, c.sender);
   return bytes;
 }
 
-/// Nothing: malformed. No name is a valid encoding.
-std::optional<conditions> decode_conditions(std::string_view bytes) {
+/// False, and `c` is unchanged: malformed. No name is a valid encoding.
+bool take_extras(std::string_view bytes, command& c) {
   varint_reader from(bytes);
   const std::uint64_t bits = from.number();
+  const std::uint64_t expects = bits & ~std::uint64_t{k_names_sender};
   conditions all;
-  if ((bits & k_expects_stream_id) != 0) all.stream_id = from.number();
-  if (bits >= k_expects_present) all.exists = (bits & k_expects_present) != 0;
-  if (bits == 0 || bits >= k_expects_end || !from.ok() || !from.empty()) return std::nullopt;
-  return all;
+  if ((expects & k_expects_stream_id) != 0) all.stream_id = from.number();
+  if (expects >= k_expects_present) all.exists = (expects & k_expects_present) != 0;
+  const std::string_view sender = bits == expects ? std::string_view() : from.text();
+  if (bits == 0 || expects >= k_expects_end || !from.ok() || !from.empty()) return false;
+  c.only_if = all;
+  c.sender = sender;
+  return true;
 }
 
 void put_command(std::string& to, const command& c, bool more, std::uint64_t body_hash) {
   const bool producer = c.identity && c.identity->producer;
-  const bool flags_conditions = c.only_if.any() && !has_conditions_as_text(c);
+  const bool has_extras = c.only_if.any() || !c.sender.empty();
+  const bool flags_extras = has_extras && !has_extras_as_text(c);
   put_numbers(to, c.what.index(),
               (more ? k_has_more : 0) | (c.may_create ? k_may_create : 0) |
                   (c.expected ? k_has_expected : 0) | (c.identity ? k_has_identity : 0) |
@@ -173,8 +182,7 @@ void put_command(std::string& to, const command& c, bool more, std::uint64_t bod
                   (c.subject != 0 ? k_has_subject : 0) | (c.spares_groups ? k_spares_groups : 0) |
                   (c.forgets_refusal ? k_forgets_refusal : 0) | (c.acks.empty() ? 0 : k_has_acks) |
                   (c.transaction.empty() ? 0 : k_has_transaction) |
-                  (c.names_producer ? k_names_producer : 0) |
-                  (flags_conditions ? k_has_conditions : 0) |
+                  (c.names_producer ? k_names_producer : 0) | (flags_extras ? k_has_extras : 0) |
                   (producer && c.identity->batch ? k_is_batch : 0) |
                   (producer && c.identity->continues ? k_continues : 0));
   put_text(to, c.stream);
@@ -189,11 +197,11 @@ void put_command(std::string& to, const command& c, bool more, std::uint64_t bod
   if (!c.acks.empty()) put_text(to, c.acks);
   if (!c.transaction.empty()) put_text(to, c.transaction);
   if (!c.transaction.empty() || c.names_producer) put_fixed(to, c.producer_id);
-  if (flags_conditions) put_text(to, encode_conditions(c.only_if));
+  if (flags_extras) put_text(to, encode_extras(c));
   if (has_body(c.what.index())) return put_numbers(to, c.body().count, c.body().records.size());
   const auto [text, number, settings] = k_command_kinds[c.what.index()].arguments_of(c.what);
-  if (c.only_if.any() && !flags_conditions) {
-    put_text(to, encode_conditions(c.only_if));
+  if (has_extras && !flags_extras) {
+    put_text(to, encode_extras(c));
   } else {
     put_text(to, text);
   }
@@ -247,10 +255,7 @@ bool take_command(varint_reader& from, command& c, bool& more) {
     c.producer_id = header.fixed<std::int64_t>();
     if (kind != k_append_kind || (flags & (k_is_batch | k_has_acks)) != k_is_batch) return false;
   }
-  if ((flags & k_has_conditions) != 0) {
-    c.only_if = decode_conditions(header.text()).value_or(conditions{});
-    if (!c.only_if.any()) return false;
-  }
+  if ((flags & k_has_extras) != 0 && !take_extras(header.text(), c)) return false;
   if (has_body(kind)) {
     const auto count = static_cast<std::uint32_t>(header.number());
     const byte_span body = as_byte_span(from.bytes(header.number()));
@@ -269,8 +274,7 @@ bool take_command(varint_reader& from, command& c, bool& more) {
       if (value > k_setting_max) return false;
     }
     c.what = k_command_kinds[kind].operation_of(given);
-    if (has_conditions_as_text(c))
-      c.only_if = decode_conditions(std::get<std::string_view>(given)).value_or(c.only_if);
+    if (has_extras_as_text(c)) take_extras(std::get<std::string_view>(given), c);
   }
   return from.ok() && header.ok() && header.empty();
 }
@@ -297,6 +301,11 @@ bool command::is_upkeep() const {
   if (kafka == nullptr) return traits().is_upkeep;
   v1::KafkaCommand inner;
   return inner.ParseFromString(std::string(kafka->body)) && inner.has_change_topic();
+}
+
+bool command::may_remove() const {
+  return is<op::remove>() || is<op::remove_topic>() || is<op::trim>() || is<op::configure>() ||
+         is<op::patch_settings>() || (is<op::kafka>() && is_upkeep());
 }
 
 void put_durable_write(std::string& to, const durable_write& write) {

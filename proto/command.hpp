@@ -195,6 +195,9 @@ struct command {
   /// The removal of a cursor checks `expected` only with `exists`, because older nodes wrote it to
   /// no effect.
   conditions only_if{};
+  /// The name of its subject, for the list of removals. Only if may_remove(), and from
+  /// k_cluster_version_undo.
+  std::string_view sender{};
 
   template <class Op>
   [[nodiscard]] bool is() const {
@@ -223,6 +226,8 @@ struct command {
   /// True if it may free disk space, or keeps a stream from expiring. A nearly full follower still
   /// writes it.
   [[nodiscard]] bool is_upkeep() const;
+  /// True for a client's request that can end records.
+  [[nodiscard]] bool may_remove() const;
   /// The settings that it names; none for a kind without settings.
   [[nodiscard]] settings_change settings() const;
   /// The leader expected a refusal or a duplicate, and left the records out.

@@ -35,7 +35,8 @@ append_item encode_with_partitions(std::span<const proto::command> parts,
       .stream = c.stream,
       .what = proto::op::remove_topic{as_byte_span(removals), topic->partitions},
       .expected = c.expected,
-      .only_if = c.only_if};
+      .only_if = c.only_if,
+      .sender = c.sender};
   return proto::encode_write({&all, 1});
 }
 
@@ -110,6 +111,7 @@ result<append_item> request_rules::prepare_write(std::span<proto::command> parts
     c.subject = k_no_subject;
     c.forgets_refusal = false;
   }
+  if (!c.sender.empty() && !has_version(proto::k_cluster_version_undo)) c.sender = {};
   c.names_producer = c.names_producer && has_version(proto::k_cluster_version_whole_copies);
   if (const status spared = spare_groups_here(c, streams); !spared) return spared.error();
   if (streams == nullptr) return append_item{};
