@@ -21,6 +21,11 @@ bool has_name_with(const name_set& names, const std::string& prefix) {
   return first != names.end() && prefix_selects(prefix, *first);
 }
 
+bool selects_any(const v1::SubscriptionSettings& settings, const name_set& names) {
+  return settings.has_prefix() ? has_name_with(names, settings.prefix())
+                               : names.contains(settings.stream());
+}
+
 /// The ranges of each subscription, with the cluster's stream ids and only the restored records.
 std::map<std::uint64_t, std::vector<v1::RangeRow>> restored_ranges(const restore_plan& plan,
                                                                    const filled_cluster& filled) {
@@ -69,9 +74,7 @@ status restore_subscriptions(const cluster_access& cluster, const restore_plan& 
   for (const auto& [name, saved] : plan.consumers.subscriptions) {
     const v1::SubscriptionSettings& settings = saved.settings();
     // Its position would pass over the records of those streams.
-    const bool reads_others = settings.has_prefix()
-                                  ? has_name_with(filled.others, settings.prefix())
-                                  : filled.others.contains(settings.stream());
+    const bool reads_others = selects_any(settings, filled.others);
     const bool rewinds = reads_others || !filled.positions.keeps_order() || saved.restoring() ||
                          plan.unplaced.subscriptions.contains(name);
     summary.restored.subscriptions.insert(name);
@@ -185,6 +188,21 @@ status restore_consumers(const cluster_access& cluster, const restore_plan& plan
     if (auto sent = send_consumer(cluster, c); !sent) return sent;
   }
   return restore_subscriptions(cluster, plan, filled, dry_run, summary);
+}
+
+result<consumer_names> consumers_of(const cluster_access& cluster, const std::string& prefix,
+                                    const name_set& streams) {
+  const auto ignore = [](const proto::backup_page&) { return status(); };
+  const auto there = cluster.list_all(prefix, proto::k_consumers_without_ranges, ignore);
+  if (!there) return there.error();
+  consumer_names found;
+  for (const auto& [name, row] : there->subscriptions) {
+    if (selects_any(row.settings(), streams)) found.subscriptions.insert(name);
+  }
+  for (const auto& [name, row] : there->cursors) {
+    if (has_name_with(streams, row.prefix())) found.cursors.insert(name);
+  }
+  return found;
 }
 
 }  // namespace cairn::backup

@@ -59,4 +59,8 @@ status choose_consumers(const cluster_access& cluster, const restore_options& op
 status restore_consumers(const cluster_access& cluster, const restore_plan& plan,
                          const filled_cluster& filled, bool dry_run, consumer_summary& summary);
 
+/// The cluster's consumers that select one of these streams, which all have the prefix.
+result<consumer_names> consumers_of(const cluster_access& cluster, const std::string& prefix,
+                                    const name_set& streams);
+
 }  // namespace cairn::backup

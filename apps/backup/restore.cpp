@@ -115,6 +115,7 @@ public:
       done = require_kafka("Nothing was restored. The backup has Kafka topics or groups");
     if (done && !options_.dry_run) done = require_gaps();
     if (done) done = choose_consumers(cluster_, options_, plan_, summary_.consumers);
+    if (done && options_.before_writing) done = announce();
     if (done) done = options_.dry_run ? add_consumers() : write(from);
     if (!done) return done.error();
     for (const auto& [id, s] : plan_.streams) {
@@ -134,6 +135,19 @@ private:
     unix_ms created_ms = 0;
     bool ours = false;
   };
+
+  [[nodiscard]] status announce() const {
+    if (consumer_count_ == 0) return options_.before_writing({});
+    name_set unfilled;
+    for (const auto& [id, s] : plan_.streams) {
+      const auto there = present_.find(id);
+      if (s.bounds.lowest < s.bounds.next &&
+          (there == present_.end() || there->second.bounds.next < s.bounds.next))
+        unfilled.insert(s.name);
+    }
+    const auto found = consumers_of(cluster_, prefix_, unfilled);
+    return found ? options_.before_writing(*found) : found.error();
+  }
 
   status write(target& from) {
     const std::uint64_t first_position = resumes_ ? 0 : end_position_;
@@ -175,6 +189,7 @@ private:
       end_position_ = page.end;
       last_id_ = page.last_stream_id;
       log_ms_ = page.time_ms;
+      consumer_count_ = consumer_count(page);
       for (const auto& [name, settings] : page.defaults)
         has_defaults_.insert(name);
       for (const proto::saved_stream& s : page.streams) {
@@ -515,6 +530,7 @@ private:
   std::uint64_t end_position_ = 0;
   std::uint64_t last_id_ = 0;
   unix_ms log_ms_ = 0;
+  std::uint64_t consumer_count_ = 0;
   name_set has_defaults_;
   name_set others_;  // see filled_cluster
   bool resumes_ = false;

@@ -86,6 +86,9 @@ struct restore_options {
   bool clamp_times = false;   ///< times in the future become the time of the restore
   bool no_consumers = false;  ///< restores no subscriptions or cursors on the log
   bool dry_run = false;       ///< changes nothing, and only fills the summary
+  /// Called before the first change, with the cluster's consumers that will get the records as new
+  /// ones. An error ends the restore.
+  std::function<status(const consumer_names&)> before_writing{};
 };
 
 struct consumer_summary {

@@ -32,26 +32,6 @@ struct backup_flags : backup::restore_options {
   backup::restore_point point;
 };
 
-std::string some_names(const backup::name_set& names) {
-  const auto shown = std::min<std::ptrdiff_t>(std::ssize(names), 10);
-  return fmt::format(
-      "'{}'{}", fmt::join(names.begin(), std::next(names.begin(), shown), "', '"),
-      shown < std::ssize(names) ? fmt::format(" and {} more", std::ssize(names) - shown) : "");
-}
-
-/// Such as "2 subscriptions ('a', 'b') and 1 cursor on the log ('c')".
-std::string consumers_text(const backup::consumer_names& names) {
-  const backup::name_set& subscriptions = names.subscriptions;
-  std::string text;
-  if (!subscriptions.empty()) {
-    text = fmt::format("{} ({})", count_of(subscriptions.size(), "subscription"),
-                       some_names(subscriptions));
-  }
-  if (names.cursors.empty()) return text;
-  return fmt::format("{}{}{} on the log ({})", text, text.empty() ? "" : " and ",
-                     count_of(names.cursors.size(), "cursor"), some_names(names.cursors));
-}
-
 constexpr std::string_view k_wider_consumers =
     "left out, because they select streams outside --prefix";
 
@@ -199,7 +179,12 @@ public:
     const bool exact = is_exact(*plan);
     const std::optional<std::uint64_t> consumers_from = plan->consumers_from;
     warn_if_unsaved(*plan);
-    const auto done = backup::restore(cluster_, *target_, *std::move(plan), flags_, pace_);
+    backup::restore_options options = flags_;
+    options.before_writing = [this](const backup::consumer_names& names) {
+      if (!names.empty()) warn(repeats_text(names));
+      return status();
+    };
+    const auto done = backup::restore(cluster_, *target_, *std::move(plan), options, pace_);
     if (!done) return done.error();
     const status reported = report(*done);
     report(done->consumers, consumers_from);

@@ -1,5 +1,6 @@
 #include "apps/cairn/backup_names.hpp"
 
+#include "apps/cairn/context.hpp"
 #include "net/text/scan.hpp"
 #include "storage/base/topic.hpp"
 
@@ -7,6 +8,32 @@
 #include <fmt/format.h>
 
 namespace cairn::cli {
+
+std::string some_names(const backup::name_set& names, std::ptrdiff_t most) {
+  const auto shown = std::min<std::ptrdiff_t>(std::ssize(names), most);
+  return fmt::format(
+      "'{}'{}", fmt::join(names.begin(), std::next(names.begin(), shown), "', '"),
+      shown < std::ssize(names) ? fmt::format(" and {} more", std::ssize(names) - shown) : "");
+}
+
+std::string consumers_text(const backup::consumer_names& names, std::ptrdiff_t most) {
+  const backup::name_set& subscriptions = names.subscriptions;
+  std::string text;
+  if (!subscriptions.empty()) {
+    text = fmt::format("{} ({})", count_of(subscriptions.size(), "subscription"),
+                       some_names(subscriptions, most));
+  }
+  if (names.cursors.empty()) return text;
+  return fmt::format("{}{}{} on the log ({})", text, text.empty() ? "" : " and ",
+                     count_of(names.cursors.size(), "cursor"), some_names(names.cursors, most));
+}
+
+std::string repeats_text(const backup::consumer_names& names) {
+  std::string text = consumers_text(names, PTRDIFF_MAX) + " will get the restored records again";
+  if (!names.subscriptions.empty())
+    text += ". To keep finished work from being repeated, first run 'cairn subscriptions pause'";
+  return text;
+}
 
 result<std::string> full_target_name(const std::string& target, bool creates) {
   if (target == "-") return std::string("standard output");

@@ -1,9 +1,17 @@
-// Checks the names that `cairn backup` and `cairn restore` are given, before they change anything.
+// Checks and prints the names that backups and restores deal with.
 #pragma once
 
 #include "apps/backup/restore.hpp"
 
 namespace cairn::cli {
+
+/// Such as "'a', 'b' and 3 more".
+[[nodiscard]] std::string some_names(const backup::name_set& names, std::ptrdiff_t most = 10);
+/// Such as "2 subscriptions ('a', 'b') and 1 cursor on the log ('c')".
+[[nodiscard]] std::string consumers_text(const backup::consumer_names& names,
+                                         std::ptrdiff_t most = 10);
+/// The warning for restore_options::before_writing. It has all names.
+[[nodiscard]] std::string repeats_text(const backup::consumer_names& names);
 
 /// The target with its absolute path. not_found; invalid_argument: it is a file, or probably a
 /// mistyped command.
