@@ -47,7 +47,7 @@ cairn_library(streams
     streams/read/log_search.cpp
     streams/read/pack_search.cpp
     streams/read/prefix_scan.cpp
-    streams/read/redrive_search.cpp
+    streams/read/redrive_search.cpp streams/read/removed_search.cpp
     streams/read/run_search.cpp
     streams/read/stream_backup.cpp
     streams/read/stream_list.cpp

@@ -261,6 +261,29 @@ struct saved_runs_query {
   bool operator==(const saved_runs_query&) const = default;
 };
 
+/// A stream right before a removal. Removals are named by the numbers of their rows.
+struct removed_place {
+  std::uint64_t removal = 0;
+  std::uint64_t stream = 0;
+  std::uint64_t row = 0;  ///< the first from `removal` on that has the stream; 0: none
+  /// Asks for the runs with the offsets [offset, end). If `end` is 0, for the stream's description.
+  std::uint64_t offset = 0;
+  std::uint64_t end = 0;
+  bool operator==(const removed_place&) const = default;
+};
+
+/// For an undo: as many of the places as fit a page. Without any, the removals of a prefix.
+/// not_found: a removal has ended; corruption: an offset is not stored.
+struct removed_query {
+  using reply = backup_reply;
+  static constexpr std::size_t k_places_max = 80;  ///< they fit a URL
+  std::string prefix{};
+  std::uint64_t from = 0;  ///< the number of a removal
+  std::vector<removed_place> places{};
+  bool with_later = false;  ///< a description includes what was appended after the removal
+  bool operator==(const removed_query&) const = default;
+};
+
 struct empty_reply {};
 
 /// A timer: it reads nothing, and is answered after this time.
@@ -272,9 +295,10 @@ struct pause_query {
 
 struct read_request {
   std::variant<records_query, log_query, stream_query, list_query, cursors_query, defaults_query,
-               saved_streams_query, saved_runs_query, set_query, subscriptions_query, pending_query,
-               work_query, backlog_query, log_cursors_query, stream_cursors_query, topics_query,
-               groups_query, pause_query, last_query, redrive_query, transactions_query>
+               saved_streams_query, saved_runs_query, removed_query, set_query, subscriptions_query,
+               pending_query, work_query, backlog_query, log_cursors_query, stream_cursors_query,
+               topics_query, groups_query, pause_query, last_query, redrive_query,
+               transactions_query>
       what{};
   bool linearizable = false;  ///< learn the end from the leader first
   unix_ms now_ms = 0;         ///< the log's time, for lags. The node sets it if wants_time()

@@ -76,7 +76,7 @@ ROUTES = {
               "POST /v1/log/history/takeover", "POST /v1/log/history/discard", "PATCH /v1/settings",
               "PUT /v1/log-levels/{component}", "POST /v1/trace", "POST /v1/transactions/{id}/abort",
               f"POST {LOG}/leader"],
-    "admin all": ["GET /v1/backup/streams", "GET /v1/backup/records", "POST /v1/restore"],
+    "admin all": ["GET /v1/backup/streams", "GET /v1/backup/records", "GET /v1/backup/removed", "POST /v1/restore"],
 }
 
 OF_STREAM, OF_PREFIX, WORK = {"stream": STREAM}, {"prefix": PREFIX}, {"name": "work"}

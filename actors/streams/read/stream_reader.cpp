@@ -346,8 +346,8 @@ constexpr bool k_is_query_of = (std::is_same_v<Query, Kinds> || ...);
 template <class Query>
 status route_query(const read_source& source, [[maybe_unused]] const Query& query,
                    [[maybe_unused]] unix_ms now_ms, read_outcome& out) {
-  constexpr bool is_slow =
-      k_is_query_of<Query, list_query, redrive_query, saved_streams_query, saved_runs_query>;
+  constexpr bool is_slow = k_is_query_of<Query, list_query, redrive_query, saved_streams_query,
+                                         saved_runs_query, removed_query>;
   if (is_slow && source.disk == disk_use::nothing)
     return error{errc::would_block, "the read may be slow"};
   status done;

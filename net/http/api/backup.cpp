@@ -1,6 +1,7 @@
-// Exports and imports the pages of `cairn backup` and `cairn restore`.
+// Exports and imports the pages of `cairn backup`, `cairn restore` and `cairn undo`.
 #include "net/http/api/handlers.hpp"
 #include "net/service/names.hpp"
+#include "net/text/scan.hpp"
 #include "proto/record_codec.hpp"
 #include "proto/saved_consumers.hpp"
 #include "storage/base/text.hpp"
@@ -101,6 +102,29 @@ std::optional<problem> check_backup(exchange& x, check_input& in) {
   x.parameters.read = {.what = saved_streams_query{prefix, from, place, use}, .linearizable = true};
   if (records) x.parameters.read.what = saved_runs_query{prefix, from, to, use};
   return check_prefix(prefix);
+}
+
+std::optional<problem> check_removed(exchange& x, check_input& in) {
+  if (auto wrong = x.who.require_all(action::read, "")) return wrong;
+  removed_query query{std::string(in.query.take("prefix").value_or(""))};
+  if (auto wrong = check_prefix(query.prefix)) return wrong;
+  if (auto wrong = in.query.take_number("from", 0, k_setting_max, query.from)) return wrong;
+  const std::string_view later = in.query.take("later").value_or("false");
+  if (later != "true" && later != "false") return bad_argument("later: expected true or false");
+  query.with_later = later == "true";
+  for (std::string_view rest = in.query.take("places").value_or(""); !rest.empty();) {
+    removed_place& place = query.places.emplace_back();
+    for (auto* const field :
+         {&place.removal, &place.stream, &place.row, &place.offset, &place.end}) {
+      const auto number = parse_exact_u64(take_until(rest, field == &place.end ? "," : "-"));
+      if (!number || query.places.size() > removed_query::k_places_max)
+        return bad_argument(fmt::format("places: expected up to {} groups of five numbers",
+                                        removed_query::k_places_max));
+      *field = *number;
+    }
+  }
+  x.parameters.read = {.what = std::move(query), .linearizable = true};
+  return std::nullopt;
 }
 
 void run_backup(exchange& x, const request_head&, std::string_view) {

@@ -58,6 +58,7 @@ constexpr auto k_routes = std::to_array<route>({
      k_always_exists},
     {get, "/v1/backup/streams", admin, check_backup, run_backup},
     {get, "/v1/backup/records", admin, check_backup, run_backup},
+    {get, "/v1/backup/removed", admin, check_removed, run_backup},
     {post, "/v1/restore", admin, check_restore, run_restore, k_any_body},
 
     {get, "/v1/subscriptions", subject, check_consumers, run_describe_subscriptions},
