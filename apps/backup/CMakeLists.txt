@@ -3,7 +3,8 @@ add_subdirectory(s3)
 # Backup and restore, for the command line and for a node's scheduled backups.
 cairn_library(backup KIND cold
   SRCS archive.cpp backup.cpp cluster_access.cpp consumer_restore.cpp consumers.cpp cursor_places.cpp
-    gap_book.cpp history_target.cpp kafka.cpp restore.cpp restore_plan.cpp target.cpp
+    gap_book.cpp history_target.cpp kafka.cpp removal_index.cpp restore.cpp restore_plan.cpp target.cpp
+    undo.cpp
   PLANTED journal_copy.cpp whole_point.cpp
   DEPS cairn::objects cairn::proto cairn::s3)
 

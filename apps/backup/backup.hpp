@@ -12,7 +12,7 @@ namespace cairn::backup {
 /// Access to the cluster. Both functions block, and are called by one thread at a time.
 struct cluster_access {
   std::string id;
-  /// Returns the page for saved_streams_query or saved_runs_query.
+  /// Returns the page for saved_streams_query, saved_runs_query or removed_query.
   std::function<result<shared_bytes>(const read_request&)> read;
   /// Commits a page as a restore command.
   std::function<status(std::string_view)> write{};
@@ -25,6 +25,8 @@ struct cluster_access {
   /// unavailable: they change faster than they are read.
   result<saved_consumers> list_all(const std::string& prefix, std::string_view place,
                                    const page_handler& take) const;
+  /// Passes on the pages of removals: those of the cluster, and of streams with the prefix.
+  status list_removals(const std::string& prefix, const page_handler& take) const;
   /// Passes on the pages of runs in the positions [from, to).
   status read_runs(const std::string& prefix, std::uint64_t from, std::uint64_t to,
                    const page_handler& take) const;

@@ -65,6 +65,10 @@ result<saved_consumers> cluster_access::list_all(const std::string& prefix, std:
   return found;
 }
 
+status cluster_access::list_removals(const std::string& prefix, const page_handler& take) const {
+  return read_pages(*this, removed_query{prefix}, 0, &proto::backup_page::next_id, take);
+}
+
 status cluster_access::read_runs(const std::string& prefix, std::uint64_t from, std::uint64_t to,
                                  const page_handler& take) const {
   if (from >= to) return {};

@@ -2,78 +2,33 @@
 #include "apps/backup/restore.hpp"
 
 #include "apps/backup/consumer_restore.hpp"
+#include "apps/backup/page_sender.hpp"
 #include "proto/lost_records.hpp"
 #include "storage/base/checksum.hpp"
 #include "storage/base/text.hpp"
 #include "storage/base/topic.hpp"
 
 #include <fmt/format.h>
-#include <future>
 
 namespace cairn::backup {
 namespace {
 
 using proto::restore_step;
 
-/// Gathers rows into commands, and sends one while it builds the next.
-class page_sender {
-public:
-  page_sender(const cluster_access& cluster, restore_step step, bool has_transactions = false)
-      : cluster_(cluster), page_{step}, has_transactions_(has_transactions) {}
+/// Followed by the position of the removal, and the stream's old id.
+constexpr std::string_view k_undo_mark = "_restore/undo-";
+static_assert(k_undo_mark.starts_with(proto::k_restore_mark));
 
-  status add(proto::saved_stream s) {
-    const status sent = make_room(proto::saved_bytes(s));
-    page_.streams.push_back(std::move(s));
-    return sent;
+error marked_by_another(const std::string& name, std::string_view mark) {
+  std::string other = "restore with another time, position or prefix; finish that restore";
+  if (mark.starts_with(k_undo_mark)) {
+    mark.remove_prefix(k_undo_mark.size());
+    other = fmt::format("undo; finish that with --position {}", mark.substr(0, mark.find('-')));
   }
-  /// Puts all of them into one command.
-  status add(std::vector<proto::saved_stream> streams, const v1::SavedKafka& topics) {
-    std::size_t bytes = topics.ByteSizeLong();
-    for (const proto::saved_stream& s : streams)
-      bytes += proto::saved_bytes(s);
-    const status sent = make_room(bytes);
-    std::ranges::move(streams, std::back_inserter(page_.streams));
-    topics_.MergeFrom(topics);
-    return sent;
-  }
-  status add(proto::saved_run r) {
-    const status sent = make_room(r.bytes.size() + 48);
-    page_.runs.push_back(std::move(r));
-    return sent;
-  }
-  status send() {
-    if (bytes_ == 0) return {};
-    bytes_ = 0;
-    page_.has_transactions = has_transactions_;
-    if (!topics_.topics().empty()) proto::attach(page_, std::exchange(topics_, {}));
-    std::string body = proto::encode_page(std::exchange(page_, {page_.step}));
-    if (auto sent = await(); !sent) return sent;
-    sending_ = std::async(std::launch::async, std::cref(cluster_.write), std::move(body));
-    return {};
-  }
-  status finish() {
-    const status sent = send();
-    return sent ? await() : sent;
-  }
-
-private:
-  status await() { return sending_.valid() ? sending_.get() : status(); }
-  status make_room(std::size_t bytes) {
-    const status sent = bytes_ + bytes > k_command_bytes ? send() : status();
-    bytes_ += bytes;
-    return sent;
-  }
-
-  // Appends wait while a command is written and applied.
-  static constexpr std::size_t k_command_bytes = proto::k_page_bytes / 2;
-
-  const cluster_access& cluster_;
-  proto::backup_page page_;
-  const bool has_transactions_;
-  v1::SavedKafka topics_;
-  std::size_t bytes_ = 0;
-  std::future<status> sending_;
-};
+  return {
+      errc::already_exists,
+      fmt::format("stream '{}' belongs to an unfinished {}, or delete the stream", name, other)};
+}
 
 class restoring {
 public:
@@ -103,7 +58,7 @@ public:
     }
   }
 
-  result<restore_summary> run(target& from) {
+  result<restore_summary> run(const run_source& from) {
     // An empty command brings the log's time up to date.
     status done =
         options_.dry_run ? status() : cluster_.write(proto::encode_page({restore_step::cluster}));
@@ -136,6 +91,25 @@ private:
     bool ours = false;
   };
 
+  [[nodiscard]] bool is_undo() const { return !plan_.removals.empty(); }
+  [[nodiscard]] std::launch sending() const {
+    return is_undo() ? std::launch::deferred : std::launch::async;
+  }
+
+  /// An undo has a mark for each stream, because the next attempt may find other removals.
+  [[nodiscard]] std::string mark_for(std::uint64_t id) const {
+    if (!is_undo()) return mark_;
+    return fmt::format("{}{}-{}", k_undo_mark, plan_.removals.at(id), id);
+  }
+
+  [[nodiscard]] std::string_view advice_after(errc code) const {
+    if (is_undo() && (code == errc::not_found || code == errc::corruption))
+      return "They have the records that were copied so far; delete them when you have read those.";
+    if (code != errc::corruption || plan_.read_records) return "The same command resumes it.";
+    return "If the backup is damaged, delete them, find a good one with 'cairn backup verify "
+           "--all', and use --backup.";
+  }
+
   [[nodiscard]] status announce() const {
     if (consumer_count_ == 0) return options_.before_writing({});
     name_set unfilled;
@@ -149,8 +123,9 @@ private:
     return found ? options_.before_writing(*found) : found.error();
   }
 
-  status write(target& from) {
-    const std::uint64_t first_position = resumes_ ? 0 : end_position_;
+  status write(const run_source& from) {
+    const std::uint64_t earliest = is_undo() ? plan_.source.position : 0;
+    const std::uint64_t first_position = resumes_ ? earliest : end_position_;
     status done = open();
     if (done) done = look();
     if (done) leave_out_reserved();
@@ -164,11 +139,7 @@ private:
       return error{
           done.code(),
           fmt::format("{}\n  The restore is not finished, and its streams refuse appends. {}",
-                      done.error().detail,
-                      done.code() == errc::corruption && !plan_.read_records
-                          ? "If the backup is damaged, delete them, find a good one with 'cairn "
-                            "backup verify --all', and use --backup."
-                          : "The same command resumes it.")};
+                      done.error().detail, advice_after(done.code()))};
     if (look()) note_expiring();
     return {};
   }
@@ -197,15 +168,12 @@ private:
         if (has_consumers && mark != mark_ && s.bounds.lowest != s.bounds.next)
           others_.insert(s.name);
         const auto found = ids_.find(s.name);
+        if (found == ids_.end() && !mark.empty()) summary_.unfinished.insert(s.name);
         if (found == ids_.end()) continue;
-        present_[found->second] = {s.id, s.bounds, s.created_ms, mark == mark_};
-        resumes_ |= mark == mark_;
-        if (!mark.empty() && mark != mark_)
-          return status(
-              error{errc::already_exists,
-                    fmt::format("stream '{}' belongs to an unfinished restore with another time, "
-                                "position or prefix; finish that restore, or delete the stream",
-                                s.name)});
+        const bool ours = mark == mark_for(found->second);
+        present_[found->second] = {s.id, s.bounds, s.created_ms, ours};
+        resumes_ |= ours;
+        if (!mark.empty() && !ours) return status(marked_by_another(s.name, mark));
       }
       return status();
     });
@@ -349,12 +317,12 @@ private:
       for (const std::uint64_t id : ids)
         first_of[id] = first;
     }
-    page_sender to(cluster_, restore_step::open);
+    page_sender to(cluster_, restore_step::open, sending());
     std::vector<proto::saved_stream> streams;
     v1::SavedKafka topics;
     std::set<std::uint64_t> awaited;  // partitions of `topics`
     for (const std::uint64_t id : order) {
-      streams.push_back({plan_.streams.at(id), id, {}, {{mark_, {}}}});
+      streams.push_back({plan_.streams.at(id), id, {}, {{mark_for(id), {}}}});
       if (const auto first = first_of.find(id); first != first_of.end() && !awaited.contains(id)) {
         const std::vector<std::uint64_t>& ids = plan_.topics.at(first->second);
         awaited.insert(ids.begin(), ids.end());
@@ -384,8 +352,8 @@ private:
     return {};
   }
 
-  status fill(target& from) {
-    page_sender to(cluster_, restore_step::fill);
+  status fill(const run_source& from) {
+    page_sender to(cluster_, restore_step::fill, sending());
     std::uint64_t sent_at_bytes = pace_.bytes;
     for (const auto& [name, row] : plan_.consumers.subscriptions)
       positions_.want(row.position());
@@ -402,6 +370,9 @@ private:
       if (!r.is_gap()) positions_.pass_saved(r);
       if (r.sparse) gap_offsets_ += r.count - proto::spread_of(r).count;
       if (r.offset + r.count <= there.bounds.next.value()) return {};
+      // An earlier attempt may have read from a node that had merged fewer gaps.
+      if (r.is_gap() && r.offset < there.bounds.next.value())
+        split_off(r, there.bounds.next.value() - r.offset);
       if (!takes_kafka_ && has_kafka_fields(r)) {
         status able = to.finish();  // one thread at a time may write
         if (able) able = require_kafka("The backup has records of Kafka clients");
@@ -419,7 +390,7 @@ private:
 
   /// The cluster's retention may have taken the oldest records, also while they were read back.
   /// Then only the live ones and those that were `read` can be compared.
-  status leave_out_expired(target& from, range_set read) {
+  status leave_out_expired(const run_source& from, range_set read) {
     bool has_expired = false;
     for (const auto& [id, s] : plan_.streams) {
       const existing& there = present_[id];
@@ -428,6 +399,10 @@ private:
         read.add({there.id, there.bounds.lowest.value(), there.bounds.next.value()});
     }
     if (!has_expired) return {};
+    if (is_undo())
+      return error{errc::not_found,
+                   "the cluster's retention has removed restored records; raise it with 'cairn "
+                   "settings set', and start again"};
     digests_.clear();
     positions_.forget_saved();
     return read_planned(from, plan_, pace_, [&](proto::saved_run& r) {
@@ -443,7 +418,7 @@ private:
     });
   }
 
-  status compare(target& from, std::uint64_t first_position) {
+  status compare(const run_source& from, std::uint64_t first_position) {
     range_set seen;
     std::unordered_map<std::uint64_t, std::uint64_t> stored;  // digests, by id in the cluster
     for (const auto& [id, s] : plan_.streams)
@@ -472,7 +447,7 @@ private:
           there.bounds.next != s.bounds.next || stored[there.id] != digests_[id])
         return error{
             errc::corruption,
-            fmt::format("stream '{}' differs from the backup. Delete it, and restore again",
+            fmt::format("stream '{}' differs from its source. Delete it, and restore again",
                         s.name)};
     }
     return {};
@@ -506,7 +481,7 @@ private:
     // For the cluster's journal. A version that refuses the flag has none.
     const status able = plan_.has_transactions ? try_later_page() : status();
     if (!able && able.code() != errc::unsupported) return able;
-    page_sender to(cluster_, restore_step::finish, plan_.has_transactions && able.ok());
+    page_sender to(cluster_, restore_step::finish, sending(), plan_.has_transactions && able.ok());
     for (auto& [id, s] : plan_.streams) {
       s.id = present_[id].id;
       if (auto sent = to.add(s); !sent) return sent;
@@ -562,12 +537,17 @@ result<std::optional<deletion>> last_deletion(target& from, const manifest& back
 
 result<restore_summary> restore(const cluster_access& cluster, target& from, restore_plan plan,
                                 const restore_options& options, pacer& pace) {
-  if (options.as && options.as->find(k_partition_mark) != std::string::npos)
-    return error{errc::invalid_argument,
-                 "--as: names with '~' are for the partitions of Kafka topics"};
   const auto objects = from.list("");
   if (!objects) return objects.error();
   if (auto whole = check_present(plan.source, *objects); !whole) return whole.error();
+  return restore(cluster, runs_in(from), std::move(plan), options, pace);
+}
+
+result<restore_summary> restore(const cluster_access& cluster, const run_source& from,
+                                restore_plan plan, const restore_options& options, pacer& pace) {
+  if (options.as && options.as->find(k_partition_mark) != std::string::npos)
+    return error{errc::invalid_argument,
+                 "--as: names with '~' are for the partitions of Kafka topics"};
   return restoring(cluster, std::move(plan), options, pace).run(from);
 }
 

@@ -48,6 +48,8 @@ struct restore_plan {
   std::optional<std::uint64_t> whole_before;
   /// If set, it passes on the pages with runs, and `source` has no parcels.
   std::function<status(const page_handler&)> read_records;
+  /// Only in an undo: the position of each stream's removal.
+  std::map<std::uint64_t, std::uint64_t> removals;
 
   [[nodiscard]] kafka_names topics_and_groups() const;
 };
@@ -74,8 +76,13 @@ struct deletion {
 result<std::optional<deletion>> last_deletion(target& from, const manifest& backup,
                                               const std::string& prefix);
 
+/// Passes on pages with the runs of the plan's streams, those of each stream in order.
+using run_source = std::function<status(const restore_plan&, const page_handler&)>;
+/// Reads `read_records` or the parcels. `from` must outlive the result.
+[[nodiscard]] run_source runs_in(target& from);
+
 /// Passes on exactly the plan's records and gaps, in order. corruption: some are missing.
-status read_planned(target& from, const restore_plan& plan, pacer& pace,
+status read_planned(const run_source& from, const restore_plan& plan, pacer& pace,
                     const std::function<status(proto::saved_run&)>& take);
 
 struct restore_options {
@@ -106,12 +113,13 @@ struct restore_summary {
   kafka_names kafka;
   name_set streams;
   std::uint64_t records = 0;
-  name_set skipped;   ///< they already exist
-  name_set lacking;   ///< those of `skipped` that lack records of the backup
-  name_set reserved;  ///< not restored: a fork holds the name
-  name_set expiring;  ///< retention removes restored records from them
-  name_set lost;      ///< they have placeholders for records that `cairnd accept-loss` gave up
-  name_set defaults;  ///< prefixes that had no defaults; added unless `skip_existing`
+  name_set skipped;     ///< they already exist
+  name_set lacking;     ///< those of `skipped` that lack records of the backup
+  name_set reserved;    ///< not restored: a fork holds the name
+  name_set expiring;    ///< retention removes restored records from them
+  name_set lost;        ///< they have placeholders for records that `cairnd accept-loss` gave up
+  name_set unfinished;  ///< other streams with the prefix that are being restored
+  name_set defaults;    ///< prefixes that had no defaults; added unless `skip_existing`
 };
 
 /// Creates the streams, fills them, compares them with the backup, adds their consumers, and then
@@ -120,6 +128,9 @@ struct restore_summary {
 /// corruption: damage, or the comparison failed; errors of the cluster.
 result<restore_summary> restore(const cluster_access& cluster, target& from, restore_plan plan,
                                 const restore_options& options, pacer& pace);
+/// Likewise. With `removals`, it uses the cluster only on this thread, so `from` may use it too.
+result<restore_summary> restore(const cluster_access& cluster, const run_source& from,
+                                restore_plan plan, const restore_options& options, pacer& pace);
 
 /// The name of the stream's proto::k_restore_mark; empty if it has none.
 [[nodiscard]] std::string_view mark_of(const proto::saved_stream& s);

@@ -547,7 +547,14 @@ status limit_plan(restore_plan& plan, const std::string& prefix) {
   return {};
 }
 
-status read_planned(target& from, const restore_plan& plan, pacer& pace,
+run_source runs_in(target& from) {
+  return [&from](const restore_plan& plan, const page_handler& take) {
+    return plan.read_records ? plan.read_records(take)
+                             : read_parcels(from, plan.source, plan.source.records, take);
+  };
+}
+
+status read_planned(const run_source& from, const restore_plan& plan, pacer& pace,
                     const std::function<status(proto::saved_run&)>& take) {
   std::unordered_map<std::uint64_t, std::pair<std::uint64_t, std::uint64_t>> missing;
   for (const auto& [id, s] : plan.streams)
@@ -568,10 +575,7 @@ status read_planned(target& from, const restore_plan& plan, pacer& pace,
     }
     return {};
   };
-  const status read = plan.read_records
-                          ? plan.read_records(take_page)
-                          : read_parcels(from, plan.source, plan.source.records, take_page);
-  if (!read) return read;
+  if (auto read = from(plan, take_page); !read) return read;
   for (const auto& [id, range] : missing) {
     if (range.first != range.second)
       return error{errc::corruption,

@@ -8,7 +8,6 @@
 #include "apps/cairn/progress_bar.hpp"
 #include "apps/cairn/removal.hpp"
 #include "net/text/rfc3339.hpp"
-#include "storage/base/amount.hpp"
 #include "storage/base/text.hpp"
 
 #include <boost/json/serialize.hpp>
@@ -131,7 +130,8 @@ public:
       const auto plan = backup::plan_restore(*target_, {number}, "", pace_);
       if (!plan) return plan.error();
       expected_bytes_ = pace_.bytes + total_bytes(plan->source.records);
-      const status read = read_planned(*target_, *plan, pace_, [](auto&) { return status(); });
+      const status read =
+          read_planned(backup::runs_in(*target_), *plan, pace_, [](auto&) { return status(); });
       if (read) say(fmt::format("backup {} is complete and undamaged", number));
       if (read) say("it has", plan->consumers.names());
       if (read) say("it has", plan->topics_and_groups());
@@ -317,11 +317,7 @@ private:
         "restored records are past their retention and expire now (to keep them, restore with --as "
         "and --no-retention, and check 'cairn settings')",
         done.expiring);
-    if (!done.reserved.empty())
-      return error{errc::already_exists,
-                   fmt::format("did not restore {}: the name of a deleted stream is reserved while "
-                               "it has forks. Use --as",
-                               some_names(done.reserved))};
+    if (auto all = check_reserved(done); !all) return all;
     if (done.streams.empty() && done.consumers.restored.empty() && !done.lacking.empty())
       return error{errc::already_exists, "nothing was restored: all streams already exist"};
     return {};
@@ -446,21 +442,6 @@ private:
   backup::cluster_access cluster_;
 };
 
-void add_rate_flag(CLI::App& command, backup_flags& flags) {
-  const auto take = [&flags](const std::string& word) {
-    const auto bytes = bytes_from_text(word);
-    if (!bytes)
-      throw CLI::ValidationError("--rate", fmt::format("'{}': expected a size such as 50MB", word));
-    flags.rate_bytes = *bytes;
-  };
-  command
-      .add_option_function<std::string>(
-          "--rate", take,
-          fmt::format("Bytes per second, such as 50MB; 0: no limit (default: {})",
-                      flags.rate_bytes == 0 ? "0" : fmt::format("{}MiB", flags.rate_bytes >> 20U)))
-      ->type_name("SIZE");
-}
-
 void add_restore_flags(CLI::App& command, backup_flags& flags) {
   const auto take_time = [&flags](const std::string& word) {
     flags.point.time_ms = net::parse_time(word);
@@ -507,7 +488,7 @@ void add_restore_flags(CLI::App& command, backup_flags& flags) {
   command.add_flag("--clamp-times", flags.clamp_times,
                    "Replace timestamps in the future with the time of the restore");
   command.add_flag("--dry-run", flags.dry_run, "Only list what would be restored");
-  add_rate_flag(command, flags);
+  add_rate_flag(command, flags.rate_bytes);
 }
 
 }  // namespace
@@ -533,7 +514,7 @@ void add_backup_commands(CLI::App& app, const global_options& global, int& code)
   take->add_option("--prefix", taking->prefix, "Only streams whose names start with this");
   take->add_flag("--full", taking->full, "Copy everything again, not only what is new");
   taking->rate_bytes = 100 * 1024 * 1024;
-  add_rate_flag(*take, *taking);
+  add_rate_flag(*take, taking->rate_bytes);
   take->footer(
       "'cairn backup -' writes a tar file to standard output. S3 is set up as for the AWS CLI:\n"
       "with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION and AWS_ENDPOINT_URL, with a\n"

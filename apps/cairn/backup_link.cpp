@@ -34,8 +34,9 @@ result<net::http_answer> backup_link::ask(net::cluster_call call) {
   // Both an unknown path and a deleted stream have this status.
   const auto& refused = link_->failure().refused;
   if (refused && refused->status == 404 && refused->detail.starts_with("unknown path"))
-    return error{errc::unsupported, link_->latest_server() +
-                                        " runs a release without backups; upgrade all nodes first"};
+    return error{
+        errc::unsupported,
+        link_->latest_server() + " runs a release without this feature; upgrade all nodes first"};
   return answer;
 }
 
@@ -45,6 +46,12 @@ result<shared_bytes> backup_link::read(const read_request& request) {
     bucket_ = runs->bucket;
     url = fmt::format("/v1/backup/records?to={}&from={}&prefix={}", runs->to, runs->from,
                       net::url_escaped(runs->prefix));
+  } else if (const auto* const removed = request.as<removed_query>()) {
+    bucket_ = bucket_use::needed;
+    url = fmt::format("/v1/backup/removed?from={}&prefix={}&later={}&places=", removed->from,
+                      net::url_escaped(removed->prefix), removed->with_later);
+    for (const removed_place& at : removed->places)
+      url += fmt::format("{}-{}-{}-{}-{},", at.removal, at.stream, at.row, at.offset, at.end);
   } else {
     const auto& query = std::get<saved_streams_query>(request.what);
     bucket_ = query.bucket;

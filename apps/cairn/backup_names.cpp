@@ -69,11 +69,20 @@ status check_new_names(const backup::restore_plan& plan, const backup::restore_o
     const bool prefix_helps = net::is_stream_name(*flags.as + s.name);
     return error{
         errc::invalid_argument,
-        fmt::format("--as replaces --prefix, so '{}' would get the invalid name '{}'; nothing was "
+        fmt::format("--as replaces {}, so '{}' would get the invalid name '{}'; nothing was "
                     "restored{}",
-                    s.name, name, prefix_helps ? ". Try --as " + *flags.as + flags.prefix : "")};
+                    plan.removals.empty() ? "--prefix" : "the name or prefix", s.name, name,
+                    prefix_helps ? ". Try --as " + *flags.as + flags.prefix : "")};
   }
   return {};
+}
+
+status check_reserved(const backup::restore_summary& done) {
+  if (done.reserved.empty()) return {};
+  return error{errc::already_exists,
+               fmt::format("did not restore {}: the name of a deleted stream is reserved while "
+                           "it has forks. Use --as",
+                           some_names(done.reserved))};
 }
 
 }  // namespace cairn::cli

@@ -21,4 +21,7 @@ namespace cairn::cli {
 [[nodiscard]] status check_new_names(const backup::restore_plan& plan,
                                      const backup::restore_options& flags);
 
+/// already_exists: the restore has left out streams whose names are reserved.
+[[nodiscard]] status check_reserved(const backup::restore_summary& done);
+
 }  // namespace cairn::cli

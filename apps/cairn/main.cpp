@@ -216,6 +216,7 @@ int main(int argc, char** argv) {
   add_subscriptions_command(app, global, code);
   add_work_command(app, global, code, {argv, argv + argc});
   add_backup_commands(app, global, code);
+  add_undo_command(app, global, code);
   add_log_level_command(app, global, code);
   add_doctor_command(app, global, code);
   add_ready_command(app, global, code);

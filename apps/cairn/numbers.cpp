@@ -72,4 +72,19 @@ void warn_of_missing_unit(std::string_view flag, std::string_view word) {
                   is_time ? "s" : "MiB", is_time ? "d" : "GiB"));
 }
 
+void add_rate_flag(CLI::App& command, std::uint64_t& rate_bytes) {
+  const auto take = [&rate_bytes](const std::string& word) {
+    const auto bytes = bytes_from_text(word);
+    if (!bytes)
+      throw CLI::ValidationError("--rate", fmt::format("'{}': expected a size such as 50MB", word));
+    rate_bytes = *bytes;
+  };
+  command
+      .add_option_function<std::string>(
+          "--rate", take,
+          fmt::format("Bytes per second, such as 50MB; 0: no limit (default: {})",
+                      rate_bytes == 0 ? "0" : fmt::format("{}MiB", rate_bytes >> 20U)))
+      ->type_name("SIZE");
+}
+
 }  // namespace cairn::cli

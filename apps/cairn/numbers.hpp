@@ -19,4 +19,7 @@ namespace cairn::cli {
 /// unit than milliseconds or bytes.
 void warn_of_missing_unit(std::string_view flag, std::string_view word);
 
+/// Adds --rate. `rate_bytes` has the default, and must outlive the command.
+void add_rate_flag(CLI::App& command, std::uint64_t& rate_bytes);
+
 }  // namespace cairn::cli

@@ -187,6 +187,68 @@ std::FILE* question_screen() {
 
 }  // namespace
 
+status visit_removals(net::log_client& client, const std::string& prefix,
+                      const std::function<bool(const boost::json::object&)>& take) {
+  const std::string path =
+      "/v1/removals?consistency=linearizable&prefix=" + net::url_escaped(prefix);
+  for (std::string after;;) {
+    const auto body = client.get(path + after);
+    if (!body) return body.error();
+    const auto page = net::answer_object(*body);
+    const auto next = net::number_of(page, "next");
+    if (!std::ranges::all_of(objects_in(page, "removals"), take) || !next) return {};
+    after = fmt::format("&after={}", *next);
+  }
+}
+
+std::optional<std::uint64_t> cluster_setting_of(net::log_client& client, std::string_view name) {
+  const auto body = client.get("/v1/settings?consistency=linearizable");
+  if (!body) return std::nullopt;
+  const auto answer = net::answer_object(*body);
+  return net::number_of(net::object_of(net::object_of(answer, "settings"), name), "value");
+}
+
+undo_hint::undo_hint(net::log_client& client, std::string stream)
+    : client_(client), stream_(std::move(stream)), new_from_(0) {
+  const status listed = visit_removals(client_, "", [this](const auto& newest) {
+    new_from_ = net::number_of(newest, "position").value_or(0) + 1;
+    return false;
+  });
+  if (!listed) new_from_.reset();
+}
+
+void undo_hint::say(const global_options& global, bool has_removed) const {
+  std::string text;
+  const auto look = [&](const boost::json::object& one) {
+    const std::uint64_t position = net::number_of(one, "position").value_or(0);
+    if (position < new_from_) return false;
+    const std::string stream = net::text_of(one, "stream");
+    if (stream != stream_ && first_partition_of(stream) != stream_) return true;
+    text = fmt::format("To undo it, until {}: ", text_in(one, "until"));
+    if (stream_.empty()) {
+      text +=
+          fmt::format("correct the setting, and run: cairn undo --position {} --as old/", position);
+    } else if (text_in(one, "kind") == "delete") {
+      text += "cairn undo " + stream_;
+    } else {
+      text += fmt::format("cairn undo {} --as old/{}", stream_, first_partition_of(stream_));
+    }
+    for (const std::string& word : connection_words(global))
+      text += ' ' + quoted_for_shell(word);
+    return false;
+  };
+  const bool is_known =
+      new_from_ && visit_removals(client_, std::string(first_partition_of(stream_)), look).ok();
+  if (text.empty() && has_removed) {
+    const auto kept_ms = is_known ? 0 : cluster_setting_of(client_, "undo_ms");
+    text = kept_ms == 0U
+               ? "This cannot be undone, except from a backup."
+               : fmt::format("An admin may be able to undo it within {}: see 'cairn undo'.",
+                             kept_ms ? duration_text(*kept_ms) : "the cluster's undo_ms");
+  }
+  if (!text.empty()) print_visibly(stderr, text + '\n');
+}
+
 bool user_agrees(const std::string& question) {
   std::FILE* const screen = question_screen();
   if (screen == nullptr) return true;
@@ -240,6 +302,8 @@ int run_removal(const removal& change, const global_options& global,
     }
     counted = std::move(forecast);
   }
+  std::optional<undo_hint> hint;
+  if (counted && !global.quiet) hint.emplace(*client, change.stream);
   if (const status applied = apply(*client); !applied)
     return report_failure(*client, applied.error(), global);
   if (global.quiet) return exit_ok;
@@ -247,6 +311,8 @@ int run_removal(const removal& change, const global_options& global,
   std::ignore = std::fflush(stdout);
   if (compacts && !asks) print_visibly(stderr, of_compaction + '\n');
   if (counted) say_removed(*client, change, *counted);
+  if (hint && counted)
+    hint->say(global, !*counted || (*counted)->count + (*counted)->count_by_size > 0);
   return exit_ok;
 }
 

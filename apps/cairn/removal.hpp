@@ -4,6 +4,7 @@
 
 #include "apps/cairn/context.hpp"
 
+#include <boost/json/object.hpp>
 #include <cstdint>
 #include <functional>
 #include <optional>
@@ -25,6 +26,27 @@ struct removal {
 [[nodiscard]] int run_removal(const removal& change, const global_options& global,
                               const std::function<status(net::log_client&)>& apply,
                               const std::string& done);
+
+/// Passes on the rows of GET /v1/removals, the newest first, while `take` returns true.
+[[nodiscard]] status visit_removals(net::log_client& client, const std::string& prefix,
+                                    const std::function<bool(const boost::json::object&)>& take);
+/// Nothing: the cluster does not tell.
+[[nodiscard]] std::optional<std::uint64_t> cluster_setting_of(net::log_client& client,
+                                                              std::string_view name);
+
+/// Tells how to undo a change. Make it before that change. `client` must outlive it.
+class undo_hint {
+public:
+  /// An empty `stream` stands for the cluster.
+  undo_hint(net::log_client& client, std::string stream);
+  /// Prints to stderr. `has_removed`: the caller knows that records went.
+  void say(const global_options& global, bool has_removed) const;
+
+private:
+  net::log_client& client_;
+  std::string stream_;
+  std::optional<std::uint64_t> new_from_;  // a position; nothing: removals cannot be listed
+};
 
 /// Asks on the terminal. True if the answer is yes, or if nobody is there to ask: standard input or
 /// output is not a terminal, or this is a background job.

@@ -73,10 +73,13 @@ int patch_setting(const settings_options& options, const global_options& global,
   if (agreed != exit_ok) return agreed;
   const auto client = open_client(global);
   if (!client) return exit_usage;
+  std::optional<undo_hint> hint;
+  if (options.name.starts_with("retention_") && !global.quiet) hint.emplace(*client, "");
   const auto answer = client->change(
       "PATCH", "/v1/settings",
       fmt::format(R"({{"{}":{}}})", options.name, value ? std::to_string(*value) : "null"));
   if (!answer) return report_failure(*client, answer.error(), global);
+  if (hint) hint->say(global, false);
   if (global.quiet && options.output != "json") return exit_ok;
   return print_cluster_settings(options, *answer);
 }

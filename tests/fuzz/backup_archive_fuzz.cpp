@@ -67,11 +67,12 @@ void try_restore(backup::target& from, const backup::restore_point& point) {
   std::map<std::uint64_t, std::uint64_t> next;
   for (const auto& [id, s] : plan->streams)
     next[id] = s.bounds.lowest.value();
-  const status read = backup::read_planned(from, *plan, pace, [&](proto::saved_run& r) {
-    CAIRN_CHECK(r.offset == next.at(r.stream), "a restore skips or repeats a record");
-    next[r.stream] += r.count;
-    return status();
-  });
+  const status read =
+      backup::read_planned(backup::runs_in(from), *plan, pace, [&](proto::saved_run& r) {
+        CAIRN_CHECK(r.offset == next.at(r.stream), "a restore skips or repeats a record");
+        next[r.stream] += r.count;
+        return status();
+      });
   for (const auto& [id, s] : plan->streams)
     CAIRN_CHECK(!read || next[id] == s.bounds.next.value(), "a restore ends early");
 }

@@ -44,7 +44,7 @@ struct old_node : testing::bucket_test::tiered {
   /// The records of "kept", with 500 times '?' for each that is lost.
   result<std::string> restored(const restore_plan& from) {
     std::string all;
-    const auto done = read_planned(*backups, from, pace, [&](proto::saved_run& r) {
+    const auto done = read_planned(runs_in(*backups), from, pace, [&](proto::saved_run& r) {
       if (from.streams.at(r.stream).name != "kept") return cairn::status();
       all += proto::is_lost(r.bytes.text()) ? std::string(500 * r.count, '?')
                                             : std::string(r.bytes.text());

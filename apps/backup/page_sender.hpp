@@ -1,0 +1,73 @@
+// Sends the rows of one step of a restore.
+#pragma once
+
+#include "apps/backup/backup.hpp"
+
+#include <future>
+
+namespace cairn::backup {
+
+/// Gathers rows into commands. With std::launch::async, it sends one while it builds the next. A
+/// call may return the error of an earlier command. All are committed once finish() succeeds.
+class page_sender {
+public:
+  page_sender(const cluster_access& cluster, proto::restore_step step, std::launch how,
+              bool has_transactions = false)
+      : cluster_(cluster), how_(how), page_{step}, has_transactions_(has_transactions) {}
+
+  status add(proto::saved_stream s) {
+    status sent = make_room(proto::saved_bytes(s));
+    page_.streams.push_back(std::move(s));
+    return sent;
+  }
+  /// Puts all of them into one command.
+  status add(std::vector<proto::saved_stream> streams, const v1::SavedKafka& topics) {
+    std::size_t bytes = topics.ByteSizeLong();
+    for (const proto::saved_stream& s : streams)
+      bytes += proto::saved_bytes(s);
+    status sent = make_room(bytes);
+    std::ranges::move(streams, std::back_inserter(page_.streams));
+    topics_.MergeFrom(topics);
+    return sent;
+  }
+  status add(proto::saved_run r) {
+    status sent = make_room(r.bytes.size() + 48);
+    page_.runs.push_back(std::move(r));
+    return sent;
+  }
+  status send() {
+    if (bytes_ == 0) return {};
+    bytes_ = 0;
+    page_.has_transactions = has_transactions_;
+    if (!topics_.topics().empty()) proto::attach(page_, std::exchange(topics_, {}));
+    std::string body = proto::encode_page(std::exchange(page_, {page_.step}));
+    if (auto sent = await(); !sent) return sent;
+    sending_ = std::async(how_, std::cref(cluster_.write), std::move(body));
+    return {};
+  }
+  status finish() {
+    status sent = send();
+    return sent ? await() : sent;
+  }
+
+private:
+  status await() { return sending_.valid() ? sending_.get() : status(); }
+  status make_room(std::size_t bytes) {
+    status sent = bytes_ + bytes > k_command_bytes ? send() : status();
+    bytes_ += bytes;
+    return sent;
+  }
+
+  // Appends wait while a command is written and applied.
+  static constexpr std::size_t k_command_bytes = proto::k_page_bytes / 2;
+
+  const cluster_access& cluster_;
+  const std::launch how_;
+  proto::backup_page page_;
+  const bool has_transactions_;
+  v1::SavedKafka topics_;
+  std::size_t bytes_ = 0;
+  std::future<status> sending_;
+};
+
+}  // namespace cairn::backup

@@ -1,0 +1,116 @@
+#include "apps/backup/removal_index.hpp"
+
+namespace cairn::backup {
+namespace {
+
+bool is_later_partition(std::string_view name) {
+  return first_partition_of(name) != name;
+}
+
+}  // namespace
+
+removal_index::member* removal_index::member_for(const std::string& name, std::uint64_t id) {
+  const std::string topic(first_partition_of(name));
+  if (!choice_.is_prefix && topic != first_partition_of(choice_.name)) return nullptr;
+  member& one = topics_[topic][id];
+  one.name = name;
+  return &one;
+}
+
+status removal_index::add_removals(const proto::backup_page& page) {
+  const auto saved = proto::attached<v1::SavedRemovals>(page);
+  if (!saved) return saved.error();
+  for (const auto& [number, given] : saved->rows()) {
+    rows_[number] = given;
+    if (given.streams().empty() && matches(number)) of_cluster_.push_back(number);
+    for (const v1::KeptStream& s : given.streams()) {
+      member* const one = member_for(s.name(), s.id());
+      if (one == nullptr) continue;
+      one->rows.insert(number);
+      if (given.kind() != v1::RemovalRow::DELETE && given.kind() != v1::RemovalRow::GONE) continue;
+      one->deleted_by = number;
+      one->gone_to = s.next_offset();
+    }
+  }
+  return {};
+}
+
+void removal_index::add_existing(const proto::saved_stream& s) {
+  member* const one = mark_of(s).empty() ? member_for(s.name, s.id) : nullptr;
+  if (one == nullptr) return;
+  one->created_ms = s.created_ms;
+  one->gone_to = s.bounds.lowest.value();
+}
+
+bool removal_index::has_lost_later(const proto::saved_stream& s) const {
+  const auto topic = topics_.find(std::string(first_partition_of(s.name)));
+  return topic != topics_.end() && topic->second.contains(s.id) &&
+         topic->second.at(s.id).gone_to > s.bounds.next.value();
+}
+
+bool removal_index::matches(std::uint64_t number) const {
+  const v1::RemovalRow& one = row(number);
+  return one.kind() != v1::RemovalRow::GONE && one.time_ms() >= choice_.since_ms &&
+         one.position() == choice_.position.value_or(one.position());
+}
+
+std::map<std::uint64_t, std::uint64_t> removal_index::candidates(const members& topic) const {
+  std::map<std::uint64_t, std::uint64_t> found;
+  for (const auto& [id, one] : topic) {
+    if (is_later_partition(choice_.name) && one.name != choice_.name) continue;
+    for (const std::uint64_t number : one.rows) {
+      if (matches(number)) found.emplace(number, id);
+    }
+    for (const std::uint64_t number : of_cluster_) {
+      if (number < one.deleted_by && one.created_ms <= row(number).time_ms())
+        found.emplace(number, id);
+    }
+  }
+  return found;
+}
+
+// A Kafka client trims all partitions with one request, which makes a removal for each.
+std::uint64_t removal_index::take_newest(std::map<std::uint64_t, std::uint64_t>& found) const {
+  constexpr unix_ms k_request_ms = 1000;
+  std::set<std::uint64_t> trimmed;
+  for (;;) {
+    const auto [number, id] = *found.rbegin();
+    found.erase(number);
+    trimmed.insert(id);
+    if (found.empty() || row(number).kind() != v1::RemovalRow::TRIM) return number;
+    const v1::RemovalRow& before = row(found.rbegin()->first);
+    if (before.kind() != v1::RemovalRow::TRIM || trimmed.contains(found.rbegin()->second) ||
+        before.time_ms() + k_request_ms < row(number).time_ms())
+      return number;
+  }
+}
+
+std::vector<removed_place> removal_index::choose(undo_plan& plan) const {
+  std::vector<removed_place> places;
+  plan.prefix = choice_.name;
+  for (const auto& [name, topic] : topics_) {
+    auto found = candidates(topic);
+    if (found.empty()) continue;
+
+    // A generation is a first partition, and the others with the next ids.
+    const auto chosen = topic.find(found.rbegin()->second);
+    auto first = chosen;
+    while (first != topic.begin() && is_later_partition(first->second.name))
+      --first;
+    const auto others =
+        std::erase_if(found, [&](const auto& one) { return one.second < first->first; });
+    const std::uint64_t number = take_newest(found);
+    if (others > 0 || !found.empty()) plan.removed_before.insert(name);
+    const bool is_alone =
+        is_later_partition(choice_.name) && row(number).kind() != v1::RemovalRow::DELETE;
+    if (!is_alone) plan.prefix = first_partition_of(choice_.name);
+    for (auto it = first; it != topic.end() && (it == first || it->second.name != name); ++it) {
+      if (is_alone && it != chosen) continue;
+      const auto own = it->second.rows.lower_bound(number);
+      places.push_back({number, it->first, own == it->second.rows.end() ? 0 : *own});
+    }
+  }
+  return places;
+}
+
+}  // namespace cairn::backup

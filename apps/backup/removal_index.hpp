@@ -1,0 +1,50 @@
+// Chooses the streams and removals that an undo is about.
+#pragma once
+
+#include "apps/backup/undo.hpp"
+#include "proto/cairn/v1/undo.pb.h"
+
+namespace cairn::backup {
+
+/// A *topic* here is also a plain stream. Its name may have had several *generations*. Removals are
+/// known by their numbers, which rise with time and are never 0. Pure.
+class removal_index {
+public:
+  explicit removal_index(undo_choice choice) : choice_(std::move(choice)) {}
+
+  /// Pass the pages of removals in order. corruption.
+  status add_removals(const proto::backup_page& page);
+  void add_existing(const proto::saved_stream& s);
+
+  /// The streams to ask for. Sets the plan's `prefix` and `removed_before`.
+  [[nodiscard]] std::vector<removed_place> choose(undo_plan& plan) const;
+  /// @pre a chosen place has it.
+  [[nodiscard]] const v1::RemovalRow& row(std::uint64_t number) const { return rows_.at(number); }
+  /// True if records after those of this chosen stream are gone too.
+  [[nodiscard]] bool has_lost_later(const proto::saved_stream& s) const;
+
+private:
+  struct member {
+    std::string name;
+    std::set<std::uint64_t> rows;
+    std::uint64_t deleted_by = UINT64_MAX;
+    std::uint64_t gone_to = 0;  // an offset
+    unix_ms created_ms = 0;     // 0: not known
+  };
+  using members = std::map<std::uint64_t, member>;  // by id
+
+  /// Null: the choice is about other streams.
+  member* member_for(const std::string& name, std::uint64_t id);
+  [[nodiscard]] bool matches(std::uint64_t number) const;
+  /// The removals that match, each with the id of one of its streams.
+  [[nodiscard]] std::map<std::uint64_t, std::uint64_t> candidates(const members& topic) const;
+  /// Removes the newest request from `found`, and returns its first removal.
+  std::uint64_t take_newest(std::map<std::uint64_t, std::uint64_t>& found) const;
+
+  const undo_choice choice_;
+  std::map<std::uint64_t, v1::RemovalRow> rows_;
+  std::vector<std::uint64_t> of_cluster_;  // that match
+  std::map<std::string, members> topics_;
+};
+
+}  // namespace cairn::backup

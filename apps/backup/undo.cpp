@@ -1,0 +1,201 @@
+#include "apps/backup/undo.hpp"
+
+#include "apps/backup/removal_index.hpp"
+#include "apps/backup/whole_point.hpp"
+
+#include <fmt/format.h>
+
+namespace cairn::backup {
+namespace {
+
+constexpr std::string_view k_replaced_since =
+    "keys may be missing, because records after the removal have replaced them (--with-later "
+    "copies those too)";
+
+/// Asks for the first places. The page has a mark for each that it has begun, and at least one.
+result<proto::backup_page> read_places(const cluster_access& cluster,
+                                       std::span<const removed_place> places, bool with_later) {
+  places = places.first(std::min(places.size(), removed_query::k_places_max));
+  const read_request request{
+      .what = removed_query{.places = {places.begin(), places.end()}, .with_later = with_later},
+      .linearizable = true};
+  auto bytes = cluster.read(request);
+  // The node may have got files from one that had seen the removal end.
+  if (bytes.code() == errc::corruption) bytes = cluster.read(request);
+  if (!bytes) return bytes.error();
+  auto page = proto::decode_page(*bytes);
+  if (page && (page->marks.empty() || page->marks.size() > places.size()))
+    return error{errc::corruption, "unexpected response; try another node"};
+  return page;
+}
+
+bool may_lack_keys(const restore_plan& plan, const proto::saved_stream& s,
+                   std::uint64_t compact_to) {
+  const std::uint64_t lowest = s.bounds.lowest.value();
+  const auto open = plan.open.first_in({s.id, lowest, s.bounds.next.value() - lowest, 0, 0, {}});
+  const std::uint64_t stable = open ? open->first : s.bounds.next.value();
+  return lowest < stable && compact_to > stable;
+}
+
+/// A removal knows the open transactions of its own streams. For others, the journal shows them.
+status hide_later_commits(const cluster_access& cluster, std::span<const removed_place> places,
+                          undo_plan& plan) {
+  std::map<std::uint64_t, std::set<std::uint64_t>> streams;  // by position
+  for (const removed_place& place : places) {
+    if (place.row != place.removal && plan.streams.contains(place.stream))
+      streams[plan.removals.at(place.stream)].insert(place.stream);
+  }
+  if (streams.empty()) return {};
+  const auto bytes = cluster.read(
+      {.what = saved_streams_query{.consumers = std::string(proto::k_consumers_journal)},
+       .linearizable = true});
+  const auto page = bytes ? proto::decode_page(*bytes) : bytes.error();
+  auto journal = page ? proto::attached<v1::SavedJournal>(*page) : page.error();
+  if (!journal) return journal.error();
+  restore_plan all;
+  all.journal = *std::move(journal);
+  for (const auto& [position, ids] : streams) {
+    const auto undone = undo_steps(all, {.before_position = position}, position);
+    if (!undone) return undone.error();
+    for (const proto::saved_range& range : undone->open.all()) {
+      if (ids.contains(range.stream)) plan.open.add(range);
+    }
+    if (!undone->blurs_commits && (undone->is_known || undone->has_all_aborts)) continue;
+    for (const std::uint64_t id : ids) {
+      plan.doubtful["transactions may be split at that point (--with-later has them whole)"].insert(
+          plan.streams.at(id).name);
+    }
+  }
+  plan.hidden.add(plan.open.all());
+  return {};
+}
+
+/// Leaves out the topics that had no records, and notes the removals of the others.
+status note_removals(const removal_index& index, std::span<const removed_place> places,
+                     undo_plan& plan) {
+  name_set filled;
+  for (const auto& [id, s] : plan.streams) {
+    if (s.bounds.lowest < s.bounds.next) filled.emplace(first_partition_of(s.name));
+  }
+  plan.source.position = UINT64_MAX;
+  std::set<std::uint64_t> deleted;
+  for (const removed_place& place : places) {
+    const auto found = plan.streams.find(place.stream);
+    if (found == plan.streams.end())
+      return error{errc::corruption, "the response lacks a stream; try another node"};
+    const proto::saved_stream& s = found->second;
+    const v1::RemovalRow& row = index.row(place.removal);
+    if (index.has_lost_later(s)) plan.lost_later.insert(s.name);
+    if (row.streams().empty() && !filled.contains(std::string(first_partition_of(s.name)))) {
+      plan.streams.erase(found);
+      continue;
+    }
+    plan.removals[s.id] = row.position();
+    plan.numbers[s.id] = place.removal;
+    plan.source.position = std::min(plan.source.position, row.position());
+    plan.source.live_bytes += s.bytes;
+    plan.of_cluster |= row.streams().empty();
+    plan.has_inexact_cursors |= row.lacks_cursors();
+    if (row.kind() == v1::RemovalRow::DELETE) deleted.insert(s.id);
+  }
+  // Only a deletion knows the committed offsets of its time.
+  auto topics = std::exchange(plan.kafka.topics, {});
+  plan.kafka.keep([&](std::uint64_t id) { return deleted.contains(id); });
+  for (auto& [id, topic] : topics) {
+    topic.clear_spared();  // ids and positions of the old streams
+    if (plan.streams.contains(id)) plan.kafka.topics[id].Swap(&topic);
+  }
+  return {};
+}
+
+error nothing_to_undo(const undo_choice& choice) {
+  return {errc::not_found,
+          fmt::format("no removal of {}'{}'{} can be undone: there was none, or it is too late. "
+                      "'cairn undo' lists those within undo_ms; older ones need a backup",
+                      choice.is_prefix ? "a stream that starts with " : "", choice.name,
+                      choice.position ? fmt::format(" at position {}", *choice.position) : "")};
+}
+
+/// `numbers` are those of undo_plan.
+status read_removed(const cluster_access& cluster, const restore_plan& plan,
+                    const std::map<std::uint64_t, std::uint64_t>& numbers,
+                    const page_handler& take) {
+  std::vector<removed_place> all;
+  for (const auto& [id, s] : plan.streams) {
+    if (s.bounds.lowest < s.bounds.next)
+      all.push_back({numbers.at(id), id, 0, s.bounds.lowest.value(), s.bounds.next.value()});
+  }
+  std::ranges::stable_sort(all, {}, &removed_place::removal);  // the oldest ends first
+  for (std::span places(all); !places.empty();) {
+    auto page = read_places(cluster, places, false);
+    if (!page) return page.error();
+    for (std::size_t i = 0; i < page->marks.size(); ++i) {
+      const proto::saved_stream& s = plan.streams.at(places[i].stream);
+      if (may_lack_keys(plan, s, page->marks[i].compact_to) &&
+          !may_lack_keys(plan, s, plan.compact_to.at(s.id)))
+        return error{errc::not_found,
+                     fmt::format("the source of '{}' was compacted meanwhile, so keys may be "
+                                 "missing; start again with --with-later",
+                                 s.name)};
+    }
+    places = places.subspan(page->marks.size() - 1);
+    removed_place& last = places.front();
+    const std::uint64_t first = last.offset;
+    for (const proto::saved_run& r : page->runs) {
+      if (r.stream == last.stream) last.offset = std::max(last.offset, r.offset + r.count);
+    }
+    if (last.offset == first) return error{errc::corruption, "empty response; try another node"};
+    if (last.offset >= last.end) places = places.subspan(1);
+    if (auto taken = take(*page); !taken) return taken;
+  }
+  return {};
+}
+
+}  // namespace
+
+result<undo_plan> plan_undo(const cluster_access& cluster, const undo_choice& choice) {
+  const std::string prefix(choice.is_prefix ? choice.name : first_partition_of(choice.name));
+  removal_index index(choice);
+  // In this order, a stream that is deleted meanwhile is in one of the lists.
+  status done = cluster.list_streams(prefix, [&](proto::backup_page& page) {
+    for (const proto::saved_stream& s : page.streams)
+      index.add_existing(s);
+    return status();
+  });
+  if (done)
+    done = cluster.list_removals(prefix, [&](auto& page) { return index.add_removals(page); });
+  undo_plan plan;
+  const std::vector<removed_place> all = index.choose(plan);
+  for (std::span places(all); done && !places.empty();) {
+    auto page = read_places(cluster, places, choice.with_later);
+    if (!page) return page.error();
+    places = places.subspan(page->marks.size());
+    done = add_to_plan(*page, plan);
+  }
+  if (done) done = note_removals(index, all, plan);
+  if (done && plan.has_transactions && !choice.with_later)
+    done = hide_later_commits(cluster, all, plan);
+  if (!done) return done.error();
+  if (plan.streams.empty()) return nothing_to_undo(choice);
+  name_set alone;
+  plan.topics = join_partitions(plan.streams, plan.kafka, alone);
+  for (const auto& [id, s] : plan.streams) {
+    if (may_lack_keys(plan, s, plan.compact_to[id])) plan.doubtful[k_replaced_since].insert(s.name);
+  }
+  return plan;
+}
+
+result<restore_summary> undo(const cluster_access& cluster, undo_plan plan, restore_options options,
+                             pacer& pace) {
+  options.prefix = plan.prefix;
+  if (!options.as && first_partition_of(plan.prefix) != plan.prefix)
+    return error{errc::already_exists,
+                 fmt::format("'{}' is one partition; give its copy a name with --as", plan.prefix)};
+  const auto numbers = std::exchange(plan.numbers, {});
+  const run_source kept = [&](const restore_plan& left, const page_handler& take) {
+    return read_removed(cluster, left, numbers, take);
+  };
+  return restore(cluster, kept, std::move(static_cast<restore_plan&>(plan)), options, pace);
+}
+
+}  // namespace cairn::backup

@@ -1,0 +1,36 @@
+// Undoes removals: restores streams from the records that the cluster still keeps. Dead records
+// stay dead, so the result is a copy, with new ids and positions. Both functions block, and may
+// fail with the errors of the cluster.
+#pragma once
+
+#include "apps/backup/restore.hpp"
+
+namespace cairn::backup {
+
+/// Which streams, and before which removal. Each gets its newest one that matches.
+struct undo_choice {
+  std::string name;        ///< of a stream, a topic or one partition
+  bool is_prefix = false;  ///< all streams that start with `name`
+  std::optional<std::uint64_t> position{};
+  unix_ms since_ms = 0;
+  bool with_later = false;  ///< a stream that still exists also gets the records appended since
+};
+
+struct undo_plan : restore_plan {
+  std::string prefix;       ///< for restore_options
+  name_set removed_before;  ///< they have an earlier removal that matches too
+  name_set lost_later;      ///< records that were appended after the removal are gone too
+  std::map<std::uint64_t, std::uint64_t> numbers;  ///< of the `removals`
+  bool of_cluster = false;  ///< it undoes a change of the cluster's retention
+};
+
+/// Changes nothing. If `doubtful` is not empty, the undo would not be exact.
+/// not_found: no removal matches, or its time has ended.
+result<undo_plan> plan_undo(const cluster_access& cluster, const undo_choice& choice);
+
+/// As restore(), with the plan's prefix. The same two calls resume it after an interruption.
+/// not_found: records have gone meanwhile; the streams then stay unfinished.
+result<restore_summary> undo(const cluster_access& cluster, undo_plan plan, restore_options options,
+                             pacer& pace);
+
+}  // namespace cairn::backup

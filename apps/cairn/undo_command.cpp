@@ -1,0 +1,231 @@
+// cairn undo. docs/runbooks/deletion.md.
+#include "apps/backup/undo.hpp"
+#include "apps/cairn/backup_link.hpp"
+#include "apps/cairn/backup_names.hpp"
+#include "apps/cairn/choice.hpp"
+#include "apps/cairn/commands.hpp"
+#include "apps/cairn/json_fields.hpp"
+#include "apps/cairn/numbers.hpp"
+#include "apps/cairn/progress_bar.hpp"
+#include "apps/cairn/read_start.hpp"
+#include "apps/cairn/removal.hpp"
+#include "apps/cairn/screen.hpp"
+#include "apps/cairn/visible_text.hpp"
+#include "net/text/rfc3339.hpp"
+#include "storage/base/amount.hpp"
+
+#include <boost/json/serialize.hpp>
+#include <fmt/format.h>
+
+namespace cairn::cli {
+namespace {
+
+struct undo_flags {
+  backup::undo_choice choice;
+  backup::restore_options options;
+  std::string output = "table";
+  std::uint64_t rate_bytes = 0;
+  bool accept_gaps = false;
+  bool confirmed = false;
+};
+
+int list_removals(const undo_flags& flags, const global_options& global) {
+  const auto client = open_client(global);
+  if (!client) return exit_usage;
+  boost::json::array all;
+  console::table rows({{"POSITION"}, {"TIME"}, {"KIND"}, {"STREAM"}, {"SUBJECT"}, {"UNTIL"}});
+  const status listed = visit_removals(*client, flags.choice.name, [&](const auto& one) {
+    if (net::parse_time(text_in(one, "time")) < flags.choice.since_ms) return false;
+    const std::string stream = net::text_of(one, "stream");
+    all.push_back(one);
+    rows.add({std::to_string(net::number_of(one, "position").value_or(0)), text_in(one, "time"),
+              text_in(one, "kind"), stream.empty() ? "(cluster)" : stream, text_in(one, "subject"),
+              text_in(one, "until")});
+    return true;
+  });
+  if (!listed) return report_failure(*client, listed.error(), global);
+  if (flags.output == "json") {
+    print_visibly(stdout, fmt::format("{{\"removals\":{}}}\n", boost::json::serialize(all)));
+    return exit_ok;
+  }
+  print_visibly(stdout, all.empty() ? "There is no removal that can be undone.\n" : rows.text({}));
+  if (!all.empty() && !global.quiet)
+    fmt::print(stderr, "To undo: cairn undo STREAM, or cairn undo --prefix P --since TIME\n");
+  return exit_ok;
+}
+
+/// One run of the command.
+class undo_job {
+public:
+  undo_job(const undo_flags& flags, const global_options& global)
+      : flags_(flags), global_(global), bar_(!global.quiet) {}
+
+  int run() {
+    const status done = undo();
+    bar_.clear();
+    if (done) return exit_ok;
+    print_error(done.error().detail);
+    if (interrupted()) return exit_interrupted;
+    return link_.is_unreachable() ? exit_unreachable : exit_failed;
+  }
+
+private:
+  status undo() {
+    const auto cluster = link_.connect();
+    if (!cluster) return cluster.error();
+    auto plan = backup::plan_undo(*cluster, flags_.choice);
+    if (!plan) return plan.error();
+    backup::restore_options options = flags_.options;
+    options.prefix = plan->prefix;
+    status fine = check_new_names(*plan, options);
+    if (fine) fine = report_doubts(*plan);
+    if (fine) fine = check_settings(*plan);
+    if (!fine) return fine;
+    options.before_writing = [this, intent = intent_of(*plan)](const auto& consumers) -> status {
+      if (!consumers.empty()) tell("warning: " + repeats_text(consumers));
+      if (flags_.confirmed || flags_.options.dry_run || user_agrees(intent)) return {};
+      return error{errc::forbidden, "nothing was changed"};
+    };
+    const std::uint64_t bytes = 2 * plan->source.live_bytes;  // write, then compare
+    backup::pacer pace{interrupted(), flags_.rate_bytes, [&](const backup::pacer& now) {
+                         bar_.update({now.records, now.bytes, std::max(bytes, now.bytes)});
+                       }};
+    const auto done = backup::undo(*cluster, *std::move(plan), std::move(options), pace);
+    return done ? report(*done) : done.error();
+  }
+
+  static std::string intent_of(const backup::undo_plan& plan) {
+    backup::name_set names;
+    for (const auto& [id, s] : plan.streams)
+      names.insert(s.name);
+    return fmt::format("This restores up to {} from {}.", bytes_text(plan.source.live_bytes),
+                       some_names(names));
+  }
+
+  status report_doubts(const backup::undo_plan& plan) {
+    warn("these also have an earlier removal (see 'cairn undo', and use --position)",
+         plan.removed_before);
+    warn("records that were appended after the removal are gone too (--with-later copies them)",
+         plan.lost_later);
+    if (plan.has_inexact_cursors)
+      tell("warning: some cursors and committed offsets were too many to keep");
+    for (const auto& [reason, names] : plan.doubtful)
+      warn(reason, names);
+    if (plan.doubtful.empty() || flags_.accept_gaps) return {};
+    return error{errc::not_found, "nothing was restored. To go on anyway, add --accept-gaps"};
+  }
+
+  status check_settings(const backup::undo_plan& plan) {
+    constexpr std::uint64_t k_retention_ms_min = 60'000;
+    const auto client = open_client(global_);
+    if (!client) return error{errc::invalid_argument, "nothing was restored"};
+    const auto kept_ms = cluster_setting_of(*client, "undo_ms");
+    if (const unix_ms since_ms = flags_.choice.since_ms;
+        kept_ms && since_ms != 0 && std::cmp_greater(backup::wall_clock_ms() - since_ms, *kept_ms))
+      tell("warning: this finds only the removals of the last " + duration_text(*kept_ms));
+    if (!plan.of_cluster) return {};
+    const std::uint64_t age_ms = cluster_setting_of(*client, "retention_ms").value_or(0);
+    if (age_ms != 0 && age_ms < k_retention_ms_min)
+      return error{errc::invalid_argument,
+                   fmt::format("nothing was restored: the cluster would remove the records again "
+                               "after {}. First run 'cairn settings set retention_ms TIME'",
+                               duration_text(age_ms))};
+    if (age_ms != 0 || cluster_setting_of(*client, "retention_bytes") != 0U)
+      tell("warning: the cluster's retention applies to restored records; see 'cairn settings'");
+    return {};
+  }
+
+  status report(const backup::restore_summary& done) {
+    warn("skipped, because they exist (use --as)", done.skipped);
+    warn("some records were lost before the removal, and cannot be read", done.lost);
+    warn("restored records are past their retention (to keep them, use --as and --no-retention)",
+         done.expiring);
+    warn("an earlier restore or undo has left these unfinished", done.unfinished);
+    bar_.clear();
+    if (flags_.output == "json") {
+      const boost::json::array names(done.streams.begin(), done.streams.end());
+      fmt::print("{{\"records\":{},\"streams\":{}}}\n", done.records,
+                 boost::json::serialize(names));
+    } else if (!done.streams.empty() && !global_.quiet) {
+      fmt::print("{} {} in {}: {}\n", flags_.options.dry_run ? "Would restore" : "Restored",
+                 count_of(done.records, "record"), count_of(done.streams.size(), "stream"),
+                 some_names(done.streams));
+    }
+    if (auto all = check_reserved(done); !all || !done.streams.empty()) return all;
+    return error{errc::already_exists, "nothing was restored: all streams already exist"};
+  }
+
+  void warn(std::string_view line, const backup::name_set& names) {
+    if (!names.empty()) tell(fmt::format("warning: {}: {}", line, some_names(names)));
+  }
+
+  void tell(const std::string& line) {
+    bar_.clear();
+    print_visibly(stderr, line + '\n');
+  }
+
+  const undo_flags& flags_;
+  const global_options& global_;
+  progress_bar bar_;
+  backup_link link_{global_, [this](const std::string& line) { tell(line); }};
+};
+
+unix_ms since_ms_of(const std::string& word) {
+  if (const auto time = net::parse_time(http_time_of(word).value_or(""))) return *time;
+  const auto now_ms = static_cast<std::uint64_t>(backup::wall_clock_ms());
+  if (const auto age_ms = milliseconds_from_text(word))
+    return static_cast<unix_ms>(now_ms - std::min(now_ms, *age_ms));
+  throw CLI::ValidationError(
+      "--since", fmt::format("'{}': expected a time such as 2026-12-24T18:00:00Z, or 10m", word));
+}
+
+}  // namespace
+
+void add_undo_command(CLI::App& app, const global_options& global, int& code) {
+  const auto flags = std::make_shared<undo_flags>();
+  CLI::App& command = *app.add_subcommand(
+      "undo", "List recent deletions, trims and cuts of retention, or undo them");
+  auto* stream = command.add_option("STREAM", flags->choice.name,
+                                    "Restore this stream or topic as before its newest removal");
+  auto* prefix = command.add_option("--prefix", flags->choice.name,
+                                    "With --since or --position: restore all that start with this");
+  prefix->excludes(stream);
+  auto* since = command.add_option_function<std::string>(
+      "--since", [flags](const std::string& word) { flags->choice.since_ms = since_ms_of(word); },
+      "Only removals from this time on, or of this age, such as 10m");
+  command.add_option("--position", flags->choice.position, "Undo the removal at this position")
+      ->transform(whole_number(0))
+      ->excludes(since);
+  command.add_option_function<std::string>(
+      "--as", [flags](const std::string& word) { flags->options.as = word; },
+      "The new name, or the new prefix");
+  command.add_flag("--with-later", flags->choice.with_later,
+                   "Also copy the records that were appended after the removal");
+  command.add_flag("--skip-existing", flags->options.skip_existing, "Skip names that are taken");
+  command.add_flag("--no-retention", flags->options.no_retention,
+                   "Drop the streams' retention, expiry and compaction");
+  command.add_flag("--accept-gaps", flags->accept_gaps,
+                   "Go on if compaction has changed a stream since the removal");
+  command.add_flag("--dry-run", flags->options.dry_run, "Only say what would be restored");
+  command.add_flag("--yes,-y", flags->confirmed, "Do not ask");
+  add_rate_flag(command, flags->rate_bytes);
+  add_output_option(command, flags->output);
+  command.footer(
+      "Removed records are kept for the cluster setting undo_ms. The same command resumes an\n"
+      "interrupted undo. Needs 'admin', and 'read', 'append' and 'manage' on all streams.\n\n"
+      "Examples:\n"
+      "  cairn undo\n"
+      "  cairn undo orders\n"
+      "  cairn undo orders --as old/orders\n"
+      "  cairn undo --prefix users/ --since 10m\n");
+  command.callback([flags, stream, prefix, since, &global, &code] {
+    flags->choice.is_prefix = stream->empty();
+    const bool undoes =
+        !stream->empty() || flags->choice.position || (!prefix->empty() && !since->empty());
+    if (!undoes && (flags->options.as || flags->confirmed))
+      throw CLI::RequiredError("STREAM, --position, or --prefix with --since");
+    code = undoes ? undo_job(*flags, global).run() : list_removals(*flags, global);
+  });
+}
+
+}  // namespace cairn::cli
