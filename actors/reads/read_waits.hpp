@@ -56,7 +56,11 @@ inline bool is_at_end(const read_request& request, const read_reply& reply) {
   const auto& page = reply_as<records_reply>(reply);
   if (!page.frames.empty() || ends_early(request, page)) return false;
   const auto* const query = request.as<records_query>();
-  if (query == nullptr) return true;
+  if (query == nullptr) {
+    // Waiting would move the start, and so hide that retention has passed it.
+    const auto* const at = std::get_if<record_offset>(&request.as<log_query>()->page.start);
+    return at == nullptr || *at >= std::min(page.first_position, page.searched_to);
+  }
   return !(query->durable && page.closed) && !(query->waits_for_stream && page.stream_id != 0);
 }
 

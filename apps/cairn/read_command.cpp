@@ -198,7 +198,7 @@ int read_whole_log(net::log_client& client, const read_options& options, const s
     out.flush();
     if (!page) return report_failure(client, page.error(), global);
     // A move takes a position itself, so an idle follower must not move after every wait.
-    if (saver && (page->count > 0 || !options.follow)) {
+    if (saver && (page->count > 0 || page->expired_before != 0 || !options.follow)) {
       const net::log_cursor_change move{.position = page->next_position, .expected = saved};
       if (auto moved = saver->set_log_cursor(options.cursor, move); !moved)
         return report_failure(*saver, moved.error(), global);

@@ -1,6 +1,7 @@
 #include "apps/metrics/subscription_watch.hpp"
 
 #include "actors/state/stream_state.hpp"
+#include "actors/state/streams/log_cursor_table.hpp"
 #include "actors/state/streams/topic_table.hpp"
 #include "actors/state/subscriptions/subscription_table.hpp"
 #include "actors/streams/read/stream_reader.hpp"
@@ -39,6 +40,22 @@ std::vector<v1::Subscription> describe_all(const node_metric_sources& from) {
   return all;
 }
 
+std::vector<health_case> find_expired_cursors(const node_metric_sources& from) {
+  const actors::stream_reader reader(from.streams, from.reader);
+  std::vector<health_case> expired;
+  log_cursors_query query{.with_lag = false};
+  do {
+    const actors::read_outcome got = reader.read({query}, true);
+    if (got.code != errc::none) break;
+    const v1::LogCursorList& page = got.as<consumers_reply>().consumers->log_cursors();
+    for (const v1::LogCursor& cursor : page.cursors()) {
+      if (cursor.has_expired_before()) expired.emplace_back().set_name(cursor.name());
+    }
+    query.page.after = page.next();
+  } while (!query.page.after.empty());
+  return expired;
+}
+
 double share_of_retention(const health_case& one) {
   if (one.retention_ms() == 0) return 0;
   return static_cast<double>(one.lag_ms()) / static_cast<double>(one.retention_ms());
@@ -74,9 +91,12 @@ void subscription_watch::tick() {
   if (begun_ns < due_ns_) return;
   // One more search follows the deletion of the last subscription, to forget it.
   const bool none = from_.streams->with_state([](const actors::stream_state& state, const auto&) {
-    return state.subscriptions().all().empty();
+    return state.subscriptions().all().empty() &&
+           (state.applied().first_position == record_offset{} || state.log_cursors().all().empty());
   });
-  if (none && health->get()->count() == 0 && !groups_.needs_search(from_)) return;
+  if (none && health->get()->count() == 0 && health->get()->expired_cursors().worst().empty() &&
+      !groups_.needs_search(from_))
+    return;
   due_ns_ = UINT64_MAX;
   search_ = std::jthread([this, begun_ns](const std::stop_token& stop) {
     search(stop);
@@ -143,6 +163,7 @@ void subscription_watch::search(const std::stop_token& stop) {
   keep_worst(std::move(blocked), &health_case::lag_ms, *summary.mutable_blocked());
   keep_worst(std::move(parked), &health_case::parked, *summary.mutable_parked());
   keep_worst(std::move(doomed), &health_case::doomed, *summary.mutable_doomed());
+  keep_worst(find_expired_cursors(from_), &health_case::lag_ms, *summary.mutable_expired_cursors());
   if (keeper_) *summary.mutable_unpermitted() = find_unpermitted(from_, *keeper_);
   lags_.set(std::move(found));
   health->set(std::move(summary));
@@ -180,9 +201,14 @@ void subscription_watch::report_blocked(const subscriptions& all) {
 }
 
 void subscription_watch::collect(metric_families& to) const {
+  using prometheus::MetricType;
+  const v1::SubscriptionHealth::Cases cursors = health->get()->expired_cursors();
+  add_sample(
+      add_family(to, "cairn_log_cursors_expired",
+                 "Cursors on the log that are behind the cluster's retention", MetricType::Gauge),
+      {}, static_cast<std::uint64_t>(cursors.worst_size()) + cursors.more());
   const subscriptions all = describe_all(from_);
   if (all.empty()) return;
-  using prometheus::MetricType;
   using about = const v1::Subscription&;
   using value = std::optional<double>;
   const auto each = [&](const char* name, const char* help, MetricType type, auto value_of) {

@@ -34,7 +34,8 @@ std::function<void(v1::NodeFacts&)> process_facts_hook(process_sources sources) 
         now && now->open() > 0)
       *facts.mutable_transactions() = *now;
     if (!from.subscriptions) return;
-    if (const auto health = from.subscriptions->get(); health->count() > 0)
+    if (const auto health = from.subscriptions->get();
+        health->count() > 0 || !health->expired_cursors().worst().empty())
       *facts.mutable_subscriptions() = *health;
   };
 }

@@ -58,6 +58,8 @@ struct client_options {
   std::chrono::milliseconds resume_for{0};
   /// A name of the whole cluster. Certificates may have it instead of the host in `servers`.
   std::string cluster_host{};
+  /// Called when a call succeeds, but has passed over records. Empty: prints to standard error.
+  std::function<void(const std::string& sentence)> on_warning{};
 };
 
 }  // namespace cairn::net

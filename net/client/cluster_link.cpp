@@ -3,6 +3,7 @@
 #include "net/client/answers.hpp"
 
 #include <algorithm>
+#include <cstdio>
 #include <fmt/format.h>
 #include <thread>
 #include <tuple>
@@ -36,6 +37,11 @@ cluster_link::cluster_link(client_options options, const std::vector<server_addr
 error cluster_link::fail(client_failure facts, error why) {
   failure_ = std::move(facts);
   return why;
+}
+
+void cluster_link::warn(const std::string& sentence) const {
+  if (options_.on_warning) return options_.on_warning(sentence);
+  std::fputs(fmt::format("cairn: warning: {}\n", sentence).c_str(), stderr);
 }
 
 void cluster_link::avoid(node& one) {

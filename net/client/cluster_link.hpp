@@ -56,6 +56,9 @@ public:
   /// Reports the term of a receipt. A new term means that the leader may have changed.
   void saw_term(std::uint64_t term);
 
+  /// See client_options::on_warning.
+  void warn(const std::string& sentence) const;
+
   /// Records a failure that the caller has found, and returns `why`.
   error fail(client_failure facts, error why);
 

@@ -213,9 +213,19 @@ result<log_summary> log_client::read_log(std::string_view prefix, const read_cal
     summary.next_position = record.position + 1;
     return parsed && handler(record);
   };
-  if (!parse_log_page(answer->body, take, summary.next_position, summary.end_position) || !parsed) {
+  if (!parse_log_page(answer->body, take, summary.next_position, summary.end_position,
+                      &summary.expired_before) ||
+      !parsed) {
     return invalid_answer(*link_, *answer);
   }
+  const std::uint64_t from = call.from.offset.value_or(0);
+  if (summary.expired_before != 0 && warned_ != std::pair(summary.expired_before, from)) {
+    link_->warn(fmt::format(
+        "the log has expired before position {}, and this reader was at {}: it misses what the "
+        "cluster's retention has removed in between",
+        summary.expired_before, from));
+  }
+  warned_ = {summary.expired_before, summary.next_position};
   return summary;
 }
 

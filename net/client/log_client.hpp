@@ -81,6 +81,8 @@ struct log_summary {
   std::uint64_t count = 0;          ///< records and events passed to the handler
   std::uint64_t next_position = 0;  ///< where to continue; may advance although `count` is 0
   std::optional<std::uint64_t> end_position;  ///< not known if the handler stopped the read
+  /// Not 0: the start was behind the cluster's retention, which has removed records before this.
+  std::uint64_t expired_before = 0;
 };
 
 /// Return false to stop. The record is valid during the call. Must not use the same client.
@@ -123,8 +125,9 @@ struct log_cursor_summary {
   std::string name;
   std::uint64_t position = 0;
   std::string prefix;
-  std::uint64_t lag_ms = 0;  ///< the age of the next record with the prefix
-  std::string json;          ///< the complete response
+  std::uint64_t lag_ms = 0;          ///< the age of the next record with the prefix
+  std::string json;                  ///< the complete response
+  std::uint64_t expired_before = 0;  ///< as in log_summary
 };
 
 struct log_cursor_change {
@@ -239,6 +242,7 @@ private:
   const std::string producer_id_;
   std::map<std::string, producer_place, std::less<>> next_places_;  // by stream
   std::uint64_t next_epoch_ = 0;
+  std::pair<std::uint64_t, std::uint64_t> warned_;  // `expired_before`, and where that read went on
 };
 
 }  // namespace cairn::net

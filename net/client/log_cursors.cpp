@@ -13,9 +13,9 @@ std::string log_cursor_path(std::string_view name) {
 }
 
 log_cursor_summary log_cursor_of(const boost::json::object& cursor) {
-  return {text_of(cursor, "name"), number_of(cursor, "position").value_or(0),
-          text_of(cursor, "prefix"), number_of(cursor, "lag_ms").value_or(0),
-          boost::json::serialize(cursor)};
+  return {text_of(cursor, "name"),        number_of(cursor, "position").value_or(0),
+          text_of(cursor, "prefix"),      number_of(cursor, "lag_ms").value_or(0),
+          boost::json::serialize(cursor), number_of(cursor, "expired_before").value_or(0)};
 }
 
 }  // namespace

@@ -141,16 +141,20 @@ status parse_record_object(std::string_view line, stored_record& into) {
 }
 
 bool parse_log_page(std::string_view page, const std::function<bool(std::string_view)>& take,
-                    std::uint64_t& next_position, std::optional<std::uint64_t>& end_position) {
+                    std::uint64_t& next_position, std::optional<std::uint64_t>& end_position,
+                    std::uint64_t* expired_before) {
   const simdjson::padded_string text(page);
   ondemand::parser parser;
   ondemand::document document;
   bool stopped = false;
   if (parser.iterate(text).get(document) || !take_page_records(document, take, stopped))
     return false;
-  if (stopped) return true;
-  return !document["next_position"].get(next_position) &&
-         !document["end_position"].get(end_position.emplace());
+  if (!stopped && (document["next_position"].get(next_position) ||
+                   document["end_position"].get(end_position.emplace())))
+    return false;
+  if (expired_before == nullptr) return true;
+  const auto found = document.find_field("expired_before").get(*expired_before);
+  return found == simdjson::SUCCESS || found == simdjson::NO_SUCH_FIELD;
 }
 
 bool parse_last_page(std::string_view page, const std::function<bool(std::string_view)>& take,

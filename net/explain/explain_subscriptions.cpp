@@ -5,6 +5,23 @@
 #include <fmt/format.h>
 
 namespace cairn::console {
+namespace {
+
+void explain_cursors(const v1::SubscriptionHealth::Cases& expired, std::vector<finding>& into) {
+  for (const auto& one : expired.worst()) {
+    into.push_back({k_topic_subscriptions, weight::note,
+                    fmt::format("The cursor {} on the log is behind the cluster's retention, so "
+                                "records may have expired unread.",
+                                one.name()),
+                    "Rebuild what its reader derives from the log, or delete the cursor."});
+  }
+  if (expired.more() == 0) return;
+  into.push_back({k_topic_subscriptions, weight::note,
+                  fmt::format("The same is true of {}.", count_of(expired.more(), "other cursor")),
+                  "See 'cairn streams cursors --all'."});
+}
+
+}  // namespace
 
 void explain_subscriptions(const situation& seen, std::vector<finding>& into) {
   // The copy of a follower may be old, and then shows a lag that does not exist.
@@ -59,6 +76,7 @@ void explain_subscriptions(const situation& seen, std::vector<finding>& into) {
                     "skip them."});
   }
   add_rest(health.parked(), weight::note);
+  explain_cursors(health.expired_cursors(), into);
 }
 
 }  // namespace cairn::console

@@ -56,6 +56,8 @@ struct log_page_reader {
   void on_reply(call& c, const records_reply& reply) {
     std::string out;
     if (!c.check(put_records(out, reply, std::min(wanted.max_bytes, c.room_bytes())))) return;
+    if (const auto expired = pages.take_expired())
+      put_number(out, v1::ReadLogResponse::kExpiredBeforeFieldNumber, expired->value());
     if (!std::exchange(first_page, false) && out.empty()) return;
     put_number(out, v1::ReadLogResponse::kNextPositionFieldNumber, pages.next().value());
     put_number(out, v1::ReadLogResponse::kEndPositionFieldNumber, pages.end_position().value());

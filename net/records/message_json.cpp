@@ -194,6 +194,16 @@ status read_members(auto& object, const std::string& path, Message& to, raw_memb
                                 is_object ? "" : form_of(to, extra));
 }
 
+bool is_left_out(const Message& message, const FieldDescriptor& field) {
+  if (field.type() == FieldDescriptor::TYPE_BYTES ||
+      field.message_type() == v1::WebhookHeaders::descriptor())
+    return true;
+  const google::protobuf::Reflection& fields = *message.GetReflection();
+  if (field.is_repeated()) return false;
+  const bool is_text = field.type() == FieldDescriptor::TYPE_STRING && !field.has_presence();
+  return (is_text || field.name() == "expired_before") && !fields.HasField(message, &field);
+}
+
 void append_value(std::string& out, const Message& message, const FieldDescriptor& field) {
   const google::protobuf::Reflection& fields = *message.GetReflection();
   if (field.is_repeated()) {
@@ -243,12 +253,7 @@ void append_message(std::string& out, const Message& message) {
   out += '{';
   for (int i = 0; i < message.GetDescriptor()->field_count(); ++i) {
     const FieldDescriptor& field = *message.GetDescriptor()->field(i);
-    const bool is_empty = field.type() == FieldDescriptor::TYPE_STRING && !field.has_presence() &&
-                          !field.is_repeated() &&
-                          !message.GetReflection()->HasField(message, &field);
-    if (is_empty || field.type() == FieldDescriptor::TYPE_BYTES ||
-        field.message_type() == v1::WebhookHeaders::descriptor())
-      continue;
+    if (is_left_out(message, field)) continue;
     append_json_key(out, json_name_of(field));
     append_value(out, message, field);
   }

@@ -5,6 +5,7 @@
 #include "net/service/request.hpp"
 
 #include <algorithm>
+#include <utility>
 
 namespace cairn::net {
 
@@ -56,6 +57,9 @@ public:
     const auto* const offset = std::get_if<record_offset>(&question_.page()->start);
     return offset == nullptr ? std::nullopt : std::optional(*offset);
   }
+  /// Set if the cluster's retention has overtaken this reader of the log since the last call: the
+  /// first position. The reader goes on, so the protocol must tell its client.
+  [[nodiscard]] std::optional<record_offset> take_expired() { return std::exchange(expired_, {}); }
 
 private:
   void take(const records_reply& reply) {
@@ -68,6 +72,10 @@ private:
       query->needs_record = query->waits_for_stream = false;
       next_ = reply.first_offset();
     } else {
+      // Spared topics have records before the first position. Paging through them loses nothing.
+      if (asked_at() && std::max(reply.start, first_position_) < reply.first_position)
+        expired_ = reply.first_position;
+      first_position_ = reply.first_position;
       const bool asks_end = reply.frames.empty() && start() == read_start(start_before_end{});
       log_end_ = asks_end ? reply.bounds.next : record_offset{};
       next_ = reply.frames.empty() ? reply.searched_to : reply.frames[0].position;
@@ -85,6 +93,8 @@ private:
   record_offset log_end_;                 // 0 unless the latest page has asked for it
   record_offset compact_to_{UINT64_MAX};  // unknown before the first page
   std::uint64_t stream_id_ = 0;
+  record_offset first_position_;  // as of the latest page
+  std::optional<record_offset> expired_;
 };
 
 }  // namespace cairn::net

@@ -71,7 +71,8 @@ struct records_reply {
   bool closed = false;          ///< `bounds.next` is final
   bool uses_bucket = false;     ///< of a stream: the frames are from the bucket
   record_offset stable{};  ///< committed reads end here: at the first open record, or `bounds.next`
-  record_offset compact_to{};  ///< of a stream: below it, a later read may have fewer records
+  record_offset compact_to{};      ///< of a stream: below it, a later read may have fewer records
+  record_offset first_position{};  ///< of the log: the cluster's retention has passed all before it
 
   /// Where a reader stands before it uses a frame: at the first record, or at the end of the
   /// search.

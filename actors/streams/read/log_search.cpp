@@ -16,6 +16,7 @@ public:
     source_.streams.with_state([this](const stream_state& state, const auto& now) {
       reply_.bounds = {state.dead_below(), state.applied().next_position};
       reply_.stable = std::max(stable_position(state, query_.prefix), reply_.bounds.lowest);
+      reply_.first_position = state.applied().first_position;
       round_ = state.compaction().finished_round();
       is_stale_ = source_.streams.is_stale(state);
       held_ = now;

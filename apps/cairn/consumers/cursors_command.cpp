@@ -53,8 +53,14 @@ status print_log_cursors(net::log_client& client, const cursors_options& options
   }
   constexpr std::string_view k_row = "{:<32} {:>14} {:>10}  {}\n";
   fmt::print(k_row, "CURSOR", "POSITION", "LAG", "STREAMS");
-  for (const auto& one : *cursors)
+  for (const auto& one : *cursors) {
     fmt::print(k_row, one.name, one.position, duration_text(one.lag_ms), prefix_text(one.prefix));
+    if (one.expired_before == 0) continue;
+    print_error(
+        fmt::format("warning: {} is behind the cluster's retention: the log has expired "
+                    "before position {}",
+                    one.name, one.expired_before));
+  }
   return {};
 }
 

@@ -62,6 +62,11 @@ void record_response::on_reply(const outcome<records_reply>& got, record_offset 
   if (const auto* failed = std::get_if<failure>(&got)) return on_failure(*failed);
   const auto& reply = std::get<records_reply>(got);
   if (sent_bytes_ > 0 && pages_.next() != asked_at) return x_.break_off();  // it was removed
+  const auto expired = pages_.take_expired();
+  if (expired) expired_before_ = expired;
+  // It is too late for the header. The request that resumes gets it.
+  if (expired && x_.status != 0 && x_.parameters.format == read_format::ndjson)
+    return x_.break_off();
   // Clients page until they reach Cairn-Next-Offset, and would spin at an open transaction.
   x_.parameters.readable_end =
       reply.stable < reply.bounds.next ? std::optional(pages_.end()) : std::nullopt;
@@ -74,19 +79,31 @@ void record_response::on_reply(const outcome<records_reply>& got, record_offset 
   } else if (shape_ != shape::events && !page_end_) {
     left_.records = 0;
   }
-  if (shape_ == shape::events && x_.status == 0) {
-    begin_body();
-    // Without this id, a client that reconnects before its first record would start anew.
-    const auto stream_id = of_log() ? std::nullopt : std::optional(pages_.stream_id());
-    x_.put(fmt::format("id: {}\n\n{}", event_id_of({pages_.start(), stream_id}),
-                       reply.frames.empty() ? k_event_comment : ""));
+  if (shape_ == shape::events) {
+    const std::string events = events_before(reply, expired.has_value());
+    if (x_.status == 0) begin_body();
+    if (!events.empty()) x_.put(events);
     if (reply.frames.empty()) return;
-  } else if (shape_ == shape::events && reply.frames.empty()) {
-    return x_.put(k_event_comment);
   }
   if (measuring_) return measure();
   // Send now, before other replies can evict the text, so that every read makes progress.
   resume(x_);
+}
+
+std::string record_response::events_before(const records_reply& page, bool has_expired) {
+  std::string text;
+  // Before the id, so that a client that resumes with that has seen it.
+  if (has_expired) {
+    text = fmt::format("event: expired\ndata: {{\"expired_before\":{}}}\n\n",
+                       page.first_position.value());
+  }
+  // Without this id, a client that reconnects before its first record would start anew.
+  if (x_.status == 0 || has_expired) {
+    const auto stream_id = of_log() ? std::nullopt : std::optional(pages_.stream_id());
+    text += fmt::format("id: {}\n\n", event_id_of({pages_.start(), stream_id}));
+  }
+  if (page.frames.empty()) text += k_event_comment;
+  return text;
 }
 
 void record_response::on_failure(const failure& what) {
@@ -196,7 +213,7 @@ void record_response::resume(exchange&) {
           of_log() ? fmt::format("Cairn-Next-Position: {}\r\nCairn-End-Position: {}\r\n",
                                  pages_.next().value(), shown_end().value())
                    : stream_id_line(pages_.stream_id()) + resume_line(pages_.next());
-      return x_.answer(200, content_type(), piece, lines + link_line());
+      return x_.answer(200, content_type(), piece, lines + link_line() + warning_lines());
     }
     x_.put(piece);
     return x_.finish_stream();
@@ -212,6 +229,13 @@ void record_response::resume(exchange&) {
 std::string record_response::resume_line(record_offset at) const {
   if (shape_ != shape::page || x_.parameters.format != read_format::ndjson || of_log()) return {};
   return fmt::format("Cairn-Resume-Offset: {}\r\n", at.value());
+}
+
+std::string record_response::warning_lines() const {
+  std::string lines;
+  if (expired_before_)
+    lines += fmt::format("Cairn-Expired-Before: {}\r\n", expired_before_->value());
+  return lines;
 }
 
 std::string record_response::link_line() const {
@@ -240,7 +264,7 @@ void record_response::begin_body() {
   if (shape_ == shape::record) length = text_->of(pages_.next()).size();
   std::string lines = link_line();
   linked_ = !lines.empty();
-  lines += stream_id_line(pages_.stream_id());
+  lines += stream_id_line(pages_.stream_id()) + warning_lines();
   if (page_end_) lines += resume_line(*page_end_);
   if (shape_ == shape::events) lines += "Cache-Control: no-store\r\n";
   x_.begin_stream(200, content_type(), lines, length);
@@ -252,6 +276,7 @@ void record_response::append_page_end(std::string& piece) const {
   append_number(piece, pages_.next().value());
   piece += of_log() ? ",\"end_position\":" : ",\"end_offset\":";
   append_number(piece, shown_end().value());
+  if (expired_before_) piece += fmt::format(",\"expired_before\":{}", expired_before_->value());
   piece += "}\n";
 }
 

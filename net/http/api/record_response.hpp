@@ -46,6 +46,8 @@ private:
   [[nodiscard]] allowance full_allowance() const;
   void ask(std::chrono::milliseconds wait);
   void on_reply(const outcome<records_reply>& got, record_offset asked_at);
+  /// What an event stream sends before the records of a page, or in place of them.
+  [[nodiscard]] std::string events_before(const records_reply& page, bool has_expired);
   void on_failure(const failure& what);
   /// Passes over the records of `text_` without sending them, then asks for more or starts to send.
   void measure();
@@ -67,6 +69,7 @@ private:
   [[nodiscard]] bool complete() const;
   [[nodiscard]] std::string_view content_type() const;
   [[nodiscard]] std::string link_line() const;
+  [[nodiscard]] std::string warning_lines() const;
   [[nodiscard]] std::string resume_line(record_offset at) const;
 
   exchange& x_;
@@ -82,7 +85,8 @@ private:
   bool measuring_;
   record_offset page_start_;
   std::optional<record_offset> page_end_;  // once it is known
-  bool linked_ = false;                    // the head has a Link to `page_end_`
+  std::optional<record_offset> expired_before_;
+  bool linked_ = false;  // the head has a Link to `page_end_`
 };
 
 }  // namespace cairn::net
