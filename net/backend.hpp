@@ -220,6 +220,9 @@ public:
   /// The reasons why this node is not ready, one sentence each; empty if it is ready.
   [[nodiscard]] virtual std::vector<std::string> unready_reasons() const = 0;
 
+  /// For how long this node has known no leader; 0 if it has one. Cheap.
+  [[nodiscard]] virtual std::chrono::milliseconds leaderless_for() const { return {}; }
+
   /// The record size limit of a stream, even if it does not exist yet. Cheap enough to call for
   /// each append, so that an oversized record can be refused before it is read.
   [[nodiscard]] virtual std::uint64_t max_record_bytes(std::string_view stream) const = 0;

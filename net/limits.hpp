@@ -50,6 +50,7 @@ struct gateway_limits {
   ms read_deadline{30'000};             ///< for reads, in addition to wait_ms
   std::size_t node_event_streams = 32;  ///< of /v1/events, per gateway thread; more get 429
   ms event_comment{15'000};             ///< interval of comments on an idle event stream
+  ms cut_off{15'000};                   ///< without a leader; then readers at the end are told
   std::uint64_t linger_bytes = 32 * k_mib_bytes;  ///< input discarded during `linger`
 
   // Durable Streams.

@@ -158,6 +158,10 @@ void raft_state::tick() {
     watch_flow();
     publish_report();
   }
+  // A learner never campaigns, so it keeps the name of a leader that it no longer hears.
+  const bool is_led = replica_.leads() || replica_.core().in_lease();
+  if (const auto shown = config_.view->get(); is_led != (shown->leaderless_since_ns == 0))
+    config_.view->set({shown->lead, shown->leader, is_led ? 0 : now_ns_});
   chronicle_.backpressure(config_.admission->refused_appends(), config_.admission->queued_bytes(),
                           config_.admission->queued_bytes_max());
   if (closing_ && !log_closing_ && config_.env->monotonic_ns() >= close_by_ns_) {
@@ -328,7 +332,8 @@ void raft_state::take_changes(const replica_effects& out) {
     leadership_ = *out.lead;
     chronicle_.lead(leadership_);
   }
-  config_.view->set({leadership_, peers_.name_of(leadership_.leader)});
+  config_.view->set(
+      {leadership_, peers_.name_of(leadership_.leader), config_.view->get()->leaderless_since_ns});
   for (const caf::actor& who : watchers_)
     self_->send(who, changed());
 }

@@ -13,7 +13,8 @@ namespace cairn::actors {
 
 struct raft_facts {
   raft::leadership lead;
-  std::string leader;  ///< node id; empty: unknown
+  std::string leader;                     ///< node id; empty: unknown
+  std::uint64_t leaderless_since_ns = 0;  ///< monotonic; 0: there is a leader
 };
 
 /// Thread-safe.

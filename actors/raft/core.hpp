@@ -67,6 +67,8 @@ public:
   [[nodiscard]] role as() const { return role_; }
   [[nodiscard]] term_id term() const { return term_; }
   [[nodiscard]] node_id leader() const { return leader_; }
+  /// It has heard from its leader within an election timeout.
+  [[nodiscard]] bool in_lease() const;
   [[nodiscard]] log_index commit_index() const { return commit_; }
   [[nodiscard]] const log_view& log() const { return log_; }
   /// The last entry that was handed to the driver for writing.
@@ -176,7 +178,6 @@ private:
   void request_votes(bool pre, bool transfer);
   void record_vote(node_id voter, bool granted);
   void become_leader();
-  [[nodiscard]] bool in_lease() const;
   void lose_leader();
   [[nodiscard]] bool lost_leader() const;
   [[nodiscard]] std::uint32_t turn() const;

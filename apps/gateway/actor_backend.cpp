@@ -42,6 +42,13 @@ std::vector<std::string> actor_backend::unready_reasons() const {
   return reasons;
 }
 
+std::chrono::milliseconds actor_backend::leaderless_for() const {
+  const std::uint64_t since_ns =
+      actors_.has_log() ? actors_.raft_view()->get()->leaderless_since_ns : 0;
+  if (since_ns == 0) return {};
+  return std::chrono::milliseconds((actors_.env().monotonic_ns() - since_ns) / 1'000'000);
+}
+
 std::uint64_t actor_backend::max_record_bytes(std::string_view stream) const {
   const std::uint64_t own = actors_.has_log() ? actors_.streams()->max_record_bytes(stream) : 0;
   return own != 0 ? own : settings_.max_record_bytes;

@@ -25,6 +25,7 @@ public:
   [[nodiscard]] std::unique_ptr<net::backend_port> open_port(std::function<void()> wake) override;
   [[nodiscard]] const std::string& node_id() const override;
   [[nodiscard]] std::vector<std::string> unready_reasons() const override;
+  [[nodiscard]] std::chrono::milliseconds leaderless_for() const override;
   [[nodiscard]] std::uint64_t max_record_bytes(std::string_view stream) const override;
   [[nodiscard]] std::optional<record_offset> next_offset(std::string_view stream) const override;
   [[nodiscard]] std::optional<topic_info> topic_of(std::string_view stream) const override;

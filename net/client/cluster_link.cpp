@@ -212,6 +212,25 @@ result<std::size_t> cluster_link::learn() {
   return nodes_.size();
 }
 
+bool cluster_link::find_node_with_leader() {
+  for (node* one : candidates(node_choice::named)) {
+    if (one == latest_) continue;
+    if (!one->http.is_connected() && !one->http.connect(k_learnt_connect_timeout)) continue;
+    const auto members = one->http.exchange({.target = k_members_target});
+    // A reader that may not list the members has to try the node.
+    if (!members ||
+        (members->status != 403 && text_of(answer_object(members->body), "leader").empty())) {
+      avoid(*one);
+      continue;
+    }
+    avoid(*latest_);
+    one->avoided_for = 0s;
+    one->named = true;  // or calls would return when the other is no longer avoided
+    return true;
+  }
+  return false;
+}
+
 bool cluster_link::may_pass() const {
   if (!failure_.refused) return failure_.phase != client_phase::garbled;
   const auto code = failure_.refused->status;

@@ -53,6 +53,10 @@ public:
   /// Fetches the members now. Succeeds even if the node refuses to list them.
   result<std::size_t> learn();
 
+  /// The latest node has no leader. True: another has one, and later calls prefer it. Leaves the
+  /// latest connection alone, so `on_line` may call it.
+  bool find_node_with_leader();
+
   /// Reports the term of a receipt. A new term means that the leader may have changed.
   void saw_term(std::uint64_t term);
 
@@ -80,7 +84,7 @@ private:
 
     http_client http;
     std::string id;       // empty if not known
-    bool named = false;   // listed in the options; other nodes follow the member list
+    bool named = false;   // in the options, or stands in for one; others follow the member list
     bool serves = false;  // alive, and not a learner
     clock::time_point failed_at;
     std::chrono::seconds avoided_for{0};  // zero after a success

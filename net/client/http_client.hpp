@@ -36,6 +36,7 @@ struct http_answer {
   std::optional<std::uint32_t> retry_after_s;
   std::string cluster_id;       ///< Cairn-Cluster
   std::uint64_t stream_id = 0;  ///< Cairn-Stream-Id
+  bool no_leader = false;       ///< Cairn-No-Leader: true
 };
 
 /// Not thread-safe. `options` and `access` must outlive it.

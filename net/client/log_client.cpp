@@ -99,6 +99,9 @@ result<http_answer> run_read(cluster_link& link, cluster_call& call, read_mode& 
   call.reads = true;
   for (;;) {
     auto answer = link.run(call);
+    if (answer && answer->no_leader && !call.finished && call.request.silence.count() > 0 &&
+        link.learn())
+      link.find_node_with_leader();
     if (answer) return answer;
     // A follower may lack an offset that the caller has seen elsewhere. This makes it wait.
     if (answer.code() == errc::offset_not_written && !std::exchange(mode.linearizable, true))
@@ -323,6 +326,7 @@ status log_client::follow(std::string_view stream, read_from from, const record_
     // The next request either resumes or is refused with the reason.
     if (line == "event: error") return false;
     if (line.starts_with(':')) events.progressed = true;
+    if (line == ": no leader") return !link_->find_node_with_leader();
     if (line.starts_with("id: ")) announced_id = line.substr(4);
     if (line.empty() && !delivered) resume_id = announced_id;
     if (!line.starts_with("data: ")) return true;

@@ -29,9 +29,15 @@ public:
     page.max_records = static_cast<std::uint32_t>(std::min(max_records, k_read_limit_max));
     page.max_bytes = std::max<std::uint64_t>(max_bytes, 1);
     page.wait = wait;
+    // Looks again at the moment at which the node counts as cut off.
+    const auto left = owner_->service().limits.cut_off - leaderless_for_;
+    if (leaderless_for_.count() > 0 && !is_cut_off()) page.wait = std::min(wait, left);
     owner_->read_as<records_reply>(question_, [this, done](const outcome<records_reply>& got) {
       if (const auto* reply = std::get_if<records_reply>(&got)) take(*reply);
-      done(got);
+      if (!must_be_current_ || !is_cut_off()) return void(done(got));
+      done(
+          failure{errc::unavailable,
+                  "this node has no leader, so it may lack newer records; read from another node"});
     });
   }
 
@@ -60,10 +66,17 @@ public:
   /// Set if the cluster's retention has overtaken this reader of the log since the last call: the
   /// first position. The reader goes on, so the protocol must tell its client.
   [[nodiscard]] std::optional<record_offset> take_expired() { return std::exchange(expired_, {}); }
+  /// The latest page was empty, and this node has long had no leader. Others may have more. A
+  /// linearizable reader then fails with unavailable.
+  [[nodiscard]] bool is_cut_off() const {
+    return leaderless_for_ >= owner_->service().limits.cut_off;
+  }
 
 private:
   void take(const records_reply& reply) {
     question_.linearizable = false;
+    leaderless_for_ = {};
+    if (reply.frames.empty()) leaderless_for_ = owner_->service().node.leaderless_for();
     stream_id_ = reply.stream_id;
     end_ = reply.stable;
     compact_to_ = reply.compact_to;
@@ -88,6 +101,8 @@ private:
 
   request* owner_;
   read_request question_;
+  bool must_be_current_ = question_.linearizable;
+  std::chrono::milliseconds leaderless_for_{0};
   record_offset next_;
   record_offset end_;
   record_offset log_end_;                 // 0 unless the latest page has asked for it

@@ -102,7 +102,7 @@ std::string record_response::events_before(const records_reply& page, bool has_e
     const auto stream_id = of_log() ? std::nullopt : std::optional(pages_.stream_id());
     text += fmt::format("id: {}\n\n", event_id_of({pages_.start(), stream_id}));
   }
-  if (page.frames.empty()) text += k_event_comment;
+  if (page.frames.empty()) text += pages_.is_cut_off() ? ": no leader\n\n" : k_event_comment;
   return text;
 }
 
@@ -232,7 +232,7 @@ std::string record_response::resume_line(record_offset at) const {
 }
 
 std::string record_response::warning_lines() const {
-  std::string lines;
+  std::string lines = pages_.is_cut_off() ? "Cairn-No-Leader: true\r\n" : "";
   if (expired_before_)
     lines += fmt::format("Cairn-Expired-Before: {}\r\n", expired_before_->value());
   return lines;
