@@ -8,7 +8,8 @@ cairn_library(cli_base
 
 # The parts of `cairn work` and `cairn subscriptions` that need no parser of options.
 cairn_library(cli_consumers KIND cold
-  SRCS consumers/job.cpp consumers/job_process.cpp consumers/subscription_text.cpp consumers/worker.cpp
+  SRCS consumers/job.cpp consumers/job_process.cpp consumers/requeue.cpp
+       consumers/subscription_text.cpp consumers/worker.cpp
   DEPS cairn::cli_base cairn::json Threads::Threads)
 
 # The commands are a library, so that tests can link them.

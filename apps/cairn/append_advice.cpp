@@ -1,5 +1,7 @@
 #include "apps/cairn/append_advice.hpp"
 
+#include "apps/cairn/context.hpp"
+
 #include <algorithm>
 #include <cctype>
 #include <fmt/format.h>
@@ -7,18 +9,6 @@
 namespace cairn::cli {
 
 namespace {
-
-std::string quoted_for_shell(const std::string& word) {
-  const bool plain = !word.empty() && std::ranges::all_of(word, [](char c) {
-    return std::isalnum(static_cast<unsigned char>(c)) != 0 ||
-           std::string_view("._-/:@+=,").find(c) != std::string_view::npos;
-  });
-  if (plain) return word;
-  std::string quoted = "'";
-  for (const char c : word)
-    quoted += c == '\'' ? std::string(R"('\'')") : std::string(1, c);
-  return quoted + "'";
-}
 
 // A producer numbers its batches from the first line. So another first line needs a new epoch.
 std::string command_from_line(const append_invocation& command, const append_settings& settings,

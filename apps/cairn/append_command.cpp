@@ -121,11 +121,7 @@ append_invocation invocation_of(const append_options& options, const global_opti
   const auto add = [&](const char* flag, const std::string& value, const std::string& usual = {}) {
     if (value != usual) made.words.insert(made.words.end(), {flag, value});
   };
-  add("--server", global.servers, global_options().servers);
-  add("--ca", global.credentials.ca_file);
-  add("--cert", global.credentials.cert_file);
-  add("--key", global.credentials.key_file);
-  add("--token-file", global.credentials.token_file);
+  std::ranges::move(connection_words(global), std::back_inserter(made.words));
   add("--stream", options.stream);
   add("--format", options.format == line_format::text ? "text" : "");
   add("--format", options.format == line_format::csv ? "csv" : "");

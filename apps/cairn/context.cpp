@@ -55,6 +55,31 @@ net::client_options client_options_of(const global_options& options) {
   return client;
 }
 
+std::string quoted_for_shell(const std::string& word) {
+  const bool plain = !word.empty() && std::ranges::all_of(word, [](char c) {
+    return std::isalnum(static_cast<unsigned char>(c)) != 0 ||
+           std::string_view("._-/:@+=,").find(c) != std::string_view::npos;
+  });
+  if (plain) return word;
+  std::string quoted = "'";
+  for (const char c : word)
+    quoted += c == '\'' ? std::string(R"('\'')") : std::string(1, c);
+  return quoted + "'";
+}
+
+std::vector<std::string> connection_words(const global_options& options) {
+  std::vector<std::string> words;
+  const auto add = [&](const char* flag, const std::string& value) {
+    if (!value.empty()) words.insert(words.end(), {flag, value});
+  };
+  if (options.servers != global_options().servers) add("--server", options.servers);
+  add("--ca", options.credentials.ca_file);
+  add("--cert", options.credentials.cert_file);
+  add("--key", options.credentials.key_file);
+  add("--token-file", options.credentials.token_file);
+  return words;
+}
+
 std::unique_ptr<net::log_client> open_client(const global_options& options) {
   return open_client(client_options_of(options));
 }

@@ -15,6 +15,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace cairn::cli {
 
@@ -55,6 +56,10 @@ void install_interrupt_handler();
 /// Options for a client that ends its calls on a signal, and reads from the node that the user
 /// named.
 [[nodiscard]] net::client_options client_options_of(const global_options& options);
+
+/// For a command that is printed as advice: the flags that take it to the same cluster.
+[[nodiscard]] std::vector<std::string> connection_words(const global_options& options);
+[[nodiscard]] std::string quoted_for_shell(const std::string& word);
 
 /// Null: the error has been printed, and the caller returns exit_usage.
 [[nodiscard]] std::unique_ptr<net::log_client> open_client(const global_options& options);

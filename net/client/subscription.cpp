@@ -236,8 +236,14 @@ result<redrive_summary> subscription::redrive(std::uint64_t limit) {
   const auto told = answer_object(answer->body);
   if (!told.contains("redriven")) return invalid_answer(*link_, *answer, true);
   const auto count = [&](std::string_view name) { return number_of(told, name).value_or(0); };
-  return redrive_summary{count("redriven"), count("missing"), count("next_offset"),
-                         count("end_offset")};
+  redrive_summary all{count("redriven"), count("missing"), count("next_offset"),
+                      count("end_offset")};
+  for (const auto& offset : array_of(told, "missing_offsets")) {
+    if (offset.is_int64())
+      all.missing_offsets.push_back(static_cast<std::uint64_t>(offset.get_int64()));
+  }
+  if (told.contains("warning")) link_->warn(text_of(told, "warning"));
+  return all;
 }
 
 }  // namespace cairn::net

@@ -47,10 +47,11 @@ struct seek_call {
 };
 
 struct redrive_summary {
-  std::uint64_t redriven = 0;     ///< records
-  std::uint64_t missing = 0;      ///< records that no longer exist
-  std::uint64_t next_offset = 0;  ///< of the next dead letter to read
-  std::uint64_t end_offset = 0;   ///< of the dead-letter stream
+  std::uint64_t redriven = 0;                    ///< records
+  std::uint64_t missing = 0;                     ///< records that no longer exist
+  std::uint64_t next_offset = 0;                 ///< of the next dead letter to read
+  std::uint64_t end_offset = 0;                  ///< of the dead-letter stream
+  std::vector<std::uint64_t> missing_offsets{};  ///< of the letters whose records are missing
 };
 
 struct subscription_summary {

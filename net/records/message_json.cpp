@@ -97,7 +97,8 @@ status read_webhook_headers(json_value value, const std::string& path, v1::Webho
 status read_value(json_value value, const std::string& path, const FieldDescriptor& field,
                   Message& to) {
   const google::protobuf::Reflection& fields = *to.GetReflection();
-  if (field.type() == FieldDescriptor::TYPE_BYTES) return detail::at(path, "cannot be set");
+  if (field.type() == FieldDescriptor::TYPE_BYTES || field.is_packable())
+    return detail::at(path, "cannot be set");
   if (field.is_repeated()) return read_elements(value, path, field, to);
   if (field.type() == FieldDescriptor::TYPE_MESSAGE) {
     Message& inner = *fields.MutableMessage(&to, &field);
@@ -199,7 +200,8 @@ bool is_left_out(const Message& message, const FieldDescriptor& field) {
       field.message_type() == v1::WebhookHeaders::descriptor())
     return true;
   const google::protobuf::Reflection& fields = *message.GetReflection();
-  if (field.is_repeated()) return false;
+  if (field.is_repeated())
+    return field.name() == "missing_offsets" && fields.FieldSize(message, &field) == 0;
   const bool is_text = field.type() == FieldDescriptor::TYPE_STRING && !field.has_presence();
   return (is_text || field.name() == "expired_before") && !fields.HasField(message, &field);
 }
@@ -212,6 +214,8 @@ void append_value(std::string& out, const Message& message, const FieldDescripto
       if (i > 0) out += ',';
       if (field.type() == FieldDescriptor::TYPE_STRING) {
         append_json_string(out, fields.GetRepeatedString(message, &field, i));
+      } else if (field.type() == FieldDescriptor::TYPE_UINT64) {
+        append_number(out, fields.GetRepeatedUInt64(message, &field, i));
       } else {
         append_message(out, fields.GetRepeatedMessage(message, &field, i));
       }

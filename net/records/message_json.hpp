@@ -33,7 +33,7 @@ struct raw_member {
                                   raw_member* extra = nullptr);
 
 /// Appends a JSON object. A field that is not set is null; an empty string that cannot be unset is
-/// left out.
+/// left out, and so are the fields that only report a loss.
 void append_message(std::string& out, const google::protobuf::Message& message);
 
 }  // namespace cairn::net

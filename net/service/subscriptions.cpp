@@ -101,6 +101,24 @@ void send_definition(request& from, const v1::ConsumerCommand& c, defined_subscr
                });
 }
 
+v1::RedriveResult with_advice(v1::RedriveResult told, const std::string& letters) {
+  const auto& offsets = told.missing_offsets();
+  if (offsets.empty()) return told;
+  std::string spans;
+  for (int first = 0, last = 0; first < offsets.size(); first = ++last) {
+    while (last + 1 < offsets.size() && offsets[last + 1] == offsets[last] + 1)
+      ++last;
+    spans += fmt::format("{}{}", first == 0 ? "" : ",", offsets[first]);
+    if (last > first) spans += fmt::format("-{}", offsets[last]);
+  }
+  told.set_warning(fmt::format(
+      "the dead letters in {0} at offsets {1} were passed over, because their original records are "
+      "gone. To append their copies again, run: cairn subscriptions requeue --dead-letter={0} "
+      "--offsets={1}",
+      letters, spans));
+  return told;
+}
+
 std::optional<failure> check_one_ack(const v1::Ack& ack, std::size_t number) {
   const auto wrong = [number](std::string_view what) {
     return bad_argument(fmt::format("acks[{}].{}", number, what));
@@ -269,10 +287,12 @@ void redrive_subscription(request& from, const std::string& name, const v1::Redr
     if (refused) return from.fail(*refused);
     const subscription_key key{about.name(), about.id()};
     from.read(redrive_query{key, letters, static_cast<std::uint32_t>(limit)},
-              [&from, key, done](const consumers_reply& found) {
+              [&from, key, letters, done](const consumers_reply& found) {
                 v1::ConsumerCommand c = proto::command_for(key);
                 *c.mutable_redrive() = found.consumers->redrive();
-                send_command(from, c, [done](const auto& answer, bool) { done(answer.redrive()); });
+                send_command(from, c, [letters, done](const auto& answer, bool) {
+                  done(with_advice(answer.redrive(), letters));
+                });
               });
   };
   from.read(subscriptions_query{.name = name, .with_lag = false}, true, std::move(search));

@@ -1,6 +1,7 @@
 // cairn subscriptions.
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/consumers/flags.hpp"
+#include "apps/cairn/consumers/requeue.hpp"
 #include "apps/cairn/consumers/subscription_text.hpp"
 #include "apps/cairn/numbers.hpp"
 #include "apps/cairn/read_start.hpp"
@@ -332,6 +333,48 @@ void add_changeable_settings(CLI::App& command, net::subscription_settings& to) 
       ->option_text("FILE");
 }
 
+void add_requeue_command(CLI::App& group, const global_options& global, int& code) {
+  const auto stream = std::make_shared<std::string>();
+  const auto spans = std::make_shared<std::vector<letter_span>>();
+  auto* command = group.add_subcommand(
+      "requeue", "Append the copies in dead letters to their streams, for all readers");
+  command->add_option("--dead-letter", *stream, "The stream with the letters")->required();
+  const auto take = [spans](const std::string& word) {
+    const std::size_t dash = word.find('-');
+    const auto first = net::parse_exact_u64(word.substr(0, dash));
+    const auto last =
+        dash == std::string::npos ? first : net::parse_exact_u64(word.substr(dash + 1));
+    if (!first || !last || *first > *last || *last == UINT64_MAX)
+      return fmt::format("'{}': expected offsets such as 3,5-9", word);
+    spans->push_back({*first, *last});
+    return std::string();
+  };
+  command->add_option("--offsets", "Of the letters, as a redrive names them")
+      ->delimiter(',')
+      ->take_all()
+      ->check(take)
+      ->required()
+      ->option_text("N,N-N,... REQUIRED");
+  command->footer(
+      "Example:\n  cairn subscriptions requeue --dead-letter dead/mailer --offsets 3,5-9\n");
+  command->callback([stream, spans, &global, &code] {
+    const auto client = open_client(global);
+    code = client ? requeue_letters(*client, *stream, *spans, global) : exit_usage;
+  });
+}
+
+/// The warning of a redrive ends with a command, which must reach the same cluster.
+std::unique_ptr<net::log_client> open_advising_client(const global_options& global) {
+  net::client_options options = client_options_of(global);
+  options.on_warning = [&global](const std::string& sentence) {
+    std::string text = "warning: " + sentence;
+    for (const std::string& word : connection_words(global))
+      text += ' ' + quoted_for_shell(word);
+    print_error(text);
+  };
+  return open_client(std::move(options));
+}
+
 }  // namespace
 
 void add_subscriptions_command(CLI::App& app, const global_options& global, int& code) {
@@ -352,7 +395,8 @@ void add_subscriptions_command(CLI::App& app, const global_options& global, int&
     if (action != &run::list) add_subscription_operand(*command, options->name);
     if (action != &run::remove) add_output_option(*command, options->output);
     command->callback([options, action, &global, &code] {
-      const auto client = open_client(global);
+      const auto client =
+          action == &run::redrive ? open_advising_client(global) : open_client(global);
       code = client ? (run(*client, *options, global).*action)() : exit_usage;
     });
     return *command;
@@ -381,6 +425,7 @@ void add_subscriptions_command(CLI::App& app, const global_options& global, int&
       .add_option("--limit,-n", options->limit, "Maximum number of dead letters to read")
       ->transform(whole_number(1))
       ->option_text("COUNT [all]");
+  add_requeue_command(*group, global, code);
   add_fixed_settings(create, options->settings);
   for (auto* command : {&create, &set})
     add_changeable_settings(*command, options->settings);

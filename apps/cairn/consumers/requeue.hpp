@@ -1,0 +1,21 @@
+// Appends the copies in dead letters to the streams that they came from.
+#pragma once
+
+#include "apps/cairn/context.hpp"
+
+#include <vector>
+
+namespace cairn::cli {
+
+/// Offsets, both included.
+struct letter_span {
+  std::uint64_t first = 0;
+  std::uint64_t last = 0;
+};
+
+/// Prints the result, and each letter that it cannot append. Returns the exit code. A second run
+/// stores nothing twice, as long as the cluster remembers idempotency keys.
+int requeue_letters(net::log_client& client, const std::string& stream,
+                    const std::vector<letter_span>& spans, const global_options& global);
+
+}  // namespace cairn::cli
