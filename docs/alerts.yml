@@ -151,12 +151,19 @@ groups:
           summary: "A Kafka transaction has been open for over 15 minutes, and readers of its streams wait"
           what_to_do: "Find it with `cairn transactions`. Restart its producer, or abort it."
       - alert: CairnSubscriptionBlocked
-        expr: max without (instance, pod) (cairn_subscription_blocked and on (job, instance) cairn_raft_leads == 1) > 0
+        expr: max without (instance, pod) ((cairn_subscription_blocked unless cairn_subscription_schedule_full == 1) and on (job, instance) cairn_raft_leads == 1) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.subscription }} has reached the limit of unfinished rows, and takes no further streams"
           what_to_do: "Fix its workers, then retry or skip its parked records."
+      - alert: CairnSubscriptionScheduleFull
+        expr: max without (instance, pod) (cairn_subscription_schedule_full and on (job, instance) cairn_raft_leads == 1) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.subscription }} is at the limit of 100,000 waiting jobs, and does not reach later ones that are due"
+          what_to_do: "Spread the jobs over several subscriptions, or append them nearer to their time."
       - alert: CairnSubscriptionParked
         expr: max without (instance, pod, state) (cairn_subscription_rows{state="parked"} and on (job, instance) cairn_raft_leads == 1) > 0
         for: 5m

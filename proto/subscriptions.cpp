@@ -79,6 +79,14 @@ std::string_view redelivery_feature_in(const v1::ConsumerCommand& c) {
   return std::ranges::any_of(c.acknowledge().acks(), delays) ? "the action delay" : "";
 }
 
+std::string full_schedule_text(std::uint64_t jobs) {
+  static_assert(k_ranges_max == 100'000 && k_cluster_ranges_max == 1'000'000);
+  return fmt::format(
+      "has {} delayed jobs waiting for their time, and is at the limit of rows (100,000, or "
+      "1,000,000 in the cluster). It does not reach later jobs, even if they are due.",
+      jobs);
+}
+
 status check_settings(const v1::SubscriptionSettings& settings) {
   constexpr std::uint64_t k_concurrency_max = 256;
   constexpr std::uint64_t k_timeout_ms_max = 300'000;

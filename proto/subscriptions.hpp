@@ -68,6 +68,11 @@ void hide_secrets(v1::Subscription& about);
 /// Cuts an error to k_error_bytes_max, between two characters. @pre it is UTF-8.
 [[nodiscard]] std::string short_error(std::string_view text);
 
+/// For a subscription with `schedule_full`: what that means, to follow its name; and what to do.
+[[nodiscard]] std::string full_schedule_text(std::uint64_t jobs);
+inline constexpr const char* k_full_schedule_advice =
+    "Spread the jobs over several subscriptions, or append them nearer to their time.";
+
 /// What a lease id stands for. The node that answers a pull adds the last two fields, because only
 /// it knows how many of the leased records fit into the answer.
 struct lease_id {

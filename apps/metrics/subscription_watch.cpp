@@ -148,7 +148,8 @@ void subscription_watch::search(const std::stop_token& stop) {
       one.set_retention_ms(behind->retention_ms);
     }
     if (share_of_retention(one) > k_expiring_share) expiring.push_back(one);
-    if (about.blocked()) blocked.push_back(one);
+    if (about.schedule_full()) one.set_scheduled(about.delayed());
+    if (about.blocked() || about.schedule_full()) blocked.push_back(one);
     if (about.parked() > 0) parked.push_back(one);
     if (about.delayed() == 0) continue;
     doomed_jobs& jobs = doomed_[about.id()] = doomed_before[about.id()];
@@ -186,10 +187,11 @@ void subscription_watch::report_blocked(const subscriptions& all) {
       events.warning(actors::event_kind::subscription)
           .field("state", "blocked")
           .field("subscription", about.name())
-          .say(
-              "subscription {} has reached the limit of unfinished rows, and takes no further "
-              "streams. Fix its workers, then retry or skip its parked records.",
-              about.name());
+          .say("subscription {} {}", about.name(),
+               about.schedule_full()
+                   ? proto::full_schedule_text(about.delayed())
+                   : "has reached the limit of unfinished rows, and takes no further "
+                     "streams. Fix its workers, then retry or skip its parked records.");
     } else {
       events.info(actors::event_kind::subscription)
           .field("state", "unblocked")
@@ -236,6 +238,8 @@ void subscription_watch::collect(metric_families& to) const {
        [](about one) { return one.has_lag_records() ? value(one.lag_records()) : std::nullopt; });
   each("cairn_subscription_blocked", "1 while the limit of rows keeps it from further streams",
        MetricType::Gauge, &v1::Subscription::blocked);
+  each("cairn_subscription_schedule_full", "1 while jobs that wait for their time use up its rows",
+       MetricType::Gauge, &v1::Subscription::schedule_full);
   each("cairn_subscription_paused", "1 while it is paused", MetricType::Gauge,
        [](about one) { return one.settings().paused(); });
 

@@ -1,6 +1,7 @@
 // Sentences about subscriptions that need attention.
 #include "net/explain/explain.hpp"
 #include "net/explain/human.hpp"
+#include "proto/subscriptions.hpp"
 
 #include <fmt/format.h>
 
@@ -52,6 +53,13 @@ void explain_subscriptions(const situation& seen, std::vector<finding>& into) {
   }
   add_rest(health.doomed(), weight::bad);
   for (const auto& one : health.blocked().worst()) {
+    if (one.scheduled() > 0) {
+      into.push_back({k_topic_subscriptions, weight::bad,
+                      fmt::format("Subscription {} {}", one.name(),
+                                  proto::full_schedule_text(one.scheduled())),
+                      proto::k_full_schedule_advice});
+      continue;
+    }
     into.push_back({k_topic_subscriptions, weight::bad,
                     fmt::format("Subscription {} has reached the limit of unfinished rows, and "
                                 "takes no further streams.",

@@ -2,6 +2,7 @@
 #include "actors/state/selected_streams.hpp"
 #include "actors/state/streams/log_cursor_table.hpp"
 #include "actors/state/streams/topic_table.hpp"
+#include "actors/state/subscriptions/scheduled.hpp"
 #include "actors/streams/read/consumer_search.hpp"
 #include "storage/base/invalid.hpp"
 
@@ -89,6 +90,19 @@ std::string selection_warning(const stream_state& state, const v1::SubscriptionS
   return fmt::format("{}: no such stream yet.", name);
 }
 
+/// Judges by the delays that end first and last, so that it costs the same for any number.
+bool is_full_of_scheduled(const range_table& ranges) {
+  constexpr std::size_t k_looks = 32;
+  const range_table::queue& delayed = ranges.in(v1::PendingRow::DELAYED);
+  if (ranges.room() > 0 || delayed.size() <= std::max(ranges.size() / 2, k_looks)) return false;
+  const auto count_from = [&](auto it) {
+    return std::count_if(it, std::next(it, k_looks),
+                         [&](const auto& one) { return is_scheduled(*ranges.find(one.second)); });
+  };
+  return std::cmp_greater_equal(count_from(delayed.begin()) + count_from(delayed.rbegin()),
+                                k_looks);
+}
+
 // A range knows only a time that its first record is not older than. So this looks up ranges in
 // that order, until none can have an older record than the one it has found.
 status find_lag(consumer_search& search, v1::Subscription& about) {
@@ -149,6 +163,12 @@ status answer_query(consumer_search& search, const subscriptions_query& query) {
         return false;
       auto& about = *list.add_subscriptions() = s->describe(state.applied().next_position.value());
       if (query.with_lag) about.set_warning(selection_warning(state, of, query.page));
+      if (is_full_of_scheduled(s->ranges())) {
+        about.set_schedule_full(true);
+        about.set_warning(fmt::format("It {} {}{}{}", proto::full_schedule_text(about.delayed()),
+                                      proto::k_full_schedule_advice,
+                                      about.warning().empty() ? "" : " ", about.warning()));
+      }
       return true;
     });
   });
