@@ -52,6 +52,7 @@ cairn_library(streams
     streams/read/stream_backup.cpp
     streams/read/stream_list.cpp
     streams/read/stream_reader.cpp
+    streams/read/seek_search.cpp
     streams/read/work_search.cpp
     streams/round_driver.cpp
     streams/stream_store.cpp

@@ -178,8 +178,9 @@ public:
   /// Returns the number of rows that are no longer parked. Not retried after an unknown outcome,
   /// because that could skip further records.
   result<std::uint64_t> resume(const resume_call& call = {});
-  /// Drops all rows and leases, and delivers every record from there on. Not retried after an
-  /// unknown outcome, because that could repeat or skip further records.
+  /// Ends all leases, and delivers every record from there on. Earlier unfinished ones stay, or
+  /// count as `skipped`. Not retried after an unknown outcome, because that could repeat or skip
+  /// further records.
   result<subscription_summary> seek(const seek_call& to);
   /// Delivers the original records of the next dead letters again, up to 1,000. Not retried either.
   result<redrive_summary> redrive(std::uint64_t limit = 1000);

@@ -76,29 +76,51 @@ std::optional<failure> prepare(request& from, const std::string& name,
   return std::nullopt;
 }
 
+/// Adds the lag to the description in a command's answer.
+void complete_description(request& from, const v1::Subscription& stored,
+                          std::function<void(v1::Subscription)> done) {
+  from.outcome = write_outcome::unknown;  // it is stored, whatever ends the request from here on
+  from.read(
+      subscriptions_query{.name = stored.name(), .page = {.shown = consumers_readable_by(from)}},
+      [stored, done = std::move(done)](const outcome<consumers_reply>& got) {
+        // The change has succeeded, even if its lag cannot be told now.
+        const auto* const reply = std::get_if<consumers_reply>(&got);
+        const v1::Subscription& now =
+            reply != nullptr ? reply->consumers->subscriptions().subscriptions(0) : stored;
+        done(now.id() == stored.id() ? now : stored);
+      });
+}
+
 void send_definition(request& from, const v1::ConsumerCommand& c, defined_subscription done) {
   send_command(from, c,
-               [&from, creates = c.has_create(), seeks = c.has_seek(), done = std::move(done)](
+               [&from, creates = c.has_create(), done = std::move(done)](
                    const v1::ConsumerAnswer& answer, bool existed) {
-                 // It is stored, whatever ends the request from here on.
-                 from.outcome = write_outcome::unknown;
-                 from.read(
-                     subscriptions_query{.name = answer.subscription().name(),
-                                         .page = {.shown = consumers_readable_by(from)}},
-                     [&from, about = answer.subscription(), created = creates && !existed, seeks,
-                      done](const outcome<consumers_reply>& got) mutable {
-                       // The change has succeeded, even if its lag cannot be told now.
-                       const auto* const reply = std::get_if<consumers_reply>(&got);
-                       if (reply != nullptr &&
-                           reply->consumers->subscriptions().subscriptions(0).id() == about.id())
-                         about = reply->consumers->subscriptions().subscriptions(0);
+                 complete_description(
+                     from, answer.subscription(),
+                     [&from, created = creates && !existed, done](v1::Subscription about) {
                        const webhook_rules* const rules = from.service().config.webhooks.get();
-                       if (!seeks && rules != nullptr && about.settings().has_webhook())
+                       if (rules != nullptr && about.settings().has_webhook())
                          about.set_secret(rules->secret_for(about.salt()));
                        proto::hide_secrets(about);
                        done(about, created);
                      });
                });
+}
+
+// A plan is stale only if another seek or a redrive has succeeded, so one of them always ends.
+void plan_seek(request& from, const seek_query& query, const defined_subscription& done) {
+  from.read(query, true, [&from, query, done](const consumers_reply& planned) {
+    const auto finish = [done, warning = planned.consumers->warning()](v1::Subscription about) {
+      if (!warning.empty()) about.set_warning(warning);
+      proto::hide_secrets(about);
+      done(about, false);
+    };
+    send_command(from, planned.consumers->seek(),
+                 [&from, query, done, finish](const v1::ConsumerAnswer& answer, bool) {
+                   if (answer.plan_is_stale()) return plan_seek(from, query, done);
+                   complete_description(from, answer.subscription(), finish);
+                 });
+  });
 }
 
 v1::RedriveResult with_advice(v1::RedriveResult told, const std::string& letters) {
@@ -261,9 +283,7 @@ void seek_subscription(request& from, const std::string& name, v1::SeekOptions t
   if (auto wrong = as_failure(proto::check_start(to))) return from.fail(*wrong);
   authorize(from, name, action::manage,
             [&from, to = std::move(to), done = std::move(done)](const auto& key) {
-              v1::ConsumerCommand c = proto::command_for(key);
-              *c.mutable_seek() = to;
-              send_definition(from, c, done);
+              plan_seek(from, {key, std::make_shared<v1::SeekOptions>(to)}, done);
             });
 }
 

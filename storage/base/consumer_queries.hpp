@@ -15,7 +15,8 @@ namespace cairn {
 
 namespace v1 {
 class ConsumerReply;
-}
+class SeekOptions;
+}  // namespace v1
 
 struct consumers_reply {
   std::shared_ptr<const v1::ConsumerReply> consumers{};  ///< not null; has a part for each query
@@ -88,6 +89,14 @@ struct redrive_query {
   std::string dead_letter{};
   std::uint32_t limit = 1;
   bool operator==(const redrive_query&) const = default;
+};
+
+/// Finds out what a seek would keep and skip. The reply has the command to write.
+struct seek_query {
+  using reply = consumers_reply;
+  subscription_key of{};
+  std::shared_ptr<const v1::SeekOptions> to{};  ///< not null
+  bool operator==(const seek_query&) const = default;
 };
 
 /// Cursors on the whole log, by name. Fails with not_found if `name` does not exist.

@@ -298,7 +298,7 @@ struct read_request {
   std::variant<records_query, log_query, stream_query, list_query, cursors_query, defaults_query,
                saved_streams_query, saved_runs_query, removed_query, set_query, subscriptions_query,
                pending_query, work_query, backlog_query, log_cursors_query, stream_cursors_query,
-               topics_query, groups_query, pause_query, last_query, redrive_query,
+               topics_query, groups_query, pause_query, last_query, redrive_query, seek_query,
                transactions_query>
       what{};
   bool linearizable = false;  ///< learn the end from the leader first

@@ -91,9 +91,11 @@ private:
   std::uint64_t scanned_ms_ = 0;  // the time of the last run that scan() has passed
 };
 
-// Each sets the outcome's reply: work_search.cpp, consumer_lists.cpp and kafka_lists.cpp.
+// Each sets the outcome's reply: work_search.cpp, seek_search.cpp, consumer_lists.cpp and
+// kafka_lists.cpp.
 status answer_query(consumer_search& search, const work_query& query);
 status answer_query(consumer_search& search, const backlog_query& query);
+status answer_query(consumer_search& search, const seek_query& query);
 status answer_query(consumer_search& search, const subscriptions_query& query);
 status answer_query(consumer_search& search, const pending_query& query);
 status answer_query(consumer_search& search, const log_cursors_query& query);

@@ -150,12 +150,25 @@ public:
     const net::subscription_settings& to = options_.settings;
     const auto about = named_.describe();
     if (!about) return failed(about.error());
-    if (!agrees(fmt::format("{} will lose its leases, and deliver every record from {} on, also "
-                            "finished ones. It will skip all earlier ones.",
-                            about->name, start_text(to))))
+    if (!agrees(fmt::format(
+            "{} will lose its leases, and deliver every record from {} on, also "
+            "finished ones. {}",
+            about->name, start_text(to),
+            to.from_latest == true
+                ? "It will skip all earlier ones, also jobs that wait for their time."
+                : "A seek back keeps earlier unfinished ones; a seek forward will skip them.")))
       return declined();
-    return changed(named_.seek({to.from_latest, to.from_position, to.from_time}),
-                   fmt::format("now delivers from {}.", start_text(to)), false);
+    const auto now = named_.seek({to.from_latest, to.from_position, to.from_time});
+    if (!now) return failed(now.error());
+    if (!now->warning.empty()) print_error("warning: " + now->warning);
+    std::string how = fmt::format("now delivers from {}.", start_text(to));
+    if (now->skipped > about->skipped) {
+      how += fmt::format(" It has skipped {}.", count_of(now->skipped - about->skipped, "record"));
+      if (as_json() || global_.quiet) print_error(fmt::format("{} {}", now->name, how));
+    }
+    if (now->delayed > 0)
+      how += fmt::format(" It keeps {}.", count_of(now->delayed, "waiting job"));
+    return changed(now, how, false);
   }
 
   // Records may die again meanwhile, so the first `end_offset` ends the loop.
@@ -417,8 +430,7 @@ void add_subscriptions_command(CLI::App& app, const global_options& global, int&
           "mailer --state parked");
   auto& resume = add("resume", &run::resume, "Try parked records again, or skip them",
                      "mailer --stream orders/7 --skip");
-  auto& seek = add("seek", &run::seek,
-                   "Deliver all records from a position or a time on, and no earlier one",
+  auto& seek = add("seek", &run::seek, "Deliver all records from a position or a time on",
                    "mailer --from '2026-11-22 21:00'");
   add_subscription_start(seek, options->settings, "Where to go on")->required();
   add("redrive", &run::redrive, "Deliver the records of its dead letters again", "mailer")
