@@ -150,6 +150,13 @@ groups:
         annotations:
           summary: "A Kafka transaction has been open for over 15 minutes, and readers of its streams wait"
           what_to_do: "Find it with `cairn transactions`. Restart its producer, or abort it."
+      - alert: CairnLogCursorExpired
+        expr: max without (instance, pod) (cairn_log_cursors_expired and on (job, instance) cairn_raft_leads == 1) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A cursor on the log is behind the cluster's retention, so records may have expired unread"
+          what_to_do: "`cairn doctor` names it. Rebuild what its reader derives from the log, or delete the cursor."
       - alert: CairnSubscriptionBlocked
         expr: max without (instance, pod) ((cairn_subscription_blocked unless cairn_subscription_schedule_full == 1) and on (job, instance) cairn_raft_leads == 1) > 0
         for: 1m
