@@ -8,6 +8,7 @@ from typing import Literal, Self
 
 from . import _calls
 from ._access import Access, File
+from ._background import warn
 from ._calls import subscription_path
 from ._handlers import TimeLimit
 from ._info import LogCursor, PendingRow, Redriven, Stream, Subscription, build
@@ -21,6 +22,12 @@ from ._worker import Result, Worker
 
 def _acks_of(acks: Lease | Ack | Iterable[Lease | Ack]) -> list[Ack]:
     return [one if isinstance(one, Ack) else Ack(one) for one in (acks if isinstance(acks, Iterable) else [acks])]
+
+
+def _warned(subscription: str, answer: dict[str, object]) -> dict[str, object]:
+    if answer.get("warning"):
+        warn("subscription %s: %s", subscription, answer["warning"])
+    return answer
 
 
 def _start_field(start: Start | None) -> dict[str, object]:
@@ -118,7 +125,10 @@ class AsyncClient:
         return LogReader(self._link, prefix, start, limit, cursor, events, follows=True)
 
     async def last(self, prefix: str | None = None) -> LastRecords:
-        """The last record of each stream with `prefix`, in the order of their names, as of one position."""
+        """The last record of each stream with `prefix`, in the order of their names, as of one position.
+
+        To watch them, go on with `follow_log(prefix, next_position, events=True)`, which shows deletions too.
+        """
         return await read_last(self._link, prefix)
 
     # Streams
@@ -243,14 +253,17 @@ class AsyncClient:
         return int((await self._link.run(call)).json["resumed"])
 
     async def seek(self, name: str, start: Start) -> Subscription:
-        """Delivers all records from a position or a time on, and no earlier one. All leases are lost."""
+        """Delivers all records from a position or a time on. All leases are lost.
+
+        Earlier unfinished records stay, or count as `skipped`.
+        """
         call = change("POST", subscription_path(name) + "/seek", **_start_field(start))
-        return build(Subscription, (await self._link.run(call)).json)
+        return build(Subscription, _warned(name, (await self._link.run(call)).json))
 
     async def redrive(self, name: str, *, limit: int | None = None) -> Redriven:
         """Delivers the records of the next dead letters again: `limit` of them, by default and at most 1,000."""
         call = change("POST", subscription_path(name) + "/redrive", limit=limit)
-        return build(Redriven, (await self._link.run(call)).json)
+        return build(Redriven, _warned(name, (await self._link.run(call)).json))
 
     async def pull(self, subscription: str, *, leases: int = 1, records: int = 1, wait_ms: int = 0,
                    worker: str | None = None) -> list[Lease]:

@@ -58,6 +58,7 @@ class LogCursor:
     prefix: str
     end_position: int
     lag_ms: int
+    expired_before: int | None = None  #: the cluster's retention has overtaken it, up to this position
 
 
 @dataclass(frozen=True)
@@ -105,7 +106,8 @@ class Subscription:
     last_error: str | None
     last_error_time: datetime | None
     secret: str | None  #: of its webhook; only in the answer to a change
-    warning: str | None = None  #: it may select other streams than you meant
+    warning: str | None = None  #: it may deliver less than you expect
+    schedule_full: bool = False  #: waiting jobs use up its rows, so later ones are not reached
 
 
 @dataclass(frozen=True)

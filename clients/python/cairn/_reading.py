@@ -7,6 +7,7 @@ from collections.abc import AsyncIterator
 from datetime import datetime
 from typing import Any, Literal, TypeVar
 
+from ._background import warn
 from ._errors import NotFound, OutcomeUnknown
 from ._info import build
 from ._json import given
@@ -137,7 +138,8 @@ class _Reader(Paged[R]):
         self.ready.extend(record for record in records if getattr(record, self._unit) < self._end
                           and (since is None or record.timestamp.timestamp() >= since.timestamp()))
         self._left -= len(self.ready)
-        self._unsaved = bool(page["records"]) or (self._unit == "offset" and self._next != self._saved)  # a gap
+        passed_gap = "expired_before" in page or (self._unit == "offset" and self._next != self._saved)
+        self._unsaved = bool(page["records"]) or passed_gap
         return True
 
     def _next_request(self) -> Call:
@@ -200,11 +202,16 @@ class LogReader(_Reader[LogRecord]):
                  events: bool, follows: bool) -> None:
         super().__init__(link, start, limit, None if cursor is None else log_cursor_path(cursor), follows)
         self._prefix, self._events = prefix, events
+        self._expired_before = 0
 
     def _request(self, **query: object) -> Call:
         return get("/v1/log/records", prefix=self._prefix or None, **query)
 
     def _take_page(self, page: dict[str, Any]) -> list[LogRecord]:
+        if page.get("expired_before", 0) > self._expired_before:
+            self._expired_before = page["expired_before"]
+            warn("the log has expired before position %d, and this reader was at %s: it misses what the cluster's "
+                 "retention has removed in between", self._expired_before, self._next or self._start)
         return [_log_record(record) for record in page["records"] if self._events or "event" not in record]
 
     def _take_cursor(self, cursor: dict[str, Any], stream_id: int) -> None:

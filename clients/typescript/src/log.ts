@@ -28,7 +28,7 @@ export interface LogReadOptions extends ReadOptions {
 
 export interface LastRecords<T = unknown> {
   records: LogRecord<T>[];
-  /** A read from here continues after `records`, without a gap or a repeat. */
+  /** A read from here continues after `records`, without a gap or a repeat. Give it `events` to see deletions. */
   nextPosition: number;
 }
 

@@ -37,6 +37,7 @@ interface Page {
   end_offset?: number;
   next_position?: number;
   end_position?: number;
+  expired_before?: number;
 }
 
 /** Below the idle timeouts of common proxies. */
@@ -57,6 +58,7 @@ export async function* readPages<T>(
   let query: Query = { ...source.query, ...(isDate(from) ? { from_time: from.toISOString() } : { from }) };
   let end = Infinity;
   let stalled = false;
+  let expiredBefore = 0;
   for (let first = true; left > 0; first = false) {
     // The first request does not wait: asking for `latest` again after a failure would skip records.
     const waits = source.follows && !first;
@@ -69,6 +71,13 @@ export async function* readPages<T>(
       if (options.stale && hasCode(error, "offset-not-written")) return ask(false);
       throw error;
     });
+    if (body.expired_before && body.expired_before > expiredBefore) {
+      expiredBefore = body.expired_before;
+      console.warn(
+        `cairn: the log has expired before position ${expiredBefore}, and this reader was at ${query.from}: ` +
+          "it misses what the cluster's retention has removed in between",
+      );
+    }
     if (first && !source.follows) end = (body.end_offset ?? body.end_position)!;
     for (const item of body.records) {
       if ((item.position ?? item.offset) >= end) return;

@@ -42,6 +42,9 @@ export interface Redriven {
   redriven: number;
   /** Letters whose records are gone. */
   missing: number;
+  /** Only if there are any: their offsets, and how to append their copies again. */
+  missingOffsets?: number[];
+  warning?: string;
   nextOffset: number;
   endOffset: number;
 }
@@ -82,6 +85,8 @@ export interface SubscriptionInfo {
   skipped: number;
   expired: number;
   blocked: boolean;
+  /** Waiting jobs use up its rows, so later ones are not reached. */
+  scheduleFull?: boolean;
   lastError: string | null;
   lastErrorTime: Date | null;
   /** Of the webhook; only from create() and update(). */
@@ -241,15 +246,22 @@ export class Subscription<T = unknown> {
     return this.#link.list(`${this.#path}/pending`, "rows", { state: options.state, limit: 1000 }, options);
   }
 
-  /** Delivers all records from there on, and no earlier one. All leases are lost. */
+  /** Delivers all records from there on. All leases are lost. Earlier unfinished records stay, or count as `skipped`. */
   seek(from: Start, options: CallOptions = {}): Promise<SubscriptionInfo> {
-    return this.#link.change("POST", `${this.#path}/seek`, startField(from), options);
+    return this.#warned(this.#link.change("POST", `${this.#path}/seek`, startField(from), options));
   }
 
   /** Delivers the records of the next dead letters again: `limit` of them, by default and at most 1,000. */
   async redrive(options: CallOptions & { limit?: number } = {}): Promise<Redriven> {
     checkFields("options", options, ["signal", "limit"]);
-    return this.#link.change("POST", `${this.#path}/redrive`, { limit: options.limit }, { signal: options.signal });
+    const { limit, signal } = options;
+    return this.#warned(this.#link.change<Redriven>("POST", `${this.#path}/redrive`, { limit }, { signal }));
+  }
+
+  async #warned<A extends { warning?: string }>(call: Promise<A>): Promise<A> {
+    const answer = await call;
+    if (answer.warning) console.warn(`subscription ${this.name}: ${answer.warning}`);
+    return answer;
   }
 
   /** Tries parked records again, or skips them: those of one stream, or up to 1,000. Returns their number. */
