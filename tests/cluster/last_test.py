@@ -1,8 +1,10 @@
 #!/usr/bin/env python3
 """The last record of each stream, and following on from there."""
 
+import http.client
 import json
 import re
+import socket
 import subprocess
 from itertools import cycle
 from urllib.parse import quote
@@ -48,6 +50,24 @@ class Last(Case):
         self.assertIn(got[0]["records"][0], apis[2].log("k/"))
         for wrong in ("after=k/1", "after=1.l", "after=99999.k/1", "limit=0", "max_bytes=0", "from=0"):
             self.assertIn(wrong.split("=")[0], apis[1].get(f"/v1/log/last?prefix=k/&{wrong}", 400)["detail"])
+
+    def test_slow_readers_get_whole_pages_while_keys_are_created(self):
+        node = self.enterContext(Node(self.dir / "n1", args=("--http-threads", "1"))).start()
+        api = Streams(node)
+        expected = [(f"k/{number}z", "x" * 1_000_000) for number in range(7)]
+        api.append_many({name: [value] for name, value in expected})
+        responses = []
+        for _ in range(80):  # their records push those of the first out of the node's cache
+            reader = self.enterContext(socket.socket())
+            reader.settimeout(60)
+            reader.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 65536)
+            reader.connect(node.http_address)
+            reader.sendall(b"GET /v1/log/last?max_bytes=16000000 HTTP/1.1\r\nHost: localhost\r\n\r\n")
+            responses.append(self.enterContext(http.client.HTTPResponse(reader)))
+            responses[-1].begin()
+        api.append_many({f"k/{number}a": ["y" * 1_000_000] for number in range(7)})
+        for response in responses[:3]:
+            self.assertTrue(values(json.load(response)["records"]) == expected)
 
     def test_every_protocol_gets_many_and_large_records(self):
         node = self.enterContext(Node(self.dir / "n1")).start()

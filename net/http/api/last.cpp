@@ -44,8 +44,16 @@ public:
 
 private:
   void on_reply(last_reply reply) {
-    if (sent_bytes_ > 0 && (reply.frames.empty() || reply.frames[0].position != started_))
-      return x_.break_off();  // the record was removed
+    if (sent_bytes_ > 0) {
+      // Streams that were created since may come before the record that is half sent, and may even
+      // fill the step. Their records are after the list's position.
+      auto& frames = reply.frames;
+      std::erase_if(frames, [this](const record_frame& one) { return one.stream < started_in_; });
+      const bool is_there = frames.empty()
+                                ? !reply.resume_after.empty() && reply.resume_after < started_in_
+                                : frames[0].position == started_;
+      if (!is_there) return x_.break_off();  // the record was removed
+    }
     left_.position = reply.position;
     step_end_ = reply.resume_after;
     step_records_ = reply.frames.size();
@@ -71,8 +79,11 @@ private:
       const std::string_view part = record.substr(sent_bytes_, bytes_max - piece.size());
       piece += part;
       sent_bytes_ += part.size();
-      started_ = text_->positions[number_];
-      if (sent_bytes_ < record.size()) return;
+      if (sent_bytes_ < record.size()) {
+        started_ = text_->positions[number_];
+        started_in_ = text_->stream_at(number_);
+        return;
+      }
       sent_bytes_ = 0;
       is_first_ = false;
       --left_.max_records;
@@ -115,6 +126,7 @@ private:
   std::size_t number_ = 0;      // of the next record in `text_`
   std::size_t sent_bytes_ = 0;  // of that record
   record_offset started_;       // its position, if some are sent
+  std::string started_in_;      // its stream, likewise
 };
 
 }  // namespace
