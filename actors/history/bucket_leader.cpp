@@ -135,8 +135,9 @@ std::string bucket_leader::bucket_trouble() const {
   if (tenure_.is_contested() || (!tenure_.is_current() && !text.empty()) ||
       (!missing.empty() && missing.front()->begin() >= node_.local_from()))
     return text;
-  const std::string& advice = losses_.trouble();
-  return text + (text.empty() || advice.empty() ? "" : "; ") + advice;
+  for (const std::string& more : {tenure_.found().wrong_size, losses_.trouble()})
+    text += (text.empty() || more.empty() ? "" : "; ") + more;
+  return text;
 }
 
 std::string bucket_leader::job_trouble() const {

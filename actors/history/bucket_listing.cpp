@@ -2,6 +2,8 @@
 
 #include "storage/files/paths.hpp"
 
+#include <fmt/format.h>
+
 namespace cairn::actors {
 
 known_objects::known_objects(const history_table& history, bool with_packs)
@@ -22,6 +24,11 @@ v1::BucketFindings bucket_difference::findings() const {
   return found;
 }
 
+std::string about_size(const v1::PackRow& pack, std::uint64_t size_bytes) {
+  return fmt::format("{} is damaged: its size is {} bytes instead of {}", name_of(pack), size_bytes,
+                     pack.file_bytes());
+}
+
 bucket_difference compare(const known_objects& known, const storage::object_list& listed) {
   bucket_difference found;
   std::set<std::string>& rest = found.unknown;
@@ -38,11 +45,12 @@ bucket_difference compare(const known_objects& known, const storage::object_list
     if (pack->file_bytes() == 0) continue;
     const std::string name = name_of(*pack);
     rest.erase(name);
-    if (listed.contains(name)) {
+    if (const auto object = listed.find(name); object != listed.end()) {
       found.has_known_pack = true;
-    } else {
-      found.missing.push_back(pack);
+      if (object->second.size_bytes == pack->file_bytes()) continue;
+      if (found.wrong_size.empty()) found.wrong_size = about_size(*pack, object->second.size_bytes);
     }
+    found.missing.push_back(pack);
   }
   for (const auto& [job, row] : known.trash) {
     if (rest.erase(name_of(job, row)) > 0 && row.deleted()) found.returned.insert(job);
@@ -53,6 +61,12 @@ bucket_difference compare(const known_objects& known, const storage::object_list
        {open_name(head), name_of(head.catalog()), name_of(head.streams_catalog())}) {
     rest.erase(name);
     if (is_catalog(name)) found.own.insert(name);
+  }
+  for (const v1::CatalogRow* const row : {&head.catalog(), &head.streams_catalog()}) {
+    const auto object = listed.find(name_of(*row));
+    if (object != listed.end() && row->file_bytes() != 0 &&
+        object->second.size_bytes != row->file_bytes())
+      found.damaged_catalogs.insert(object->first);
   }
   for (const std::string& name : found.catalogs) {
     if (job_of(name) >= head.settled_job() && rest.erase(name) > 0) found.foreign.insert(name);

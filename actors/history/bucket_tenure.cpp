@@ -135,6 +135,7 @@ status bucket_tenure::list(scope at) {
       return list(scope::all_objects);
     found_.catalogs = std::move(now.catalogs);
     found_.own = std::move(now.own);
+    found_.damaged_catalogs = std::move(now.damaged_catalogs);
     return {};
   }
   found_ = std::move(now);

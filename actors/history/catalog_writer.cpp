@@ -17,7 +17,8 @@ constexpr std::uint64_t k_intervals_per_stream_list = 60;
 std::optional<std::string> catalog_writer::changed_streams(const v1::HistoryRow& head) {
   const auto is_stored = [&] {
     return hash_ == head.streams_catalog().streams_hash() &&
-           tenure_.found().catalogs.contains(name_of(head.streams_catalog()));
+           tenure_.found().catalogs.contains(name_of(head.streams_catalog())) &&
+           !tenure_.found().damaged_catalogs.contains(name_of(head.streams_catalog()));
   };
   const std::uint64_t version = node_.with_state(stream_list_version);
   const bool is_first = !version_;  // each leader stores it anew, which mends any damage
@@ -30,7 +31,10 @@ std::optional<std::string> catalog_writer::changed_streams(const v1::HistoryRow&
 bool catalog_writer::is_due(const v1::HistoryRow& head) {
   if (tenure_.needs_catalog()) return true;
   if (!head.has_catalog() || !tenure_.may_write()) return false;
-  if (head.last_commit() > head.catalog().job()) return node_.now_ns() >= packs_at_ns_;
+  const std::set<std::string>& damaged = tenure_.found().damaged_catalogs;
+  if (head.last_commit() > head.catalog().job() || damaged.contains(name_of(head.catalog())) ||
+      damaged.contains(name_of(head.streams_catalog())))
+    return node_.now_ns() >= packs_at_ns_;
   // The version alone would not let an idle log rest: a catalog's own entries expire, and change
   // it.
   if (const std::uint64_t now_ns = node_.now_ns(); now_ns >= streams_at_ns_) {
@@ -66,6 +70,8 @@ std::string catalog_writer::build(const v1::HistoryRow& head, v1::CatalogRow& ro
   row.set_interval_ms(catalog.interval_ms());
   *row.mutable_answers() = catalog.answers();
   std::string bytes = encode_catalog(catalog);
+  if (node_.streams->summary().rules >= proto::k_cluster_version_undo)
+    row.set_file_bytes(bytes.size());
 
   const std::uint64_t now_ns = node_.now_ns();
   const std::uint64_t pause_ns =

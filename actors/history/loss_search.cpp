@@ -79,6 +79,8 @@ void loss_search::start_over() {
 status loss_search::look_at_pack(const v1::PackRow& pack) {
   const auto file = node_.packs->open(pack);
   status seen = pack_reader::probe(*file);  // the cache may still have its table
+  // The table is at the end, so no record of a pack that was cut short can be read.
+  if (seen.code() == errc::corruption) seen = error{errc::not_found, seen.error().detail};
   node_.packs->used(file, seen);
   if (seen && has_begun_) {
     live_scan scan = node_.scan_of(pack);

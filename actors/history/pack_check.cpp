@@ -33,10 +33,12 @@ result<pack_report> check_packs(const stream_files& files,
     progress(done_bytes, report.bytes);
     done_bytes += pack->file_bytes();
     const auto file = reader.open(*pack);
-    const status good = objects->contains(name_of(*pack))
-                            ? file->verify()
-                            : error{errc::not_found, file->path + ": missing"};
+    const auto object = objects->find(name_of(*pack));
+    status good = object != objects->end() ? file->verify()
+                                           : error{errc::not_found, file->path + ": missing"};
     if (good.code() == errc::unavailable) return good.error();
+    if (good && object->second.size_bytes != pack->file_bytes())
+      good = error{errc::corruption, about_size(*pack, object->second.size_bytes)};
     if (good) continue;
     report.damage.push_back(
         {good.code(), fmt::format("{}; it has positions {} to {}", good.error().detail,

@@ -303,7 +303,8 @@ void check_upkeep(net::log_client& client, std::vector<finding>& into) {
   if (const auto missing = number_of(history, "missing"); missing > 0U) {
     into.push_back({"packs", weight::bad,
                     fmt::format("The bucket is missing {}.", count_of(*missing, "pack")),
-                    "After a recovery, run 'cairn history takeover'. Otherwise see "
+                    "A pack of the wrong size counts too. After a recovery, run 'cairn history "
+                    "takeover'. Otherwise see "
                     "/usr/share/doc/cairn/runbooks/bucket.md."});
   }
   if (const auto unknown = number_of(history, "unknown"); unknown > 0U) {

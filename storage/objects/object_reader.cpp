@@ -138,7 +138,7 @@ result<shared_bytes> object_reader::request(const stored_object& object, std::ui
 }
 
 status object_reader::probe(const stored_object& object) {
-  const auto byte = request(object, 0, 1);
+  const auto byte = request(object, std::max<std::uint64_t>(object.size_bytes, 1) - 1, 1);
   return byte ? status() : byte.error();
 }
 

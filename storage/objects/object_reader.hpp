@@ -46,7 +46,7 @@ public:
   /// of object_store::get_range(). @pre the range is within the object.
   [[nodiscard]] result<shared_bytes> read(const stored_object& object, std::uint64_t at,
                                           std::uint64_t size_bytes);
-  /// Asks the store itself whether it has the object. Errors as for read().
+  /// Asks the store itself for the last byte of the object. Errors as for read().
   [[nodiscard]] status probe(const stored_object& object);
   /// Starts to fetch the whole object, if it is small beside the cache and few others wait.
   void prefetch(const stored_object& object);

@@ -5,8 +5,9 @@ import re
 import threading
 
 from harness.buckets import Front, Minio
+from harness.case import long
 from harness.cluster_case import Case, main, wait_until
-from harness.node import Node
+from harness.node import Node, cairn
 from harness.streams import Streams, path
 
 PATIENCE_S = 60
@@ -48,6 +49,34 @@ class Reads(Case):
         self.assertEqual(self.api.values("orders", last + 1), VALUES[last + 1:])
         self.assertEqual(len(self.api.get("/v1/log/records?from=0&limit=1000")["records"]), first)
         self.assertEqual(len(self.api.get("/v1/stream/orders?offset=-1")), first)
+
+    def test_packs_of_the_wrong_size_are_noticed_without_a_read(self):
+        bucket = self.dir / "bucket"
+        self.start(bucket)
+        self.assertEqual(self.node.stop(), 0)
+        whole = {pack: pack.read_bytes() for pack in sorted(bucket.glob("*.pack"))[1:4]}
+        for (pack, data), size in zip(whole.items(), (0, -2, None), strict=True):
+            pack.write_bytes((data + b"x")[:size])
+        self.api = Streams(self.node.start())
+        wait_until(lambda: self.history()["missing"] == 3, PATIENCE_S, lambda: str(self.history()))
+        self.trouble(f"{min(whole).name} is damaged: its size is 0 bytes.* of orders")
+        doctor = cairn("-s", self.node.url, "doctor")
+        self.assertNotEqual(doctor.returncode, 0)
+        self.assertIn(b"missing 3 packs", doctor.stdout)
+        for pack, data in whole.items():
+            pack.write_bytes(data)
+        self.empty_cache()
+        wait_until(lambda: self.history()["missing"] == 0, PATIENCE_S, lambda: str(self.history()))
+        self.assertEqual(self.api.values("orders"), VALUES)
+
+    @long
+    def test_a_catalog_of_the_wrong_size_is_written_again(self):
+        bucket = self.dir / "bucket"
+        self.start(bucket)
+        self.node.wait_idle()
+        catalog = max(bucket.glob("catalog-*"))
+        catalog.write_bytes(b"")
+        wait_until(lambda: max(bucket.glob("catalog-*")) > catalog, PATIENCE_S, "a new catalog")
 
     def start_with_sts(self):
         (self.dir / "minio").mkdir()
