@@ -111,7 +111,9 @@ std::optional<subscription_watch::lag> subscription_watch::find_lag(
     const v1::Subscription& about) const {
   lag found{.retention_ms = from_.streams->settings().retention_ms};
   from_.streams->with_state([&](const actors::stream_state& state, const auto&) {
-    const auto* const only = state.find(about.settings().stream());
+    const v1::SubscriptionSettings& of = about.settings();
+    const auto* const only =
+        state.find(of.has_prefix() ? topic_of_prefix(of.prefix()) : std::string_view(of.stream()));
     if (only != nullptr && state.topics().spared_from(only->id)) found.retention_ms = 0;
   });
   if (about.has_lag_records() && about.lag_records() == 0) return found;
@@ -122,6 +124,8 @@ std::optional<subscription_watch::lag> subscription_watch::find_lag(
   const v1::ConsumerReply& reply = *got.as<consumers_reply>().consumers;
   const v1::Subscription& now = reply.subscriptions().subscriptions(0);
   found.ms = now.lag_ms();
+  found.counted = about.lag_records();
+  found.records = std::min(found.counted, now.lag_records());
   const std::uint64_t own_ms =
       now.has_oldest() ? now.oldest().retention_ms() : reply.retention_ms();
   if (own_ms != 0 && (found.retention_ms == 0 || own_ms < found.retention_ms))
@@ -235,7 +239,12 @@ void subscription_watch::collect(metric_families& to) const {
          return static_cast<double>(it->second.retention_ms) / 1e3;
        });
   each("cairn_subscription_lag_records", "Unfinished records", MetricType::Gauge,
-       [](about one) { return one.has_lag_records() ? value(one.lag_records()) : std::nullopt; });
+       [&](about one) -> value {
+         if (!one.has_lag_records()) return std::nullopt;
+         const auto it = found->find(one.id());
+         const bool is_current = it != found->end() && it->second.counted == one.lag_records();
+         return static_cast<double>(is_current ? it->second.records : one.lag_records());
+       });
   each("cairn_subscription_blocked", "1 while the limit of rows keeps it from further streams",
        MetricType::Gauge, &v1::Subscription::blocked);
   each("cairn_subscription_schedule_full", "1 while jobs that wait for their time use up its rows",

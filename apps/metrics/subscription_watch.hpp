@@ -38,6 +38,8 @@ private:
   struct lag {
     std::uint64_t ms = 0;
     std::uint64_t retention_ms = 0;  ///< 0: none
+    std::uint64_t counted = 0;       ///< the records that the state took for unfinished
+    std::uint64_t records = 0;       ///< fewer, if the search has found the others removed
   };
   /// By the id of the subscription. One whose search has failed is missing.
   using lags = std::map<std::uint64_t, lag>;

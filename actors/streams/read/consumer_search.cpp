@@ -195,20 +195,41 @@ result<std::uint64_t> consumer_search::look_up(std::string_view stream, log_stre
   });
 }
 
+result<record_offset> consumer_search::find_record(stream_view& s, storage::run_floor& from,
+                                                   std::uint64_t& passed) {
+  constexpr int k_gaps_max = 64;  // beyond them, an age may be too high
+  for (int gaps = 0;; ++gaps) {
+    auto first = find_first(s, from);
+    if (!first || runs_.empty() || gaps == k_gaps_max) return first;
+    std::uint64_t next = runs_[0].end_offset();
+    if (!runs_[0].is_gap()) {
+      if (!learn_dead(streams_, s, first->value(), 1)) return first;
+      if (s.past_dead(first->value()) == first->value()) return first;
+      if (!learn_dead(streams_, s, first->value(), k_look_rows)) return first;
+      next = s.past_dead(first->value());
+    }
+    passed += next - first->value();
+    from.offset = next;
+  }
+}
+
 result<std::optional<oldest_record>> consumer_search::first_live(std::uint64_t stream,
                                                                  std::uint64_t from,
                                                                  std::uint64_t end) {
-  const stream_view view = view_of(streams_, stream);
+  stream_view view = view_of(streams_, stream);
   std::optional<oldest_record> found;
   if (view.id == 0) return found;
   storage::run_floor floor = view.floor;
   floor.offset = std::max(floor.offset, from);
   result<record_offset> first = record_offset{};
-  const auto pack = without_bucket([&] { first = find_first(view, floor); });
-  if (pack && floor.offset < end) found = {stream, floor.offset, earliest_ms(view, floor), true};
+  std::uint64_t gap = 0;
+  const auto pack = without_bucket([&] { first = find_record(view, floor, gap); });
+  if (pack && floor.offset < end)
+    found = {stream, floor.offset, earliest_ms(view, floor), true, gap};
   if (pack) return found;
   if (!first) return first.error();
-  if (!runs_.empty() && first->value() < end) found = {stream, first->value(), runs_[0].time_ms};
+  if (!runs_.empty() && first->value() < end)
+    found = {stream, first->value(), runs_[0].time_ms, false, gap};
   return found;
 }
 
@@ -238,6 +259,8 @@ result<std::optional<oldest_record>> consumer_search::first_selected(
     return {oldest_record{0, 0, std::max(time_ms, where.from_ms)}};
   }
   if (!next) return next.error();
+  // look_up() does not tell records from gaps.
+  if (found && !selection.has_prefix()) return first_live(found->stream, found->offset, UINT64_MAX);
   if (!found && *next < where.end) found = {0, 0, scanned_ms_};
   return found;
 }

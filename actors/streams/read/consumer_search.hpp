@@ -31,6 +31,7 @@ struct oldest_record {
   std::uint64_t offset = 0;
   std::uint64_t time_ms = 0;
   bool is_estimate = false;
+  std::uint64_t gap_before = 0;  ///< offsets that the search has passed above the floor
 };
 
 /// Owner: one read. Errors as in stream_reader::read().
@@ -83,6 +84,9 @@ private:
   /// they have no selected record.
   result<std::uint64_t> skip_packs(const v1::SubscriptionSettings& selection,
                                    const table_view& tables, const log_stretch& where);
+  /// As find_first(), but it passes gap rows and aborted runs, and adds their offsets to `passed`.
+  result<record_offset> find_record(stream_view& s, storage::run_floor& from,
+                                    std::uint64_t& passed);
   result<std::uint64_t> look_up(std::string_view stream, log_stretch& where, const visitor& visit);
 
   const applied_streams& streams_;

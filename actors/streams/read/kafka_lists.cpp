@@ -163,7 +163,8 @@ status add_offsets(consumer_search& search, const groups_query& query, answer_cl
       const auto oldest = search.first_live(id, one.offset(), one.next_offset());
       if (!oldest) return oldest.error();
       one.set_lag_ms(search.age_ms(*oldest));
-      if (const auto& record = *oldest) one.set_lag_records(one.next_offset() - record->offset);
+      if (const auto& record = *oldest)
+        one.set_lag_records(one.next_offset() - record->offset + record->gap_before);
     }
   }
   return {};
