@@ -123,7 +123,15 @@ void plan_seek(request& from, const seek_query& query, const defined_subscriptio
   });
 }
 
-v1::RedriveResult with_advice(v1::RedriveResult told, const std::string& letters) {
+v1::RedriveResult with_advice(v1::RedriveResult told, const v1::ConsumerCommand::Redrive& found,
+                              const std::string& letters) {
+  // Before k_cluster_version_undo, applying only counts them.
+  if (told.missing() > 0 && told.missing_offsets().empty()) {
+    for (const auto& letter : found.letters()) {
+      if (!letter.has_original() && letter.offset() < told.next_offset())
+        told.add_missing_offsets(letter.offset());
+    }
+  }
   const auto& offsets = told.missing_offsets();
   if (offsets.empty()) return told;
   std::string spans;
@@ -310,8 +318,8 @@ void redrive_subscription(request& from, const std::string& name, const v1::Redr
               [&from, key, letters, done](const consumers_reply& found) {
                 v1::ConsumerCommand c = proto::command_for(key);
                 *c.mutable_redrive() = found.consumers->redrive();
-                send_command(from, c, [letters, done](const auto& answer, bool) {
-                  done(with_advice(answer.redrive(), letters));
+                send_command(from, c, [found, letters, done](const auto& answer, bool) {
+                  done(with_advice(answer.redrive(), found.consumers->redrive(), letters));
                 });
               });
   };
