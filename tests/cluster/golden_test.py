@@ -310,8 +310,8 @@ class Golden(Case):
         clocks.write("n1", f"{recorded['time'] + 2 - int(time.time()):+}s")
         return folder, recorded, clocks.environment("n1")
 
-    def each_archive(self, pattern, check):
-        archives = sorted(GOLDEN.glob(pattern))
+    def each_archive(self, pattern, check, without="none"):
+        archives = sorted(name for name in GOLDEN.glob(pattern) if not name.match(without))
         self.assertTrue(archives)
         for name in archives:
             with self.subTest(name.name):
@@ -426,8 +426,8 @@ class Golden(Case):
     def test_the_data_of_a_release_opens_whole_and_work_goes_on(self):
         self.each_archive("cluster_v*_*.tar.xz", self.check_release)
 
-    def test_the_backup_of_a_release_restores_whole_and_work_goes_on(self):
-        self.each_archive("cluster_v*_*.tar.xz", self.check_backup)
+    def test_every_backup_restores_whole_and_work_goes_on(self):
+        self.each_archive("cluster_v*.tar.xz", self.check_backup, without="cluster_v[1-6].tar.xz")  # those have none
 
 
 if __name__ == "__main__":
