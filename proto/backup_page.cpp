@@ -1,6 +1,7 @@
 #include "proto/backup_page.hpp"
 
 #include "proto/command.hpp"
+#include "proto/further_settings.hpp"
 #include "proto/lost_records.hpp"
 #include "proto/record_codec.hpp"
 
@@ -11,6 +12,7 @@ namespace {
 
 constexpr std::uint64_t k_page_version = 1;
 constexpr std::uint64_t k_later_page_version = 2;
+constexpr std::uint64_t k_further_page_version = 3;
 
 /// Reads numbers that are safe to add to each other.
 template <class... Numbers>
@@ -64,15 +66,42 @@ void take_saved(varint_reader& from, saved_stream& s) {
   }
 }
 
+void for_each_settings(auto& page, const auto& visit) {
+  for (auto& one : page.defaults)
+    visit(one.second);
+  for (auto& s : page.streams)
+    visit(s.settings);
+}
+
+std::size_t end_of_unusual_in(const backup_page& page) {
+  std::size_t end = 0;
+  for_each_settings(page, [&end](const auto& one) { end = std::max(end, end_of_unusual(one)); });
+  return end;
+}
+
+/// The lowest that can hold the page.
+std::uint64_t page_version_of(const backup_page& page) {
+  if (!page.is_later()) return k_page_version;
+  return end_of_unusual_in(page) > k_frozen_settings ? k_further_page_version
+                                                     : k_later_page_version;
+}
+
+/// False unless the page has further settings, and this program knows them all.
+bool take_further(varint_reader& from, backup_page& page) {
+  bool known = true;
+  for_each_settings(page, [&](stream_settings& one) {
+    settings_change change;
+    known = known && decode_further(from.text(), change);
+    one = changed_by(change, one);
+  });
+  return known && page_version_of(page) == k_further_page_version;
+}
+
 /// Passes on the numbers that version 2 adds at the end, in their order.
 template <class Page, class Pass>
 void pass_later(Page& page, Pass pass) {
-  for (const stream_setting& setting : k_later_settings) {
-    for (auto& one : page.defaults)
-      pass(one.second.*setting.value);
-    for (auto& s : page.streams)
-      pass(s.settings.*setting.value);
-  }
+  for (const stream_setting& setting : k_later_settings)
+    for_each_settings(page, [&](auto& one) { pass(one.*setting.value); });
   for (auto& r : page.runs)
     pass(r.sparse);
   pass(page.has_transactions);
@@ -117,13 +146,17 @@ std::uint64_t backup_page::positions() const {
 bool backup_page::is_later() const {
   return has_transactions || !marks.empty() || !open.empty() || !aborted.empty() ||
          std::ranges::any_of(runs, &saved_run::sparse) ||
-         std::ranges::any_of(streams, has_later_settings, &saved_stream::settings) ||
-         std::ranges::any_of(defaults,
-                             [](const auto& one) { return has_later_settings(one.second); });
+         end_of_unusual_in(*this) > k_first_settings.size();
 }
 
 bool is_later_page(byte_span bytes) {
-  return varint_reader(as_text(bytes)).number() == k_later_page_version;
+  return varint_reader(as_text(bytes)).number() >= k_later_page_version;
+}
+
+const stream_setting* newest_further_setting(byte_span bytes) {
+  if (varint_reader(as_text(bytes)).number() != k_further_page_version) return nullptr;
+  const auto page = decode_page({nullptr, bytes});
+  return page ? &k_stream_settings.at(end_of_unusual_in(*page) - 1) : nullptr;
 }
 
 record_spread spread_of(const saved_run& r) {
@@ -175,6 +208,7 @@ void join_pieces(std::vector<saved_run>& runs) {
 
 std::size_t saved_bytes(const saved_stream& s) {
   std::size_t size = 232 + s.name.size() + s.durable.content_type.size() + s.last_seq.size();
+  size += 16 * (listed_settings(s.settings).size() - k_frozen_settings);
   for (const cursor_info& cursor : s.cursors)
     size += 12 + cursor.name.size();
   return size;
@@ -182,10 +216,10 @@ std::size_t saved_bytes(const saved_stream& s) {
 
 std::string encode_page(const backup_page& page) {
   std::string to;
-  const bool is_later = page.is_later();
-  put_numbers(to, is_later ? k_later_page_version : k_page_version, page.step, page.begin, page.end,
-              page.cleaned_to, page.time_ms, page.next_id, page.last_stream_id, page.streams_max,
-              page.defaults.size(), page.streams.size(), page.runs.size());
+  const std::uint64_t version = page_version_of(page);
+  put_numbers(to, version, page.step, page.begin, page.end, page.cleaned_to, page.time_ms,
+              page.next_id, page.last_stream_id, page.streams_max, page.defaults.size(),
+              page.streams.size(), page.runs.size());
   for (const auto& [prefix, settings] : page.defaults)
     put_named(to, prefix, settings);
   for (const saved_stream& s : page.streams)
@@ -198,15 +232,19 @@ std::string encode_page(const backup_page& page) {
     put_numbers(to, r.stream, r.offset, r.count, r.position, r.time_ms);
     put_text(to, r.bytes.text());
   }
-  if (is_later) put_later(to, page);
+  if (version >= k_later_page_version) put_later(to, page);
+  if (version == k_further_page_version)
+    for_each_settings(page, [&to](const auto& one) { put_text(to, encode_further(one)); });
   return to;
 }
 
 result<backup_page> decode_page(const shared_bytes& bytes) {
   varint_reader from(bytes.text());
   const std::uint64_t version = from.number();
-  if (version > k_later_page_version)
+  const auto newer = [] {
     return error{errc::unsupported, "the page has a newer format; use a newer version of Cairn"};
+  };
+  if (version > k_further_page_version) return newer();
   backup_page page;
   std::uint64_t defaults = 0;
   std::uint64_t streams = 0;
@@ -228,7 +266,8 @@ result<backup_page> decode_page(const shared_bytes& bytes) {
     const std::size_t size = from.text().size();
     r.bytes = bytes.slice(bytes.size() - from.rest().size() - size, size);
   }
-  if (version == k_later_page_version) take_later(from, page);
+  if (version >= k_later_page_version) take_later(from, page);
+  if (version == k_further_page_version && !take_further(from, page)) return newer();
   for (const saved_run& r : page.runs) {
     if (r.count > r.bytes.size() && !r.sparse) from.fail();
   }

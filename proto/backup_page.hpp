@@ -98,6 +98,8 @@ struct backup_page {
 
 /// True if a page with is_later() starts like this.
 [[nodiscard]] bool is_later_page(byte_span bytes);
+/// The last setting after the frozen ones that this page uses. Null: none, or it is malformed.
+[[nodiscard]] const stream_setting* newest_further_setting(byte_span bytes);
 
 /// Where the records of a run are, in offsets from its start. All 0 without records.
 struct record_spread {

@@ -4,6 +4,7 @@
 #include "proto/cairn/v1/transaction.pb.h"
 #include "proto/cluster_version.hpp"
 #include "proto/first_release_append.hpp"
+#include "proto/further_settings.hpp"
 #include "proto/record_codec.hpp"
 #include "storage/base/check.hpp"
 #include "storage/base/units.hpp"
@@ -171,6 +172,26 @@ bool take_extras(std::string_view bytes, command& c) {
   return true;
 }
 
+void put_change(std::string& to, const settings_change& change) {
+  const auto is_named = [](const auto& value) { return value.has_value(); };
+  const bool has_later =
+      std::ranges::any_of(std::span(change).subspan(k_first_settings.size()), is_named);
+  for (const auto& value :
+       std::span(change).first(has_later ? k_frozen_settings : k_first_settings.size()))
+    put_numbers(to, value ? *value + 1 : 0);
+  if (has_later) to += encode_further(change);
+}
+
+/// Takes the rest of the header.
+bool take_change(varint_reader& header, settings_change& change) {
+  for (std::size_t i = 0; i < k_frozen_settings; ++i) {
+    if (i == k_first_settings.size() && header.empty()) break;
+    if (const std::uint64_t number = header.number(); number != 0) change[i] = number - 1;
+    if (change[i] > k_setting_max) return false;
+  }
+  return header.empty() || decode_further(header.bytes(header.rest().size()), change);
+}
+
 void put_command(std::string& to, const command& c, bool more, std::uint64_t body_hash) {
   const bool producer = c.identity && c.identity->producer;
   const bool has_extras = c.only_if.any() || !c.sender.empty();
@@ -206,12 +227,7 @@ void put_command(std::string& to, const command& c, bool more, std::uint64_t bod
     put_text(to, text);
   }
   put_numbers(to, number);
-  const auto is_named = [](const auto& value) { return value.has_value(); };
-  const bool has_later =
-      std::ranges::any_of(std::span(settings).last(k_later_settings.size()), is_named);
-  for (const auto& value :
-       std::span(settings).first(has_later ? settings.size() : k_first_settings.size()))
-    put_numbers(to, value ? *value + 1 : 0);
+  put_change(to, settings);
 }
 
 bool take_command(varint_reader& from, command& c, bool& more) {
@@ -267,12 +283,7 @@ bool take_command(varint_reader& from, command& c, bool& more) {
     arguments given;
     std::get<std::string_view>(given) = header.text();
     std::get<std::uint64_t>(given) = header.number();
-    for (std::size_t i = 0; i < k_stream_settings.size(); ++i) {
-      if (i == k_first_settings.size() && header.empty()) break;
-      auto& value = std::get<settings_change>(given)[i];
-      if (const std::uint64_t number = header.number(); number != 0) value = number - 1;
-      if (value > k_setting_max) return false;
-    }
+    if (!take_change(header, std::get<settings_change>(given))) return false;
     c.what = k_command_kinds[kind].operation_of(given);
     if (has_extras_as_text(c)) take_extras(std::get<std::string_view>(given), c);
   }

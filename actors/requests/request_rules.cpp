@@ -115,7 +115,7 @@ result<append_item> request_rules::prepare_write(std::span<proto::command> parts
   c.names_producer = c.names_producer && has_version(proto::k_cluster_version_whole_copies);
   if (const status spared = spare_groups_here(c, streams); !spared) return spared.error();
   if (streams == nullptr) return append_item{};
-  if (const status known = check_compaction(c); !known) return known.error();
+  if (const status known = check_settings(c); !known) return known.error();
   if (const status known = check_features(c); !known) return known.error();
   if (std::ranges::any_of(parts, has_later_condition) &&
       !has_version(proto::k_cluster_version_undo))
@@ -171,18 +171,24 @@ status request_rules::check_features(const proto::command& c) {
   return require(needs.version, needs.feature);
 }
 
-status request_rules::check_compaction(proto::command& c) {
+status request_rules::check_settings(proto::command& c) {
   if (const auto* const restore = c.as<proto::op::restore>();
-      restore != nullptr && proto::is_later_page(restore->page))
+      restore != nullptr && proto::is_later_page(restore->page)) {
+    if (const stream_setting* const further = proto::newest_further_setting(restore->page))
+      return require(further->version, further->name);
     return require(proto::k_cluster_version_gaps, "restoring gaps or settings of compaction");
-  if (settings_change* const change = settings_in(c.what)) {
-    if (has_later_settings(changed_by(*change, {})))
-      return require(proto::k_cluster_version_gaps, "compaction");
-    // A client may send back the settings that it was shown. Older members cannot read these.
-    const auto later = std::span(*change).last(k_later_settings.size());
-    const auto is_named = [](const auto& value) { return value.has_value(); };
-    if (std::ranges::any_of(later, is_named) && !has_version(proto::k_cluster_version_gaps))
-      std::fill(later.begin(), later.end(), std::nullopt);
+  }
+  settings_change* const change = settings_in(c.what);
+  if (change == nullptr) return {};
+  for (std::size_t i = k_first_settings.size(); i < change->size(); ++i) {
+    const stream_setting& setting = k_stream_settings[i];
+    std::optional<std::uint64_t>& value = (*change)[i];
+    if (!value || has_version(setting.version)) continue;
+    if (value != k_usual_settings.*setting.value)
+      return require_version(version_, setting.version,
+                             i < k_frozen_settings ? "compaction" : setting.name);
+    // A client may send back the settings that it was shown. Older members cannot read this one.
+    value.reset();
   }
   return {};
 }

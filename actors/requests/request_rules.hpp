@@ -52,7 +52,7 @@ private:
   [[nodiscard]] status require(std::uint32_t needed, std::string_view feature);
   [[nodiscard]] status spare_groups_here(proto::command& c, const applied_streams* streams);
   [[nodiscard]] status check_features(const proto::command& c);
-  [[nodiscard]] status check_compaction(proto::command& c);
+  [[nodiscard]] status check_settings(proto::command& c);
   [[nodiscard]] status check_flags(const proto::command& c, const applied_streams& streams) const;
 
   node_facts node_;

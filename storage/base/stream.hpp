@@ -15,7 +15,7 @@ namespace cairn {
 /// The stream that always exists.
 inline constexpr std::string_view k_default_stream = "default";
 
-/// In the first five fields, 0 means no limit. The others need proto::k_cluster_version_gaps.
+/// In the first five fields, 0 means no limit.
 struct stream_settings {
   std::uint64_t retention_ms = 0;
   std::uint64_t retention_bytes = 0;
@@ -35,26 +35,29 @@ inline constexpr stream_settings k_usual_settings{};
 struct stream_setting {
   std::string_view name;
   std::uint64_t stream_settings::*value;
+  std::uint32_t version = 0;  ///< the cluster version from which it may differ from its default
 };
 
-/// The order is on disk.
-inline constexpr std::array<stream_setting, 9> k_stream_settings{{
-    {"retention_ms", &stream_settings::retention_ms},
-    {"retention_bytes", &stream_settings::retention_bytes},
-    {"retention_records", &stream_settings::retention_records},
-    {"expire_ms", &stream_settings::expire_ms},
-    {"max_record_bytes", &stream_settings::max_record_bytes},
-    {"compact", &stream_settings::compact},
-    {"compact_lag_ms", &stream_settings::compact_lag_ms},
-    {"compact_within_ms", &stream_settings::compact_within_ms},
-    {"tombstone_ms", &stream_settings::tombstone_ms},
-}};
-static_assert(sizeof(stream_settings) == 9 * sizeof(std::uint64_t),
-              "another setting changes the formats of commands and backup pages");
+/// The order and the defaults are on disk. Add a setting at the end, with a new cluster version.
+inline constexpr auto k_stream_settings = std::to_array<stream_setting>({
+    {"retention_ms", &stream_settings::retention_ms, 1},
+    {"retention_bytes", &stream_settings::retention_bytes, 1},
+    {"retention_records", &stream_settings::retention_records, 1},
+    {"expire_ms", &stream_settings::expire_ms, 1},
+    {"max_record_bytes", &stream_settings::max_record_bytes, 1},
+    {"compact", &stream_settings::compact, 9},
+    {"compact_lag_ms", &stream_settings::compact_lag_ms, 9},
+    {"compact_within_ms", &stream_settings::compact_within_ms, 9},
+    {"tombstone_ms", &stream_settings::tombstone_ms, 9},
+});
+static_assert(sizeof(stream_settings) == k_stream_settings.size() * sizeof(std::uint64_t),
+              "each setting needs a row");
 
 /// Frozen: commands, checkpoints and backups store these without a count, and the later ones apart.
 inline constexpr auto k_first_settings = std::span(k_stream_settings).first<5>();
-inline constexpr auto k_later_settings = std::span(k_stream_settings).subspan<5>();
+inline constexpr auto k_later_settings = std::span(k_stream_settings).subspan<5, 4>();
+/// The *further* settings, after these, take no byte until they are used.
+inline constexpr std::size_t k_frozen_settings = k_first_settings.size() + k_later_settings.size();
 
 /// Its place in k_stream_settings.
 [[nodiscard]] constexpr std::size_t number_of_setting(std::uint64_t stream_settings::*value) {
@@ -64,10 +67,28 @@ inline constexpr auto k_later_settings = std::span(k_stream_settings).subspan<5>
   return i;
 }
 
+/// All settings from this number on have their defaults.
+[[nodiscard]] constexpr std::size_t end_of_unusual(const stream_settings& s) {
+  std::size_t end = k_stream_settings.size();
+  for (; end > 0; --end) {
+    const auto value = k_stream_settings[end - 1].value;
+    if (s.*value != k_usual_settings.*value) break;
+  }
+  return end;
+}
+
 /// True if a setting after the first five differs from its default.
 [[nodiscard]] constexpr bool has_later_settings(const stream_settings& s) {
-  return (s.compact | s.compact_lag_ms | s.compact_within_ms) != 0 ||
-         s.tombstone_ms != k_usual_settings.tombstone_ms;
+  return end_of_unusual(s) > k_first_settings.size();
+}
+
+/// What a list in a Protobuf row has of `s`, from the setting `first` on: the frozen settings, and
+/// further ones up to the last that is used.
+[[nodiscard]] constexpr std::span<const stream_setting> listed_settings(const stream_settings& s,
+                                                                        std::size_t first = 0) {
+  return std::span(k_stream_settings)
+      .first(std::max(k_frozen_settings, end_of_unusual(s)))
+      .subspan(first);
 }
 
 inline constexpr std::uint64_t k_compact_within_ms_min = 1000;
@@ -97,10 +118,10 @@ using settings_change = std::array<std::optional<std::uint64_t>, k_stream_settin
   return settings;
 }
 
-/// `values` are in the order of k_later_settings, and may be fewer.
+/// `values` are the listed_settings() after the first five, or fewer.
 [[nodiscard]] stream_settings with_later_settings(stream_settings settings, const auto& values) {
   auto value = values.begin();
-  for (const stream_setting& one : k_later_settings) {
+  for (const stream_setting& one : std::span(k_stream_settings).subspan(k_first_settings.size())) {
     if (value != values.end()) settings.*one.value = std::min(*value++, k_setting_max);
   }
   return settings;
