@@ -52,7 +52,8 @@ std::vector<net::replica_info> replicas_of(const actors::raft_report& group,
 net::erasure_description erasure_of(const actors::erasure_status& status,
                                     const actors::cluster_report& cluster, const std::string& self,
                                     record_offset end, std::uint64_t within_ms) {
-  net::erasure_description erasure{within_ms, status.erased_to, {}};
+  net::erasure_description erasure{
+      .within_ms = within_ms, .erased_to = status.erased_to, .waits = {}};
   for (const actors::round_wait& wait : status.waits) {
     for (const auto& member : cluster.members) {
       if (member.number == wait.node.value())
@@ -68,8 +69,10 @@ net::erasure_description erasure_of(const actors::erasure_status& status,
 }
 
 net::compaction_description compaction_of(const actors::compaction_status& status) {
-  net::compaction_description all{status.round, status.finished, status.delay_ms,
-                                  status.is_overdue};
+  net::compaction_description all{.round = status.round,
+                                  .finished_round = status.finished,
+                                  .delay_ms = status.delay_ms,
+                                  .overdue = status.is_overdue};
   for (const actors::round_wait& wait : status.waits)
     all.waits.emplace_back(wait.name, wait.reason);
   return all;
@@ -83,21 +86,21 @@ std::optional<net::history_description> history_of(const node_actors& node,
       node.admission()->uploads.get()->with_silence(target.get(), node.env().monotonic_ns());
   const v1::HistoryRow head = node.streams()->with_state(
       [](const actors::stream_state& state, const auto&) { return state.history().head(); });
-  return net::history_description{target ? target->name() : "",
-                                  counts.next_position,
-                                  counts.local_from,
-                                  counts.packs,
-                                  counts.bytes,
-                                  counts.record_bytes,
-                                  counts.trash,
-                                  counts.cache_bytes,
-                                  uploads.delay_ms(node.env().monotonic_ns()),
-                                  target ? uploads.trouble : actors::k_no_history_target,
-                                  uploads.writes,
-                                  head.takes_over() || uploads.takes_over,
-                                  head.findings().unknown_packs(),
-                                  head.findings().missing_packs(),
-                                  head.findings().foreign()};
+  return net::history_description{.target = target ? target->name() : "",
+                                  .next_position = counts.next_position,
+                                  .local_from = counts.local_from,
+                                  .packs = counts.packs,
+                                  .bytes = counts.bytes,
+                                  .record_bytes = counts.record_bytes,
+                                  .trash = counts.trash,
+                                  .cache_bytes = counts.cache_bytes,
+                                  .delay_ms = uploads.delay_ms(node.env().monotonic_ns()),
+                                  .trouble = target ? uploads.trouble : actors::k_no_history_target,
+                                  .writes = uploads.writes,
+                                  .taking_over = head.takes_over() || uploads.takes_over,
+                                  .unknown = head.findings().unknown_packs(),
+                                  .missing = head.findings().missing_packs(),
+                                  .foreign = head.findings().foreign()};
 }
 
 caf::message inspect_message(v1::InspectRequest question, std::chrono::milliseconds deadline) {
@@ -129,11 +132,18 @@ request_id actor_port::describe_log(net::completion<net::log_description> done) 
       const auto cluster = backend_.actors().cluster_view()->get();
       const auto counts = backend_.actors().admission()->stream_counts.get();
       done(net::log_description{
-          log.streams.streams, log.streams.streams_max, log.range, log.size_bytes, group.lead.term,
-          backend_.leader(), log.segments, replicas_of(group, *cluster, backend_.node_id()),
-          erasure_of(counts->erasure, *cluster, backend_.node_id(), log.range.next,
-                     log.streams.settings.erase_within_ms),
-          history_of(backend_.actors(), counts->history), compaction_of(counts->compaction)});
+          .streams = log.streams.streams,
+          .streams_max = log.streams.streams_max,
+          .bounds = log.range,
+          .size_bytes = log.size_bytes,
+          .term = group.lead.term,
+          .leader = backend_.leader(),
+          .segments = log.segments,
+          .replicas = replicas_of(group, *cluster, backend_.node_id()),
+          .erasure = erasure_of(counts->erasure, *cluster, backend_.node_id(), log.range.next,
+                                log.streams.settings.erase_within_ms),
+          .history = history_of(backend_.actors(), counts->history),
+          .compaction = compaction_of(counts->compaction)});
     };
     ask(backend_.actors().writer(), caf::make_message(actors::ask_log{}), id,
         on_response<actors::log_report>(done, answer));
