@@ -30,6 +30,15 @@ v1::Stream stream_of(const stream_info& info, const backend& node) {
   out.set_stable_offset(info.stable_offset.value());
   out.set_created_ms(info.created_ms);
   out.set_last_append_ms(info.last_append_ms);
+  if (info.live_bytes) out.set_live_bytes(std::min(*info.live_bytes, info.bytes));
+  out.set_estimated(info.estimated);
+  out.set_awaits_compact(info.awaits_compact);
+  if (const auto topic = node.topic_of(info.stream_id); topic && topic->partitions > 1)
+    out.set_partitions(topic->partitions);
+  out.set_content_type(info.durable.content_type);
+  out.set_closed(info.durable.closed);
+  if (info.durable.expiry.ttl_s) out.set_ttl_ms(*info.durable.expiry.ttl_s * 1000);
+  out.set_expires_ms(info.durable.expiry.at_ms);
   const stream_settings settings = effective_settings(info, node);
   out.mutable_settings()->set_compact(settings.compact != 0);
   for (const stream_setting& setting : k_stream_settings) {
