@@ -1,33 +1,46 @@
+set(state_sources
+  state/kafka/group_table.cpp
+  state/kafka/journal_table.cpp
+  state/kafka/transaction_ranges.cpp
+  state/kafka/transaction_rules.cpp
+  state/producers/identity_table.cpp
+  state/producers/producer_fences.cpp
+  state/producers/producer_times.cpp
+  state/producers/recent_producers.cpp
+  state/rows/row_owners.cpp
+  state/rows/state_table.cpp
+  state/rules/consumer_rules.cpp
+  state/rules/content_rules.cpp
+  state/rules/cursor_rules.cpp
+  state/rules/durable_rules.cpp
+  state/rules/first_release_rules.cpp
+  state/rules/import_rules.cpp
+  state/rules/life_rules.cpp
+  state/rules/manage_rules.cpp
+  state/rules/room_rules.cpp
+  state/rules/topic_rules.cpp
+  state/rules/upkeep_rules.cpp
+  state/streams/cursor_table.cpp
+  state/streams/defaults_table.cpp
+  state/streams/expiry_queue.cpp
+  state/streams/floor_steps.cpp
+  state/streams/fork_table.cpp
+  state/streams/head_rows.cpp
+  state/streams/log_cursor_table.cpp
+  state/streams/retention_clock.cpp
+  state/streams/settings_table.cpp
+  state/streams/stream_row.cpp
+  state/streams/stream_table.cpp
+  state/streams/topic_table.cpp
+  state/subscriptions/range_table.cpp
+  state/subscriptions/subscription_backup.cpp
+  state/subscriptions/subscription_table.cpp
+  state/upkeep/history_table.cpp)
+
 # The applied state, and how it is kept on disk and read.
 cairn_library(streams
   SRCS
-    state/first_release_rules.cpp
-    state/streams/floor_steps.cpp
-    state/kafka/group_table.cpp
-    state/upkeep/history_table.cpp
-    state/producers/identity_table.cpp
-    state/kafka/journal_table.cpp
-    state/kafka_backup.cpp
-    state/streams/log_cursor_table.cpp
-    state/producers/producer_fences.cpp
-    state/producers/producer_times.cpp state/producers/recent_producers.cpp
-    state/subscriptions/range_table.cpp
-    state/recovery_writes.cpp
-    state/rows/row_owners.cpp
-    state/streams/settings_table.cpp
-    state/stream_consumers.cpp
-    state/stream_durable.cpp
-    state/stream_import.cpp
-    state/stream_retention.cpp
-    state/stream_room.cpp
-    state/stream_rows.cpp
-    state/stream_topics.cpp
-    state/subscriptions/subscription_backup.cpp
-    state/subscriptions/subscription_rows.cpp
-    state/subscriptions/subscription_table.cpp
-    state/streams/topic_table.cpp
-    state/kafka/transaction_ranges.cpp
-    state/kafka/transaction_rules.cpp
+    ${state_sources}
     streams/copy/catch_up_copy.cpp
     streams/copy/copy_receiver.cpp
     streams/copy/copy_sender.cpp
@@ -43,6 +56,7 @@ cairn_library(streams
     streams/read/consumer_lists.cpp
     streams/read/consumer_search.cpp
     streams/read/kafka_lists.cpp
+    streams/read/kafka_saver.cpp
     streams/read/last_search.cpp streams/read/list_search.cpp
     streams/read/log_search.cpp
     streams/read/pack_search.cpp
@@ -54,6 +68,7 @@ cairn_library(streams
     streams/read/stream_reader.cpp
     streams/read/seek_search.cpp
     streams/read/work_search.cpp
+    streams/recovery_writes.cpp
     streams/round_driver.cpp
     streams/stream_store.cpp
     streams/upkeep/bucket_bypass.cpp
@@ -68,15 +83,25 @@ cairn_library(streams
     streams/upkeep/round_ledger.cpp
     streams/upkeep/round_recall.cpp
     streams/upkeep/scrubber.cpp
-  PLANTED state/producers/identity_batches.cpp state/stream_commands.cpp state/stream_groups.cpp
-    state/stream_state.cpp state/subscriptions/subscription.cpp state/subscriptions/subscription_leases.cpp
-    state/upkeep/compaction_table.cpp state/kafka/transaction_table.cpp
+  PLANTED
+    state/kafka/transaction_table.cpp
+    state/producers/identity_batches.cpp
+    state/rules/append_rules.cpp
+    state/rules/group_rules.cpp
+    state/rules/run_rules.cpp
+    state/stream_state.cpp
+    state/streams/stream_index.cpp
+    state/subscriptions/subscription.cpp
+    state/subscriptions/subscription_leases.cpp
+    state/upkeep/compaction_table.cpp
     streams/applied_streams.cpp streams/live/liveness.cpp
     streams/live/dead_search.cpp
     streams/live/rewriter.cpp
     streams/upkeep/eraser.cpp
     streams/upkeep/erasure_ledger.cpp
   DEPS cairn::storage cairn::objects cairn::proto cairn::wire)
+# A unit of their own, so that a change of a rule does not rebuild the readers and the cleaner.
+set_source_files_properties(${state_sources} PROPERTIES UNITY_GROUP state)
 
 # One replica, without actors or threads. The RaftActor and the LogActor are thin adapters around
 # it, and the simulator (apps/sim) drives it directly.

@@ -26,7 +26,6 @@ inline constexpr std::uint32_t k_cluster_version_redelivery = 8;
 inline constexpr std::uint32_t k_cluster_version_whole_topics = 8;
 /// A command can spare the cursors that Kafka groups have committed.
 inline constexpr std::uint32_t k_cluster_version_group_cursors = 8;
-inline constexpr std::uint32_t k_cluster_version_daily_use = k_cluster_version_redelivery;
 /// Allows gaps in streams, compaction by key, and transactions.
 inline constexpr std::uint32_t k_cluster_version_gaps = 9;
 /// Large appends are stored as several runs.

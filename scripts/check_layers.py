@@ -37,7 +37,9 @@ ROOMS = [
     "storage/base/", "storage/files/", "storage/segment/", "storage/runs/", "storage/log/",
     "storage/objects/", "storage/sim/",
     "proto/",
-    "actors/raft/", "actors/swim/", "actors/recorder/", "actors/wire/", "actors/state/", "actors/streams/",
+    "actors/raft/", "actors/swim/", "actors/recorder/", "actors/wire/",
+    "actors/state/rows/", "actors/state/streams/", "actors/state/producers/", "actors/state/kafka/",
+    "actors/state/upkeep/", "actors/state/subscriptions/", "actors/state/rules/", "actors/state/", "actors/streams/",
     "actors/streams/files/", "actors/streams/live/", "actors/streams/upkeep/", "actors/streams/copy/",
     "actors/streams/read/",
     "actors/replica/", "actors/history/", "actors/reads/", "actors/requests/", "actors/subscriptions/",
@@ -151,6 +153,8 @@ def room_of(path):
 def is_unlisted(path):
     """True for a file in a new folder of the product, whose place in the order nobody has decided."""
     top, *rest = path.split("/")
+    if path.startswith("actors/state/"):
+        return path.rsplit("/", 1)[0] + "/" not in ROOMS
     return top in ("storage", "actors", "net", "apps") and len(rest) > 1 and f"{top}/{rest[0]}/" not in ROOMS
 
 
@@ -269,6 +273,9 @@ SELF_TEST = [
     ("actors/streams/stream_store.hpp", '#include "actors/streams/live/scan.hpp"\n', None),
     ("actors/streams/files/bad_order.cpp", '#include "actors/streams/live/scan.hpp"\n', "comes before"),
     ("actors/streams/copy/bad_store.cpp", '#include "actors/streams/stream_store.hpp"\n', "comes before"),
+    ("actors/state/stream_state.hpp", "#include <vector>\n", None),
+    ("actors/state/kafka/bad_top.cpp", '#include "actors/state/stream_state.hpp"\n', "comes before"),
+    ("actors/state/zip/bad_folder.cpp", "#include <vector>\n", "unknown folder"),
     ("storage/zip/bad_folder.cpp", "#include <vector>\n", "unknown folder"),
     ("actors/replica/bad_caf.cpp", "#include <caf/actor.hpp>\n", "must not use caf"),
     ("storage/sim/sim_env.hpp", '#include "storage/files/env.hpp"\n', None),

@@ -75,7 +75,7 @@ void coordinator::barrier_ended(std::uint64_t id, bool passed) {
   std::vector<std::string> with_members;
   stored_([&](const actors::group_table& table) {
     for (const auto& [name, stored] : table.all()) {
-      if (!stored.is_empty()) with_members.push_back(name);
+      if (!stored->is_empty()) with_members.emplace_back(name);
     }
   });
   for (const std::string& name : with_members) {

@@ -22,7 +22,7 @@
 // Pure: no clock, no thread.
 
 #include "actors/raft/configuration.hpp"
-#include "actors/state/streams/expiry_time.hpp"
+#include "actors/state/rows/expiry_time.hpp"
 #include "storage/base/units.hpp"
 
 #include <cstdint>

@@ -144,21 +144,14 @@ void replica::watch_expiry() {
   if (waiting_.size() + open_items_ >= config_.forwarded_items_max / 8) return;
   if (!serves || now_ns < no_expiry_until_ns_) return;
   const unix_ms leads_since_ms = time.settled_ms - static_cast<unix_ms>(led_ns / 1'000'000);
-  const auto submit = [&](const proto::command& c) {
+  due_commands due{time, leads_since_ms};
+  streams_->take_due(due, now_ns);
+  for (append_item& item : due.writes) {
     // A late message may lower the estimate while the command waits for its entry.
     clock_.stamped(time.log_ms);
-    append_item item = proto::encode_write({&c, 1});
     item.deadline_ns = now_.monotonic_ns + hold_ns();
     wait({{}, std::move(item)});
-  };
-  for (const auto& [stream, due_ms] : streams_->take_expired(time, leads_since_ms))
-    submit({.stream = stream, .what = proto::op::expire{static_cast<std::uint64_t>(due_ms)}});
-  for (const std::string& body : streams_->take_expired_groups(time))
-    submit({.what = proto::op::kafka{body}});
-  for (const std::string& body : streams_->take_expired_transactions(time))
-    submit({.what = proto::op::transaction{body}});
-  for (const std::string& body : streams_->take_round_commands(time, now_ns))
-    submit({.what = proto::op::compaction{body}});
+  }
 }
 
 // Workers could not renew their leases during an election or a pause, so leases get that time

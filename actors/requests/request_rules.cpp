@@ -64,7 +64,7 @@ settings_change* settings_in(proto::operation& what) {
 // Applying must not depend on a setting, so the coordinator checks this one. An open transaction
 // keeps its timeout: a program such as Flink loses records if that is cut short.
 status check_transaction_timeout(std::string_view body, const applied_streams& streams) {
-  const v1::TransactionCommand c = transaction_command(body);
+  const auto c = parse_command<v1::TransactionCommand>(body);
   const auto of_next_transaction = [&c](const stream_state& state, const auto&) {
     const auto* const t = state.transactions().find(c.id());
     return t == nullptr || t->is_open() ? 0 : t->row.timeout_ms();

@@ -2,8 +2,8 @@
 
 #include "actors/state/kafka/group_table.hpp"
 #include "actors/state/kafka/transaction_table.hpp"
+#include "actors/state/rules/topic_rules.hpp"
 #include "actors/state/stream_state.hpp"
-#include "actors/state/streams/topic_table.hpp"
 #include "actors/state/subscriptions/subscription_table.hpp"
 #include "actors/state/upkeep/compaction_table.hpp"
 #include "actors/state/upkeep/history_table.hpp"
@@ -82,7 +82,7 @@ status applied_streams::apply(const raft::entry& e, std::vector<append_outcome>&
 bool applied_streams::release_early(const raft::entry& e) {
   const auto control = e.kind == raft::entry_kind::control ? decode_control(e) : std::nullopt;
   const std::lock_guard lock(mutex_);
-  if (may_spare(e, *state_)) return false;
+  if (may_spare(state_->tables(), e)) return false;
   if (control) released_ = std::max(released_.load(), state_->topics().dead_below(control->begin));
   return true;
 }
@@ -97,26 +97,12 @@ bool applied_streams::wants_time(const expiry_time& now) const {
   return state_->wants_time(now.log_ms) || state_->doubt_has_changed(now);
 }
 
-std::vector<expired_stream> applied_streams::take_expired(const expiry_time& now,
-                                                          unix_ms leads_since_ms) {
+void applied_streams::take_due(due_commands& to, std::uint64_t now_ns) {
   const std::lock_guard lock(mutex_);
-  return state_->take_expired(now, leads_since_ms);
-}
-
-std::vector<std::string> applied_streams::take_expired_groups(const expiry_time& now) {
-  const std::lock_guard lock(mutex_);
-  return state_->groups().take_expired(now);
-}
-
-std::vector<std::string> applied_streams::take_expired_transactions(const expiry_time& now) {
-  const std::lock_guard lock(mutex_);
-  return state_->transactions().take_expired(now);
-}
-
-std::vector<std::string> applied_streams::take_round_commands(const expiry_time& now,
-                                                              std::uint64_t now_ns) {
-  const std::lock_guard lock(mutex_);
-  return rounds.take_commands(*state_, now, now_ns, settings_.values.erase_within_ms);
+  state_->take_due(to);
+  for (const std::string& body :
+       rounds.take_commands(*state_, to.now, now_ns, settings_.values.erase_within_ms))
+    to.add({.what = proto::op::compaction{body}});
 }
 
 void applied_streams::note_read(std::string_view stream, unix_ms settled_ms) {
@@ -287,15 +273,15 @@ std::optional<segment_info> applied_streams::pack_after(record_offset position) 
 }
 
 checkpoint applied_streams::take_checkpoint(bool complete, const std::function<void()>& between) {
-  std::vector<state_rows> pieces;
+  std::vector<state_rows> slices;
   std::unique_lock lock(mutex_);
   if (complete) state_->mark_all_changed();
   for (std::uint64_t commands = 0;;) {
-    // To catch up, a piece makes up for the commands since the last one, and pieces slowly grow.
-    state_rows& piece = pieces.emplace_back();
-    piece.room = k_piece_rows + std::min(2 * commands, 4 * k_piece_rows) + pieces.size() / 4;
-    state_->take_slice(piece);
-    if (!piece.is_full()) break;
+    // To catch up, a slice makes up for the commands since the last one, and slices slowly grow.
+    state_rows& slice = slices.emplace_back();
+    slice.room = k_slice_rows + std::min(2 * commands, 4 * k_slice_rows) + slices.size() / 4;
+    state_->take_slice(slice);
+    if (!slice.is_full()) break;
     const std::uint64_t before = unsaved_commands_;
     lock.unlock();
     if (between) between();
@@ -308,8 +294,8 @@ checkpoint applied_streams::take_checkpoint(bool complete, const std::function<v
                    unsaved_,          live_at_removals_};
   start_table(*tables_);
   lock.unlock();
-  for (; !pieces.empty(); pieces.pop_back())
-    taken.rows.add_older(std::move(pieces.back()));
+  for (; !slices.empty(); slices.pop_back())
+    taken.rows.add_older(std::move(slices.back()));
   return taken;
 }
 

@@ -2,8 +2,7 @@
 // entries, a stream_store writes checkpoints and cleans, and any thread reads (stream_reader.hpp).
 #pragma once
 
-#include "actors/state/rows/state_rows.hpp"
-#include "actors/state/streams/expiry_time.hpp"
+#include "actors/state/rows/state_table.hpp"
 #include "actors/state/streams/log_control.hpp"
 #include "actors/state/subscriptions/subscription_tasks.hpp"
 #include "actors/streams/fair_mutex.hpp"
@@ -96,7 +95,7 @@ public:
   static constexpr std::uint64_t k_checkpoint_bytes_max = 64 * k_mib_bytes;
   static constexpr std::uint64_t k_checkpoint_commands = 128 * 1024;
   /// About how many rows a checkpoint takes before it lets other threads in.
-  static constexpr std::size_t k_piece_rows = 1024;
+  static constexpr std::size_t k_slice_rows = 1024;
 
   /// A checkpoint is due after `checkpoint_bytes` of entries. `own`: this node's flags.
   explicit applied_streams(std::uint64_t checkpoint_bytes = k_checkpoint_bytes_max,
@@ -113,15 +112,8 @@ public:
   [[nodiscard]] bool release_early(const raft::entry& e);
   [[nodiscard]] bool is_futile(std::span<const proto::command> write) const;
   [[nodiscard]] bool wants_time(const expiry_time& now) const;
-  [[nodiscard]] std::vector<expired_stream> take_expired(const expiry_time& now,
-                                                         unix_ms leads_since_ms);
-  /// See group_table::take_expired().
-  [[nodiscard]] std::vector<std::string> take_expired_groups(const expiry_time& now);
-  /// See transaction_table::take_expired().
-  [[nodiscard]] std::vector<std::string> take_expired_transactions(const expiry_time& now);
-  /// See round_driver::take_commands().
-  [[nodiscard]] std::vector<std::string> take_round_commands(const expiry_time& now,
-                                                             std::uint64_t now_ns);
+  /// Also those of round_driver::take_commands().
+  void take_due(due_commands& to, std::uint64_t now_ns);
   /// Changes when a round of compaction begins, has passed the packs, or finishes.
   [[nodiscard]] std::uint64_t round_changes() const { return round_changes_; }
   void note_read(std::string_view stream, unix_ms settled_ms);
@@ -196,7 +188,7 @@ public:
   [[nodiscard]] record_offset released_early() const { return released_; }
   /// Starts a new run table. The old one serves readers until set_files() replaces it. Entries may
   /// be applied meanwhile; the checkpoint includes them. `between` is for tests: it is called
-  /// between pieces, without the lock.
+  /// between slices, without the lock.
   [[nodiscard]] checkpoint take_checkpoint(bool complete,
                                            const std::function<void()>& between = {});
   void set_files(run_files files);

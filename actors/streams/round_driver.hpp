@@ -4,7 +4,7 @@
 #pragma once
 
 #include "actors/raft/types.hpp"
-#include "actors/state/streams/expiry_time.hpp"
+#include "actors/state/rows/expiry_time.hpp"
 
 #include <map>
 #include <mutex>

@@ -108,7 +108,7 @@ actors::state_rows state_at(const storage::log_start& start, const old_sessions&
   actors::state_rows rows;
   std::string log;
   put_numbers(log, start.index.value(), start.term.value(), offset, time_ms, offset,
-              k_default_stream_id, 0, actors::stream_state::k_streams_max_default);
+              k_default_stream_id, 0, actors::stream_table::k_streams_max_default);
   put_numbers(log, 0, 0, 0, 0, 0, 0, 0, time_ms);  // no retention and no events so far
   rows.add(actors::row_kind::log, 0, log);
   add_identities(rows, sessions, start);

@@ -1,8 +1,8 @@
 #include "apps/sim/lone_node.hpp"
 
 #include "actors/state/kafka/transaction_table.hpp"
-#include "actors/state/recovery_writes.hpp"
 #include "actors/state/stream_state.hpp"
+#include "actors/streams/recovery_writes.hpp"
 #include "apps/sim/bucket_advice.hpp"
 #include "apps/sim/scheduler.hpp"
 #include "proto/settings_codec.hpp"

@@ -38,16 +38,9 @@ void parse(std::string_view text) {
               "a catalog has a malformed pack");
 }
 
-actors::state_rows rows_of(actors::history_table& table) {
-  actors::state_rows rows;
-  table.put_head(rows);
-  table.mark_all_changed();
-  table.take_slice(rows);
-  return rows;
-}
-
 extern "C" int history_fuzz(const std::uint8_t* data, std::size_t size) {
-  actors::history_table table;
+  actors::table_list tables;
+  actors::history_table table(tables);
   std::uint64_t entry = 1;
   for (varint_reader from(as_text(std::as_bytes(std::span(data, size)))); !from.empty(); ++entry) {
     const std::string_view text = from.text();
@@ -64,20 +57,16 @@ extern "C" int history_fuzz(const std::uint8_t* data, std::size_t size) {
       end = pack->end();
     }
   }
-  actors::history_table restored;
-  const actors::state_rows rows = rows_of(table);
+  actors::table_list loaded;
+  actors::history_table restored(loaded);
+  const actors::state_rows rows = tables.take_changes(true);
   for (const std::string& block : rows.blocks) {
     for (varint_reader from(block); !from.empty();) {
-      const std::uint64_t key = from.number() >> actors::k_row_kind_bits;
-      varint_reader value(from.text());
-      const auto subkind = static_cast<actors::row_subkind>(key % 256);
-      const std::string body(value.text());
-      CAIRN_CHECK(
-          restored.restore(subkind, key >> actors::k_row_subkind_bits, body, value) && value.ok(),
-          "a row is refused");
+      const std::uint64_t key = from.number();
+      CAIRN_CHECK(loaded.restore(key, from.text()).ok(), "a row is refused");
     }
   }
-  CAIRN_CHECK(rows_of(restored).blocks == rows.blocks, "the restored table differs");
+  CAIRN_CHECK(loaded.take_changes(true).blocks == rows.blocks, "the restored table differs");
   return 0;
 }
 

@@ -12,13 +12,19 @@ std::uint64_t counted_bytes_of(const group_table::group& g) {
 }  // namespace
 
 const group_table::group* group_table::find(std::string_view id) const {
-  const auto found = groups_.find(id);
-  return found == groups_.end() ? nullptr : &found->second;
+  const auto found = by_id_.find(id);
+  return found == by_id_.end() ? nullptr : found->second;
 }
 
-const v1::CommitRow* group_table::commit_of(std::uint64_t cursor) const {
-  const auto found = commits_.find(cursor);
-  return found == commits_.end() ? nullptr : &found->second;
+const v1::CommitRow* group_table::commit_of(std::uint64_t stream_id,
+                                            std::string_view cursor) const {
+  const auto* const found = cursors_.find(stream_id, cursor);
+  return found == nullptr ? nullptr : commit_of(found->row);
+}
+
+status group_table::check_plain_cursor(const stream_row& of, std::string_view name) const {
+  if (commit_of(of.id, name) == nullptr) return {};
+  return error{errc::forbidden, fmt::format("cursor '{}' is the offset of a Kafka group", name)};
 }
 
 void group_table::count_in(const group& g) {
@@ -35,11 +41,10 @@ void group_table::count_out(const group& g) {
 
 template <class Change>
 void group_table::change(std::uint64_t number, Change how) {
-  group& g = *by_number_.at(number);
+  group& g = groups_.edit(number);
   count_out(g);
   how(g);
   count_in(g);
-  changed_groups_.insert(number);
 }
 
 std::optional<append_outcome> group_table::refuse(std::string_view id, subject_id who,
@@ -59,17 +64,18 @@ std::optional<append_outcome> group_table::refuse(std::string_view id, subject_i
 
 const group_table::group& group_table::use(const std::string& id, subject_id who,
                                            std::uint64_t position, unix_ms now_ms) {
-  const auto [found, added] = groups_.try_emplace(id);
-  group& g = found->second;
-  if (added) {
+  const group* known = find(id);
+  if (known == nullptr) {
+    CAIRN_CHECK(!groups_.contains(position), "the command at {} creates two groups", position);
+    group& g = groups_.edit_or_add(position);
     g.number = position;
     g.row.set_id(id);
     g.row.set_owner(who);
-    by_number_[position] = &g;
+    known = by_id_[g.row.id()] = &g;
     count_in(g);
   }
-  change(g.number, [&](group& used) { used.row.set_used_ms(now_ms); });
-  return g;
+  change(known->number, [&](group& used) { used.row.set_used_ms(now_ms); });
+  return *known;
 }
 
 void group_table::set_generation(const group& of, const v1::Generation& generation) {
@@ -82,10 +88,11 @@ void group_table::set_generation(const group& of, const v1::Generation& generati
 
 void group_table::set_commit(const group& of, std::uint64_t cursor, std::uint64_t stream_id,
                              const std::string& text) {
-  const auto [found, added] = commits_.try_emplace(cursor);
-  v1::CommitRow& commit = found->second;
-  if (!added && commit.text() == text) return;
-  CAIRN_CHECK(added || commit.group() == of.number, "cursor {} is in two groups", cursor);
+  const v1::CommitRow* const before = commit_of(cursor);
+  if (before != nullptr && before->text() == text) return;
+  v1::CommitRow& commit = commits_.edit_or_add(cursor);
+  CAIRN_CHECK(before == nullptr || commit.group() == of.number, "cursor {} is in two groups",
+              cursor);
   change(of.number, [&](group& g) {
     g.text_bytes += text.size() - commit.text().size();
     g.cursors.insert(cursor);
@@ -93,12 +100,11 @@ void group_table::set_commit(const group& of, std::uint64_t cursor, std::uint64_
   commit.set_group(of.number);
   commit.set_stream_id(stream_id);
   std::string(text).swap(*commit.mutable_text());  // frees a longer one
-  changed_commits_.insert(cursor);
 }
 
 void group_table::count_pending(const std::string& id, std::uint64_t stream_id,
                                 std::size_t text_bytes, bool in) {
-  group& g = groups_.at(id);
+  const group& g = *by_id_.at(id);
   count_out(g);
   g.text_bytes = in ? g.text_bytes + text_bytes : g.text_bytes - text_bytes;
   if ((in ? ++g.pending[stream_id] : --g.pending.at(stream_id)) == 0) g.pending.erase(stream_id);
@@ -111,101 +117,71 @@ void group_table::cursor_moved(std::uint64_t cursor, unix_ms now_ms) {
 }
 
 void group_table::cursor_removed(std::uint64_t cursor) {
-  const auto gone = commits_.extract(cursor);
-  if (gone.empty()) return;
-  change(gone.mapped().group(), [&](group& g) {
-    g.text_bytes -= gone.mapped().text().size();
+  const auto gone = commits_.erase(cursor);
+  if (!gone) return;
+  change(gone->group(), [&](group& g) {
+    g.text_bytes -= gone->text().size();
     g.cursors.erase(cursor);
   });
-  changed_commits_.insert(cursor);
 }
 
 void group_table::remove(const group& of) {
   CAIRN_CHECK(of.cursors.empty() && of.pending.empty(), "group {} is removed before its offsets",
               of.number);
   count_out(of);
-  changed_groups_.insert(of.number);
-  by_number_.erase(of.number);
-  groups_.erase(groups_.find(of.row.id()));
+  by_id_.erase(of.row.id());
+  groups_.erase(of.number);
 }
 
-std::vector<std::string> group_table::take_expired(const expiry_time& now) {
+void group_table::take_due(due_commands& to) {
   constexpr std::size_t k_at_once = 500;
   constexpr unix_ms k_again_ms = 5000;
-  std::vector<std::string> commands;
-  if (std::abs(now.settled_ms - looked_ms_) < k_again_ms) return commands;
+  const expiry_time& now = to.now;
+  const std::size_t most = to.writes.size() + k_at_once;
+  if (std::abs(now.settled_ms - looked_ms_) < k_again_ms) return;
   looked_ms_ = now.settled_ms;
   for (const auto& [used_ms, number] : idle_) {
     const bool is_due = now.settled_at(used_ms) + proto::k_group_idle_ms <= now.settled_ms;
-    if (!is_due || commands.size() == k_at_once) break;
+    if (!is_due || to.writes.size() == most) break;
     v1::KafkaCommand c;
-    c.mutable_remove_group()->set_group(by_number_.at(number)->row.id());
+    c.mutable_remove_group()->set_group(groups_.at(number).row.id());
     c.mutable_remove_group()->set_used_ms(used_ms);
-    commands.push_back(c.SerializeAsString());
+    to.add({.what = proto::op::kafka{c.SerializeAsString()}});
   }
-  return commands;
 }
 
-void group_table::mark_all_changed() {
-  changed_groups_.clear();
-  changed_commits_.clear();
-  group_sweep_.start();
-  commit_sweep_.start();
+std::string group_table::format::save(const group& g) {
+  return g.row.SerializeAsString();
 }
 
-void group_table::take_slice(state_rows& to) {
-  const auto put_group = [&](std::uint64_t number) {
-    if (const auto found = by_number_.find(number); found != by_number_.end()) {
-      to.add(row_subkind::group, number, found->second->row.SerializeAsString());
-    } else {
-      to.add(row_subkind::group, number, std::nullopt);
-    }
-  };
-  const auto put_commit = [&](std::uint64_t cursor) {
-    if (const v1::CommitRow* const commit = commit_of(cursor)) {
-      to.add(row_subkind::commit, cursor, commit->SerializeAsString());
-    } else {
-      to.add(row_subkind::commit, cursor, std::nullopt);
-    }
-  };
-  take_changed(changed_groups_, to, put_group);
-  take_changed(changed_commits_, to, put_commit);
-  group_sweep_.take(by_number_, to, [&](const auto& known) { put_group(known.first); });
-  commit_sweep_.take(commits_, to, [&](const auto& known) { put_commit(known.first); });
-}
-
-bool group_table::restore(row_subkind subkind, std::uint64_t number, const std::string& body,
-                          varint_reader& from) {
-  if (subkind == row_subkind::commit) {
-    if (!commits_[number].ParseFromString(body)) from.fail();
-    return true;
-  }
-  if (subkind != row_subkind::group) return false;
-  group g{number, {}};
-  if (!g.row.ParseFromString(body) || !proto::is_group_id(g.row.id()) || g.row.used_ms() < 0 ||
-      g.row.used_ms() > unix_ms{k_setting_max} || groups_.contains(g.row.id()) ||
-      by_number_.contains(number)) {
-    from.fail();
-    return true;
-  }
+bool group_table::format::load(std::uint64_t number, std::string_view body, group& g) {
+  if (!parse_row(body, g.row)) return false;
+  g.number = number;
   g.generation_bytes = g.row.generation().ByteSizeLong();
-  std::string id = g.row.id();
-  by_number_[number] = &groups_.emplace(std::move(id), std::move(g)).first->second;
-  return true;
+  return proto::is_group_id(g.row.id()) && g.row.used_ms() >= 0 &&
+         g.row.used_ms() <= unix_ms{k_setting_max};
 }
 
-void group_table::finish_restore(
-    const std::function<bool(const group&, const v1::CommitRow&, std::uint64_t)>& has_cursor) {
-  std::erase_if(commits_, [&](const auto& known) {
-    const auto& [cursor, commit] = known;
-    const auto found = by_number_.find(commit.group());
-    if (found == by_number_.end() || !has_cursor(*found->second, commit, cursor)) return true;
-    found->second->cursors.insert(cursor);
-    found->second->text_bytes += commit.text().size();
-    return false;
+status group_table::finish_restore() {
+  groups_.adopt_or_drop("groups", [this](std::uint64_t position, const group&) {
+    return position < streams_.applied().next_position.value();
   });
-  for (const auto& [id, g] : groups_)
+  commits_.adopt_or_drop("offsets of groups", [this](std::uint64_t row, const auto& commit) {
+    const group* const g = groups_.find(commit.group());
+    if (g == nullptr) return false;
+    const auto* const cursor =
+        cursors_.find(commit.stream_id(), proto::cursor_of_group(g->row.id()));
+    if (cursor == nullptr || cursor->row != row) return false;
+    g->cursors.insert(row);
+    g->text_bytes += commit.text().size();
+    return true;
+  });
+  for (const auto& [number, g] : groups_.all()) {
+    if (!by_id_.emplace(g.row.id(), &g).second)
+      return error{errc::corruption, "two groups have the same id"};
     count_in(g);
+  }
+  return {};
 }
 
 }  // namespace cairn::actors

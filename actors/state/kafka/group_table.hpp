@@ -1,15 +1,11 @@
 // Kafka's consumer groups as they are stored: the last generation of each, and which cursors are
-// its committed offsets. A part of stream_state. Joins and heartbeats belong to actors/groups.
+// its committed offsets. Joins and heartbeats belong to actors/groups.
 #pragma once
 
-#include "actors/state/rows/row_sweep.hpp"
-#include "actors/state/rows/state_table.hpp"
-#include "actors/state/streams/expiry_time.hpp"
+#include "actors/state/rows/row_table.hpp"
+#include "actors/state/streams/cursor_table.hpp"
 #include "proto/topics.hpp"
 #include "storage/base/shared_limit.hpp"
-
-#include <map>
-#include <set>
 
 namespace cairn::actors {
 
@@ -17,23 +13,40 @@ namespace cairn::actors {
 /// Owner: one thread at a time. A pointer to a group is valid until the group is removed.
 class group_table final : public state_table {
 public:
+  /// No backup has a longer one. The first member that joins sets it again.
+  static constexpr std::size_t k_saved_protocol_type_bytes_max = 255;
+
   struct group {
     std::uint64_t number = 0;  ///< the position of the command that created it
     v1::GroupRow row;
-    std::set<std::uint64_t> cursors{};  ///< the rows of its commits
-    std::uint64_t text_bytes = 0;       ///< of these, and of pending offsets
+    mutable std::set<std::uint64_t> cursors{};  ///< the rows of its commits
+    mutable std::uint64_t text_bytes = 0;       ///< of these, and of pending offsets
     std::uint64_t generation_bytes = 0;
     /// By stream id: how many open transactions have an offset for it. Never 0.
-    std::map<std::uint64_t, std::uint32_t> pending{};
+    mutable std::map<std::uint64_t, std::uint32_t> pending{};
 
     [[nodiscard]] bool is_empty() const { return row.generation().members().empty(); }
   };
-  using by_id = std::map<std::string, group, std::less<>>;
+  using by_id = std::map<std::string_view, const group*>;
 
-  [[nodiscard]] const by_id& all() const { return groups_; }
+  /// All outlive it.
+  group_table(table_list& tables, const stream_table& streams, const cursor_table& cursors)
+      : state_table(tables),
+        streams_(streams),
+        cursors_(cursors),
+        groups_(tables, row_subkind::group),
+        commits_(tables, row_subkind::commit) {}
+
+  [[nodiscard]] const by_id& all() const { return by_id_; }
   /// Null: there is none.
   [[nodiscard]] const group* find(std::string_view id) const;
-  [[nodiscard]] const v1::CommitRow* commit_of(std::uint64_t cursor) const;
+  [[nodiscard]] const v1::CommitRow* commit_of(std::uint64_t cursor) const {
+    return commits_.find(cursor);
+  }
+  [[nodiscard]] const v1::CommitRow* commit_of(std::uint64_t stream_id,
+                                               std::string_view cursor) const;
+  /// forbidden: a Kafka group has committed this cursor.
+  [[nodiscard]] status check_plain_cursor(const stream_row& of, std::string_view name) const;
 
   /// Why the group, or a new one of `who`, may not grow by `bytes`; nothing if it may.
   [[nodiscard]] std::optional<append_outcome> refuse(std::string_view id, subject_id who,
@@ -53,38 +66,34 @@ public:
   /// @pre its cursors have been removed, and nothing is pending.
   void remove(const group& of);
 
-  /// For the leader: commands that remove groups which have been idle for k_group_idle_ms. Returns
-  /// them again after a few seconds.
-  [[nodiscard]] std::vector<std::string> take_expired(const expiry_time& now);
-
-  void mark_all_changed() override;
-  void take_slice(state_rows& to) override;
-  bool restore(row_subkind subkind, std::uint64_t number, const std::string& body,
-               varint_reader& from) override;
-  /// `has_cursor(group, commit, number)`: false drops a commit that breaks the invariant.
-  void finish_restore(
-      const std::function<bool(const group&, const v1::CommitRow&, std::uint64_t)>& has_cursor);
+  /// Removes the groups that have been idle for k_group_idle_ms.
+  void take_due(due_commands& to) override;
+  status finish_restore() override;
 
 private:
-  /// Changes a group, and keeps the totals, the queue and the list of changes up to date.
+  struct format {
+    using rows = std::map<std::uint64_t, group>;
+    static std::string save(const group& g);
+    static bool load(std::uint64_t number, std::string_view body, group& g);
+  };
+
+  /// Changes a group, and keeps the totals and the queue up to date.
   template <class Change>
   void change(std::uint64_t number, Change how);
   void count_in(const group& g);
   void count_out(const group& g);
 
-  by_id groups_;
-  std::map<std::uint64_t, group*> by_number_;
-  std::map<std::uint64_t, v1::CommitRow> commits_;  // by the cursor's row
+  const stream_table& streams_;
+  const cursor_table& cursors_;
+  row_table<format> groups_;
+  row_table<message_format<v1::CommitRow>> commits_;  // by the cursor's row
+  by_id by_id_;
   std::uint64_t bytes_ = 0;
   shared_limit shares_{"bytes of consumer groups"};
 
   // Not part of the replicated state.
   std::set<std::pair<unix_ms, std::uint64_t>> idle_;  // (used_ms, number) of the unused groups
   unix_ms looked_ms_ = 0;
-  std::set<std::uint64_t> changed_groups_;
-  std::set<std::uint64_t> changed_commits_;
-  row_sweep<std::uint64_t> group_sweep_;
-  row_sweep<std::uint64_t> commit_sweep_;
 };
 
 }  // namespace cairn::actors

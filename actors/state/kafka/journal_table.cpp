@@ -1,11 +1,5 @@
 #include "actors/state/kafka/journal_table.hpp"
 
-#include "actors/state/kafka/group_table.hpp"
-#include "actors/state/kafka/transaction_table.hpp"
-#include "actors/state/stream_state.hpp"
-#include "actors/state/streams/topic_table.hpp"
-#include "actors/state/upkeep/compaction_table.hpp"
-
 namespace cairn::actors {
 namespace {
 
@@ -18,6 +12,10 @@ constexpr std::size_t k_journal_range_bytes = 24;
 /// The chunks of a level have the numbers from this one on, so older levels come first.
 std::uint64_t first_chunk_of(std::size_t level) {
   return std::uint64_t{k_journal_levels - level} << k_journal_chunk_bits;
+}
+
+std::size_t level_of_chunk(std::uint64_t number) {
+  return k_journal_levels - (number >> k_journal_chunk_bits);
 }
 
 v1::JournalRange journal_range(std::uint64_t stream_id, offset_span offsets,
@@ -94,12 +92,13 @@ void journal_table::chunk::cover(const v1::JournalStep& step) {
 v1::SavedJournal journal_table::save(std::optional<std::uint64_t> position) const {
   v1::SavedJournal saved;
   *saved.mutable_head() = head_;
-  const auto first = chunks_.lower_bound(position ? 0 : first_chunk_of(k_journal_cut_level - 1));
-  if (first != chunks_.begin()) {
+  const auto first =
+      chunks_.all().lower_bound(position ? 0 : first_chunk_of(k_journal_cut_level - 1));
+  if (first != chunks_.all().begin()) {
     const v1::JournalChunk thinned = steps_of_chunk(std::prev(first)->second.bytes);
     note_lost_step(*thinned.steps().rbegin(), *saved.mutable_head());
   }
-  for (auto it = first; it != chunks_.end(); ++it) {
+  for (auto it = first; it != chunks_.all().end(); ++it) {
     const chunk& one = it->second;
     if (!position || (one.lowest < *position && *position <= one.highest))
       saved.add_chunks(one.bytes);
@@ -114,7 +113,7 @@ v1::JournalStep& journal_table::step_for(std::size_t bytes, bool appends) {
   if (!continues || step_bytes_ >= limits_.chunk_bytes) end_step();
   if (step_bytes_ == 0) {
     step_.set_position(position_);
-    step_.set_time_ms(static_cast<std::uint64_t>(state_.applied().timestamp_ms));
+    step_.set_time_ms(static_cast<std::uint64_t>(streams_.applied().timestamp_ms));
     step_.set_has_appends(appends);
     step_.set_commits(commit_position_ == position_);
     if (step_.commits()) step_.set_runs_end(head_.runs_end());
@@ -151,12 +150,11 @@ void journal_table::imported(std::uint64_t stream_id, offset_span offsets) {
 
 std::optional<v1::JournalStep::Place> journal_table::place_of(
     const v1::JournalStep::Move& move) const {
-  const auto found = state_.all_cursors().find({move.stream_id(), move.cursor()});
-  if (found == state_.all_cursors().end()) return std::nullopt;
+  const auto* const found = cursors_.find(move.stream_id(), move.cursor());
+  if (found == nullptr) return std::nullopt;
   v1::JournalStep::Place place;
-  place.set_offset(found->second.offset.value());
-  if (const auto* const commit = state_.groups().commit_of(found->second.row))
-    place.set_text(commit->text());
+  place.set_offset(found->offset.value());
+  if (const auto* const commit = groups_.commit_of(found->row)) place.set_text(commit->text());
   return place;
 }
 
@@ -178,33 +176,12 @@ void journal_table::moved(v1::JournalStep::Move move) {
   step_for(move.ByteSizeLong()).add_moves()->Swap(&move);
 }
 
-void journal_table::removes(std::uint64_t stream_id) {
-  const stream_state::stream& s = *state_.find(stream_id);
-  for (const cursor_info& cursor : state_.cursors(s, {})) {
-    v1::JournalStep::Move move = move_from(stream_id, cursor.name);
+void journal_table::removes(const stream_row& s, std::optional<v1::JournalStep::Removal> last) {
+  for (const cursor_info& cursor : cursors_.list(s)) {
+    v1::JournalStep::Move move = move_from(s.id, cursor.name);
     step_for(move.ByteSizeLong()).add_moves()->Swap(&move);
   }
-  const topic_table::row_ptr topic = state_.topics().find(stream_id);
-  // Plain streams may come and go by the million, and their runs tell enough. Beside transactions
-  // the step only spares a restore a doubt, so it is not worth keeping once their ids are gone.
-  if (!topic && first_partition_of(s.name) == s.name && state_.transactions().all().empty() &&
-      !state_.compaction().may_have_gaps(stream_id))
-    return;
-  const compaction_offsets marks = state_.compaction().of(stream_id);
-  v1::JournalStep::Removal last;
-  last.set_stream_id(stream_id);
-  last.set_next_offset(s.next_offset);
-  last.set_compact_to(marks.compact_to);
-  last.set_purged_offset(state_.compaction().purged_tombstones_end(stream_id));
-  last.set_has_forgotten(marks.round != 0 && state_.floor_of(s) != storage::run_floor{});
-  for (const stream_setting& one : k_stream_settings)
-    last.add_settings(s.settings().*one.value);
-  if (topic) {
-    v1::TopicRow row = *topic;
-    row.clear_spared();
-    last.set_topic(row.SerializeAsString());
-  }
-  step_for(last.ByteSizeLong()).add_removals()->Swap(&last);
+  if (last) step_for(last->ByteSizeLong()).add_removals()->Swap(&*last);
 }
 
 // --- chunks --------------------------------------------------------------------------------------
@@ -218,12 +195,12 @@ void journal_table::store_step() {
 void journal_table::add(std::size_t level, const v1::JournalStep& step) {
   if (level == k_journal_levels) return note_lost_step(step, head_);
   std::uint64_t number = first_chunk_of(level);
-  if (const auto end = chunks_.lower_bound(number + (1ULL << k_journal_chunk_bits));
-      end != chunks_.lower_bound(number)) {
+  if (const auto end = chunks_.all().lower_bound(number + (1ULL << k_journal_chunk_bits));
+      end != chunks_.all().lower_bound(number)) {
     const auto last = std::prev(end);
     number = last->first + (last->second.bytes.size() < limits_.chunk_bytes ? 0 : 1);
   }
-  chunk& to = chunks_[number];
+  chunk& to = chunks_.edit_or_add(number);
   const std::size_t before = to.bytes.size();
   constexpr std::uint64_t k_step_tag = v1::JournalChunk::kStepsFieldNumber * 8 + 2;
   put_numbers(to.bytes, k_step_tag, step.ByteSizeLong());
@@ -231,19 +208,18 @@ void journal_table::add(std::size_t level, const v1::JournalStep& step) {
   if (to.bytes.size() >= limits_.chunk_bytes) to.bytes.shrink_to_fit();
   to.cover(step);
   level_bytes_.at(level) += to.bytes.size() - before;
-  if (has_rows()) changed_.insert(number);
 
   while (level_bytes_.at(level) > limits_.level_bytes.at(level)) {
-    const auto oldest = chunks_.extract(chunks_.lower_bound(first_chunk_of(level)));
-    level_bytes_.at(level) -= oldest.mapped().bytes.size();
-    if (has_rows()) changed_.insert(oldest.key());
-    v1::JournalChunk steps = steps_of_chunk(oldest.mapped().bytes);
+    const auto oldest = chunks_.erase(chunks_.all().lower_bound(first_chunk_of(level))->first);
+    level_bytes_.at(level) -= oldest->bytes.size();
+    v1::JournalChunk steps = steps_of_chunk(oldest->bytes);
     if (level + 1 == k_journal_cut_level) {
       thin_for_cuts(steps, head_);
       // A busy minute fills many chunks, and still becomes one step.
       if (std::size_t& size = level_bytes_.at(level + 1); size != 0) {
-        std::string& last = std::prev(chunks_.lower_bound(first_chunk_of(level)))->second.bytes;
-        if (last.size() < limits_.chunk_bytes) size -= reopen_last_step(last, steps);
+        const auto last = std::prev(chunks_.all().lower_bound(first_chunk_of(level)));
+        if (last->second.bytes.size() < limits_.chunk_bytes)
+          size -= reopen_last_step(chunks_.edit(last->first).bytes, steps);
       }
     }
     for (const v1::JournalStep& merged : merge_by_minute(std::move(steps)))
@@ -251,22 +227,24 @@ void journal_table::add(std::size_t level, const v1::JournalStep& step) {
   }
 }
 
-void journal_table::start_anew() {
-  chunks_.clear();
+void journal_table::start_anew(bool had_transactions) {
+  while (chunks_.size() > 0)
+    chunks_.erase(chunks_.all().begin()->first);
+  chunks_.set_saved(has_rows());
   level_bytes_ = {};
   head_.Clear();
-  const std::uint64_t position = state_.applied().next_position.value();
+  const std::uint64_t position = streams_.applied().next_position.value();
   if (position == 0) return;
   head_.set_lost_position(position);
-  head_.set_lost_ms(static_cast<std::uint64_t>(state_.applied().timestamp_ms));
+  head_.set_lost_ms(static_cast<std::uint64_t>(streams_.applied().timestamp_ms));
   head_.set_runs_end(position);
-  if (state_.transactions().was_used()) head_.set_lost_transactions(position);
+  if (had_transactions) head_.set_lost_transactions(position);
 }
 
 // --- rows ----------------------------------------------------------------------------------------
 
 bool journal_table::has_rows() const {
-  return state_.rules() >= proto::k_cluster_version_whole_copies;
+  return streams_.rules() >= proto::k_cluster_version_whole_copies;
 }
 
 void journal_table::put_head(state_rows& to) const {
@@ -274,47 +252,29 @@ void journal_table::put_head(state_rows& to) const {
     to.add(row_subkind::journal, 0, head_.SerializeAsString());
 }
 
-void journal_table::mark_all_changed() {
-  changed_.clear();
-  if (has_rows()) sweep_.start();
+bool journal_table::restore(row_type /*type*/, std::uint64_t /*number*/, std::string_view body) {
+  return parse_row(body, head_);
 }
 
-void journal_table::take_slice(state_rows& to) {
-  const auto put_row = [&](std::uint64_t number) {
-    const auto found = chunks_.find(number);
-    if (found == chunks_.end()) return to.add(row_subkind::journal, number, std::nullopt);
-    to.add(row_subkind::journal, number, found->second.bytes);
-  };
-  take_changed(changed_, to, put_row);
-  sweep_.take(chunks_, to, [&](const auto& known) { put_row(known.first); });
+std::string journal_table::format::save(const chunk& one) {
+  return one.bytes;
 }
 
-bool journal_table::restore(row_subkind subkind, std::uint64_t number, const std::string& body,
-                            varint_reader& from) {
-  if (subkind != row_subkind::journal) return false;
-  if (number == 0) {
-    if (!head_.ParseFromString(body)) from.fail();
-    return true;
-  }
-  const std::uint64_t level = k_journal_levels - (number >> k_journal_chunk_bits);
+bool journal_table::format::load(std::uint64_t number, std::string_view body, chunk& one) {
+  one.bytes = body;
   const bool leaves_room = (number >> (k_journal_chunk_bits - 1)) % 2 == 0;  // for later chunks
-  const auto steps = proto::parse_chunk(body);
-  if (!steps || level >= k_journal_levels || !leaves_room || chunks_.contains(number)) {
-    from.fail();
-    return true;
-  }
-  chunk& one = chunks_[number] = {body};
+  const auto steps = proto::parse_chunk(one.bytes);
+  if (!steps || level_of_chunk(number) >= k_journal_levels || !leaves_room) return false;
   for (const v1::JournalStep& step : steps->steps())
     one.cover(step);
-  level_bytes_.at(level) += body.size();
   return true;
 }
 
-void journal_table::finish_restore() {
-  // What other tables drop as invalid is not a step.
-  step_.Clear();
-  step_bytes_ = 0;
-  if (!has_rows()) start_anew();
+status journal_table::finish_restore() {
+  chunks_.set_saved(has_rows());
+  for (const auto& [number, one] : chunks_.all())
+    level_bytes_.at(level_of_chunk(number)) += one.bytes.size();
+  return {};
 }
 
 }  // namespace cairn::actors

@@ -1,19 +1,16 @@
 // The recent past that runs do not show: when transactions were committed, how cursors moved, and
-// which runs are one atomic append. A part of stream_state. No rule of applying reads it; backups
+// which runs are one atomic append. No rule of applying reads it; backups
 // and catalogs take it along. See docs/internals/adr/0096-the-journal.md.
 #pragma once
 
+#include "actors/state/kafka/group_table.hpp"
 #include "actors/state/kafka/transaction_ranges.hpp"
-#include "actors/state/rows/row_sweep.hpp"
-#include "actors/state/rows/state_table.hpp"
+#include "actors/state/rows/row_table.hpp"
 #include "proto/journal.hpp"
 
 #include <array>
-#include <set>
 
 namespace cairn::actors {
-
-class stream_state;
 
 /// All members must have the same. Only tests change them.
 struct journal_limits {
@@ -29,9 +26,16 @@ struct journal_limits {
 /// Pure. Owner: one thread at a time.
 class journal_table final : public state_table {
 public:
-  /// `state` outlives it.
-  explicit journal_table(const stream_state& state) : state_(state) {}
-  journal_table(journal_table&&) = delete;
+  /// All outlive it.
+  journal_table(table_list& tables, const stream_table& streams, const cursor_table& cursors,
+                const group_table& groups)
+      : state_table(tables, {row_subkind::journal}),
+        streams_(streams),
+        cursors_(cursors),
+        groups_(groups),
+        chunks_(tables, row_subkind::journal) {
+    chunks_.set_saved(has_rows());
+  }
 
   /// A copy of the chunks that tell something about the point before `position`. Without one:
   /// for a backup, to which the last level counts as lost.
@@ -51,7 +55,7 @@ public:
   void forgot(std::uint64_t stream_id, offset_span offsets);
   void imported(std::uint64_t stream_id, offset_span offsets);
   /// Call it while the stream and its cursors still exist.
-  void removes(std::uint64_t stream_id);
+  void removes(const stream_row& s, std::optional<v1::JournalStep::Removal> last);
   /// Calls `change`, and notes what it has done to the cursor.
   void watch_cursor(std::uint64_t stream_id, std::string_view name, const auto& change) {
     v1::JournalStep::Move move = move_from(stream_id, name);
@@ -63,15 +67,11 @@ public:
     if (step_bytes_ != 0) store_step();
   }
   /// Forgets all steps up to the applied entry. @pre it has no rows yet.
-  void start_anew();
+  void start_anew(bool had_transactions);
 
   void put_head(state_rows& to) const override;
-  void mark_all_changed() override;
-  void take_slice(state_rows& to) override;
-  bool restore(row_subkind subkind, std::uint64_t number, const std::string& body,
-               varint_reader& from) override;
-  /// After that of the other tables.
-  void finish_restore();
+  bool restore(row_type type, std::uint64_t number, std::string_view body) override;
+  status finish_restore() override;
 
 private:
   struct chunk {
@@ -81,6 +81,11 @@ private:
     std::uint64_t highest = 0;
 
     void cover(const v1::JournalStep& step);
+  };
+  struct format {
+    using rows = std::map<std::uint64_t, chunk>;
+    static std::string save(const chunk& one);
+    static bool load(std::uint64_t number, std::string_view body, chunk& one);
   };
 
   [[nodiscard]] bool has_rows() const;
@@ -94,10 +99,12 @@ private:
   void store_step();
   void add(std::size_t level, const v1::JournalStep& step);
 
-  const stream_state& state_;
+  const stream_table& streams_;
+  const cursor_table& cursors_;
+  const group_table& groups_;
   journal_limits limits_;
   v1::JournalHead head_;
-  std::map<std::uint64_t, chunk> chunks_;
+  row_table<format> chunks_;
   std::array<std::size_t, 3> level_bytes_{};
 
   // Only within an entry.
@@ -105,9 +112,6 @@ private:
   std::optional<std::uint64_t> commit_position_;
   v1::JournalStep step_;
   std::size_t step_bytes_ = 0;  // 0: there is no step_
-
-  std::set<std::uint64_t> changed_;
-  row_sweep<std::uint64_t> sweep_;
 };
 
 }  // namespace cairn::actors

@@ -2,9 +2,7 @@
 // range is a row of its own, so a checkpoint of a long transaction writes only the new ones.
 #pragma once
 
-#include "actors/state/rows/row_sweep.hpp"
-
-#include <map>
+#include "actors/state/rows/row_table.hpp"
 
 namespace cairn::actors {
 
@@ -17,7 +15,7 @@ struct offset_span {
 
 /// Ranges of one kind. Invariant: none is empty, and none overlap. Pure. Owner: one thread at a
 /// time.
-class transaction_ranges {
+class transaction_ranges final : public state_table {
 public:
   using key = std::pair<std::uint64_t, std::uint64_t>;  ///< stream id and first offset
   struct range {
@@ -26,14 +24,15 @@ public:
     std::uint64_t holder = 0;  ///< see cairn.v1.TransactionRangeRow
   };
 
-  explicit transaction_ranges(row_subkind subkind) : subkind_(subkind) {}
+  transaction_ranges(table_list& tables, row_subkind subkind)
+      : state_table(tables), ranges_(tables, subkind) {}
 
-  [[nodiscard]] const std::map<key, range>& all() const { return ranges_; }
+  [[nodiscard]] const std::map<key, range>& all() const { return ranges_.all(); }
   [[nodiscard]] std::size_t size() const { return ranges_.size(); }
   /// The first range of the stream that ends after `offset`. It may start before it.
   [[nodiscard]] std::optional<offset_span> next(std::uint64_t stream_id,
                                                 std::uint64_t offset = 0) const {
-    return ranges_.empty() ? std::nullopt : search(stream_id, offset);
+    return all().empty() ? std::nullopt : search(stream_id, offset);
   }
   [[nodiscard]] bool contains(std::uint64_t stream_id, std::uint64_t offset) const {
     const auto found = next(stream_id, offset);
@@ -48,19 +47,23 @@ public:
   void extend(const key& at, std::uint64_t end);
   range remove(const key& at);
 
-  /// As in state_table. restore() returns false if the row is malformed.
-  void mark_all_changed();
-  void take_slice(state_rows& to);
-  [[nodiscard]] bool restore(std::uint64_t number, const std::string& body);
+  /// See row_table.
+  void adopt_or_drop(std::string_view what, const auto& adopt) {
+    ranges_.adopt_or_drop(what, adopt);
+  }
+  status finish_restore() override;
 
 private:
+  struct format {
+    using rows = std::map<key, range>;
+    static std::string save(const key& at, const range& what);
+    static bool load(std::uint64_t number, std::string_view body, key& at, range& what);
+  };
+
   [[nodiscard]] std::optional<offset_span> search(std::uint64_t stream_id,
                                                   std::uint64_t offset) const;
 
-  row_subkind subkind_;
-  std::map<key, range> ranges_;
-  std::map<std::uint64_t, const std::pair<const key, range>*> changed_;  // by row; null: removed
-  row_sweep<key> sweep_;
+  row_table<format> ranges_;
 };
 
 }  // namespace cairn::actors

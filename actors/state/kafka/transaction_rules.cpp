@@ -1,7 +1,5 @@
 #include "actors/state/kafka/transaction_rules.hpp"
 
-#include "actors/state/stream_state.hpp"
-
 namespace cairn::actors {
 namespace {
 
@@ -27,10 +25,10 @@ bool ends_transaction(const v1::TransactionCommand& c, const stored_transaction*
 /// One command while it is applied.
 class transaction_step {
 public:
-  transaction_step(stream_state& state, const v1::TransactionCommand& c, std::uint64_t position,
-                   transaction_result& out)
-      : state_(state),
-        table_(state.transactions()),
+  transaction_step(const stream_table& streams, transaction_table& table,
+                   const v1::TransactionCommand& c, std::uint64_t position, transaction_result& out)
+      : streams_(streams),
+        table_(table),
         c_(c),
         position_(position),
         out_(out),
@@ -39,7 +37,7 @@ public:
 
   v1::TransactionError apply(subject_id who) {
     // Writes are forwarded and retried, so an old End could reach the next transaction.
-    if (c_.term() != 0 && c_.term() != state_.applied().entry.term.value())
+    if (c_.term() != 0 && c_.term() != streams_.applied().entry.term.value())
       return v1::TXN_NOT_COORDINATOR;
     if (c_.has_init()) return init(who);
     if (c_.has_abort()) return abort();
@@ -61,7 +59,7 @@ private:
       out_.settled = table_.settle(*known_, next == v1::TXN_COMMITTED);
     }
     row_.set_state(next);
-    row_.set_since_ms(state_.applied().timestamp_ms);
+    row_.set_since_ms(streams_.applied().timestamp_ms);
     row_.set_since_position(position_);
     table_.put(row_);
   }
@@ -127,7 +125,7 @@ private:
     }
     bool fails = false;
     for (const std::string& name : c_.add().streams()) {
-      const auto* const s = state_.find(name);
+      const auto* const s = streams_.find(name);
       if (s == nullptr) {
         out_.answer.add_streams(v1::TXN_UNKNOWN_TOPIC);
       } else if (s->importing) {
@@ -171,7 +169,7 @@ private:
     return why ? unavailable(*std::move(why)) : v1::TXN_OK;
   }
 
-  const stream_state& state_;
+  const stream_table& streams_;
   transaction_table& table_;
   const v1::TransactionCommand& c_;
   std::uint64_t position_;
@@ -182,27 +180,23 @@ private:
 
 }  // namespace
 
-v1::TransactionCommand transaction_command(std::string_view body) {
-  v1::TransactionCommand c;
-  if (!c.ParseFromArray(body.data(), static_cast<int>(body.size()))) c.Clear();
-  return c;
-}
-
-transaction_result apply_transaction_rules(stream_state& state, const v1::TransactionCommand& c,
-                                           std::uint64_t position, subject_id who) {
+transaction_result apply_transaction_rules(const stream_table& streams, transaction_table& table,
+                                           const v1::TransactionCommand& c, std::uint64_t position,
+                                           subject_id who) {
   transaction_result out;
-  out.answer.set_error(transaction_step(state, c, position, out).apply(who));
+  out.answer.set_error(transaction_step(streams, table, c, position, out).apply(who));
   return out;
 }
 
-std::optional<append_outcome> refuse_in_transaction(const stream_state& state,
+std::optional<append_outcome> refuse_in_transaction(const stream_table& streams,
+                                                    const transaction_table& table,
                                                     const proto::command& batch) {
-  const auto* const s = state.find(batch.stream);
+  const auto* const s = streams.find(batch.stream);
   if (s == nullptr) {
     return append_outcome{.code = errc::not_found,
                           .detail = fmt::format("stream '{}' does not exist", batch.stream)};
   }
-  const auto* const t = state.transactions().find(batch.transaction);
+  const auto* const t = table.find(batch.transaction);
   const std::uint64_t epoch = batch.identity.value_or(proto::append_identity{}).epoch;
   const auto judged = judge_sender(t, batch.producer_id, static_cast<std::int64_t>(epoch));
   if (judged == v1::TXN_UNKNOWN_PRODUCER) {
@@ -221,7 +215,7 @@ std::optional<append_outcome> refuse_in_transaction(const stream_state& state,
 
 // An end lets readers and rounds go on, and cannot be repeated: nothing begins on a full disk.
 room_use use_of_transaction(const transaction_table& table, std::string_view body) {
-  const v1::TransactionCommand c = transaction_command(body);
+  const auto c = parse_command<v1::TransactionCommand>(body);
   const auto* const t = table.find(c.id());
   if (ends_transaction(c, t)) return room_use::frees;
   const bool is_needed = c.has_end() || c.has_abort() || (t != nullptr && t->is_open());

@@ -1,5 +1,5 @@
 // What the commands of Kafka's transactions do to the transaction_table. Streams, cursors and
-// readers are left to stream_state. Pure. See docs/internals/formats/transactions.md.
+// readers are left to group_rules. Pure. See docs/internals/formats/transactions.md.
 #pragma once
 
 #include "actors/state/kafka/transaction_table.hpp"
@@ -7,9 +7,6 @@
 #include "proto/command.hpp"
 
 namespace cairn::actors {
-
-/// A malformed body gives a command that every replica refuses alike.
-[[nodiscard]] v1::TransactionCommand transaction_command(std::string_view body);
 
 struct transaction_result {
   append_outcome outcome{};  ///< without the answer
@@ -19,14 +16,16 @@ struct transaction_result {
   subject_id owner = k_no_subject;
 };
 
-/// Applies a command of the state's latest entry. Of offsets, it checks only the transaction.
-[[nodiscard]] transaction_result apply_transaction_rules(stream_state& state,
+/// Applies a command of the latest entry. Of offsets, it checks only the transaction.
+[[nodiscard]] transaction_result apply_transaction_rules(const stream_table& streams,
+                                                         transaction_table& table,
                                                          const v1::TransactionCommand& c,
                                                          std::uint64_t position, subject_id who);
 
 /// Why its transaction does not take this batch; nothing if it does. It never creates a stream.
 /// not_found, transaction_unknown, producer_fenced, transaction_not_open.
-[[nodiscard]] std::optional<append_outcome> refuse_in_transaction(const stream_state& state,
+[[nodiscard]] std::optional<append_outcome> refuse_in_transaction(const stream_table& streams,
+                                                                  const transaction_table& table,
                                                                   const proto::command& batch);
 
 /// See stream_state::use_of().

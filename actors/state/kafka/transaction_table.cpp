@@ -1,8 +1,5 @@
 #include "actors/state/kafka/transaction_table.hpp"
 
-#include "actors/state/kafka/group_table.hpp"
-#include "actors/state/kafka/journal_table.hpp"
-#include "actors/state/stream_state.hpp"
 #include "storage/base/planted_bug.hpp"
 
 namespace cairn::actors {
@@ -20,24 +17,6 @@ void keep_indexed(bool in, Index& index, const typename Index::key_type& key, Va
   index.erase(found);
 }
 
-template <class Rows>
-void take_numbered_rows(row_subkind subkind, const Rows& rows, std::set<std::uint64_t>& changed,
-                        row_sweep<std::uint64_t>& sweep, state_rows& to) {
-  const auto put = [&](std::uint64_t number) {
-    const auto found = rows.find(number);
-    if (found == rows.end()) return to.add(subkind, number, std::nullopt);
-    to.add(subkind, number, found->second.row.SerializeAsString());
-  };
-  take_changed(changed, to, put);
-  sweep.take(rows, to, [&](const auto& known) { put(known.first); });
-}
-
-bool is_valid_transaction(const v1::TransactionRow& row) {
-  return proto::is_transaction_id(row.id()) && v1::TransactionState_IsValid(row.state()) &&
-         row.since_ms() >= 0 && row.since_ms() <= unix_ms{k_setting_max} && row.epoch() >= 0 &&
-         row.epoch() <= proto::k_transaction_epoch_max + (row.state() == v1::TXN_OPEN ? 0 : 1);
-}
-
 }  // namespace
 
 // --- lookups -------------------------------------------------------------------------------------
@@ -51,6 +30,11 @@ const transaction_table::part* transaction_table::transaction::find(std::uint64_
 const transaction_table::transaction* transaction_table::find(std::string_view id) const {
   const auto found = by_id_.find(id);
   return found == by_id_.end() ? nullptr : found->second;
+}
+
+std::uint64_t transaction_table::stable_offset(const stream_row& s) const {
+  const auto open = open_ranges_.next(s.id);
+  return open ? std::max(open->first, streams_.floor_of(s).offset) : s.next_offset;
 }
 
 std::optional<std::uint64_t> transaction_table::first_open_position(std::uint64_t stream_id) const {
@@ -126,7 +110,7 @@ void transaction_table::count_bytes(subject_id who, std::uint64_t bytes, bool in
   in ? open_shares_.add(who, bytes) : open_shares_.remove(who, bytes);
 }
 
-void transaction_table::count(transaction& t, bool in) {
+void transaction_table::count(const transaction& t, bool in) {
   keep_indexed(in, by_id_, t.row.id(), &t);
   by_position& peers = t.is_open() ? open_ : finished_[t.row.owner()];
   keep_indexed(in, peers, t.row.since_position(), &t);
@@ -138,7 +122,7 @@ void transaction_table::count(transaction& t, bool in) {
   }
 }
 
-void transaction_table::count(part& p, bool in) {
+void transaction_table::count(const part& p, bool in) {
   const std::uint64_t stream_id = p.row.stream_id();
   const subject_id who = owner_of(p);
   keep_indexed(in, transactions_.at(p.row.transaction()).parts, {stream_id, p.row.group()}, &p);
@@ -154,7 +138,7 @@ void transaction_table::count(part& p, bool in) {
 }
 
 void transaction_table::count_first(const part& p, bool in) {
-  const auto* const s = state_.find(p.row.stream_id());
+  const auto* const s = streams_.find(p.row.stream_id());
   CAIRN_CHECK(s != nullptr, "deleted stream {} has open ranges", p.row.stream_id());
   keep_indexed(in, written_, {s->name, p.number});
   keep_indexed(in, first_positions_, p.row.first_position());
@@ -173,21 +157,19 @@ void transaction_table::put(const v1::TransactionRow& row) {
     forget(*most->second.begin()->second);
   }
   const std::uint64_t number = known != nullptr ? known->number : ++last_row_;
-  transaction& t = transactions_[number];
+  transaction& t = transactions_.edit_or_add(number);
   CAIRN_CHECK(t.parts.empty(), "transaction {} changes before it is settled", number);
   if (known != nullptr) count(t, false);
   t.number = number;
   t.row = row;
   count(t, true);
-  changed_transactions_.insert(number);
 }
 
 void transaction_table::forget(const transaction& t) {
   const std::uint64_t number = t.number;
   CAIRN_CHECK(!t.is_open(), "open transaction {} is forgotten", number);
-  count(transactions_.at(number), false);
+  count(t, false);
   transactions_.erase(number);
-  changed_transactions_.insert(number);
 }
 
 void transaction_table::put_part(const transaction& t, v1::TransactionPartRow row) {
@@ -195,12 +177,11 @@ void transaction_table::put_part(const transaction& t, v1::TransactionPartRow ro
   const part* const known = t.find(row.stream_id(), row.group());
   if (known != nullptr && !known->is_offset()) return;
   const std::uint64_t number = known != nullptr ? known->number : ++last_row_;
-  part& p = parts_[number];
+  part& p = parts_.edit_or_add(number);
   if (known != nullptr) count(p, false);
   row.set_transaction(t.number);
   p = {number, std::move(row)};
   count(p, true);
-  changed_parts_.insert(number);
 }
 
 bool transaction_table::continues(const part& p, std::uint64_t offset) const {
@@ -210,10 +191,9 @@ bool transaction_table::continues(const part& p, std::uint64_t offset) const {
 
 void transaction_table::wrote(std::string_view id, std::uint64_t stream_id, offset_span offsets,
                               std::uint64_t position, std::int32_t last_sequence) {
-  part& p = *by_id_.at(id)->parts.at({stream_id, {}});
+  part& p = parts_.edit(by_id_.at(id)->parts.at({stream_id, {}})->number);
   p.row.set_last_sequence(last_sequence);
-  p.row.set_last_ms(state_.applied().timestamp_ms);
-  changed_parts_.insert(p.number);
+  p.row.set_last_ms(streams_.applied().timestamp_ms);
   if (continues(p, offsets.first))
     return open_ranges_.extend({stream_id, p.firsts.back()}, offsets.end);
   if (p.firsts.empty()) {
@@ -227,8 +207,7 @@ void transaction_table::wrote(std::string_view id, std::uint64_t stream_id, offs
   count_bytes(owner_of(p), k_range_bytes, true);
 }
 
-void transaction_table::close_ranges(part& p, bool aborts) {
-  changed_parts_.insert(p.number);
+void transaction_table::close_ranges(const part& p, bool aborts) {
   if (p.firsts.empty()) return;
   const subject_id who = owner_of(p);
   count_first(p, false);
@@ -244,15 +223,14 @@ std::vector<v1::TransactionPartRow> transaction_table::settle(const transaction&
   std::vector<v1::TransactionPartRow> rows;
   if (commits) journal_.commits();
   while (!t.parts.empty()) {
-    part& p = *t.parts.begin()->second;
+    const part& p = *t.parts.begin()->second;
     const std::uint64_t id = p.row.stream_id();
     for (const std::uint64_t first : p.firsts) {
       if (commits) journal_.committed(id, *open_ranges_.next(id, first), p.row.first_position());
     }
     close_ranges(p, !commits);
     count(p, false);
-    rows.push_back(std::move(p.row));
-    parts_.erase(parts_.find(p.number));
+    rows.push_back(std::move(parts_.erase(p.number)->row));
   }
   return rows;
 }
@@ -277,21 +255,21 @@ void transaction_table::forget_range(const transaction_ranges::key& at) {
   aborted_shares_.remove(gone.holder);
 }
 
-std::vector<std::string> transaction_table::take_expired(const expiry_time& now) {
+void transaction_table::take_due(due_commands& to) {
   constexpr std::size_t k_at_once = 500;
   constexpr unix_ms k_again_ms = 250;
-  std::vector<std::string> commands;
-  if (std::abs(now.settled_ms - looked_ms_) < k_again_ms) return commands;
+  const expiry_time& now = to.now;
+  const std::size_t most = to.writes.size() + k_at_once;
+  if (std::abs(now.settled_ms - looked_ms_) < k_again_ms) return;
   looked_ms_ = now.settled_ms;
   const auto ask = [&](const transaction& t, unix_ms after_ms) {
-    if (commands.size() == k_at_once ||
-        now.settled_at(t.row.since_ms()) + after_ms > now.settled_ms)
+    if (to.writes.size() == most || now.settled_at(t.row.since_ms()) + after_ms > now.settled_ms)
       return false;
     v1::TransactionCommand c;
     c.set_id(t.row.id());
     t.is_open() ? c.mutable_abort()->set_since_position(t.row.since_position())
                 : c.mutable_forget()->set_since_position(t.row.since_position());
-    commands.push_back(c.SerializeAsString());
+    to.add({.what = proto::op::transaction{c.SerializeAsString()}});
     return true;
   };
   for (const auto& deadline : deadlines_) {
@@ -304,7 +282,6 @@ std::vector<std::string> transaction_table::take_expired(const expiry_time& now)
       if (!ask(*oldest.second, proto::k_transaction_idle_ms)) break;
     }
   }
-  return commands;
 }
 
 // --- rows ----------------------------------------------------------------------------------------
@@ -316,86 +293,61 @@ void transaction_table::put_head(state_rows& to) const {
   to.add(row_subkind::transaction, 0, row.SerializeAsString());
 }
 
-void transaction_table::mark_all_changed() {
-  changed_transactions_.clear();
-  changed_parts_.clear();
-  transaction_sweep_.start();
-  part_sweep_.start();
-  open_ranges_.mark_all_changed();
-  aborted_.mark_all_changed();
-}
-
-void transaction_table::take_slice(state_rows& to) {
-  take_numbered_rows(row_subkind::transaction, transactions_, changed_transactions_,
-                     transaction_sweep_, to);
-  take_numbered_rows(row_subkind::transaction_part, parts_, changed_parts_, part_sweep_, to);
-  open_ranges_.take_slice(to);
-  aborted_.take_slice(to);
-}
-
-bool transaction_table::restore(row_subkind subkind, std::uint64_t number, const std::string& body,
-                                varint_reader& from) {
-  bool is_valid = false;
-  if (subkind == row_subkind::transaction && number == 0) {
-    v1::TransactionCounterRow row;
-    is_valid = row.ParseFromString(body);
-    number = row.last_row();
-  } else if (subkind == row_subkind::transaction) {
-    transaction t{number};
-    is_valid = t.row.ParseFromString(body) && is_valid_transaction(t.row) &&
-               transactions_.emplace(number, std::move(t)).second;
-  } else if (subkind == row_subkind::transaction_part) {
-    part p{number};
-    is_valid = p.row.ParseFromString(body) && parts_.emplace(number, std::move(p)).second;
-  } else if (subkind == row_subkind::open_range || subkind == row_subkind::aborted_range) {
-    is_valid = (subkind == row_subkind::open_range ? open_ranges_ : aborted_).restore(number, body);
-  } else {
-    return false;
-  }
-  // Leaves half of the numbers that fit a key for later rows.
-  if (!is_valid || number >> (63 - k_row_kind_bits - k_row_subkind_bits) != 0) from.fail();
-  last_row_ = std::max(last_row_, number);
+bool transaction_table::restore(row_type /*type*/, std::uint64_t /*number*/,
+                                std::string_view body) {
+  v1::TransactionCounterRow row;
+  if (!parse_row(body, row)) return false;
+  last_row_ = row.last_row();
   return true;
 }
 
-void transaction_table::finish_restore() {
+bool transaction_table::is_valid(const transaction& t) {
+  const v1::TransactionRow& row = t.row;
+  return proto::is_transaction_id(row.id()) && v1::TransactionState_IsValid(row.state()) &&
+         row.since_ms() >= 0 && row.since_ms() <= unix_ms{k_setting_max} && row.epoch() >= 0 &&
+         row.epoch() <= proto::k_transaction_epoch_max + (row.state() == v1::TXN_OPEN ? 0 : 1);
+}
+
+status transaction_table::finish_restore() {
   std::set<std::uint64_t> positions;
-  std::erase_if(transactions_, [&](const auto& known) {
-    const v1::TransactionRow& row = known.second.row;
-    if (by_id_.contains(row.id()) || !positions.insert(row.since_position()).second ||
-        row.since_position() >= state_.applied().next_position.value())
-      return true;
-    count(transactions_.at(known.first), true);
-    return false;
+  transactions_.adopt_or_drop("transactions", [&](std::uint64_t number, const transaction& t) {
+    last_row_ = std::max(last_row_, number);
+    if (by_id_.contains(t.row.id()) || !positions.insert(t.row.since_position()).second ||
+        t.row.since_position() >= streams_.applied().next_position.value())
+      return false;
+    count(t, true);
+    return true;
   });
-  std::erase_if(parts_, [&](const auto& known) {
-    const v1::TransactionPartRow& row = known.second.row;
-    const auto of = transactions_.find(row.transaction());
-    if (of == transactions_.end() || !of->second.is_open() ||
-        of->second.find(row.stream_id(), row.group()) != nullptr ||
-        (known.second.is_offset() && groups_.find(row.group()) == nullptr))
-      return true;
-    count(parts_.at(known.first), true);
-    return false;
+  parts_.adopt_or_drop("parts of transactions", [&](std::uint64_t number, const part& p) {
+    last_row_ = std::max(last_row_, number);
+    const transaction* const of = transactions_.find(p.row.transaction());
+    if (of == nullptr || !of->is_open() || of->find(p.row.stream_id(), p.row.group()) != nullptr ||
+        (p.is_offset() && groups_.find(p.row.group()) == nullptr))
+      return false;
+    count(p, true);
+    return true;
   });
-  for (auto it = open_ranges_.all().begin(); it != open_ranges_.all().end();) {
-    const auto [at, range] = *it++;
-    const auto* const s = state_.find(at.first);
-    const auto of = parts_.find(range.holder);
-    if (s == nullptr || range.end > s->next_offset || of == parts_.end() ||
-        of->second.row.stream_id() != s->id || of->second.is_offset()) {
-      open_ranges_.remove(at);
-      continue;
-    }
-    if (of->second.firsts.empty()) count_first(of->second, true);
-    of->second.firsts.push_back(at.second);
-    count_bytes(owner_of(of->second), k_range_bytes, true);
-  }
-  for (auto it = aborted_.all().begin(); it != aborted_.all().end();) {
-    const auto [at, range] = *it++;
+  open_ranges_.adopt_or_drop("open ranges", [&](const auto& at, const auto& range) {
+    last_row_ = std::max(last_row_, range.row);
+    const stream_row* const s = streams_.find(at.first);
+    const part* const of = parts_.find(range.holder);
+    if (s == nullptr || range.end > s->next_offset || of == nullptr ||
+        of->row.stream_id() != s->id || of->is_offset())
+      return false;
+    if (of->firsts.empty()) count_first(*of, true);
+    of->firsts.push_back(at.second);
+    count_bytes(owner_of(*of), k_range_bytes, true);
+    return true;
+  });
+  aborted_.adopt_or_drop("aborted ranges", [&](const auto& at, const auto& range) {
+    last_row_ = std::max(last_row_, range.row);
+    if (streams_.find(at.first) == nullptr) return false;
     aborted_shares_.add(range.holder);
-    if (state_.find(at.first) == nullptr) forget_aborted(at.first, range.end);
-  }
+    return true;
+  });
+  // Leaves half of the numbers that fit a key for later rows.
+  if (last_row_ >> (63 - k_row_kind_bits - k_row_subkind_bits) == 0) return {};
+  return error{errc::corruption, "a row of a transaction has an impossible number"};
 }
 
 }  // namespace cairn::actors

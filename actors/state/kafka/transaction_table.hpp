@@ -1,21 +1,14 @@
-// Kafka's transactional ids, what their open transactions hold, and the aborted ranges. A part of
-// stream_state. transaction_rules.hpp decides what changes it.
-// docs/internals/adr/0094-transactions.md.
+// Kafka's transactional ids, what their open transactions hold, and the aborted ranges.
+// transaction_rules.hpp decides what changes it. docs/internals/adr/0094-transactions.md.
 #pragma once
 
+#include "actors/state/kafka/journal_table.hpp"
 #include "actors/state/kafka/transaction_ranges.hpp"
-#include "actors/state/rows/state_table.hpp"
-#include "actors/state/streams/expiry_time.hpp"
+#include "actors/state/rows/row_table.hpp"
 #include "proto/transactions.hpp"
 #include "storage/base/shared_limit.hpp"
 
-#include <set>
-
 namespace cairn::actors {
-
-class group_table;
-class journal_table;
-class stream_state;
 
 /// All members must have the same. Only tests change them.
 struct transaction_limits {
@@ -40,14 +33,15 @@ public:
   struct part {
     std::uint64_t number = 0;
     v1::TransactionPartRow row{};
-    std::vector<std::uint64_t> firsts{};  ///< of its open ranges, rising
+    mutable std::vector<std::uint64_t> firsts{};  ///< of its open ranges, rising
 
     [[nodiscard]] bool is_offset() const { return row.stream_id() != 0 && !row.group().empty(); }
   };
   struct transaction {
     std::uint64_t number = 0;
     v1::TransactionRow row{};
-    std::map<std::pair<std::uint64_t, std::string_view>, part*> parts{};  ///< by stream and group
+    /// By stream and group.
+    mutable std::map<std::pair<std::uint64_t, std::string_view>, const part*> parts{};
 
     [[nodiscard]] bool is_open() const { return row.state() == v1::TXN_OPEN; }
     /// Null: there is none.
@@ -56,11 +50,19 @@ public:
   using by_position = std::map<std::uint64_t, const transaction*>;
 
   /// All outlive it.
-  transaction_table(const stream_state& state, group_table& groups, journal_table& journal)
-      : state_(state), groups_(groups), journal_(journal) {}
-  transaction_table(transaction_table&&) = delete;
+  transaction_table(table_list& tables, const stream_table& streams, group_table& groups,
+                    journal_table& journal)
+      : state_table(tables, {row_subkind::transaction}),
+        streams_(streams),
+        groups_(groups),
+        journal_(journal),
+        transactions_(tables, row_subkind::transaction),
+        parts_(tables, row_subkind::transaction_part),
+        open_ranges_(tables, row_subkind::open_range),
+        aborted_(tables, row_subkind::aborted_range) {}
 
-  // For readers. See also stream_state::stable_offset().
+  /// The stream's lowest open offset, else its next one; at least that of its floor. Never falls.
+  [[nodiscard]] std::uint64_t stable_offset(const stream_row& s) const;
   [[nodiscard]] const transaction_ranges& open_ranges() const { return open_ranges_; }
   [[nodiscard]] const transaction_ranges& aborted() const { return aborted_; }
   /// The position of the stream's first open record, even if that has been trimmed.
@@ -71,7 +73,7 @@ public:
   /// False: this log has never had a transactional id.
   [[nodiscard]] bool was_used() const { return last_row_ != 0; }
   [[nodiscard]] const transaction* find(std::string_view id) const;
-  [[nodiscard]] const std::map<std::string_view, transaction*>& all() const { return by_id_; }
+  [[nodiscard]] const std::map<std::string_view, const transaction*>& all() const { return by_id_; }
   /// The oldest first.
   [[nodiscard]] const by_position& open() const { return open_; }
   /// The open transactions that have records in this stream.
@@ -107,41 +109,48 @@ public:
   /// Likewise for one range.
   void forget_range(const transaction_ranges::key& at);
 
-  /// For the leader: commands that abort transactions after their timeout, and forget idle ids.
-  /// Returns them again until they are applied, but at most a few times a second.
-  [[nodiscard]] std::vector<std::string> take_expired(const expiry_time& now);
+  /// Aborts transactions after their timeout, and forgets idle ids.
+  void take_due(due_commands& to) override;
 
   void put_head(state_rows& to) const override;
-  void mark_all_changed() override;
-  void take_slice(state_rows& to) override;
-  bool restore(row_subkind subkind, std::uint64_t number, const std::string& body,
-               varint_reader& from) override;
-  /// After that of the groups. Drops the rows that break an invariant.
-  void finish_restore();
+  bool restore(row_type type, std::uint64_t number, std::string_view body) override;
+  status finish_restore() override;
 
 private:
+  template <class Value>
+  struct format {
+    using rows = std::map<std::uint64_t, Value>;
+    static std::string save(const Value& one) { return one.row.SerializeAsString(); }
+    static bool load(std::uint64_t number, std::string_view body, Value& one) {
+      one.number = number;
+      return parse_row(body, one.row) && is_valid(one);
+    }
+  };
+
+  [[nodiscard]] static bool is_valid(const transaction& t);
+  [[nodiscard]] static bool is_valid(const part& /*p*/) { return true; }
   /// These add something to the indexes and totals, or take it out.
-  void count(transaction& t, bool in);
-  void count(part& p, bool in);
+  void count(const transaction& t, bool in);
+  void count(const part& p, bool in);
   void count_first(const part& p, bool in);
   void count_bytes(subject_id who, std::uint64_t bytes, bool in);
   [[nodiscard]] subject_id owner_of(const part& p) const;
   /// True if its last range ends at this offset.
   [[nodiscard]] bool continues(const part& p, std::uint64_t offset) const;
-  void close_ranges(part& p, bool aborts);
+  void close_ranges(const part& p, bool aborts);
 
-  const stream_state& state_;
+  const stream_table& streams_;
   group_table& groups_;
   journal_table& journal_;
   transaction_limits limits_;
   std::uint64_t last_row_ = 0;  // of all four kinds
-  std::map<std::uint64_t, transaction> transactions_;
-  std::map<std::uint64_t, part> parts_;
-  transaction_ranges open_ranges_{row_subkind::open_range};
-  transaction_ranges aborted_{row_subkind::aborted_range};
+  row_table<format<transaction>> transactions_;
+  row_table<format<part>> parts_;
+  transaction_ranges open_ranges_;
+  transaction_ranges aborted_;
 
   // Derived from the rows.
-  std::map<std::string_view, transaction*> by_id_;
+  std::map<std::string_view, const transaction*> by_id_;
   by_position open_;
   std::map<subject_id, by_position> finished_;             // none is empty
   std::set<std::pair<unix_ms, std::uint64_t>> deadlines_;  // of open_, with their numbers
@@ -155,10 +164,6 @@ private:
 
   // Not part of the replicated state.
   unix_ms looked_ms_ = 0;
-  std::set<std::uint64_t> changed_transactions_;
-  std::set<std::uint64_t> changed_parts_;
-  row_sweep<std::uint64_t> transaction_sweep_;
-  row_sweep<std::uint64_t> part_sweep_;
 };
 
 }  // namespace cairn::actors

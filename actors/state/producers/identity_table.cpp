@@ -363,6 +363,13 @@ void identity_table::take_keys(state_rows& to) {
   }
 }
 
+void identity_table::forget_beyond(std::size_t keys, std::size_t producers) {
+  while (keys_.size() > keys)
+    forget_oldest_key();
+  while (producers_.size() > producers)
+    forget_oldest_producer();
+}
+
 void identity_table::put_head(state_rows& to) const {
   std::string value;
   put_numbers(value, first_key_, keys_.size(), last_producer_);
@@ -371,16 +378,12 @@ void identity_table::put_head(state_rows& to) const {
 
 void identity_table::mark_all_changed() {
   saved_first_key_ = saved_end_key_ = first_key_;
-  fences_.mark_all_changed();
-  producer_owners_.mark_all_changed();
   changed_producers_.clear();
   producer_sweep_.start();
 }
 
 void identity_table::take_slice(state_rows& to) {
   take_keys(to);
-  fences_.take_slice(to);
-  producer_owners_.take_slice(to);
   std::string value;
   const auto put_producer = [&](std::uint64_t row, const producer* p) {
     value.clear();
@@ -400,7 +403,7 @@ void identity_table::take_slice(state_rows& to) {
                        [&](const auto& known) { put_producer(known.second->row, &*known.second); });
 }
 
-void identity_table::restore(row_kind kind, std::uint64_t number, varint_reader& value) {
+void identity_table::restore_numbers(row_kind kind, std::uint64_t number, varint_reader& value) {
   if (kind == row_kind::identities) {
     std::uint64_t count = 0;
     value.numbers(first_key_, count, last_producer_);
@@ -430,38 +433,36 @@ void identity_table::restore(row_kind kind, std::uint64_t number, varint_reader&
   }
 }
 
-bool identity_table::restore(row_subkind subkind, std::uint64_t number, const std::string& body,
-                             varint_reader& from) {
-  if (subkind == row_subkind::producer_fence) {
-    fences_.restore(number, body, from);
-    return true;
+bool identity_table::restore(row_type type, std::uint64_t number, std::string_view body) {
+  if (type != row_subkind::key_owners) {
+    varint_reader from(body);
+    restore_numbers(type.kind, number, from);
+    return from.ok() && from.empty();
   }
-  if (subkind != row_subkind::key_owners)
-    return producer_owners_.restore(subkind, number, body, from);
   v1::KeyOwnersRow owners;
-  if (!owners.ParseFromString(body)) from.fail();
+  if (!parse_row(body, owners)) return false;
   std::uint64_t key = owners.first_key();
   for (const subject_id subject : owners.subjects()) {
-    if (key >= first_key_ + keys_.size()) from.fail();
-    if (from.ok() && key >= first_key_) keys_[key - first_key_].subject = subject;
+    if (key >= first_key_ + keys_.size()) return false;
+    if (key >= first_key_) keys_[key - first_key_].subject = subject;
     ++key;
   }
   saved_owner_rows_end_ = std::max(saved_owner_rows_end_, number + 1);
   return true;
 }
 
-void identity_table::finish_restore() {
+status identity_table::finish_restore() {
   for (const receipt& r : keys_) {
     index_key(r);
     key_shares_.add(r.subject);
   }
   for (producer& p : producers_)
     count_in(p);
-  fences_.finish_restore();
   producers_.sort(
       [](const producer& a, const producer& b) { return a.last().position < b.last().position; });
   saved_first_key_ = first_key_;
   saved_end_key_ = first_key_ + keys_.size();
+  return {};
 }
 
 }  // namespace cairn::actors

@@ -28,8 +28,12 @@ struct identity_limits {
 /// Pure. Owner: one thread at a time.
 class identity_table final : public state_table {
 public:
-  explicit identity_table(const identity_limits& limits)
-      : limits_(limits), fences_(limits.fences_max) {}
+  identity_table(table_list& tables, const identity_limits& limits)
+      : state_table(tables, {row_kind::identities},
+                    {row_kind::keys, row_kind::producer, row_subkind::key_owners}),
+        limits_(limits),
+        fences_(tables, limits.fences_max),
+        producer_owners_(tables, row_subkind::producer_owner, "producers") {}
 
   /// The outcome of a write with a known identity; nothing if the write is new. `stream_id` is the
   /// lowest id of its streams; 0: none exists.
@@ -46,9 +50,9 @@ public:
   /// Forgets a bounded number of identities that have expired at log time `now_ms`. The time up to
   /// `leapt_to_ms` may not have passed, so the newest keys get their guaranteed time after it.
   void forget_old(unix_ms now_ms, unix_ms leapt_to_ms = 0);
-  /// Forgets what the first release had no room for. See first_release_rules.cpp.
-  void forget_like_first_release();
-  /// Call it whenever stream_state::rules() rises.
+  /// Forgets the oldest, until at most so many are left. See first_release_rules.hpp.
+  void forget_beyond(std::size_t keys, std::size_t producers);
+  /// Call it whenever stream_table::rules() rises.
   void use_rules(std::uint64_t cluster_version);
 
   /// The last stored write of this command's producer; nothing if there is none.
@@ -63,10 +67,8 @@ public:
   void put_head(state_rows& to) const override;
   void mark_all_changed() override;
   void take_slice(state_rows& to) override;
-  void restore(row_kind kind, std::uint64_t number, varint_reader& value);
-  bool restore(row_subkind subkind, std::uint64_t number, const std::string& body,
-               varint_reader& from) override;
-  void finish_restore();
+  bool restore(row_type type, std::uint64_t number, std::string_view body) override;
+  status finish_restore() override;
 
 private:
   /// A write to several streams has one receipt per stream.
@@ -129,6 +131,7 @@ private:
   void forget_old_producers(unix_ms now_ms);
   void forget_extra_receipts(unix_ms now_ms);
   void take_keys(state_rows& to);
+  void restore_numbers(row_kind kind, std::uint64_t number, varint_reader& value);
   static void put(std::string& to, const receipt& r);
   [[nodiscard]] static receipt take(varint_reader& from);
 
@@ -147,7 +150,7 @@ private:
 
   shared_limit key_shares_{"idempotency keys"};
   shared_limit extra_receipt_shares_{"receipts of producers that append to several streams"};
-  row_owners producer_owners_{row_subkind::producer_owner, "producers"};
+  row_owners producer_owners_;
   bool safeguards_ = false;  // the rules of k_cluster_version_safeguards apply
 
   // As of the last take_slice().

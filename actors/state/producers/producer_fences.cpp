@@ -78,24 +78,26 @@ void producer_fences::take_slice(state_rows& to) {
   sweep_.reset();
 }
 
-void producer_fences::restore(std::uint64_t number, const std::string& body, varint_reader& from) {
+bool producer_fences::restore(row_type /*type*/, std::uint64_t number, std::string_view body) {
   v1::ProducerFenceRow row;
-  if (!row.ParseFromString(body) || row.name().size() != sizeof(hash128) ||
+  if (!parse_row(body, row) || row.name().size() != sizeof(hash128) ||
       std::max(row.epoch(), row.last_seq()) >= proto::k_sequence_limit)
-    return from.fail();
+    return false;
   const auto name = varint_reader(row.name()).fixed<hash128>();
   by_owner_[row.subject()].push_back(
       {{name, row.stream_id(), row.epoch(), row.last_seq()}, number, row.subject()});
   last_row_ = std::max(last_row_, number);
+  return true;
 }
 
-void producer_fences::finish_restore() {
+status producer_fences::finish_restore() {
   for (auto& [owner, own] : by_owner_) {
     std::ranges::sort(own, {}, &entry::row);
     for (entry& e : own)
       index_.insert(&e);
     counts_.emplace(own.size(), owner);
   }
+  return {};
 }
 
 }  // namespace cairn::actors

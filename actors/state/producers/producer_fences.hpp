@@ -4,6 +4,7 @@
 
 #include "actors/state/rows/hash_index.hpp"
 #include "actors/state/rows/row_sweep.hpp"
+#include "actors/state/rows/state_table.hpp"
 #include "storage/base/checksum.hpp"
 #include "storage/base/shared_limit.hpp"
 
@@ -22,10 +23,11 @@ struct producer_fence {
 
 /// Invariant: one fence for each name, and at most `most` in all. Pure. Owner: one thread at a
 /// time.
-class producer_fences {
+class producer_fences final : public state_table {
 public:
   /// @pre most > 0
-  explicit producer_fences(std::size_t most) : most_(most) {}
+  producer_fences(table_list& tables, std::size_t most)
+      : state_table(tables, {}, {row_subkind::producer_fence}), most_(most) {}
 
   /// Null: there is none. Valid until the next keep().
   [[nodiscard]] const producer_fence* find(const hash128& name) const;
@@ -34,12 +36,10 @@ public:
   void keep(const producer_fence& fence, subject_id owner);
   [[nodiscard]] std::size_t size() const { return index_.size(); }
 
-  /// See the functions of stream_state with the same names. restore() fails `from` if the body is
-  /// malformed.
-  void mark_all_changed();
-  void take_slice(state_rows& to);
-  void restore(std::uint64_t number, const std::string& body, varint_reader& from);
-  void finish_restore();
+  void mark_all_changed() override;
+  void take_slice(state_rows& to) override;
+  bool restore(row_type type, std::uint64_t number, std::string_view body) override;
+  status finish_restore() override;
 
 private:
   struct entry {

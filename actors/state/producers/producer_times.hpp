@@ -1,23 +1,21 @@
 // The highest timestamp so far of each stream that Kafka clients write. Runs carry it, so the run
-// tables are an index of the producers' times. A part of stream_state.
+// tables are an index of the producers' times.
 #pragma once
 
-#include "actors/state/rows/row_sweep.hpp"
-#include "actors/state/rows/state_table.hpp"
-#include "storage/base/ids.hpp"
-
-#include <set>
+#include "actors/state/rows/row_table.hpp"
 
 namespace cairn::actors {
 
 /// Invariant: no record of a stream, from `first_offset` on, has a time above `highest_ms`. A
 /// record without a producer's time has that of its append. Pure. Owner: one thread at a time.
-class producer_times final : public state_table {
+class producer_times {
 public:
   struct index {
     std::uint64_t first_offset = 0;
     unix_ms highest_ms = 0;  ///< at least 1. It never falls, so its record may be gone
   };
+
+  explicit producer_times(table_list& tables) : all_(tables, row_subkind::producer_times) {}
 
   /// Null: the stream has no index. Valid until the next change.
   [[nodiscard]] const index* find(std::uint64_t stream_id) const { return all_.find(stream_id); }
@@ -25,17 +23,16 @@ public:
   /// `begins` is set, or if the first record has a producer's time.
   [[nodiscard]] std::uint64_t add(std::uint64_t stream_id, std::uint64_t offset, byte_span records,
                                   unix_ms log_ms, bool begins);
-  void remove(std::uint64_t stream_id);
-
-  void mark_all_changed() override;
-  void take_slice(state_rows& to) override;
-  bool restore(row_subkind subkind, std::uint64_t number, const std::string& body,
-               varint_reader& from) override;
+  void remove(std::uint64_t stream_id) { all_.erase(stream_id); }
 
 private:
-  id_table<index> all_;
-  std::set<std::uint64_t> changed_;
-  row_sweep<std::uint64_t> sweep_;
+  struct format {
+    using rows = id_table<index>;
+    static std::string save(const index& known);
+    static bool load(std::uint64_t number, std::string_view body, index& known);
+  };
+
+  row_table<format> all_;
 };
 
 }  // namespace cairn::actors

@@ -1,13 +1,8 @@
 // The Kafka producers that have written to each stream, for DescribeProducers. identity_table has
-// only their hashes. A part of stream_state.
+// only their hashes.
 #pragma once
 
-#include "actors/state/rows/row_sweep.hpp"
-#include "actors/state/rows/state_table.hpp"
-#include "storage/base/ids.hpp"
-
-#include <map>
-#include <set>
+#include "actors/state/rows/row_table.hpp"
 
 namespace cairn::v1 {
 class RecentProducersRow;
@@ -32,21 +27,25 @@ public:
     unix_ms last_ms = 0;
   };
 
+  explicit recent_producers(table_list& tables)
+      : state_table(tables), lists_(tables, row_subkind::recent_producers) {}
+
   /// In the order of their last batches.
   [[nodiscard]] v1::RecentProducersRow of(std::uint64_t stream_id) const;
   void wrote(std::uint64_t stream_id, const producer& who);
   void remove(std::uint64_t stream_id);
 
-  void mark_all_changed() override;
-  void take_slice(state_rows& to) override;
-  bool restore(row_subkind subkind, std::uint64_t number, const std::string& body,
-               varint_reader& from) override;
+  status finish_restore() override;
 
 private:
-  std::map<std::uint64_t, std::vector<producer>> lists_;
+  struct format {
+    using rows = std::map<std::uint64_t, std::vector<producer>>;
+    static std::string save(const std::vector<producer>& list);
+    static bool load(std::uint64_t number, std::string_view body, std::vector<producer>& list);
+  };
+
+  row_table<format> lists_;
   std::size_t count_ = 0;  // in all lists
-  std::set<std::uint64_t> changed_;
-  row_sweep<std::uint64_t> sweep_;
 };
 
 }  // namespace cairn::actors

@@ -17,6 +17,8 @@ namespace cairn::actors {
 template <class T>
 class id_table {
 public:
+  using key_type = std::uint64_t;
+  using mapped_type = T;
   static constexpr std::uint64_t k_page_ids = 512;
 
   [[nodiscard]] std::size_t size() const { return size_; }
@@ -69,6 +71,18 @@ public:
       }
     }
     return std::nullopt;
+  }
+
+  /// Calls `visit(id, value)` for all values in order.
+  void for_each(const auto& visit) const {
+    for (const auto& [number, p] : pages_) {
+      std::uint64_t id = number * k_page_ids;
+      for (const T& value : p.values) {
+        while (!p.has(id))
+          ++id;
+        visit(id++, value);
+      }
+    }
   }
 
 private:

@@ -26,41 +26,26 @@ void row_owners::set(std::uint64_t number, subject_id who) {
   if (who == k_no_subject) {
     owners_.erase(number);
   } else {
-    owners_[number] = who;
+    owners_.edit_or_add(number) = who;
   }
-  changed_.insert(number);
 }
 
-void row_owners::mark_all_changed() {
-  changed_.clear();
-  sweep_.start();
-}
-
-void row_owners::take_slice(state_rows& to) {
+std::string row_owners::format::save(const subject_id& who) {
   v1::OwnerRow row;
-  const auto put = [&](std::uint64_t number) {
-    row.set_subject(of(number));
-    if (row.subject() == k_no_subject) {
-      to.add(subkind_, number, std::nullopt);
-    } else {
-      to.add(subkind_, number, row.SerializeAsString());
-    }
-  };
-  take_changed(changed_, to, put);
-  sweep_.take(owners_, to, put);
+  row.set_subject(who);
+  return row.SerializeAsString();
 }
 
-bool row_owners::restore(row_subkind subkind, std::uint64_t number, const std::string& body,
-                         varint_reader& from) {
-  if (subkind != subkind_) return false;
+bool row_owners::format::load(std::uint64_t /*number*/, std::string_view body, subject_id& who) {
   v1::OwnerRow row;
-  if (!row.ParseFromString(body) || row.subject() == k_no_subject || owners_.contains(number)) {
-    from.fail();
-  } else {
-    owners_[number] = row.subject();
-    shares_.add(row.subject());
-  }
-  return true;
+  if (!parse_row(body, row)) return false;
+  who = row.subject();
+  return who != k_no_subject;
+}
+
+status row_owners::finish_restore() {
+  owners_.for_each([this](std::uint64_t, subject_id who) { shares_.add(who); });
+  return {};
 }
 
 }  // namespace cairn::actors

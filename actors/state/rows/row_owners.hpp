@@ -2,12 +2,9 @@
 // that subject's share.
 #pragma once
 
-#include "actors/state/rows/row_sweep.hpp"
-#include "actors/state/rows/state_table.hpp"
+#include "actors/state/rows/row_table.hpp"
 #include "storage/base/shared_limit.hpp"
 #include "storage/base/stream.hpp"
-
-#include <set>
 
 namespace cairn::actors {
 
@@ -21,24 +18,25 @@ namespace cairn::actors {
 class row_owners final : public state_table {
 public:
   /// `subkind`: of the rows that it saves. `what`: see shared_limit.
-  row_owners(row_subkind subkind, std::string_view what) : subkind_(subkind), shares_(what) {}
+  row_owners(table_list& tables, row_subkind subkind, std::string_view what)
+      : state_table(tables), owners_(tables, subkind), shares_(what) {}
 
   /// Replaces the owner. Set k_no_subject when the row is removed.
   void set(std::uint64_t number, subject_id who);
   [[nodiscard]] subject_id of(std::uint64_t number) const;
   [[nodiscard]] const shared_limit& shares() const { return shares_; }
 
-  void mark_all_changed() override;
-  void take_slice(state_rows& to) override;
-  bool restore(row_subkind subkind, std::uint64_t number, const std::string& body,
-               varint_reader& from) override;
+  status finish_restore() override;
 
 private:
-  const row_subkind subkind_;
-  id_table<subject_id> owners_;
+  struct format {
+    using rows = id_table<subject_id>;
+    static std::string save(const subject_id& who);
+    static bool load(std::uint64_t number, std::string_view body, subject_id& who);
+  };
+
+  row_table<format> owners_;
   shared_limit shares_;  // counts owners_
-  std::set<std::uint64_t> changed_;
-  row_sweep<std::uint64_t> sweep_;
 };
 
 }  // namespace cairn::actors

@@ -1,4 +1,4 @@
-// Takes the rows of a table in pieces. See stream_state::take_slice().
+// Takes the rows of a table in slices. See table_list::take_slice().
 #pragma once
 
 #include "actors/state/rows/id_table.hpp"
@@ -13,7 +13,7 @@ void take_changed(Changed& changed, const state_rows& to, Put put) {
     put(*it);
 }
 
-/// Visits all rows of a sorted table, which may change between the pieces. It may miss rows that
+/// Visits all rows of a sorted table, which may change between the slices. It may miss rows that
 /// change meanwhile, so the caller must take those too. Pure. Owner: one thread at a time.
 template <class Key>
 class row_sweep {

@@ -87,4 +87,26 @@ struct state_rows {
   }
 };
 
+/// The kind of a row, with its subkind if it has one.
+struct row_type {
+  static constexpr std::size_t k_count = (1U << k_row_kind_bits) + (1U << k_row_subkind_bits);
+
+  constexpr row_type(row_kind of) : kind(of) {}
+  constexpr row_type(row_subkind of) : kind(row_kind::other), subkind(of) {}
+  bool operator==(const row_type&) const = default;
+
+  /// Below k_count, and different for each type.
+  [[nodiscard]] std::size_t index() const {
+    return static_cast<std::size_t>(kind) + static_cast<std::size_t>(subkind);
+  }
+  /// Without a body, deletes the row.
+  void add(state_rows& to, std::uint64_t number, std::optional<std::string_view> body) const {
+    if (kind == row_kind::other) return to.add(subkind, number, body);
+    to.add(kind, number, body.value_or(""));
+  }
+
+  row_kind kind;
+  row_subkind subkind{};
+};
+
 }  // namespace cairn::actors

@@ -7,7 +7,7 @@ namespace cairn::actors {
 void floor_steps::put(std::uint64_t stream_id, const lag& now) {
   CAIRN_CHECK(now.kept_bytes <= now.named_bytes && now.named_bytes <= now.exact_bytes,
               "the floor of stream {} would fall", stream_id);
-  all_[stream_id] = now;
+  all_.put(stream_id, now);
   queue_.emplace(now.due_ms, stream_id);
 }
 
@@ -15,9 +15,8 @@ void floor_steps::raise(std::uint64_t stream_id, std::uint64_t from_bytes, std::
                         unix_ms log_ms) {
   if (!all_.contains(stream_id))
     put(stream_id, {from_bytes, to_bytes, to_bytes, log_ms + k_step_ms});
-  lag& now = all_[stream_id];
+  lag& now = all_.edit(stream_id);
   now.exact_bytes = std::max(now.exact_bytes, to_bytes);
-  changed_.insert(stream_id);
 }
 
 void floor_steps::advance(unix_ms log_ms) {
@@ -31,44 +30,28 @@ void floor_steps::advance(unix_ms log_ms) {
 }
 
 void floor_steps::remove(std::uint64_t stream_id) {
-  const lag* const known = all_.find(stream_id);
-  if (known == nullptr) return;
-  queue_.erase({known->due_ms, stream_id});
-  all_.erase(stream_id);
-  changed_.insert(stream_id);
+  if (const auto gone = all_.erase(stream_id)) queue_.erase({gone->due_ms, stream_id});
 }
 
-void floor_steps::mark_all_changed() {
-  changed_.clear();
-  sweep_.start();
-}
-
-void floor_steps::take_slice(state_rows& to) {
-  const auto put_row = [&](std::uint64_t id) {
-    const lag* const known = all_.find(id);
-    if (known == nullptr) return to.add(row_subkind::floor_step, id, std::nullopt);
-    v1::FloorStepRow row;
-    row.set_kept_bytes(known->kept_bytes);
-    row.set_named_bytes(known->named_bytes);
-    row.set_exact_bytes(known->exact_bytes);
-    row.set_due_ms(known->due_ms);
-    to.add(row_subkind::floor_step, id, row.SerializeAsString());
-  };
-  take_changed(changed_, to, put_row);
-  sweep_.take(all_, to, put_row);
-}
-
-bool floor_steps::restore(row_subkind subkind, std::uint64_t number, const std::string& body,
-                          varint_reader& from) {
-  if (subkind != row_subkind::floor_step) return false;
+std::string floor_steps::format::save(const lag& now) {
   v1::FloorStepRow row;
-  if (!row.ParseFromString(body) || row.kept_bytes() > row.named_bytes() ||
-      row.named_bytes() > row.exact_bytes() || all_.contains(number)) {
-    from.fail();
-  } else {
-    put(number, {row.kept_bytes(), row.named_bytes(), row.exact_bytes(), row.due_ms()});
-  }
-  return true;
+  row.set_kept_bytes(now.kept_bytes);
+  row.set_named_bytes(now.named_bytes);
+  row.set_exact_bytes(now.exact_bytes);
+  row.set_due_ms(now.due_ms);
+  return row.SerializeAsString();
+}
+
+bool floor_steps::format::load(std::uint64_t /*number*/, std::string_view body, lag& now) {
+  v1::FloorStepRow row;
+  if (!parse_row(body, row)) return false;
+  now = {row.kept_bytes(), row.named_bytes(), row.exact_bytes(), row.due_ms()};
+  return now.kept_bytes <= now.named_bytes && now.named_bytes <= now.exact_bytes;
+}
+
+status floor_steps::finish_restore() {
+  all_.for_each([this](std::uint64_t id, const lag& now) { queue_.emplace(now.due_ms, id); });
+  return {};
 }
 
 }  // namespace cairn::actors

@@ -1,13 +1,9 @@
 // Lets the floor of a topic follow its `retention_bytes` in steps. A Kafka consumer asks for the
 // earliest offset, and then fetches it. If each append moved the floor, that offset would always be
-// gone by then. A part of stream_state.
+// gone by then.
 #pragma once
 
-#include "actors/state/rows/row_sweep.hpp"
-#include "actors/state/rows/state_table.hpp"
-#include "storage/base/ids.hpp"
-
-#include <set>
+#include "actors/state/rows/row_table.hpp"
 
 namespace cairn::actors {
 
@@ -25,6 +21,9 @@ public:
     unix_ms due_ms = 0;  ///< the log's time of the next step
   };
 
+  explicit floor_steps(table_list& tables)
+      : state_table(tables), all_(tables, row_subkind::floor_step) {}
+
   /// Null: its floor is exact. Valid until the next change.
   [[nodiscard]] const lag* find(std::uint64_t stream_id) const { return all_.find(stream_id); }
   [[nodiscard]] bool is_due(unix_ms log_ms) const {
@@ -39,18 +38,19 @@ public:
   /// Makes the floor exact at once.
   void remove(std::uint64_t stream_id);
 
-  void mark_all_changed() override;
-  void take_slice(state_rows& to) override;
-  bool restore(row_subkind subkind, std::uint64_t number, const std::string& body,
-               varint_reader& from) override;
+  status finish_restore() override;
 
 private:
+  struct format {
+    using rows = id_table<lag>;
+    static std::string save(const lag& now);
+    static bool load(std::uint64_t number, std::string_view body, lag& now);
+  };
+
   void put(std::uint64_t stream_id, const lag& now);
 
-  id_table<lag> all_;
+  row_table<format> all_;
   std::set<std::pair<unix_ms, std::uint64_t>> queue_;  // (due_ms, id) of each
-  std::set<std::uint64_t> changed_;
-  row_sweep<std::uint64_t> sweep_;
 };
 
 }  // namespace cairn::actors

@@ -13,7 +13,7 @@ namespace cairn::actors {
 struct log_control {
   record_offset begin;      ///< records below this position have expired, except in spared topics
   unix_ms settled_ms = 0;   ///< the time for retention by age, see log_clock::settled()
-  std::uint64_t rules = 0;  ///< raises stream_state::rules() to this cluster version; 0: no change
+  std::uint64_t rules = 0;  ///< raises stream_table::rules() to this cluster version; 0: no change
 };
 
 [[nodiscard]] inline shared_bytes encode_control(const log_control& control) {

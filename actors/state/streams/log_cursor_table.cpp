@@ -10,26 +10,25 @@ error missing_log_cursor(std::string_view name) {
 
 append_outcome log_cursor_table::apply(const v1::ConsumerCommand& c, subject_id who,
                                        std::uint64_t position, v1::ConsumerAnswer& answer) {
-  const auto found = cursors_.find(c.name());
+  const cursor* const found = cursors_.find(c.name());
   // The sender's permission was checked for the prefix that its node has seen.
-  if (found != cursors_.end() && c.cursor().has_checked_prefix() &&
-      c.cursor().checked_prefix() != found->second.prefix) {
+  if (found != nullptr && c.cursor().has_checked_prefix() &&
+      c.cursor().checked_prefix() != found->prefix) {
     return {
         .code = errc::unavailable,
         .detail = fmt::format("the prefix of cursor '{}' has just changed; try again", c.name())};
   }
-  if (found != cursors_.end() && c.cursor().restores() &&
-      (found->second.position != c.cursor().change().position() ||
-       found->second.prefix != c.cursor().change().prefix())) {
+  if (found != nullptr && c.cursor().restores() &&
+      (found->position != c.cursor().change().position() ||
+       found->prefix != c.cursor().change().prefix())) {
     return {.code = errc::already_exists,
             .detail = fmt::format("cannot restore cursor '{}': it already exists", c.name())};
   }
   if (!c.cursor().has_change()) {
-    if (found == cursors_.end())
+    if (found == nullptr)
       return {.code = errc::not_found, .detail = missing_log_cursor(c.name()).detail};
-    changed_[found->second.row] = nullptr;
-    shares_.remove(found->second.owner);
-    cursors_.erase(found);
+    shares_.remove(found->owner);
+    cursors_.erase(c.name());
     return {};
   }
   // Like restored streams, a restored cursor counts towards nobody's share.
@@ -44,9 +43,9 @@ append_outcome log_cursor_table::apply(const v1::ConsumerCommand& c, subject_id 
 
 append_outcome log_cursor_table::set(const std::string& name, const v1::LogCursorChange& to,
                                      subject_id who, std::uint64_t position) {
-  auto found = cursors_.find(name);
-  const bool exists = found != cursors_.end();
-  const std::uint64_t now = exists ? found->second.position : 0;
+  const cursor* const found = cursors_.find(name);
+  const bool exists = found != nullptr;
+  const std::uint64_t now = exists ? found->position : 0;
   if (to.has_expected() && (!exists || to.expected() != now)) {
     return {
         .code = errc::expected_offset_missed,
@@ -67,46 +66,37 @@ append_outcome log_cursor_table::set(const std::string& name, const v1::LogCurso
     }
     if (auto refused = over_share(shares_, who, 1, cursors_.size(), proto::k_log_cursors_max))
       return *std::move(refused);
-    found = cursors_.emplace(name, cursor{position, 0, {}, who}).first;
+    cursors_.put(name, {position, 0, {}, who});
     shares_.add(who);
   }
-  found->second.position = to.position();
-  if (to.has_prefix()) found->second.prefix = to.prefix();
-  changed_[found->second.row] = &*found;
+  cursor& one = cursors_.edit(name);
+  one.position = to.position();
+  if (to.has_prefix()) one.prefix = to.prefix();
   return {};
 }
 
-void log_cursor_table::mark_all_changed() {
-  changed_.clear();
-  sweep_.start();
-}
-
-void log_cursor_table::take_slice(state_rows& to) {
-  const auto put = [&](std::uint64_t number, const by_name::value_type* known) {
-    if (known == nullptr) return to.add(row_subkind::log_cursor, number, std::nullopt);
-    v1::LogCursorRow row;
-    row.set_name(known->first);
-    row.set_position(known->second.position);
-    row.set_prefix(known->second.prefix);
-    row.set_owner(known->second.owner);
-    to.add(row_subkind::log_cursor, number, row.SerializeAsString());
-  };
-  take_changed(changed_, to, [&](const auto& change) { put(change.first, change.second); });
-  sweep_.take(cursors_, to, [&](const auto& known) { put(known.second.row, &known); });
-}
-
-bool log_cursor_table::restore(row_subkind subkind, std::uint64_t number, const std::string& body,
-                               varint_reader& from) {
-  if (subkind != row_subkind::log_cursor) return false;
+std::string log_cursor_table::format::save(const std::string& name, const cursor& one) {
   v1::LogCursorRow row;
-  if (row.ParseFromString(body) &&
-      cursors_.emplace(row.name(), cursor{number, row.position(), row.prefix(), row.owner()})
-          .second) {
-    shares_.add(row.owner());
-  } else {
-    from.fail();
-  }
+  row.set_name(name);
+  row.set_position(one.position);
+  row.set_prefix(one.prefix);
+  row.set_owner(one.owner);
+  return row.SerializeAsString();
+}
+
+bool log_cursor_table::format::load(std::uint64_t number, std::string_view body, std::string& name,
+                                    cursor& one) {
+  v1::LogCursorRow row;
+  if (!parse_row(body, row)) return false;
+  name = row.name();
+  one = {number, row.position(), row.prefix(), row.owner()};
   return true;
+}
+
+status log_cursor_table::finish_restore() {
+  for (const auto& [name, one] : all())
+    shares_.add(one.owner);
+  return {};
 }
 
 }  // namespace cairn::actors

@@ -1,13 +1,9 @@
-// Cursors on the whole log: a position and a prefix under a name. A part of stream_state.
+// Cursors on the whole log: a position and a prefix under a name.
 #pragma once
 
-#include "actors/state/rows/row_sweep.hpp"
-#include "actors/state/rows/state_table.hpp"
+#include "actors/state/rows/row_table.hpp"
 #include "proto/subscriptions.hpp"
 #include "storage/base/shared_limit.hpp"
-
-#include <map>
-#include <set>
 
 namespace cairn::actors {
 
@@ -24,25 +20,29 @@ public:
   };
   using by_name = std::map<std::string, cursor, std::less<>>;
 
-  [[nodiscard]] const by_name& all() const { return cursors_; }
+  explicit log_cursor_table(table_list& tables)
+      : state_table(tables), cursors_(tables, row_subkind::log_cursor) {}
+
+  [[nodiscard]] const by_name& all() const { return cursors_.all(); }
 
   /// Applies the command at `position`. Changes nothing if it fails. @pre c.has_cursor()
   [[nodiscard]] append_outcome apply(const v1::ConsumerCommand& c, subject_id who,
                                      std::uint64_t position, v1::ConsumerAnswer& answer);
 
-  void mark_all_changed() override;
-  void take_slice(state_rows& to) override;
-  bool restore(row_subkind subkind, std::uint64_t number, const std::string& body,
-               varint_reader& from) override;
+  status finish_restore() override;
 
 private:
+  struct format {
+    using rows = by_name;
+    static std::string save(const std::string& name, const cursor& one);
+    static bool load(std::uint64_t number, std::string_view body, std::string& name, cursor& one);
+  };
+
   [[nodiscard]] append_outcome set(const std::string& name, const v1::LogCursorChange& to,
                                    subject_id who, std::uint64_t position);
 
-  by_name cursors_;
+  row_table<format> cursors_;
   shared_limit shares_{"cursors on the log"};
-  std::map<std::uint64_t, const by_name::value_type*> changed_;  // by row; null: removed
-  row_sweep<std::string> sweep_;
 };
 
 }  // namespace cairn::actors

@@ -1,8 +1,5 @@
 #include "actors/state/subscriptions/range_table.hpp"
 
-#include "actors/state/kafka/transaction_ranges.hpp"
-#include "actors/state/stream_state.hpp"
-#include "actors/state/upkeep/compaction_table.hpp"
 #include "proto/subscriptions.hpp"
 #include "storage/base/checksum.hpp"
 
@@ -31,19 +28,19 @@ v1::QuotedRecord range::front() const {
   return record;
 }
 
-std::string range::live_error(const stream_state& streams) const {
+std::string range::live_error(const stream_facts& streams) const {
   return error.empty() || may_be_dead(front(), streams) ? "" : error;
 }
 
 // The state knows no keys, so it cannot tell which records a round has replaced.
-bool may_be_dead(const v1::QuotedRecord& record, const stream_state& streams) {
+bool may_be_dead(const v1::QuotedRecord& record, const stream_facts& streams) {
   return may_be_expired(record, streams) ||
          record.offset() < streams.compaction().of(record.stream_id()).compact_to;
 }
 
-bool may_be_expired(const v1::QuotedRecord& record, const stream_state& streams) {
+bool may_be_expired(const v1::QuotedRecord& record, const stream_facts& streams) {
   if (streams.rules() < proto::k_cluster_version_settings) return false;
-  const stream_state::stream* const s = streams.find(record.stream_id());
+  const stream_row* const s = streams.find(record.stream_id());
   if (s == nullptr || record.offset() >= s->next_offset) return true;
   const storage::run_floor floor = streams.floor_of(*s);
   return record.offset() < floor.offset || record.last_byte() < floor.bytes ||
@@ -208,7 +205,7 @@ void range_table::mark_all_changed() {
   sweep_.start();
 }
 
-void range_table::take_slice(std::uint64_t subscription, const stream_state& streams,
+void range_table::take_slice(std::uint64_t subscription, const stream_facts& streams,
                              state_rows& to) {
   const auto put_row = [&](std::uint64_t id) {
     to.add(row_subkind::range, id, row_of(*find(id), subscription, streams).SerializeAsString());
@@ -218,7 +215,7 @@ void range_table::take_slice(std::uint64_t subscription, const stream_state& str
   sweep_.take(by_stream_, to, [&](const auto& known) { put_row(known[2]); });
 }
 
-v1::RangeRow row_of(const range& r, std::uint64_t subscription, const stream_state& streams) {
+v1::RangeRow row_of(const range& r, std::uint64_t subscription, const stream_facts& streams) {
   v1::RangeRow row;
   row.set_subscription(subscription);
   row.set_stream_id(r.stream);

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "actors/state/rows/row_sweep.hpp"
+#include "actors/state/subscriptions/stream_facts.hpp"
 #include "proto/cairn/v1/consumer.pb.h"
 
 #include <boost/unordered/unordered_flat_map.hpp>
@@ -10,9 +11,6 @@
 #include <set>
 
 namespace cairn::actors {
-
-class stream_state;
-class transaction_ranges;
 
 using range_state = v1::PendingRow::State;
 
@@ -47,15 +45,15 @@ struct range {
   [[nodiscard]] bool is_valid() const;
   [[nodiscard]] v1::QuotedRecord front() const;
   /// Empty once front() may_be_dead().
-  [[nodiscard]] std::string live_error(const stream_state& streams) const;
+  [[nodiscard]] std::string live_error(const stream_facts& streams) const;
 };
 
 /// An error text may quote its record, so it must not outlive it. Records expire without a command.
 /// So the text stays in memory, but no answer, checkpoint or backup gets it once this is true. It
 /// never becomes false again, and is never true before k_cluster_version_settings.
-[[nodiscard]] bool may_be_dead(const v1::QuotedRecord& record, const stream_state& streams);
+[[nodiscard]] bool may_be_dead(const v1::QuotedRecord& record, const stream_facts& streams);
 /// The same without compaction.
-[[nodiscard]] bool may_be_expired(const v1::QuotedRecord& record, const stream_state& streams);
+[[nodiscard]] bool may_be_expired(const v1::QuotedRecord& record, const stream_facts& streams);
 
 /// What the range tables of all subscriptions share.
 struct range_ledger {
@@ -116,10 +114,10 @@ public:
   /// How many more ranges it may have.
   [[nodiscard]] std::size_t room() const;
 
-  /// See the functions of stream_state with the same names. They leave the removed ranges to the
+  /// See the functions of state_table with the same names. They leave the removed ranges to the
   /// owner of the ledger.
   void mark_all_changed();
-  void take_slice(std::uint64_t subscription, const stream_state& streams, state_rows& to);
+  void take_slice(std::uint64_t subscription, const stream_facts& streams, state_rows& to);
   /// Loads a saved range, which does not count as changed. @pre it is valid, and its id is new.
   void restore(range r);
 
@@ -153,7 +151,7 @@ private:
 };
 
 [[nodiscard]] v1::RangeRow row_of(const range& r, std::uint64_t subscription,
-                                  const stream_state& streams);
+                                  const stream_facts& streams);
 /// The result may be invalid.
 [[nodiscard]] range range_of(const v1::RangeRow& row, std::uint64_t id);
 

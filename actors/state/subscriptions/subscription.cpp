@@ -1,9 +1,7 @@
 // A subscription's settings and position, and the ranges that these add and remove.
 #include "actors/state/subscriptions/subscription.hpp"
 
-#include "actors/state/kafka/transaction_table.hpp"
-#include "actors/state/selected_streams.hpp"
-#include "actors/state/stream_state.hpp"
+#include "actors/state/streams/selected_streams.hpp"
 #include "storage/base/invalid.hpp"
 #include "storage/base/planted_bug.hpp"
 #include "storage/base/text.hpp"
@@ -28,7 +26,7 @@ status start_at(const v1::SeekOptions& start, v1::SubscriptionRow& row, const co
   const bool has_past = start.from() == v1::SubscriptionSettings::EARLIEST &&
                         start.from_time_ms() <= now_ms &&
                         selects_any(at.streams, proto::selector_of(row.settings()));
-  const std::uint64_t lowest = at.streams.dead_below().value();
+  const std::uint64_t lowest = at.streams.applied().dead_below.value();
   row.set_position(has_past ? std::max(lowest, start.from_position()) : at.position);
   row.set_match_end(at.position);
   row.set_unscanned(0);
@@ -41,7 +39,7 @@ status start_at(const v1::SeekOptions& start, v1::SubscriptionRow& row, const co
 
 subscription::subscription(std::uint64_t number, v1::SubscriptionRow row,
                            const selected_appends& appends, range_ledger& ledger,
-                           const stream_state& streams)
+                           const stream_facts& streams)
     : id(number),
       row_(std::move(row)),
       streams_(streams),
@@ -178,9 +176,9 @@ status subscription::redrive(const v1::ConsumerCommand::Redrive& found, const co
         "dead_letter: subscription '{}' has none; to try parked records again, resume it", name());
   }
   v1::RedriveResult& told = *at.answer.mutable_redrive();
-  const stream_state::stream* const dead = streams_.find(found.stream_id());
+  const stream_row* const dead = streams_.find(found.stream_id());
   if (dead == nullptr) return {};
-  const auto cursors = streams_.cursors(*dead, proto::redrive_cursor_of(name()));
+  const auto cursors = streams_.cursors().list(*dead, proto::redrive_cursor_of(name()));
   const std::uint64_t cursor = cursors.empty() ? 0 : cursors[0].offset.value();
   const std::uint64_t end = std::min(found.to(), dead->next_offset);
   told.set_next_offset(cursor < found.from() ? cursor : std::max(cursor, end));
@@ -188,7 +186,7 @@ status subscription::redrive(const v1::ConsumerCommand::Redrive& found, const co
   for (const v1::ConsumerCommand::Redrive::Letter& letter : found.letters()) {
     if (letter.offset() < cursor || letter.offset() >= told.next_offset()) continue;
     const v1::QuotedRecord& record = letter.original();
-    const stream_state::stream* const s = streams_.find(record.stream_id());
+    const stream_row* const s = streams_.find(record.stream_id());
     if (s == nullptr || record.offset() >= s->next_offset || may_be_expired(record, streams_)) {
       told.set_missing(told.missing() + 1);
       continue;
@@ -235,7 +233,7 @@ void subscription::advance(const v1::Advance& by, const consumer_step& at) {
       by.records(), [this](const auto& records) { return range_before(records) == nullptr; });
   if (static_cast<std::size_t>(new_ranges) > ranges_.room()) return;
   for (const v1::Advance::Records& records : by.records()) {
-    const stream_state::stream* const s = at.streams.find(records.stream_id());
+    const stream_row* const s = at.streams.find(records.stream_id());
     if (s == nullptr || !proto::selects(settings(), s->name) || records.offset() > s->next_offset ||
         records.count() > s->next_offset - records.offset())
       continue;  // deleted since the scan, or the command is wrong
@@ -279,7 +277,7 @@ void subscription::add_records(const v1::Advance::Records& records) {
   longer.end = std::max(longer.end, end);
   // New records must not wait for one that has expired, perhaps because of them.
   if (longer.state == v1::PendingRow::DELAYED &&
-      streams_.rules() >= proto::k_cluster_version_daily_use) {
+      streams_.rules() >= proto::k_cluster_version_redelivery) {
     const storage::run_floor floor = streams_.floor_of(*streams_.find(longer.stream));
     if (longer.next < floor.offset || (longer.due_ms != 0 && longer.time_ms < floor.time_ms))
       return make_ready(std::move(longer));

@@ -16,8 +16,6 @@
 
 namespace cairn::actors {
 
-class stream_state;
-
 /// What has been appended to the streams of one prefix or name. Subscriptions with the same
 /// selector share it, so an append costs the same however many they are.
 struct selected_appends {
@@ -27,7 +25,7 @@ struct selected_appends {
 
 /// The command that is being applied.
 struct consumer_step {
-  const stream_state& streams;
+  const stream_facts& streams;
   std::uint64_t position = 0;
   std::uint64_t time_ms = 0;
   v1::ConsumerAnswer& answer;
@@ -52,7 +50,7 @@ public:
 
   /// `appends`, `ledger` and `streams` outlive it. @pre the row's settings are valid.
   subscription(std::uint64_t number, v1::SubscriptionRow row, const selected_appends& appends,
-               range_ledger& ledger, const stream_state& streams);
+               range_ledger& ledger, const stream_facts& streams);
 
   const std::uint64_t id;
   [[nodiscard]] const std::string& name() const { return row_.name(); }
@@ -111,7 +109,7 @@ public:
   void tick(const v1::ConsumerCommand::Tick& tick, const consumer_step& at);
   void resume(const v1::ResumeOptions& which, const consumer_step& at);
 
-  // --- checkpoints: see stream_state ------------------------------------------------------------
+  // --- checkpoints: see state_table ------------------------------------------------------------
 
   void mark_all_changed();
   void take_slice(state_rows& to);
@@ -184,7 +182,7 @@ private:
   void park(range r, const consumer_step& at);
 
   v1::SubscriptionRow row_;  // `match_end` and `unscanned` lack what appends_ has seen since
-  const stream_state& streams_;
+  const stream_facts& streams_;
   const selected_appends& appends_;
   std::uint64_t appends_seen_;  // the part of appends_.records that row_ includes
   range_table ranges_;

@@ -1,6 +1,5 @@
 // Lists the ranges of subscriptions for a backup, and takes them from a restore.
 // See docs/internals/adr/0060-backups.md.
-#include "actors/state/stream_state.hpp"
 #include "actors/state/subscriptions/subscription_table.hpp"
 #include "proto/saved_consumers.hpp"
 #include "storage/base/invalid.hpp"
@@ -17,7 +16,7 @@ constexpr std::size_t k_restored_ranges_max = proto::k_ranges_max + 4096;
 constexpr std::size_t k_restored_cluster_ranges_max =
     proto::k_cluster_ranges_max + proto::k_subscriptions_max * proto::k_ranges_guaranteed;
 
-void save_range(const range& r, std::uint64_t subscription, const stream_state& streams,
+void save_range(const range& r, std::uint64_t subscription, const stream_facts& streams,
                 v1::SavedConsumers& to) {
   v1::RangeRow& row = *to.add_ranges() = row_of(r, subscription, streams);
   row.set_id(r.id);
@@ -75,8 +74,8 @@ range restored_range(const v1::RangeRow& row, const consumer_step& at) {
   r.position = r.last_byte = 0;
   r.lease = r.lease_end = 0;
   r.had_company = false;
-  r.alone = r.alone && at.streams.rules() >= proto::k_cluster_version_daily_use;
-  if (r.alone || at.streams.rules() < proto::k_cluster_version_daily_use)
+  r.alone = r.alone && at.streams.rules() >= proto::k_cluster_version_redelivery;
+  if (r.alone || at.streams.rules() < proto::k_cluster_version_redelivery)
     r.due_ms = r.alone ? at.time_ms + subscription::k_suspect_wait_ms : 0;
   if (std::exchange(r.unseen, false) && r.attempt > 0 &&
       at.streams.rules() >= proto::k_cluster_version_settings)
@@ -109,7 +108,7 @@ result<std::vector<range>> new_ranges(const v1::ConsumerCommand::Restore& given,
   std::uint64_t dying_stream = 0;
   for (const v1::RangeRow& row : given.ranges()) {
     range r = restored_range(row, at);
-    const stream_state::stream* const s = at.streams.find(r.stream);
+    const stream_row* const s = at.streams.find(r.stream);
     if (s == nullptr || !proto::selects(settings, s->name))
       return invalid("stream {} does not exist, or is not selected", r.stream);
     if (!r.is_valid() || r.end > s->next_offset || r.worker.size() > proto::k_worker_bytes_max)

@@ -4,7 +4,6 @@
 //                   -> delayed -> ready                    retry, delay, timeout
 //                   -> dying -> (gone, or ready)           no attempt left, with a dead letter
 //                   -> parked -> ready                     no attempt left, until a resume
-#include "actors/state/stream_state.hpp"
 #include "actors/state/subscriptions/subscription.hpp"
 #include "storage/base/invalid.hpp"
 #include "storage/base/planted_bug.hpp"
@@ -167,7 +166,7 @@ void subscription::lease(const v1::ConsumerCommand::Lease& wanted, const consume
       ranges_.put(std::move(r));
       continue;
     }
-    const stream_state::stream& s = *at.streams.find(r.stream);
+    const stream_row& s = *at.streams.find(r.stream);
     // The state knows only the average size. The node that answers gives back what does not fit.
     const std::uint64_t average = std::max<std::uint64_t>(s.total_bytes / s.next_offset, 1);
     const std::uint64_t fitting = (proto::k_pull_bytes_max - record_bytes + average - 1) / average;
@@ -217,7 +216,7 @@ void subscription::acknowledge(const v1::ConsumerCommand::Acknowledge& acks,
     } else if (r->state == PendingRow::DYING && !acks.expired()) {
       end_dying(*r, acks.acks(i), at);
     } else if (r->unseen || !acks.only_unseen() ||
-               at.streams.rules() < proto::k_cluster_version_daily_use) {
+               at.streams.rules() < proto::k_cluster_version_redelivery) {
       range held = *r;
       held.had_company = false;  // its worker is alive
       held.unseen = acks.unseen() && acks.acks(i).action() == v1::Ack::EXTEND &&
@@ -321,7 +320,7 @@ void subscription::time_out(range r, const consumer_step& at) {
   bool had_company = std::exchange(r.had_company, false);
   if (const range* const next = ranges_.leased_to(r.worker, r.id);
       next != nullptr && !settings().has_webhook() &&
-      streams_.rules() >= proto::k_cluster_version_daily_use) {
+      streams_.rules() >= proto::k_cluster_version_redelivery) {
     range other = *next;
     other.had_company = had_company = true;
     ranges_.put(std::move(other));
@@ -420,7 +419,7 @@ void subscription::resume(const v1::ResumeOptions& which, const consumer_step& a
     const range_table::queue& all = ranges_.in(PendingRow::PARKED);
     for (auto it = all.begin(); it != all.end() && parked.size() < proto::k_resumed_max; ++it)
       parked.push_back(it->second);
-  } else if (const stream_state::stream* const s = at.streams.find(which.stream())) {
+  } else if (const stream_row* const s = at.streams.find(which.stream())) {
     parked = ranges_.of_stream(s->id);
     std::erase_if(parked, [this](auto n) { return ranges_.find(n)->state != PendingRow::PARKED; });
     parked.resize(std::min(parked.size(), proto::k_resumed_max));

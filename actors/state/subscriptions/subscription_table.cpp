@@ -1,6 +1,5 @@
 #include "actors/state/subscriptions/subscription_table.hpp"
 
-#include "actors/state/stream_state.hpp"
 #include "storage/base/invalid.hpp"
 
 namespace cairn::actors {
@@ -322,6 +321,69 @@ subscription_tasks subscription_table::find_tasks(unix_ms log_ms, const lease_gr
     return !waits && s.is_counted();
   });
   return tasks;
+}
+
+void subscription_table::mark_all_changed() {
+  ledger_.saved_id = 0;
+  ledger_.removed.clear();
+  removed_.clear();
+  for (const auto& [id, s] : by_id_)
+    s->mark_all_changed();
+}
+
+void subscription_table::take_slice(state_rows& to) {
+  if (to.is_full()) return;
+  if (ledger_.last_id != ledger_.saved_id) {
+    v1::CounterRow counter;
+    counter.set_last(ledger_.last_id);
+    to.add(row_subkind::range_counter, 0, counter.SerializeAsString());
+  }
+  ledger_.saved_id = ledger_.last_id;
+  for (; !ledger_.removed.empty() && !to.is_full(); ledger_.removed.pop_back())
+    to.add(row_subkind::range, ledger_.removed.back(), std::nullopt);
+  for (; !removed_.empty() && !to.is_full(); removed_.pop_back()) {
+    if (!by_id_.contains(removed_.back()))
+      to.add(row_subkind::subscription, removed_.back(), std::nullopt);
+  }
+  for (auto it = by_id_.begin(); it != by_id_.end() && !to.is_full(); ++it)
+    it->second->take_slice(to);
+}
+
+bool subscription_table::restore(row_type type, std::uint64_t number, std::string_view body) {
+  if (type == row_subkind::range_counter) {
+    v1::CounterRow counter;
+    if (!parse_row(body, counter)) return false;
+    ledger_.saved_id = ledger_.last_id = std::max(ledger_.last_id, counter.last());
+  } else if (type == row_subkind::subscription) {
+    v1::SubscriptionRow row;
+    if (!parse_row(body, row) || !proto::check_settings(row.settings()) ||
+        by_name_.contains(row.name()) || by_id_.contains(number))
+      return false;
+    add(number, std::move(row));
+  } else {
+    v1::RangeRow row;
+    if (!parse_row(body, row) || number == 0 || !range_of(row, number).is_valid()) return false;
+    restored_.emplace_back(row.subscription(), range_of(row, number));
+    ledger_.saved_id = ledger_.last_id = std::max(ledger_.last_id, number);
+  }
+  return true;
+}
+
+// Rows come in any order, so a range can join its subscription only now.
+status subscription_table::finish_restore() {
+  journal_from_ = streams_.applied().next_position.value();
+  for (auto& [id, r] : std::exchange(restored_, {})) {
+    const auto owner = by_id_.find(id);
+    const stream_row* const s = streams_.find(r.stream);
+    if (owner != by_id_.end() && s != nullptr && r.end <= s->next_offset &&
+        proto::selects(owner->second->settings(), s->name)) {
+      owner->second->restore(std::move(r));
+    } else {
+      ledger_.removed.push_back(r.id);
+      tables_.note_broken("ranges of subscriptions");
+    }
+  }
+  return {};
 }
 
 }  // namespace cairn::actors

@@ -1,5 +1,5 @@
 // All subscriptions of a log: creates and removes them, passes commands to them, and tells them
-// about their streams. A part of stream_state.
+// about their streams. docs/internals/formats/subscriptions.md has the rows.
 #pragma once
 
 #include "actors/state/rows/state_table.hpp"
@@ -23,8 +23,12 @@ public:
   using by_name = std::map<std::string, std::unique_ptr<subscription>, std::less<>>;
   using changes = std::vector<std::size_t>;
 
-  /// `streams` owns it.
-  explicit subscription_table(const stream_state& streams) : streams_(streams) {}
+  /// Both outlive it.
+  subscription_table(table_list& tables, const stream_facts& streams)
+      : state_table(tables, {},
+                    {row_subkind::subscription, row_subkind::range, row_subkind::range_counter}),
+        tables_(tables),
+        streams_(streams) {}
 
   /// Null: there is none. Valid until the next command.
   [[nodiscard]] const subscription* find(const subscription_key& key) const { return lookup(key); }
@@ -66,12 +70,10 @@ public:
   [[nodiscard]] bool save_ranges(backup_place& place, std::uint64_t log_end,
                                  v1::SavedConsumers& to) const;
 
-  // subscription_rows.cpp. See the functions of stream_state with the same names.
   void mark_all_changed() override;
   void take_slice(state_rows& to) override;
-  bool restore(row_subkind subkind, std::uint64_t number, const std::string& body,
-               varint_reader& from) override;
-  void finish_restore(const stream_state& streams);
+  bool restore(row_type type, std::uint64_t number, std::string_view body) override;
+  status finish_restore() override;
 
 private:
   struct range_change {
@@ -100,7 +102,8 @@ private:
   /// Changes nothing if it fails.
   [[nodiscard]] status take_restore(const v1::ConsumerCommand& c, const consumer_step& at);
 
-  const stream_state& streams_;
+  table_list& tables_;
+  const stream_facts& streams_;
   // These two outlive the subscriptions.
   range_ledger ledger_;
   selector_index selectors_;

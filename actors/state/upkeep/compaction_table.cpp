@@ -1,9 +1,5 @@
 #include "actors/state/upkeep/compaction_table.hpp"
 
-#include "actors/state/kafka/transaction_table.hpp"
-#include "actors/state/stream_state.hpp"
-#include "actors/state/streams/topic_table.hpp"
-#include "actors/state/upkeep/history_table.hpp"
 #include "proto/record_codec.hpp"
 #include "storage/base/planted_bug.hpp"
 
@@ -162,44 +158,52 @@ bool is_sound(const v1::CompactionRow& row) {
 }  // namespace
 
 compaction_offsets compaction_table::of(std::uint64_t stream_id) const {
-  const auto found = entries_.find(stream_id);
-  if (found == entries_.end()) return {};
-  const v1::CompactionRow& row = found->second.row;
+  const entry* const found = entries_.find(stream_id);
+  if (found == nullptr) return {};
+  const v1::CompactionRow& row = found->row;
   return {row.latest().compact_to(), row.compacted_offset(), row.purged_offset(),
           row.latest().round()};
 }
 
 std::uint64_t compaction_table::purged_tombstones_end(std::uint64_t stream_id) const {
-  const auto found = entries_.find(stream_id);
-  if (found == entries_.end()) return 0;
-  const v1::CompactionRow& row = found->second.row;
+  const entry* const found = entries_.find(stream_id);
+  if (found == nullptr) return 0;
+  const v1::CompactionRow& row = found->row;
   return std::min(row.purged_offset(),
                   row.has_tombstones_end() ? row.tombstones_end() : UINT64_MAX);
 }
 
 bool compaction_table::may_have_gaps(std::uint64_t stream_id) const {
-  const auto found = entries_.find(stream_id);
-  return (found != entries_.end() && found->second.row.has_gaps()) ||
+  const entry* const found = entries_.find(stream_id);
+  return (found != nullptr && found->row.has_gaps()) ||
          (transactions_.aborted().next(stream_id) && !planted(90));
 }
 
 bool compaction_table::any_may_have_gaps() const {
-  return !entries_.empty() || !transactions_.aborted().all().empty();
+  return !entries_.all().empty() || !transactions_.aborted().all().empty();
 }
 
 bool compaction_table::may_have_transactions(std::uint64_t stream_id) const {
-  const auto found = entries_.find(stream_id);
-  return transactions_.was_used() && (found == entries_.end() || !found->second.row.is_plain());
+  const entry* const found = entries_.find(stream_id);
+  return transactions_.was_used() && (found == nullptr || !found->row.is_plain());
 }
 
 std::optional<std::uint64_t> compaction_table::stored_bytes(std::uint64_t stream_id) const {
-  const auto found = entries_.find(stream_id);
-  if (found == entries_.end() || state_.find(stream_id)->settings().compact == 0)
-    return std::nullopt;
-  std::uint64_t bytes = found->second.row.clean_bytes();
-  for (const dirty_slice& slice : found->second.row.slices())
+  const entry* const found = entries_.find(stream_id);
+  if (found == nullptr || streams_.find(stream_id)->settings().compact == 0) return std::nullopt;
+  std::uint64_t bytes = found->row.clean_bytes();
+  for (const dirty_slice& slice : found->row.slices())
     bytes += slice.bytes();
   return bytes;
+}
+
+void compaction_table::describe(const stream_row& s, stream_info& to) const {
+  const compaction_offsets offsets = of(s.id);
+  to.compacted_offset = record_offset(offsets.compacted_offset);
+  to.purged_offset = record_offset(offsets.purged_offset);
+  to.live_bytes = stored_bytes(s.id);
+  to.awaits_compact =
+      s.settings().compact == 0 && proto::has_policy(streams_.topic_row_of(s), "compact");
 }
 
 std::vector<std::uint64_t> compaction_table::streams_after(std::uint64_t passed_round) const {
@@ -211,7 +215,7 @@ std::vector<std::uint64_t> compaction_table::streams_after(std::uint64_t passed_
     for (const std::uint64_t id : unfinished_)
       look(id, entries_.at(id));
   } else {
-    for (const auto& [id, e] : entries_)
+    for (const auto& [id, e] : entries_.all())
       look(id, e);
   }
   return ids;
@@ -224,13 +228,12 @@ bool compaction_table::wants_ranges(bool takes_all) const {
 
 bool compaction_table::has_new_ranges(std::uint64_t id) const {
   const transaction_ranges& aborted = transactions_.aborted();
-  const auto known = entries_.find(id);
-  const v1::CompactionRow::Goal& goal = known == entries_.end()
-                                            ? v1::CompactionRow::Goal::default_instance()
-                                            : known->second.row.latest();
-  if (state_.rules() < proto::k_cluster_version_whole_copies) {
+  const entry* const known = entries_.find(id);
+  const v1::CompactionRow::Goal& goal =
+      known == nullptr ? v1::CompactionRow::Goal::default_instance() : known->row.latest();
+  if (streams_.rules() < proto::k_cluster_version_whole_copies) {
     const auto range = aborted.next(id, goal.stable_offset());
-    return range && range->end <= state_.stable_offset(*state_.find(id));
+    return range && range->end <= transactions_.stable_offset(*streams_.find(id));
   }
   return std::any_of(std::make_reverse_iterator(aborted.all().lower_bound({id + 1, 0})),
                      std::make_reverse_iterator(aborted.all().lower_bound({id, 0})),
@@ -238,7 +241,7 @@ bool compaction_table::has_new_ranges(std::uint64_t id) const {
 }
 
 std::uint64_t compaction_table::take_ranges(std::uint64_t id, v1::CompactionRow::Goal& goal) const {
-  if (state_.rules() < proto::k_cluster_version_whole_copies) return 0;
+  if (streams_.rules() < proto::k_cluster_version_whole_copies) return 0;
   const auto& all = transactions_.aborted().all();
   const std::uint64_t before = goal.aborted_row();
   std::uint64_t count = 0;
@@ -259,7 +262,7 @@ std::map<std::uint64_t, compaction_table::step> compaction_table::find_steps(
   for (const auto& [due_ms, id] : queue_) {
     if (steps.size() >= most || (due_ms > now.log_ms && !takes_all)) break;
     const entry& e = entries_.at(id);
-    const stream_state::stream& s = *state_.find(id);
+    const stream_row& s = *streams_.find(id);
     step next{.purges = e.row.earlier_offset() != 0 &&
                         has_age(e.row.earlier_ms(), s.settings().tombstone_ms, now)};
     if (takes_all || dirty_due_ms(e.row, s.settings(), e.limits) <= now.log_ms) {
@@ -267,7 +270,7 @@ std::map<std::uint64_t, compaction_table::step> compaction_table::find_steps(
         if (!has_age(slice.last_ms(), s.settings().compact_lag_ms, now)) break;
         next.compact_to = slice.end_offset();
       }
-      next.compact_to = std::min(next.compact_to, state_.stable_offset(s));
+      next.compact_to = std::min(next.compact_to, transactions_.stable_offset(s));
       if (next.compact_to <= e.row.latest().compact_to()) next.compact_to = 0;
     }
     if (next.purges || next.compact_to != 0) steps[id] = next;
@@ -319,11 +322,10 @@ append_outcome compaction_table::apply(std::string_view body) {
     return {.replayed = !begin(now, at.takes_all())};
   }
   for (const auto& one : c.measure().streams()) {
-    const auto found = entries_.find(one.id());
-    if (found == entries_.end() || found->second.row.latest().round() > c.measure().round())
-      continue;
-    found->second.row.set_clean_bytes(std::min(one.bytes(), k_setting_max));
-    touch(one.id(), found->second);
+    const entry* const found = entries_.find(one.id());
+    if (found == nullptr || found->row.latest().round() > c.measure().round()) continue;
+    entries_.edit(one.id()).row.set_clean_bytes(std::min(one.bytes(), k_setting_max));
+    requeue(one.id(), *found);
   }
   return {};
 }
@@ -333,22 +335,22 @@ bool compaction_table::begin(const expiry_time& now, bool takes_all) {
   const auto steps = find_steps(now, takes_all, takes_all ? SIZE_MAX : k_round_streams_max);
   if (steps.empty()) return false;
   head_.set_round(round() + 1);
-  head_.set_began_ms(state_.applied().timestamp_ms);
+  head_.set_began_ms(streams_.applied().timestamp_ms);
   const std::uint64_t ranges = transactions_.aborted().size();
   if (wants_ranges(takes_all)) head_.set_covered_ranges(ranges);
   for (const auto& [id, next] : steps) {
-    const stream_state::stream& s = *state_.find(id);
-    entry& e = entries_[id];
+    const stream_row& s = *streams_.find(id);
+    entry& e = entries_.edit_or_add(id);
     if (next.compact_to != 0)
       raise_compact_to(e.row, next.compact_to, open_since_ms(transactions_, s.name));
-    const std::uint64_t stable = state_.stable_offset(s);
+    const std::uint64_t stable = transactions_.stable_offset(s);
     raise_stable(e.row, stable, gap_before(e.row, transactions_.aborted(), id, stable));
     if (const std::uint64_t taken = take_ranges(id, *e.row.mutable_latest()); taken > 0)
       head_.set_covered_ranges(std::min(ranges, head_.covered_ranges() + taken));
     if (next.purges) raise_purged(e.row);
     e.row.mutable_latest()->set_round(round());
     if (unfinished_.insert(id).second) *e.row.mutable_unfinished() = e.row.latest();
-    touch(id, e);
+    requeue(id, e);
   }
   return true;
 }
@@ -374,15 +376,16 @@ bool compaction_table::finish(std::uint64_t passed_round) {
   head_.set_finished_round(passed_round);
   const std::size_t ranges_before = transactions_.aborted().size();
   for (const std::uint64_t id : std::vector(unfinished_.begin(), unfinished_.end())) {
-    entry& e = entries_.at(id);
+    const v1::CompactionRow& was = entries_.at(id).row;
+    if (std::max(was.unfinished().round(), was.waits_for_round()) > passed_round) continue;
+    entry& e = entries_.edit(id);
     v1::CompactionRow& row = e.row;
-    if (std::max(row.unfinished().round(), row.waits_for_round()) > passed_round) continue;
     const bool is_done = row.latest().round() <= passed_round;
     const v1::CompactionRow::Goal& reached = is_done ? row.latest() : row.unfinished();
     forget_ranges(id, row, reached);
     if (row.held_below() == 0 && reached.compact_to() > row.compacted_offset()) {
       row.set_compacted_offset(reached.compact_to());
-      row.set_compacted_ms(state_.applied().timestamp_ms);
+      row.set_compacted_ms(streams_.applied().timestamp_ms);
       if (row.earlier_offset() == 0) {
         row.set_earlier_offset(row.compacted_offset());
         row.set_earlier_ms(row.compacted_ms());
@@ -394,7 +397,7 @@ bool compaction_table::finish(std::uint64_t passed_round) {
     } else {
       *row.mutable_unfinished() = row.latest();
     }
-    touch(id, e);
+    requeue(id, e);
   }
   const std::uint64_t forgotten = ranges_before - transactions_.aborted().size();
   const std::uint64_t covered = unfinished_.empty() ? 0 : head_.covered_ranges();
@@ -403,8 +406,8 @@ bool compaction_table::finish(std::uint64_t passed_round) {
 }
 
 bool compaction_table::bypass(const v1::CompactionCommand::Bypass& c) {
-  if (state_.rules() < proto::k_cluster_version_whole_copies || c.packs().round() > round() ||
-      !history_.bypass(c.packs(), c.packs_end(), state_.applied().timestamp_ms))
+  if (streams_.rules() < proto::k_cluster_version_whole_copies || c.packs().round() > round() ||
+      !history_.bypass(c.packs(), c.packs_end(), streams_.applied().timestamp_ms))
     return false;
   hold(c.packs());
   head_.set_has_bypassed(!held_.empty());
@@ -413,7 +416,7 @@ bool compaction_table::bypass(const v1::CompactionCommand::Bypass& c) {
 
 void compaction_table::follow_packs(std::string_view body) {
   v1::HistoryCommand c;
-  if (state_.rules() >= proto::k_cluster_version_whole_copies &&
+  if (streams_.rules() >= proto::k_cluster_version_whole_copies &&
       c.ParseFromString(std::string(body)) && c.has_compacted())
     hold(c.compacted());
 }
@@ -425,40 +428,38 @@ void compaction_table::hold(const v1::HistoryCommand::Compacted& c) {
   const bool releases = c.releases() && c.round() == round();
   if (releases) head_.clear_has_bypassed();
   for (const std::uint64_t id : unfinished_) {
-    v1::CompactionRow& row = entries_.at(id).row;
-    const std::uint64_t below = c.holds_all() ? state_.find(id)->next_offset : listed[id];
-    if (below > row.held_below()) {
-      row.set_held_below(below);
+    const std::uint64_t below = c.holds_all() ? streams_.find(id)->next_offset : listed[id];
+    if (below > entries_.at(id).row.held_below()) {
+      entries_.edit(id).row.set_held_below(below);
       held_.insert(id);
-      changed_.insert(id);
     } else if (below == 0 && releases && held_.erase(id) > 0) {
       // Readers may still use the old packs. A round without work tells when none does.
       head_.set_round(c.round() + 1);
+      v1::CompactionRow& row = entries_.edit(id).row;
       row.set_waits_for_round(round());
       row.clear_held_below();
-      changed_.insert(id);
     }
   }
 }
 
 void compaction_table::follow(std::uint64_t stream_id) {
-  const stream_state::stream& s = *state_.find(stream_id);
+  const stream_row& s = *streams_.find(stream_id);
   const stream_settings& settings = s.settings();
   if (!has_later_settings(settings) && !entries_.contains(stream_id)) return;
-  entry& e = entries_[stream_id];
+  entry& e = entries_.edit_or_add(stream_id);
   v1::CompactionRow& row = e.row;
   if (!has_later_settings(settings) && !row.has_gaps()) return remove(stream_id);
   row.clear_settings();
   for (const stream_setting& one : k_later_settings)
     row.add_settings(settings.*one.value);
 
-  const topic_table::row_ptr topic = topics_.row_of(state_, s.name);
-  e.limits = proto::dirty_limits_of(topic.get());
-  const storage::run_floor floor = state_.floor_of(s);
-  const bool is_spared = settings.compact != 0 && !proto::has_policy(topic.get(), "delete");
+  const v1::TopicRow* const topic = streams_.topic_row_of(s);
+  e.limits = proto::dirty_limits_of(topic);
+  const storage::run_floor floor = streams_.floor_of(s);
+  const bool is_spared = settings.compact != 0 && !proto::has_policy(topic, "delete");
   row.clear_spared_from();
   if (is_spared) row.set_spared_from(floor.position);  // so nothing comes back
-  topics_.spare_stream(stream_id, is_spared ? std::optional(floor.position) : std::nullopt);
+  streams_.spare_stream(stream_id, is_spared ? std::optional(floor.position) : std::nullopt);
 
   if (floor.offset >= row.latest().compact_to()) row.clear_clean_bytes();
   if (settings.compact == 0 || s.importing) {
@@ -474,13 +475,13 @@ void compaction_table::follow(std::uint64_t stream_id) {
     all.set_first_ms(s.created_ms);
     all.set_last_ms(s.last_append_ms);
   }
-  touch(stream_id, e);
+  requeue(stream_id, e);
 }
 
 void compaction_table::stored(std::uint64_t stream_id, byte_span records, std::uint64_t count) {
-  const stream_state::stream& s = *state_.find(stream_id);
-  entry& e = entries_.at(stream_id);
-  if (state_.rules() >= proto::k_cluster_version_whole_copies) {
+  const stream_row& s = *streams_.find(stream_id);
+  entry& e = entries_.edit(stream_id);
+  if (streams_.rules() >= proto::k_cluster_version_whole_copies) {
     note_tombstones(e.row, records, s.next_offset - count);
     const bool was_plain = e.row.is_plain() || s.next_offset == count || !transactions_.was_used();
     e.row.set_is_plain(was_plain && !transactions_.first_open_position(stream_id));
@@ -500,27 +501,25 @@ void compaction_table::stored(std::uint64_t stream_id, byte_span records, std::u
   last.set_end_offset(s.next_offset);
   last.set_bytes(last.bytes() + records.size());
   last.set_last_ms(now_ms);
-  touch(stream_id, e);
+  requeue(stream_id, e);
 }
 
 void compaction_table::restored_gaps(std::uint64_t stream_id, std::uint64_t trailing) {
-  const std::uint64_t next_offset = state_.find(stream_id)->next_offset;
-  raise_stable(entries_[stream_id].row, next_offset, next_offset - trailing);
-  changed_.insert(stream_id);
+  const std::uint64_t next_offset = streams_.find(stream_id)->next_offset;
+  raise_stable(entries_.edit_or_add(stream_id).row, next_offset, next_offset - trailing);
 }
 
 void compaction_table::remove(std::uint64_t stream_id) {
-  const auto gone = entries_.extract(stream_id);
+  const auto gone = entries_.erase(stream_id);
   if (!gone) return;
-  if (const auto queued_ms = gone.mapped().queued_ms) queue_.erase({*queued_ms, stream_id});
+  if (const auto queued_ms = gone->queued_ms) queue_.erase({*queued_ms, stream_id});
   unfinished_.erase(stream_id);
   held_.erase(stream_id);
-  topics_.spare_stream(stream_id, std::nullopt);
-  changed_.insert(stream_id);
+  streams_.spare_stream(stream_id, std::nullopt);
 }
 
-void compaction_table::requeue(std::uint64_t id, entry& e) {
-  const stream_settings& settings = state_.find(id)->settings();
+void compaction_table::requeue(std::uint64_t id, const entry& e) {
+  const stream_settings& settings = streams_.find(id)->settings();
   std::optional<unix_ms> due_ms;
   if (!e.row.slices().empty()) due_ms = dirty_due_ms(e.row, settings, e.limits);
   if (settings.compact != 0 && e.row.earlier_offset() != 0)
@@ -532,59 +531,37 @@ void compaction_table::requeue(std::uint64_t id, entry& e) {
   e.queued_ms = due_ms;
 }
 
-void compaction_table::touch(std::uint64_t id, entry& e) {
-  requeue(id, e);
-  changed_.insert(id);
-}
-
 void compaction_table::put_head(state_rows& to) const {
   if (round() != 0) to.add(row_subkind::rounds, 0, head_.SerializeAsString());
 }
 
-void compaction_table::mark_all_changed() {
-  changed_.clear();
-  sweep_.start();
+bool compaction_table::restore(row_type /*type*/, std::uint64_t /*number*/, std::string_view body) {
+  return parse_row(body, head_) && finished_round() <= round() &&
+         head_.began_ms() == bounded_time(head_.began_ms());
 }
 
-void compaction_table::take_slice(state_rows& to) {
-  const auto put_row = [&](std::uint64_t id) {
-    const auto found = entries_.find(id);
-    if (found == entries_.end()) return to.add(row_subkind::compaction, id, std::nullopt);
-    to.add(row_subkind::compaction, id, found->second.row.SerializeAsString());
-  };
-  take_changed(changed_, to, put_row);
-  sweep_.take(entries_, to, [&](const auto& known) { put_row(known.first); });
+std::string compaction_table::format::save(const entry& e) {
+  return e.row.SerializeAsString();
 }
 
-bool compaction_table::restore(row_subkind subkind, std::uint64_t number, const std::string& body,
-                               varint_reader& from) {
-  if (subkind == row_subkind::rounds) {
-    if (!head_.ParseFromString(body) || finished_round() > round() ||
-        head_.began_ms() != bounded_time(head_.began_ms()))
-      from.fail();
-    return true;
-  }
-  if (subkind != row_subkind::compaction) return false;
-  v1::CompactionRow row;
-  if (!row.ParseFromString(body) || !is_sound(row) ||
-      !entries_.emplace(number, entry{std::move(row)}).second)
-    from.fail();
-  return true;
+bool compaction_table::format::load(std::uint64_t /*number*/, std::string_view body, entry& e) {
+  return parse_row(body, e.row) && is_sound(e.row);
 }
 
-void compaction_table::finish_restore(
-    const std::function<void(std::uint64_t, const stream_settings&)>& set) {
-  std::erase_if(entries_, [this](const auto& one) { return state_.find(one.first) == nullptr; });
-  for (auto& [id, e] : entries_) {
-    const stream_state::stream& s = *state_.find(id);
-    const stream_settings all = with_later_settings(s.settings(), e.row.settings());
-    if (all != s.settings()) set(id, all);
-    e.limits = proto::dirty_limits_of(topics_.row_of(state_, s.name).get());
-    if (e.row.has_spared_from()) topics_.spare_stream(id, e.row.spared_from());
+status compaction_table::finish_restore() {
+  entries_.adopt_or_drop("rows of compaction", [this](std::uint64_t id, const entry& e) {
+    const stream_row* const s = streams_.find(id);
+    if (s == nullptr) return false;
+    const stream_settings all = with_later_settings(s->settings(), e.row.settings());
+    if (all != s->settings()) streams_.restore_settings(*s, all);
+    e.limits = proto::dirty_limits_of(streams_.topic_row_of(*s));
+    if (e.row.has_spared_from()) streams_.spare_stream(id, e.row.spared_from());
     if (e.row.has_unfinished()) unfinished_.insert(id);
     if (e.row.has_unfinished() && e.row.held_below() != 0) held_.insert(id);
     requeue(id, e);
-  }
+    return true;
+  });
+  return {};
 }
 
 }  // namespace cairn::actors

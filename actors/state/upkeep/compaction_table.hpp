@@ -1,24 +1,16 @@
-// How far each stream is compacted, and the rounds that take it further. A part of stream_state.
+// How far each stream is compacted, and the rounds that take it further.
 // It knows no keys. See docs/internals/adr/0093-gaps-and-compaction.md.
 #pragma once
 
-#include "actors/state/kafka/transaction_ranges.hpp"
-#include "actors/state/rows/row_sweep.hpp"
-#include "actors/state/rows/state_table.hpp"
-#include "actors/state/streams/expiry_time.hpp"
+#include "actors/state/kafka/transaction_table.hpp"
+#include "actors/state/rows/row_table.hpp"
+#include "actors/state/upkeep/history_table.hpp"
 #include "proto/cairn/v1/compaction.pb.h"
 #include "proto/topic_policy.hpp"
 
 #include <functional>
-#include <map>
-#include <set>
 
 namespace cairn::actors {
-
-class history_table;
-class stream_state;
-class topic_table;
-class transaction_table;
 
 /// Invariant: purged_offset <= compacted_offset <= compact_to, and none ever falls.
 struct compaction_offsets {
@@ -42,10 +34,13 @@ public:
   static constexpr std::size_t k_round_ranges = 10'000;  ///< so many aborted ranges start a round
 
   /// All outlive it.
-  compaction_table(const stream_state& state, topic_table& topics, transaction_table& transactions,
+  compaction_table(table_list& tables, stream_table& streams, transaction_table& transactions,
                    history_table& history)
-      : state_(state), topics_(topics), transactions_(transactions), history_(history) {}
-  compaction_table(compaction_table&&) = delete;
+      : state_table(tables, {row_subkind::rounds}),
+        streams_(streams),
+        transactions_(transactions),
+        history_(history),
+        entries_(tables, row_subkind::compaction) {}
 
   [[nodiscard]] compaction_offsets of(std::uint64_t stream_id) const;
   /// No tombstone at or above this offset is purged. At most `purged_offset`.
@@ -58,6 +53,8 @@ public:
   [[nodiscard]] bool may_have_transactions(std::uint64_t stream_id) const;
   /// An estimate for a stream that is being compacted; nothing for others.
   [[nodiscard]] std::optional<std::uint64_t> stored_bytes(std::uint64_t stream_id) const;
+  /// Fills in `compacted_offset`, `purged_offset`, `awaits_compact` and `live_bytes`.
+  void describe(const stream_row& s, stream_info& to) const;
   /// The last round that has begun, and the last that all members and packs have passed.
   [[nodiscard]] std::uint64_t round() const { return head_.round(); }
   [[nodiscard]] std::uint64_t finished_round() const { return head_.finished_round(); }
@@ -88,8 +85,6 @@ public:
   /// A restore has stored a run with gaps. Its last `trailing` offsets have no record.
   void restored_gaps(std::uint64_t stream_id, std::uint64_t trailing);
   void remove(std::uint64_t stream_id);
-  /// Passes the complete settings to `set`, for each stream that has k_later_settings.
-  void finish_restore(const std::function<void(std::uint64_t, const stream_settings&)>& set);
   /// All members must have the same. Only tests change it.
   void set_round_ranges(std::size_t count) { round_ranges_ = count; }
   /// From now on, `watcher` gets each aborted range that a round forgets, with its stream's id.
@@ -98,16 +93,20 @@ public:
   }
 
   void put_head(state_rows& to) const override;
-  void mark_all_changed() override;
-  void take_slice(state_rows& to) override;
-  bool restore(row_subkind subkind, std::uint64_t number, const std::string& body,
-               varint_reader& from) override;
+  bool restore(row_type type, std::uint64_t number, std::string_view body) override;
+  /// Gives the streams their k_later_settings, which these rows have.
+  status finish_restore() override;
 
 private:
   struct entry {
     v1::CompactionRow row{};
-    proto::dirty_limits limits{};        // of its topic
-    std::optional<unix_ms> queued_ms{};  // its place in queue_
+    mutable proto::dirty_limits limits{};        // of its topic
+    mutable std::optional<unix_ms> queued_ms{};  // its place in queue_
+  };
+  struct format {
+    using rows = std::map<std::uint64_t, entry>;
+    static std::string save(const entry& e);
+    static bool load(std::uint64_t number, std::string_view body, entry& e);
   };
   /// What a round would do to a stream now.
   struct step {
@@ -129,25 +128,20 @@ private:
   std::uint64_t take_ranges(std::uint64_t id, v1::CompactionRow::Goal& goal) const;
   [[nodiscard]] bool bypass(const v1::CompactionCommand::Bypass& c);
   void hold(const v1::HistoryCommand::Compacted& c);
-  void requeue(std::uint64_t id, entry& e);
-  void touch(std::uint64_t id, entry& e);
+  void requeue(std::uint64_t id, const entry& e);
 
-  const stream_state& state_;
-  topic_table& topics_;
+  stream_table& streams_;
   transaction_table& transactions_;
   history_table& history_;
   std::size_t round_ranges_ = k_round_ranges;
   std::function<void(std::uint64_t, offset_span)> on_forget_;  // may be empty
   v1::RoundsRow head_;
-  std::map<std::uint64_t, entry> entries_;  // all of streams that exist
+  row_table<format> entries_;  // all of streams that exist
 
   // Derived from the rows.
   std::set<std::pair<unix_ms, std::uint64_t>> queue_;  // streams with work, by when it is due
   std::set<std::uint64_t> unfinished_;
   std::set<std::uint64_t> held_;  // all are unfinished
-
-  std::set<std::uint64_t> changed_;
-  row_sweep<std::uint64_t> sweep_;
 };
 
 }  // namespace cairn::actors

@@ -62,41 +62,40 @@ std::optional<std::uint64_t> job_of(std::string_view name) {
 }
 
 std::uint64_t history_table::end() const {
-  return packs_.empty() ? 0 : packs_.rbegin()->second->end();
+  return packs().empty() ? 0 : packs().rbegin()->second->end();
 }
 
 std::vector<pack_row> history_table::packs_in(std::uint64_t begin, std::uint64_t end) const {
   std::vector<pack_row> found;
-  auto it = packs_.upper_bound(begin);
-  if (it != packs_.begin() && std::prev(it)->second->end() > begin) --it;
-  for (; it != packs_.end() && it->first < end; ++it)
+  auto it = packs().upper_bound(begin);
+  if (it != packs().begin() && std::prev(it)->second->end() > begin) --it;
+  for (; it != packs().end() && it->first < end; ++it)
     found.push_back(it->second);
   return found;
 }
 
 pack_row history_table::object_after(std::uint64_t position) const {
-  auto it = packs_.upper_bound(position);
-  if (it != packs_.begin() && std::prev(it)->second->end() > position) --it;
-  while (it != packs_.end() && it->second->file_bytes() == 0)
+  auto it = packs().upper_bound(position);
+  if (it != packs().begin() && std::prev(it)->second->end() > position) --it;
+  while (it != packs().end() && it->second->file_bytes() == 0)
     ++it;
-  return it == packs_.end() ? nullptr : it->second;
+  return it == packs().end() ? nullptr : it->second;
 }
 
 bool history_table::has_undeleted(std::uint64_t last_job) const {
-  return std::any_of(trash_.begin(), trash_.upper_bound(last_job), [](const auto& row) {
+  return std::any_of(trash().begin(), trash().upper_bound(last_job), [](const auto& row) {
     return !row.second.deleted() && !is_catalog(row.second.name());
   });
 }
 
 std::uint64_t history_table::packs_in_trash() const {
-  return static_cast<std::uint64_t>(std::ranges::count_if(trash_, [](const auto& row) {
+  return static_cast<std::uint64_t>(std::ranges::count_if(trash(), [](const auto& row) {
     return !row.second.deleted() && !is_catalog(row.second.name());
   }));
 }
 
 append_outcome history_table::apply(std::string_view body, const place& at) {
-  v1::HistoryCommand c;
-  if (!c.ParseFromString(std::string(body))) c.Clear();
+  const auto c = parse_command<v1::HistoryCommand>(body);
   if (std::string why = c.has_discard() ? why_not_discard(c.discard()) : ""; !why.empty())
     return {.code = errc::already_exists, .detail = std::move(why)};
   const bool done = c.has_begin()     ? begin(c.begin(), at)
@@ -224,7 +223,6 @@ bool history_table::commit(const v1::HistoryCommand::Commit& c, const place& at)
         row.set_rewritten_by(pack.job());
     }
     packs_.erase(old->begin());
-    changed_packs_.insert(old->begin());
   }
   if (c.repairs()) {  // those who have read the old pack may have another target than the sender
     head_.set_last_repair(pack.job());
@@ -233,8 +231,7 @@ bool history_table::commit(const v1::HistoryCommand::Commit& c, const place& at)
   }
   if (c.may_have_holes()) head_.set_may_have_holes(true);
   pack.set_bytes_shift(head_.open_bytes() - c.open_bytes());  // may wrap around
-  changed_packs_.insert(pack.begin());
-  packs_[pack.begin()] = std::make_shared<v1::PackRow>(pack);
+  packs_.put(pack.begin(), std::make_shared<v1::PackRow>(pack));
   head_.set_last_commit(head_.last_job());
   head_.set_open_token(0);
   return true;
@@ -304,7 +301,7 @@ bool history_table::are_strangers(const names& objects) const {
   };
   return objects.size() <= k_unknown_names_max && !all.contains(open_name(head_)) &&
          !all.contains(name_of(head_.catalog())) &&
-         !all.contains(name_of(head_.streams_catalog())) && std::ranges::none_of(packs_, is_named);
+         !all.contains(name_of(head_.streams_catalog())) && std::ranges::none_of(packs(), is_named);
 }
 
 void history_table::throw_away(const names& strangers, unix_ms time_ms) {
@@ -316,10 +313,9 @@ void history_table::throw_away(const names& strangers, unix_ms time_ms) {
 }
 
 v1::TrashRow& history_table::throw_away(std::uint64_t job, std::uint64_t token, unix_ms time_ms) {
-  v1::TrashRow& row = trash_[job];
+  v1::TrashRow& row = trash_.edit_or_add(job);
   row.set_token(token);
   row.set_since_ms(time_ms);
-  changed_trash_.insert(job);
   return row;
 }
 
@@ -327,15 +323,13 @@ bool history_table::note_deleted(const v1::HistoryCommand::Deleted& c, const pla
   head_.set_settled_job(std::max(head_.settled_job(), c.settled_job()));
   if (c.settled_job() == head_.catalog().job())
     head_.set_longest_interval_ms(head_.catalog().interval_ms());
-  for (const std::uint64_t job : c.twice()) {
-    if (trash_.erase(job) > 0) changed_trash_.insert(job);
-  }
+  for (const std::uint64_t job : c.twice())
+    trash_.erase(job);
   for (const std::uint64_t job : c.once()) {
-    const auto found = trash_.find(job);
-    if (found == trash_.end()) continue;
-    found->second.set_deleted(true);
-    found->second.set_since_ms(at.time_ms);
-    changed_trash_.insert(job);
+    if (!trash_.contains(job)) continue;
+    v1::TrashRow& row = trash_.edit(job);
+    row.set_deleted(true);
+    row.set_since_ms(at.time_ms);
   }
   return true;
 }
@@ -353,52 +347,28 @@ bool history_table::note_swept(const v1::HistoryCommand::Swept& c, const place& 
   return true;
 }
 
-void history_table::mark_all_changed() {
-  changed_packs_.clear();
-  changed_trash_.clear();
-  for (const auto& [begin, pack] : packs_)
-    changed_packs_.insert(changed_packs_.end(), begin);
-  for (const auto& [job, row] : trash_)
-    changed_trash_.insert(changed_trash_.end(), job);
-}
-
-void history_table::take_slice(state_rows& to) {
-  while (!changed_packs_.empty() && !to.is_full()) {
-    const std::uint64_t begin = changed_packs_.extract(changed_packs_.begin()).value();
-    const auto found = packs_.find(begin);
-    if (found == packs_.end()) to.add(row_subkind::pack, begin, std::nullopt);
-    if (found != packs_.end()) to.add(row_subkind::pack, begin, found->second->SerializeAsString());
-  }
-  while (!changed_trash_.empty() && !to.is_full()) {
-    const std::uint64_t job = changed_trash_.extract(changed_trash_.begin()).value();
-    const auto found = trash_.find(job);
-    if (found == trash_.end()) to.add(row_subkind::trash, job, std::nullopt);
-    if (found != trash_.end()) to.add(row_subkind::trash, job, found->second.SerializeAsString());
-  }
-}
-
 // A cluster that has never used a bucket has no row at all.
 void history_table::put_head(state_rows& to) const {
   if (head_.ByteSizeLong() != 0) to.add(row_subkind::history, 0, head_.SerializeAsString());
 }
 
-bool history_table::restore(row_subkind subkind, std::uint64_t number, const std::string& body,
-                            varint_reader& from) {
-  bool good = false;
-  if (subkind == row_subkind::history) {
-    good = head_.ParseFromString(body) && head_.swept_ms() >= 0;
-  } else if (subkind == row_subkind::trash) {
-    good = trash_[number].ParseFromString(body) && trash_[number].since_ms() >= 0 &&
-           (trash_[number].name().empty() || job_of(trash_[number].name()));
-  } else if (subkind == row_subkind::pack) {
-    auto pack = std::make_shared<v1::PackRow>();
-    good = pack->ParseFromString(body) && pack->begin() == number && is_well_formed(*pack);
-    if (good) packs_[number] = std::move(pack);
-  } else {
-    return false;
-  }
-  if (!good) from.fail();
-  return true;
+bool history_table::restore(row_type /*type*/, std::uint64_t /*number*/, std::string_view body) {
+  return parse_row(body, head_) && head_.swept_ms() >= 0;
+}
+
+std::string history_table::pack_format::save(const pack_row& pack) {
+  return pack->SerializeAsString();
+}
+
+bool history_table::pack_format::load(std::uint64_t number, std::string_view body, pack_row& pack) {
+  const auto parsed = std::make_shared<v1::PackRow>();
+  pack = parsed;
+  return parse_row(body, *parsed) && pack->begin() == number && is_well_formed(*pack);
+}
+
+bool history_table::trash_format::load(std::uint64_t /*job*/, std::string_view body,
+                                       v1::TrashRow& row) {
+  return parse_row(body, row) && row.since_ms() >= 0 && (row.name().empty() || job_of(row.name()));
 }
 
 }  // namespace cairn::actors

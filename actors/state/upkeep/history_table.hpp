@@ -1,5 +1,5 @@
-// Which object in the bucket holds which positions, and which objects may be deleted. A part of
-// stream_state. See docs/internals/adr/0091-history-in-a-bucket.md.
+// Which object in the bucket holds which positions, and which objects may be deleted. See
+// docs/internals/adr/0091-history-in-a-bucket.md.
 //
 // Invariants: the packs cover the positions below end() without a gap. Each job makes at most one
 // object, which is either open, in use or trash, and moves only in that order. So an object that
@@ -7,13 +7,10 @@
 // when it moves to the trash.
 #pragma once
 
-#include "actors/state/rows/state_table.hpp"
+#include "actors/state/rows/row_table.hpp"
 #include "proto/cairn/v1/history.pb.h"
-#include "storage/base/append.hpp"
 
-#include <map>
 #include <memory>
-#include <set>
 
 namespace cairn::actors {
 
@@ -50,18 +47,23 @@ public:
     record_offset entry_position;
     unix_ms time_ms = 0;
     std::uint64_t first_stream_bytes = 0;  ///< see byte_origin.hpp
-    std::uint64_t rules = 0;               ///< see stream_state
+    std::uint64_t rules = 0;               ///< see stream_table
   };
+
+  explicit history_table(table_list& tables)
+      : state_table(tables, {row_subkind::history}),
+        packs_(tables, row_subkind::pack),
+        trash_(tables, row_subkind::trash) {}
 
   [[nodiscard]] const v1::HistoryRow& head() const { return head_; }
   /// By their first position.
-  [[nodiscard]] const std::map<std::uint64_t, pack_row>& packs() const { return packs_; }
+  [[nodiscard]] const std::map<std::uint64_t, pack_row>& packs() const { return packs_.all(); }
   /// Those that overlap the positions [begin, end).
   [[nodiscard]] std::vector<pack_row> packs_in(std::uint64_t begin, std::uint64_t end) const;
   /// The first one with an object that ends after `position`; null if there is none.
   [[nodiscard]] pack_row object_after(std::uint64_t position) const;
   /// By job.
-  [[nodiscard]] const std::map<std::uint64_t, v1::TrashRow>& trash() const { return trash_; }
+  [[nodiscard]] const std::map<std::uint64_t, v1::TrashRow>& trash() const { return trash_.all(); }
   [[nodiscard]] std::uint64_t end() const;
   /// True while a pack of one of the jobs up to this one waits for its first deletion.
   [[nodiscard]] bool has_undeleted(std::uint64_t last_job) const;
@@ -76,13 +78,19 @@ public:
   [[nodiscard]] bool bypass(const v1::HistoryCommand::Compacted& c, std::uint64_t packs_end,
                             unix_ms time_ms);
 
-  void mark_all_changed() override;
-  void take_slice(state_rows& to) override;
   void put_head(state_rows& to) const override;
-  bool restore(row_subkind subkind, std::uint64_t number, const std::string& body,
-               varint_reader& from) override;
+  bool restore(row_type type, std::uint64_t number, std::string_view body) override;
 
 private:
+  struct pack_format {
+    using rows = std::map<std::uint64_t, pack_row>;
+    static std::string save(const pack_row& pack);
+    static bool load(std::uint64_t number, std::string_view body, pack_row& pack);
+  };
+  struct trash_format : message_format<v1::TrashRow> {
+    static bool load(std::uint64_t job, std::string_view body, v1::TrashRow& row);
+  };
+
   // False: refused.
   [[nodiscard]] bool begin(const v1::HistoryCommand::Begin& c, const place& at);
   [[nodiscard]] bool commit(const v1::HistoryCommand::Commit& c, const place& at);
@@ -101,10 +109,8 @@ private:
   v1::TrashRow& throw_away(std::uint64_t job, std::uint64_t token, unix_ms time_ms);
 
   v1::HistoryRow head_;
-  std::map<std::uint64_t, pack_row> packs_;
-  std::map<std::uint64_t, v1::TrashRow> trash_;
-  std::set<std::uint64_t> changed_packs_;  // keys of packs_, and those that it has lost
-  std::set<std::uint64_t> changed_trash_;  // likewise
+  row_table<pack_format> packs_;
+  row_table<trash_format> trash_;
 };
 
 }  // namespace cairn::actors

@@ -1,6 +1,7 @@
 #include "actors/streams/files/stream_files.hpp"
 
 #include "actors/state/stream_state.hpp"
+#include "storage/base/log_line.hpp"
 #include "storage/files/paths.hpp"
 #include "storage/files/second_copy.hpp"
 
@@ -261,6 +262,15 @@ result<std::unique_ptr<stream_state>> stream_files::read_state(
     return error{errc::corruption, path(states.back().name()) + ": belongs to another checkpoint"};
   if (const status done = state->finish_restore(); !done)
     return error{done.code(), directory_ + ": " + done.error().detail};
+  for (const auto& [what, count] : state->tables().all.broken()) {
+    log_error(log_component::storage)
+        .field("directory", directory_)
+        .field("rows", count)
+        .say(
+            "left out {} that do not fit the rest of the state. This is a bug; please report it, "
+            "and replace this member",
+            what);
+  }
   return state;
 }
 

@@ -3,7 +3,7 @@
 //
 // A new reason for a record to be dead is stored in the applied state, which then raises
 // stream_state::removals(). If it takes the oldest records of a stream, it becomes part of
-// stream_state::floor_of(), and that is all. One that takes whole runs goes into next_dead(), and
+// stream_table::floor_of(), and that is all. One that takes whole runs goes into next_dead(), and
 // leaves gaps. Replaced records are the exception: the state has no keys, so see
 // live_scan::remove_if().
 //

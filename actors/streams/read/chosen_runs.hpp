@@ -1,6 +1,7 @@
 // Puts runs into the page of a backup or an undo. Private to this folder.
 #pragma once
 
+#include "actors/state/stream_state.hpp"
 #include "actors/state/upkeep/compaction_table.hpp"
 #include "actors/streams/files/table_view.hpp"
 #include "actors/streams/live/liveness.hpp"

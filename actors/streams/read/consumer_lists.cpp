@@ -1,6 +1,6 @@
 // Describes subscriptions and cursors, with their lag.
-#include "actors/state/selected_streams.hpp"
 #include "actors/state/streams/log_cursor_table.hpp"
+#include "actors/state/streams/selected_streams.hpp"
 #include "actors/state/streams/topic_table.hpp"
 #include "actors/state/subscriptions/scheduled.hpp"
 #include "actors/streams/read/consumer_search.hpp"
@@ -62,7 +62,8 @@ v1::PendingRow pending_row(const stream_state& state, const range& r) {
   if (!r.worker.empty()) row.set_worker(r.worker);
   if (r.state == v1::PendingRow::DYING) row.set_worker("(dead letter)");
   if (r.state != v1::PendingRow::PARKED) row.set_due_ms(static_cast<unix_ms>(r.rank));
-  if (const std::string text = r.live_error(state); !text.empty()) row.set_last_error(text);
+  if (const std::string text = r.live_error(state.tables().view); !text.empty())
+    row.set_last_error(text);
   return row;
 }
 
@@ -245,7 +246,7 @@ status answer_query(consumer_search& search, const log_cursors_query& query) {
 status answer_query(consumer_search& search, const stream_cursors_query& query) {
   if (search.must_be_quick()) return error{errc::would_block, "listing cursors may be slow"};
   std::string_view rest = query.page.after;
-  stream_state::cursor_map::key_type after;
+  cursor_table::cursor_map::key_type after;
   if (!rest.empty() && !take_dotted(rest, after.first)) return bad_after();
   after.second = rest;
   v1::StreamCursorList& list = *search.reply().mutable_stream_cursors();

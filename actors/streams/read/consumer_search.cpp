@@ -1,7 +1,7 @@
 #include "actors/streams/read/consumer_search.hpp"
 
 #include "actors/state/kafka/transaction_table.hpp"
-#include "actors/state/selected_streams.hpp"
+#include "actors/state/streams/selected_streams.hpp"
 #include "actors/streams/read/prefix_scan.hpp"
 
 namespace cairn::actors {

@@ -1,7 +1,7 @@
 // Lists Kafka topics, and describes transactions, and consumer groups with their lag.
 #include "actors/state/kafka/group_table.hpp"
 #include "actors/state/kafka/transaction_table.hpp"
-#include "actors/state/selected_streams.hpp"
+#include "actors/state/streams/selected_streams.hpp"
 #include "actors/state/streams/topic_table.hpp"
 #include "actors/streams/read/consumer_search.hpp"
 
@@ -195,7 +195,7 @@ status add_groups(consumer_search& search, const groups_query& query, answer_cla
     auto about = search.with_state([&](const stream_state& state) {
       const auto next = state.groups().all().upper_bound(after);
       if (next == state.groups().all().end()) return v1::StoredGroup();
-      return described_group(next->second, query.wanted);
+      return described_group(*next->second, query.wanted);
     });
     if (about.id().empty()) return {};
     if (list.groups().size() >= std::int64_t{query.page.limit} || bytes >= k_page_bytes) {

@@ -2,7 +2,7 @@
 // for it depends neither on its length nor on the number of streams. Runs are looked up and read in
 // the order of the log, so that neighbours share a block.
 #include "actors/state/kafka/transaction_table.hpp"
-#include "actors/state/selected_streams.hpp"
+#include "actors/state/streams/selected_streams.hpp"
 #include "actors/state/upkeep/compaction_table.hpp"
 #include "actors/streams/read/consumer_search.hpp"
 #include "proto/lost_records.hpp"

@@ -1,6 +1,6 @@
 #include "actors/streams/read/prefix_scan.hpp"
 
-#include "actors/state/selected_streams.hpp"
+#include "actors/state/streams/selected_streams.hpp"
 #include "actors/state/upkeep/compaction_table.hpp"
 
 namespace cairn::actors {

@@ -2,11 +2,11 @@
 // their runs.
 #include "actors/state/kafka/journal_table.hpp"
 #include "actors/state/kafka/transaction_table.hpp"
-#include "actors/state/kafka_backup.hpp"
 #include "actors/state/streams/log_cursor_table.hpp"
 #include "actors/state/subscriptions/subscription_table.hpp"
 #include "actors/state/upkeep/compaction_table.hpp"
 #include "actors/streams/read/chosen_runs.hpp"
+#include "actors/streams/read/kafka_saver.hpp"
 #include "actors/streams/read/run_search.hpp"
 #include "actors/streams/read/stream_list.hpp"
 #include "proto/saved_consumers.hpp"
@@ -139,7 +139,7 @@ private:
           page.streams.push_back(row_of_stream(state, *s, views.back().info));
           save_mark(state, id, page);
           bytes_max.push_back(state.compaction().stored_bytes(id).value_or(UINT64_MAX));
-          bytes_ += proto::saved_bytes(page.streams.back()) + kafka.add(state, *s);
+          bytes_ += proto::saved_bytes(page.streams.back()) + kafka.add(state.tables(), *s);
         }
         page.next_id = id > page.last_stream_id ? 0 : id;
         page.cleaned_to = state.subscriptions().all().size() + state.log_cursors().all().size();

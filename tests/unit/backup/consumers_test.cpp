@@ -212,8 +212,8 @@ TEST_CASE("backup of a subscription: its pages add up to the ranges at the last 
   CHECK(std::ranges::all_of(copy.ranges, [&](auto saved) {
     const actors::range* const r = ranges.find(saved.first);
     saved.second.clear_id();
-    return r != nullptr &&
-           row_of(*r, 77, queue.state).SerializeAsString() == saved.second.SerializeAsString();
+    return r != nullptr && row_of(*r, 77, queue.state.tables().view).SerializeAsString() ==
+                               saved.second.SerializeAsString();
   }));
 }
 

@@ -1,6 +1,6 @@
 // Kafka's topics and groups in backups and restores, with the real applied state as the cluster.
 #include "actors/state/kafka/group_table.hpp"
-#include "actors/state/kafka_backup.hpp"
+#include "actors/streams/read/kafka_saver.hpp"
 #include "apps/backup/restore.hpp"
 #include "proto/record_codec.hpp"
 #include "storage/sim/sim_bucket.hpp"
@@ -110,10 +110,10 @@ public:
   [[nodiscard]] lines commits() const {
     lines all;
     for (const auto& [id, group] : state.groups().all()) {
-      for (const std::uint64_t row : group.cursors) {
+      for (const std::uint64_t row : group->cursors) {
         const v1::CommitRow& one = *state.groups().commit_of(row);
         const auto& cursor = state.all_cursors().at({one.stream_id(), proto::cursor_of_group(id)});
-        all.insert(fmt::format("{} {} {} {} {}", id, group.row.generation().protocol_type(),
+        all.insert(fmt::format("{} {} {} {} {}", id, group->row.generation().protocol_type(),
                                state.find(one.stream_id())->name, cursor.offset.value(),
                                one.text()));
       }
@@ -170,7 +170,7 @@ private:
       row.bounds.next = record_offset(s->next_offset);
       for (const cursor_info& cursor : state.cursors(*s, {}))
         row.cursors.push_back({cursor.name, std::min(cursor.offset, row.bounds.next)});
-      kafka.add(state, *s);
+      kafka.add(state.tables(), *s);
     }
     proto::attach(page, kafka.saved());
     return shared_bytes::from(proto::encode_page(page));

@@ -299,14 +299,16 @@ TEST_CASE("coordinator: rows and answers keep no memory of what they leave out")
   CHECK(rig.describe().SpaceUsedLong() < k_large);
   rig.sync(a, {&a});
   CHECK(rig.describe().SpaceUsedLong() < 2 * k_large);
-  actors::group_table& table = rig.state.groups();
-  const auto* const stored = table.find("g");
+  const auto* const stored = rig.state.groups().find("g");
   REQUIRE(stored != nullptr);
   CHECK(stored->row.SpaceUsedLong() > 2 * k_large);
   rig.leave({a});
   CHECK(stored->row.SpaceUsedLong() < 1000);
-  table.set_commit(*stored, 1, 1, std::string(4000, 'x'));
-  table.set_commit(*stored, 1, 1, "x");
+  actors::state_tables other(actors::identity_limits{});
+  actors::group_table& table = other.groups;
+  const auto& group = table.use("g", k_no_subject, 0, 0);
+  table.set_commit(group, 1, 1, std::string(4000, 'x'));
+  table.set_commit(group, 1, 1, "x");
   CHECK(table.commit_of(1)->SpaceUsedLong() < 1000);
 }
 

@@ -22,15 +22,11 @@ constexpr std::uint64_t k_reload_entries = 13;
 /// The encoded commands that a leader would propose, except those of rounds. Sorted.
 std::vector<std::string> take_due(stream_state& state, const actors::expiry_time& now) {
   std::vector<std::string> due;
-  const auto add = [&due](const proto::command& c) {
-    due.emplace_back(proto::encode_write({&c, 1}).payload.text());
-  };
-  for (const auto& [name, due_ms] : state.take_expired(now))
-    add({.stream = name, .what = proto::op::expire{static_cast<std::uint64_t>(due_ms)}});
-  for (const std::string& body : state.groups().take_expired(now))
-    add({.what = proto::op::kafka{body}});
-  for (const std::string& body : state.transactions().take_expired(now))
-    add({.what = proto::op::transaction{body}});
+  actors::due_commands found{now};
+  state.take_due(found);
+  due.reserve(found.writes.size());
+  for (const append_item& item : found.writes)
+    due.emplace_back(item.payload.text());
   std::ranges::sort(due);
   return due;
 }

@@ -419,7 +419,8 @@ TEST_CASE("bucket: a filling disk makes young records move") {
 }
 
 TEST_CASE("bucket: a member that counts the first stream's bytes from elsewhere shifts them") {
-  actors::history_table table;
+  actors::table_list tables;
+  actors::history_table table(tables);
   v1::HistoryCommand c;
   c.mutable_begin()->set_token(actors::k_pack_token_bit);
   REQUIRE(table.apply(c.SerializeAsString(), {log_index(2), record_offset(5), 1, 700}).code ==

@@ -21,17 +21,39 @@ inline std::unique_ptr<actors::stream_state> state_of_rows(
   }
   REQUIRE(ok);
   REQUIRE(state->finish_restore().ok());
+  REQUIRE(state->broken_rows() == 0);
   return state;
 }
 
+/// The due commands of one kind: their bodies, or else their streams.
+template <class Op>
+std::vector<std::string> due_of(actors::stream_state& state, const actors::expiry_time& now) {
+  actors::due_commands due{now};
+  state.take_due(due);
+  std::vector<std::string> found;
+  std::vector<proto::command> write;
+  for (const append_item& item : due.writes) {
+    byte_span bytes = item.payload.span();
+    REQUIRE(proto::next_write(bytes, write));
+    const Op* const what = write[0].as<Op>();
+    if (what == nullptr) continue;
+    if constexpr (requires { what->body; }) {
+      found.emplace_back(what->body);
+    } else {
+      found.emplace_back(write[0].stream);
+    }
+  }
+  return found;
+}
+
 /// After each entry, a state loaded from all checkpoints must equal the one that was never saved.
-/// So must one whose checkpoints are taken in small pieces between the entries.
+/// So must one whose checkpoints are taken in small slices between the entries.
 struct checked_state {
   explicit checked_state(const actors::identity_limits& given = {})
       : limits(given),
         plain(given),
         loaded(std::make_unique<actors::stream_state>(given)),
-        pieced(given) {}
+        sliced(given) {}
 
   append_outcome write(const std::vector<proto::command>& parts) {
     apply(entry_of_write(parts, plain.applied().entry.index.next(), plain.applied().next_position,
@@ -53,23 +75,23 @@ struct checked_state {
     loaded = state_of_rows(rows, limits);
     const auto expected = plain.take_changes(true).blocks;
     REQUIRE(loaded->take_changes(true).blocks == expected);
-    if (!apply_and_take_piece(e)) return;
-    REQUIRE(state_of_rows(pieced_rows, limits)->take_changes(true).blocks == expected);
-    if (++pieced_checkpoints % 3 != 0) return;
-    pieced.mark_all_changed();
-    pieced_rows.clear();
+    if (!apply_and_take_slice(e)) return;
+    REQUIRE(state_of_rows(sliced_rows, limits)->take_changes(true).blocks == expected);
+    if (++sliced_checkpoints % 3 != 0) return;
+    sliced.mark_all_changed();
+    sliced_rows.clear();
   }
 
   /// True if that has finished a checkpoint.
-  bool apply_and_take_piece(const raft::entry& e) {
+  bool apply_and_take_slice(const raft::entry& e) {
     actors::applied_entry ignored;
-    REQUIRE(pieced.apply(e, ignored).ok());
-    actors::state_rows piece{.blocks = {""}, .room = ++pieces};
-    pieced.take_slice(piece);
-    pieced_rows.insert(0, piece.blocks.at(0));
-    if (piece.is_full()) return false;
-    pieces = 0;
-    pieced_rows.insert(0, pieced.take_changes(false).blocks.at(0));
+    REQUIRE(sliced.apply(e, ignored).ok());
+    actors::state_rows slice{.blocks = {""}, .room = ++slices};
+    sliced.take_slice(slice);
+    sliced_rows.insert(0, slice.blocks.at(0));
+    if (slice.is_full()) return false;
+    slices = 0;
+    sliced_rows.insert(0, sliced.take_changes(false).blocks.at(0));
     return true;
   }
 
@@ -83,10 +105,10 @@ struct checked_state {
   const actors::identity_limits limits;
   actors::stream_state plain;
   std::unique_ptr<actors::stream_state> loaded;
-  actors::stream_state pieced;
-  std::string pieced_rows;
-  std::size_t pieces = 0;
-  std::size_t pieced_checkpoints = 0;
+  actors::stream_state sliced;
+  std::string sliced_rows;
+  std::size_t slices = 0;
+  std::size_t sliced_checkpoints = 0;
   actors::applied_entry out;
   std::vector<storage::run> runs;
   std::string rows;

@@ -102,13 +102,19 @@ TEST_CASE("command: every other kind has its released bytes") {
   check_encoding("restore", {{"", op::restore{as_byte_span(bytes), 1}}});
 }
 
-/// All rows, with those of the streams sorted by name, as they were when the effects were recorded.
+/// All rows by kind, and those of streams by name, as they were when the effects were recorded.
 /// The order of different keys means nothing to a reader.
 std::string rows_in_recorded_order(actors::stream_state& state) {
   const std::string block = state.take_changes(true).blocks.at(0);
   std::vector<std::pair<std::uint64_t, std::string_view>> rows;
   for (varint_reader from(block); !from.empty();)
     rows.push_back({from.number(), from.text()});
+  std::ranges::stable_sort(rows, {}, [](const auto& row) {
+    using kind = actors::row_kind;
+    constexpr std::array k_order{kind::log,   kind::identities, kind::keys,   kind::producer,
+                                 kind::other, kind::held,       kind::stream, kind::cursor};
+    return std::ranges::find(k_order, static_cast<kind>(row.first % 8)) - k_order.begin();
+  });
   const auto is_stream = [](const auto& row) {
     return static_cast<actors::row_kind>(row.first % 8) == actors::row_kind::stream;
   };

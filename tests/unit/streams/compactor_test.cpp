@@ -54,9 +54,12 @@ struct compacting : Node {
 
   void lead() {
     const unix_ms now_ms = this->env.now_ms();
-    for (const std::string& body :
-         this->log->streams()->take_round_commands({now_ms, now_ms}, this->env.monotonic_ns()))
-      this->write({.what = proto::op::compaction{body}});
+    actors::due_commands due{{now_ms, now_ms}};
+    this->log->streams()->take_due(due, this->env.monotonic_ns());
+    for (const append_item& item : due.writes) {
+      this->commit({this->log->log().next_index(), term_id(1), raft::entry_kind::data, 0,
+                    item.record_count, this->log->log().next_offset(), now_ms, item.payload});
+    }
   }
   void pass(int seconds = 8, bool leads = true) {
     while (seconds-- > 0) {

@@ -123,7 +123,7 @@ TEST_CASE("durable: a TTL starts again with each use and each leader") {
     s.term = term_id(2);
   }
   CHECK_FALSE(expires_at(s, s.now_ms + 10'999));
-  CHECK(s.loaded->take_expired({s.now_ms + 11'000}).size() == 1);
+  CHECK(due_of<proto::op::expire>(*s.loaded, {s.now_ms + 11'000}).size() == 1);
   CHECK(expires_at(s, s.now_ms + 11'000));
 }
 

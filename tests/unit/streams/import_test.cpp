@@ -36,8 +36,8 @@ TEST_CASE("import: each step can be repeated, and resets the idle time") {
   }
   REQUIRE(s.runs.size() == 1);
   CHECK(s.runs[0].time_ms == 1000);
-  CHECK(s.loaded->take_expired({s.now_ms + 99}).empty());
-  CHECK(s.loaded->take_expired({s.now_ms + 100}).size() == 1);
+  CHECK(due_of<proto::op::expire>(*s.loaded, {s.now_ms + 99}).empty());
+  CHECK(due_of<proto::op::expire>(*s.loaded, {s.now_ms + 100}).size() == 1);
   CHECK(import_bytes(s, encode_page(page_for(restore_step::open))) == errc::already_exists);
   CHECK(s(append_of("x", "s")).offset == record_offset(6));
 }

@@ -81,7 +81,7 @@ struct kafka_state : checked_state {
     return found.empty() ? std::nullopt : std::optional(found[0].offset.value());
   }
   std::vector<std::string> expired_at(unix_ms time_ms) {
-    return loaded->groups().take_expired({time_ms, time_ms});
+    return due_of<proto::op::kafka>(*loaded, {time_ms, time_ms});
   }
 
   /// A batch of ten records for "t".
@@ -114,7 +114,8 @@ TEST_CASE("recent producers: they are saved, and end with their stream") {
 }
 
 TEST_CASE("recent producers: a list has limits, but never becomes empty") {
-  actors::recent_producers all;
+  actors::table_list tables;
+  actors::recent_producers all(tables);
   for (std::int64_t id = 0; id < 1200; ++id) {
     all.wrote(0, {id});
     all.wrote(0, {0});

@@ -49,7 +49,7 @@ struct round_state : checked_state {
   /// True if a round begins after this time.
   bool begins(unix_ms after_ms, bool takes_all = false) {
     now_ms += after_ms;
-    for (actors::stream_state* const state : {&plain, loaded.get(), &pieced})
+    for (actors::stream_state* const state : {&plain, loaded.get(), &sliced})
       state->compaction().set_round_ranges(2);
     const auto body = loaded->compaction().begin_command({now_ms, now_ms}, takes_all);
     if (body) REQUIRE(send(*body));

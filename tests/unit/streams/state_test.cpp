@@ -227,8 +227,8 @@ TEST_CASE("state: the time is wanted only while records can expire") {
 TEST_CASE("state: an append saves a stream that was about to expire") {
   checked_state s;
   s({.stream = "s", .what = proto::op::create{{0, 0, 0, 1000}}});
-  CHECK(s.loaded->take_expired({s.now_ms + 999}).empty());
-  CHECK(s.loaded->take_expired({s.now_ms += 1000}).size() == 1);
+  CHECK(due_of<proto::op::expire>(*s.loaded, {s.now_ms + 999}).empty());
+  CHECK(due_of<proto::op::expire>(*s.loaded, {s.now_ms += 1000}).size() == 1);
   s(append_of("x", "s"));
   for (const unix_ms later_ms : {0, 1000}) {
     CHECK(s.plain.find("s") != nullptr);

@@ -95,7 +95,8 @@ TEST_CASE("subscription: at the limit of rows it splits none, and refuses a stal
 
 TEST_CASE("subscription: the rows of the cluster are limited, but each keeps a few") {
   actors::range_ledger ledger;
-  const actors::transaction_ranges open(actors::row_subkind::open_range);
+  actors::table_list tables;
+  const actors::transaction_ranges open(tables, actors::row_subkind::open_range);
   actors::range_table table(ledger, open, false);
   CHECK(table.room() == proto::k_ranges_max);
   ledger.count = proto::k_cluster_ranges_max - 5000;  // those of others

@@ -44,7 +44,7 @@ struct txn_state : checked_state {
   }
 
   void on_each(const std::function<void(actors::transaction_table&)>& change) {
-    for (actors::stream_state* state : {&plain, loaded.get(), &pieced})
+    for (actors::stream_state* state : {&plain, loaded.get(), &sliced})
       change(state->transactions());
   }
   append_outcome submit(const proto::command& c) {
@@ -132,7 +132,7 @@ struct txn_state : checked_state {
     return found.empty() ? -1 : static_cast<std::int64_t>(found[0].offset.value());
   }
   std::vector<std::string> due_after(unix_ms ms) {
-    return state_of_rows(rows)->transactions().take_expired({now_ms + ms, now_ms + ms});
+    return due_of<proto::op::transaction>(*state_of_rows(rows), {now_ms + ms, now_ms + ms});
   }
 
   actors::transaction_limits most;
@@ -254,7 +254,7 @@ TEST_CASE_FIXTURE(txn_state,
   CHECK(offer(a, 5) == 48);
   CHECK(add(a) == 0);
   CHECK(offer(a, 5) == 0);
-  CHECK(loaded->groups().take_expired({now_ms + 2 * proto::k_group_idle_ms}).empty());
+  CHECK(due_of<proto::op::kafka>(*loaded, {now_ms + 2 * proto::k_group_idle_ms}).empty());
   rebalance(2);
   CHECK(offer(a, 6) == 0);
   CHECK(offer(a, 7, 2, "m") == 0);
@@ -282,7 +282,7 @@ TEST_CASE_FIXTURE(txn_state, "transactions: nobody takes the cursor of a pending
   std::uint32_t others = 0;
   while (unchecked({"t", proto::op::set_cursor{std::to_string(others)}}))
     ++others;
-  CHECK(others == actors::stream_state::k_stream_cursors_max - 1);
+  CHECK(others == actors::cursor_table::k_stream_cursors_max - 1);
   auto c = a.command();
   c.mutable_end()->set_commits(true);
   CHECK(unchecked({.what = proto::op::transaction{c.SerializeAsString()}}));
@@ -295,7 +295,7 @@ TEST_CASE_FIXTURE(txn_state, "transactions: a timeout hits only the transaction 
   put(a, "u");
   CHECK(due_after(5999).empty());
   const unix_ms jumped_ms = now_ms + 86'400'000;
-  CHECK(plain.transactions().take_expired({now_ms, jumped_ms, jumped_ms}).empty());
+  CHECK(due_of<proto::op::transaction>(plain, {now_ms, jumped_ms, jumped_ms}).empty());
   const std::string late = due_after(6000).at(0);
   CHECK(end(a, true) == 0);
   put(a, "t");
@@ -355,9 +355,15 @@ TEST_CASE_FIXTURE(txn_state, "transactions: a checkpoint does not repeat a trans
     REQUIRE(
         state->apply(entry_of_write({&c, 1}, at.entry.index.next(), at.next_position, now_ms), out)
             .ok());
-    actors::state_rows piece;
-    state->transactions().take_slice(piece);
-    saved_rows.push_back(SIZE_MAX - piece.room);
+    const actors::state_rows changed = state->take_changes(false);
+    std::size_t& count = saved_rows.emplace_back();
+    for (varint_reader from(changed.blocks.at(0)); !from.empty(); static_cast<void>(from.text())) {
+      const std::uint64_t key = from.number();
+      const auto subkind = static_cast<actors::row_subkind>(key >> actors::k_row_kind_bits);
+      if (subkind == actors::row_subkind::open_range ||
+          subkind == actors::row_subkind::transaction_part)
+        ++count;
+    }
   }
   CHECK(table().open_ranges().size() == 20);
   CHECK(std::ranges::max(saved_rows) == 2);

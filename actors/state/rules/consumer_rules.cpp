@@ -1,0 +1,44 @@
+#include "actors/state/rules/consumer_rules.hpp"
+
+#include "actors/state/rules/cursor_rules.hpp"
+
+namespace cairn::actors {
+
+append_outcome apply_consumer(state_tables& state, std::string_view body, const write_step& at) {
+  const auto c = parse_command<v1::ConsumerCommand>(body);
+  const auto has_error = [](const v1::Ack& ack) { return !ack.error().empty(); };
+  if (c.has_restore() || std::ranges::any_of(c.acknowledge().acks(), has_error))
+    state.last_error_entry = at.entry.index;
+  // A redrive and the move of its cursor succeed or fail together.
+  const stream_row* const dead =
+      c.has_redrive() ? state.streams.find(c.redrive().stream_id()) : nullptr;
+  const std::string mark = dead == nullptr ? "" : proto::redrive_cursor_of(c.name());
+  if (dead != nullptr) {
+    if (const status plain = state.groups.check_plain_cursor(*dead, mark); !plain)
+      return {.code = plain.code(), .detail = plain.error().detail};
+    if (auto refused = refuse_cursor(state, *dead, at.subject());
+        refused && state.cursors.find(dead->id, mark) == nullptr)
+      return *std::move(refused);
+  }
+  v1::ConsumerAnswer answer;
+  const consumer_step step{state.view, at.position,
+                           static_cast<std::uint64_t>(at.entry.timestamp_ms), answer};
+  append_outcome outcome = c.has_cursor()
+                               ? state.log_cursors.apply(c, at.subject(), at.position, answer)
+                               : state.subscriptions.apply(c, at.subject(), step, at.out.changed);
+  if (dead != nullptr && outcome.code == errc::none) {
+    state.journal.watch_cursor(dead->id, mark, [&] {
+      state.cursors.put(*dead, mark, record_offset(answer.redrive().next_offset()), at.subject());
+    });
+  }
+  outcome.answer = answer.SerializeAsString();
+  return outcome;
+}
+
+std::optional<append_outcome> refuse_acks(const state_tables& state, std::string_view body) {
+  const status held = state.subscriptions.check_all_held(parse_command<v1::ConsumerCommand>(body));
+  if (held) return std::nullopt;
+  return append_outcome{.code = held.code(), .detail = held.error().detail};
+}
+
+}  // namespace cairn::actors

@@ -1,0 +1,46 @@
+// All tables of the state. The rules in this folder are the changes that concern several of them.
+// They call each table in turn, because the order matters.
+#pragma once
+
+#include "actors/state/producers/identity_table.hpp"
+#include "actors/state/producers/producer_times.hpp"
+#include "actors/state/producers/recent_producers.hpp"
+#include "actors/state/streams/head_rows.hpp"
+#include "actors/state/streams/log_cursor_table.hpp"
+#include "actors/state/streams/settings_table.hpp"
+#include "actors/state/subscriptions/subscription_table.hpp"
+
+namespace cairn::actors {
+
+/// A table knows only those above it. Its line here is enough to have it saved, loaded, and asked
+/// for due commands. Pure. Owner: one thread at a time.
+struct state_tables {
+  explicit state_tables(const identity_limits& limits) : identities(all, limits) {}
+
+  [[nodiscard]] std::uint64_t rules() const { return streams.rules(); }
+
+  table_list all;
+  settings_table settings{all};
+  defaults_table defaults{all};
+  stream_table streams{all};
+  cursor_table cursors{all, streams};
+  head_rows head{all, streams, cursors, defaults};
+  log_cursor_table log_cursors{all};
+  identity_table identities;
+  producer_times times{all};
+  recent_producers producers{all};
+  group_table groups{all, streams, cursors};
+  journal_table journal{all, streams, cursors, groups};
+  transaction_table transactions{all, streams, groups, journal};
+  history_table history{all};
+  compaction_table compaction{all, streams, transactions, history};
+  stream_facts view{streams, cursors, transactions, compaction};
+  subscription_table subscriptions{all, view};  // last, because each slice looks at all of them
+
+  // For this node's readers, since loading. See stream_state.
+  std::uint64_t removals = 0;
+  std::uint64_t revisions = 0;
+  log_index last_error_entry;
+};
+
+}  // namespace cairn::actors
