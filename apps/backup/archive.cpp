@@ -256,18 +256,44 @@ status read_parcels(target& from, const manifest& of, std::span<const parcel> pa
   return {};
 }
 
-result<prune_summary> prune(target& in, std::size_t keep, const page_handler& on_read) {
-  auto numbers = backup_numbers(in);
-  if (!numbers) return numbers.error();
-  if (numbers->empty()) return prune_summary{};
-  const auto newest = read_manifest(in, numbers->back());
+result<std::vector<std::uint64_t>> surplus_of(target& in, std::vector<std::uint64_t> numbers,
+                                              const keep_rule& keep) {
+  constexpr unix_ms k_day_ms = 86'400'000;
+  constexpr unix_ms k_pause_days_max =
+      62;  // a longer one may be a wrong clock, and counts as a day
+  std::map<std::uint64_t, std::uint64_t> firsts;  // by age in days
+  std::optional<unix_ms> later_day;
+  std::uint64_t age = 0;
+  for (auto number = numbers.rbegin(); keep.days > 0 && number != numbers.rend(); ++number) {
+    const auto one = read_manifest(in, *number);
+    if (one.code() == errc::corruption) continue;
+    if (!one) return one.error();
+    const unix_ms day = one->taken_ms / k_day_ms;
+    const unix_ms pause = std::exchange(later_day, day).value_or(day) - day;
+    age += pause < 0 || pause > k_pause_days_max ? 1 : static_cast<std::uint64_t>(pause);
+    if (age > keep.days) break;
+    firsts[age] = *number;
+  }
+  numbers.resize(numbers.size() - std::min<std::size_t>(numbers.size(), keep.newest));
+  for (const auto& [days, number] : firsts)
+    std::erase(numbers, number);
+  return numbers;
+}
+
+result<prune_summary> prune(target& in, const keep_rule& keep, const page_handler& on_read) {
+  const auto all = backup_numbers(in);
+  if (!all) return all.error();
+  if (all->empty()) return prune_summary{};
+  const auto newest = read_manifest(in, all->back());
   if (!newest) return newest.error();
   auto unused = in.list("");
   if (!unused) return unused.error();
   if (auto whole = check_present(*newest, *unused); !whole) return whole.error();
-  for (; keep > 0 && !numbers->empty(); --keep, numbers->pop_back()) {
-    const auto kept =
-        numbers->back() == newest->number ? newest : read_manifest(in, numbers->back());
+  const auto numbers = surplus_of(in, *all, keep);
+  if (!numbers) return numbers.error();
+  for (const std::uint64_t number : *all) {
+    if (std::ranges::binary_search(*numbers, number)) continue;
+    const auto kept = number == newest->number ? newest : read_manifest(in, number);
     if (kept.code() == errc::corruption) continue;
     if (!kept) return kept.error();
     for (const parcel& one : kept->parcels())

@@ -92,10 +92,20 @@ struct prune_summary {
   std::uint64_t bytes = 0;
 };
 
-/// Removes all but the newest `keep` backups, and all that interrupted backups have left. Before it
+struct keep_rule {
+  std::uint64_t newest = 0;
+  /// Also the first backup of the newest one's day in UTC, and of each of so many days before it.
+  std::uint64_t days = 0;
+  bool operator==(const keep_rule&) const = default;
+};
+/// Those of the backup_numbers() that the rule does not keep.
+result<std::vector<std::uint64_t>> surplus_of(target& in, std::vector<std::uint64_t> numbers,
+                                              const keep_rule& keep);
+
+/// Removes the surplus_of() the backups, and all that interrupted backups have left. Before it
 /// removes records, it reads the newest backup and passes the pages to `on_read`. corruption: that
 /// backup is damaged, and nothing was removed; io_error: the target still lists a removed object.
-/// @pre the target is locked; keep > 0.
-result<prune_summary> prune(target& in, std::size_t keep, const page_handler& on_read);
+/// @pre the target is locked; keep.newest > 0.
+result<prune_summary> prune(target& in, const keep_rule& keep, const page_handler& on_read);
 
 }  // namespace cairn::backup

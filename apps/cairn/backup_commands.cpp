@@ -27,7 +27,7 @@ struct backup_flags : backup::restore_options {
   bool all = false;
   bool accept_gaps = false;
   bool confirmed = false;
-  std::size_t keep = 0;
+  backup::keep_rule keep;
   backup::restore_point point;
 };
 
@@ -148,10 +148,11 @@ public:
     if (flags_.confirmed) return {};
     const auto numbers = backup::backup_numbers(*target_);
     if (!numbers) return numbers.error();
-    if (numbers->size() <= flags_.keep ||
-        user_agrees(fmt::format("This removes {} of {} from {}.",
-                                count_of(numbers->size() - flags_.keep, "old backup"),
-                                numbers->size(), flags_.target)))
+    const auto surplus = backup::surplus_of(*target_, *numbers, flags_.keep);
+    if (!surplus) return surplus.error();
+    if (surplus->empty() || user_agrees(fmt::format("This removes {} of {} from {}.",
+                                                    count_of(surplus->size(), "old backup"),
+                                                    numbers->size(), flags_.target)))
       return {};
     return error{errc::forbidden, "nothing was changed"};
   }
@@ -527,9 +528,11 @@ void add_backup_commands(CLI::App& app, const global_options& global, int& code)
       add(*take, "verify", "Read the newest backup and verify its checksums", &backup_job::verify);
   verify->add_flag("--all", verifying->all, "Check all backups");
   const auto [prune, pruning] = add(*take, "prune", "Remove old backups", &backup_job::prune);
-  prune->add_option("--keep", pruning->keep, "Number of recent backups to keep")
+  prune->add_option("--keep", pruning->keep.newest, "Number of recent backups to keep")
       ->transform(whole_number(1))
       ->required();
+  prune->add_option("--keep-days", pruning->keep.days, "Also keep the first backup of so many days")
+      ->transform(whole_number(0));
   prune->footer("Example:\n  cairn backup prune ./backups --keep 7\n");
   prune->add_flag("--yes,-y", pruning->confirmed, "Do not ask before removing backups");
   const auto [restore, restoring] = add(

@@ -120,19 +120,20 @@ private:
     return {};
   }
 
-  result<std::uint64_t> backups_to_keep(net::backend_port& port) {
+  result<backup::keep_rule> backups_to_keep(net::backend_port& port) {
     const auto report =
         await<settings_report>(port, [&](auto done) { return port.describe_settings(true, done); });
-    if (report.code() == errc::unsupported) return config_.keep;
+    if (report.code() == errc::unsupported)
+      return backup::keep_rule{config_.keep, config_.keep_days};
     if (!report) return report.error();
-    return report->values.backup_keep;
+    return backup::keep_rule{report->values.backup_keep, report->values.backup_keep_days};
   }
 
   // It may read for hours before it removes anything, so it watches the setting meanwhile.
   result<backup::prune_summary> prune_by_setting(backup::target& target, net::backend_port& port) {
     const auto keep = backups_to_keep(port);
     if (!keep) return keep.error();
-    if (*keep == 0) return backup::prune_summary{};
+    if (keep->newest == 0) return backup::prune_summary{};
     // This may be a copy of the cluster, whose backups must not push out the original's.
     const auto log =
         await<net::log_description>(port, [&](auto done) { return port.describe_log(done); });
@@ -143,7 +144,8 @@ private:
       if (auto passed = pace.pass(page); !passed) return passed;
       const auto now = backups_to_keep(port);
       if (!now) return now.error();
-      return *now == *keep ? status() : error{errc::locked, "backup_keep has changed"};
+      return *now == *keep ? status()
+                           : error{errc::locked, "backup_keep or backup_keep_days has changed"};
     });
   }
 

@@ -223,6 +223,26 @@ void check_certificates(const scrape& of, std::vector<finding>& into) {
                   : fmt::format("Run 'cairn certs node {} --renew' and copy the files.", of.node)));
 }
 
+void check_backup_reach(const scrape& of, net::log_client& client, std::vector<finding>& into) {
+  const auto interval_s = of.find("cairn_backup_interval_seconds");
+  if (!interval_s) return;
+  const auto answer = get_object(client, "/v1/settings");
+  if (!answer) return;  // check_settings() reports it
+  const auto value_of = [&](std::string_view name) {
+    return number_of(net::object_of(net::object_of(*answer, "settings"), name), "value")
+        .value_or(0);
+  };
+  const std::uint64_t keep = value_of("backup_keep");
+  const double reach_s = *interval_s * static_cast<double>(keep);
+  if (keep == 0 || reach_s >= 86'400 || value_of("backup_keep_days") > 0) return;
+  into.push_back(
+      {"backup", weight::note,
+       fmt::format("The backups of {} reach back only {}: backup_keep is {}, and "
+                   "backup_keep_days is 0.",
+                   of.node, seconds_text(reach_s), keep),
+       "To survive a mistake that is found later, run 'cairn settings set backup_keep_days 14'."});
+}
+
 void check_backup(const scrape& of, std::vector<finding>& into) {
   const auto age_s = of.find("cairn_backup_age_seconds");
   const auto interval_s = of.find("cairn_backup_interval_seconds");
@@ -361,7 +381,7 @@ void check_streams(net::log_client& client, bool spares_topics, std::vector<find
   into.push_back(
       {"restore", weight::bad,
        fmt::format("An unfinished restore blocks appends to {}.", fmt::join(names, ", ")),
-       "If 'cairn restore' is not running, run the same command again."});
+       "If 'cairn restore' or 'cairn undo' is not running, run the same command again."});
 }
 
 /// `explain` reports links between followers only once they are needed for an election.
@@ -407,6 +427,7 @@ void check_member(const json::object& member, net::log_client& client,
   }
   for (const auto check : {check_disk, check_open_files, check_certificates, check_backup})
     check(of, into);
+  check_backup_reach(of, client, into);
   check_history(of, reached ? **direct : client, into);
 }
 

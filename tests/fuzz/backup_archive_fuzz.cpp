@@ -27,7 +27,7 @@ void try_whole(std::string_view input) {
   if (backup::target::is_name(input))
     CAIRN_CHECK(target.put(std::string(input), "").ok(), "memory is full");
   if (const auto read = backup::newest_manifest(target)) static_cast<void>(read->is_ahead());
-  static_cast<void>(backup::prune(target, 1, ignore_page));
+  static_cast<void>(backup::prune(target, {1, 2}, ignore_page));
 }
 
 /// Adds a backup that has the parcels of `made`, and the next two pages.
@@ -93,7 +93,7 @@ extern "C" int backup_archive_fuzz(const std::uint8_t* data, std::size_t size) {
   try_restore(target, {});
   try_restore(target, {.before_position = point});
   try_restore(target, {.time_ms = static_cast<unix_ms>(point)});
-  CAIRN_CHECK(backup::prune(target, 1, ignore_page).ok(), "an intact target is not pruned");
+  CAIRN_CHECK(backup::prune(target, {1}, ignore_page).ok(), "an intact target is not pruned");
   try_restore(target, {.before_position = point});
   return 0;
 }

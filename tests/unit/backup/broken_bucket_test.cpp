@@ -120,7 +120,7 @@ public:
     if (!to->lock()) return 0;
     const auto made = take_backup(cluster_.access(), *to, "", full, pace_);
     if (!made) return 0;
-    static_cast<void>(prune(*to, 1 + below(3), [](auto&) { return status(); }));
+    static_cast<void>(prune(*to, {1 + below(3)}, [](auto&) { return status(); }));
     return made->number;
   }
 
