@@ -1,5 +1,7 @@
 #include "actors/state/streams/expiry_queue.hpp"
 
+#include "actors/state/streams/outage_log.hpp"
+
 namespace cairn::actors {
 
 unix_ms expiry_queue::durable_expiry_of(const stream_row& s, const expiry_time& now,
@@ -21,7 +23,11 @@ unix_ms expiry_queue::expiry_of(const stream_row& s, const expiry_time& now,
   const auto idle_ms = static_cast<unix_ms>(s.settings().expire_ms);
   const unix_ms by_protocol = s.durable ? durable_expiry_of(s, now, leads_since_ms) : 0;
   if (idle_ms == 0) return by_protocol;
-  const unix_ms by_setting = now.settled_at(std::max(s.created_ms, s.last_append_ms)) + idle_ms;
+  unix_ms by_setting = now.settled_at(std::max(s.created_ms, s.last_append_ms)) + idle_ms;
+  if (now.outages != nullptr && by_setting <= now.settled_ms) {
+    by_setting =
+        now.settled_ms + now.outages->grace_left_ms(s.id, idle_ms, now.settled_ms - by_setting);
+  }
   return by_protocol == 0 ? by_setting : std::min(by_protocol, by_setting);
 }
 
