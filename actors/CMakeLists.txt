@@ -87,6 +87,7 @@ cairn_library(streams
     state/kafka/transaction_table.cpp
     state/producers/identity_batches.cpp
     state/rules/append_rules.cpp
+    state/rules/condition_rules.cpp
     state/rules/group_rules.cpp
     state/rules/run_rules.cpp
     state/stream_state.cpp

@@ -1,6 +1,7 @@
 #include "actors/state/stream_state.hpp"
 
 #include "actors/state/rules/append_rules.hpp"
+#include "actors/state/rules/condition_rules.hpp"
 #include "actors/state/rules/consumer_rules.hpp"
 #include "actors/state/rules/durable_rules.hpp"
 #include "actors/state/rules/group_rules.hpp"
@@ -22,6 +23,7 @@ append_outcome apply_write(state_tables& state, const write_step& at) {
     find_targets(state, at);
     return c.durable ? write_durable(state, at) : apply_append(state, at);
   }
+  if (auto missed = missed_condition(state, c)) return *std::move(missed);
   if (const auto* kafka = c.as<op::kafka>()) {
     const auto call = parse_command<v1::KafkaCommand>(kafka->body);
     if (call.has_create_topic()) return put_topic(state, call.create_topic(), true, at);

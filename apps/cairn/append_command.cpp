@@ -204,8 +204,8 @@ int append_atomically(line_source& source, const append_options& options,
                           global);
   if (global.quiet && options.output != "json") return exit_ok;
   for (const net::receipt& one : *receipts)
-    fmt::print("{{\"offset\":{},\"count\":{},\"replayed\":{}}}\n", one.offset, one.count,
-               one.replayed);
+    fmt::print("{{\"offset\":{},\"count\":{},\"replayed\":{},\"stream_id\":{}}}\n", one.offset,
+               one.count, one.replayed, one.stream_id);
   return exit_ok;
 }
 
@@ -460,8 +460,8 @@ void add_append_command(CLI::App& app, const global_options& global, int& code) 
   command
       ->add_flag("--atomic", options->atomic,
                  "Append to several streams instead of --stream, all or nothing. Each line is "
-                 R"({"stream":"a","records":[{"value":1}]}, optionally with "expected_offset". )"
-                 "Prints a receipt for each line")
+                 R"({"stream":"a","records":[{"value":1}]}, optionally with "expected_offset" )"
+                 R"(and "expected_stream_id". Prints a receipt for each line)")
       ->option_text(" ")  // the list of what it excludes is too wide for the help
       ->excludes("--producer", "--format", "--batch-records", "--batch-bytes");
   add_label_options(*command, options->labels);

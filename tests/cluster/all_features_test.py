@@ -90,6 +90,8 @@ class AllFeatures(Case):
         headers = {"Content-Type": "application/json", "Idempotency-Key": str(number)}
         status = self.request(node, "POST", path("http", "/records"), headers, json.dumps(value(number)).encode())
         self.assertIn(status, (201, None))
+        if status:
+            self.assertIn(self.request(node, "DELETE", path("http"), {"Cairn-Expected-Stream-Id": "1"}), (412, None))
         return status
 
     def append_grpc(self, node, number):

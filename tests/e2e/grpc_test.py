@@ -137,6 +137,25 @@ class Cairn(RpcCase):
         cairn.DeleteStream(api.GetStreamRequest(stream="a/1"))
         self.refused("OUT_OF_RANGE", cairn.Read, api.ReadRequest(stream="a/1", stream_id=page.stream_id))
 
+    def test_no_condition_is_ignored(self):
+        client = self.start()
+        cairn = client.cairn
+        own = client.append(b"1", stream="s", expected_stream_id=0).stream_id
+        cairn.SetCursor(api.Cursor(stream="s", name="c", offset=1, expected_stream_id=own))
+        for wrong in ({"expected_offset": 0}, {"expected_stream_id": own + 1}):
+            self.assertEqual(self.refused("ABORTED", client.append, b"2", stream="s", **wrong)["stream_id"], str(own))
+            self.refused("ABORTED", cairn.AppendMany, api.AppendManyRequest(appends=[{"stream": "s", **wrong}]))
+            self.refused("ABORTED", cairn.TrimStream, api.TrimStreamRequest(stream="s", before_offset=1, **wrong))
+            self.refused("ABORTED", cairn.DeleteStream, api.GetStreamRequest(stream="s", **wrong))
+        for wrong in ({"expected": 0}, {"expected_stream_id": own + 1}):
+            for call in (cairn.SetCursor, cairn.DeleteCursor):
+                self.refused("ABORTED", call, api.Cursor(stream="s", name="c", **wrong))
+        for key in ("if-match", "if-none-match", "if-unmodified-since", "cairn-expected-offset", "expected-stream-id"):
+            self.refused("INVALID_ARGUMENT", cairn.DeleteStream, api.GetStreamRequest(stream="s"), 30, [(key, "7")])
+        self.assertEqual(values(client.read(stream="s")), [b"1"])
+        cairn.DeleteCursor(api.Cursor(stream="s", name="c", expected=1))
+        cairn.DeleteStream(api.GetStreamRequest(stream="s", expected_offset=1, expected_stream_id=own))
+
     def test_what_http_refuses_is_refused(self):
         client = self.start()
         for record in (b"{", b"", b"1 2", b"[" * 1001 + b"]" * 1001, {"value": b"\xff", "kind": TEXT},

@@ -51,7 +51,8 @@ class Streams(Case):
         for replayed in (False, True):
             told = self.cairn("append", "--atomic", "--idempotency-key", "k", input=lines)
             self.assertEqual([json.loads(line) for line in told.split()],
-                             [{"offset": 0, "count": count, "replayed": replayed} for count in (2, 1)])
+                             [{"offset": 0, "count": count, "replayed": replayed, "stream_id": stream_id}
+                              for count, stream_id in ((2, 2), (1, 3))])
         self.cairn("append", "--atomic", input=lines, code=FAILED)
         self.assertEqual(self.cairn("read", "--all", "--format", "raw"), "1.50\n2\n3\n")
 

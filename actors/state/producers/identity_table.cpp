@@ -40,6 +40,7 @@ bool has_records(std::span<const proto::command> write) {
 
 void identity_table::use_rules(std::uint64_t cluster_version) {
   safeguards_ = cluster_version >= proto::k_cluster_version_safeguards;
+  keeps_ids_ = cluster_version >= proto::k_cluster_version_undo;
 }
 
 std::uint64_t identity_table::producer::extra_receipts() const {
@@ -65,14 +66,14 @@ append_outcome identity_table::replay(const receipt& r, const proto::command& fi
     return {.code = errc::key_reused,
             .detail = "this key or sequence number was used with a different body"};
   if (r.term == 0) {
-    return {
-        .code = errc::expected_offset_missed,
-        .detail = fmt::format(
-            "this key was used with a wrong expected offset (next offset was {}); use a new key",
-            r.offset),
-        .offset = record_offset(r.offset),
-        .replayed = true,
-        .part = static_cast<std::uint32_t>(r.position)};
+    return {.code = errc::expected_offset_missed,
+            .detail = fmt::format(
+                "this key was used with a wrong expected {} (next offset was {}); use a new key",
+                first.only_if.any() ? "offset or stream id" : "offset", r.offset),
+            .offset = record_offset(r.offset),
+            .replayed = true,
+            .part = static_cast<std::uint32_t>(r.position),
+            .stream_id = r.stream_id};
   }
   return {.offset = record_offset(r.offset),
           .count = first.body().count,
@@ -80,7 +81,15 @@ append_outcome identity_table::replay(const receipt& r, const proto::command& fi
           .term = term_id(r.term),
           .index = log_index(r.index),
           .replayed = true,
-          .position = record_offset(r.position)};
+          .position = record_offset(r.position),
+          .stream_id = r.stream_id};
+}
+
+void identity_table::replay_other(const receipt& other, append_outcome& to) {
+  const bool has_ids = other.term == 0;
+  to.other_offsets.emplace_back(other.offset);
+  to.other_stream_ids.push_back(has_ids ? other.stream_id : 0);
+  to.stream_id = has_ids ? other.position : 0;
 }
 
 append_outcome identity_table::gap(std::uint64_t next_seq) {
@@ -121,9 +130,10 @@ std::optional<append_outcome> identity_table::judge_key(std::span<const proto::c
             keys_.size())};
   }
   append_outcome outcome = replay(*known, write[0]);
+  if (write.size() > 1) outcome.stream_id = 0;  // it may be that of another part
   for (std::size_t part = 1; part < write.size() && outcome.code == errc::none; ++part) {
     const receipt* const other = key_index_.find(name_in_stream(write[0], part));
-    outcome.other_offsets.emplace_back(other == nullptr ? 0 : other->offset);
+    replay_other(other == nullptr ? receipt{} : *other, outcome);
   }
   return outcome;
 }
@@ -156,7 +166,7 @@ std::optional<append_outcome> identity_table::judge_producer(std::span<const pro
     const auto& parts = recent->writes[recent->writes.size() - 1 - age];
     append_outcome outcome = replay(parts[0], write[0]);
     for (const receipt& other : std::span(parts).subspan(1))
-      outcome.other_offsets.emplace_back(other.offset);
+      replay_other(other, outcome);
     if (outcome.code != errc::none || parts.size() == write.size()) return outcome;
   }
   return too_old(fence.last_seq + 1);
@@ -202,15 +212,21 @@ void identity_table::remember(std::span<const proto::command> write, std::uint64
   const proto::append_identity& who = *first.identity;
   const bool stored = outcome.code == errc::none;
   const auto receipt_of = [&](std::size_t part) {
-    return receipt{name_in_stream(first, part),
-                   first.body_hash,
-                   stream_id,
-                   (part == 0 ? outcome.offset : outcome.other_offsets[part - 1]).value(),
-                   stored ? outcome.position.value() : outcome.part,
-                   outcome.timestamp_ms,
-                   stored ? outcome.term.value() : 0,
-                   outcome.index.value(),
-                   first.subject};
+    receipt r{name_in_stream(first, part),
+              first.body_hash,
+              stream_id,
+              (part == 0 ? outcome.offset : outcome.other_offsets[part - 1]).value(),
+              stored ? outcome.position.value() : outcome.part,
+              outcome.timestamp_ms,
+              stored ? outcome.term.value() : 0,
+              outcome.index.value(),
+              first.subject};
+    if (part > 0 && keeps_ids_) {
+      r.term = 0;
+      r.stream_id = outcome.other_stream_ids.at(part - 1);
+      r.position = outcome.stream_id;
+    }
+    return r;
   };
   if (!who.producer) {
     if (takes_no_key(write)) return;

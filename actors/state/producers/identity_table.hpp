@@ -71,7 +71,9 @@ public:
   status finish_restore() override;
 
 private:
-  /// A write to several streams has one receipt per stream.
+  /// A write to several streams has one receipt per stream. The first has the highest of their
+  /// ids. From k_cluster_version_undo, the others have the `term` 0, their own `stream_id`, and the
+  /// first stream's id as `position`.
   struct receipt {
     hash128 name{};
     std::uint64_t body_hash = 0;
@@ -119,6 +121,7 @@ private:
   /// A write that can store nothing is safe to repeat.
   [[nodiscard]] bool takes_no_key(std::span<const proto::command> write) const;
   [[nodiscard]] static append_outcome replay(const receipt& r, const proto::command& first);
+  static void replay_other(const receipt& other, append_outcome& to);
   [[nodiscard]] static append_outcome gap(std::uint64_t next_seq);
   [[nodiscard]] static append_outcome too_old(std::uint64_t next_seq);
   [[nodiscard]] static append_outcome fenced();
@@ -152,6 +155,7 @@ private:
   shared_limit extra_receipt_shares_{"receipts of producers that append to several streams"};
   row_owners producer_owners_;
   bool safeguards_ = false;  // the rules of k_cluster_version_safeguards apply
+  bool keeps_ids_ = false;   // and those of k_cluster_version_undo
 
   // As of the last take_slice().
   std::uint64_t saved_first_key_ = 0;

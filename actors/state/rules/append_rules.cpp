@@ -1,6 +1,7 @@
 #include "actors/state/rules/append_rules.hpp"
 
 #include "actors/state/kafka/transaction_rules.hpp"
+#include "actors/state/rules/condition_rules.hpp"
 #include "actors/state/rules/consumer_rules.hpp"
 #include "actors/state/rules/content_rules.hpp"
 #include "actors/state/rules/first_release_rules.hpp"
@@ -84,14 +85,11 @@ append_outcome check_append(const state_tables& state, const write_step& at) {
       refused->part = i;
       return *std::move(refused);
     }
-    const record_offset next(s == nullptr ? 0 : s->next_offset);
-    if (part.expected && *part.expected != next &&
-        !(planted(62) && part.expected->next() == next)) {
-      return {.code = errc::expected_offset_missed,
-              .detail = fmt::format("expected offset {}, but the next offset is {}",
-                                    part.expected->value(), next.value()),
-              .offset = next,
-              .part = i};
+    if (part.expected || part.only_if.any()) {
+      if (auto missed = missed_on_stream(s, part)) {
+        missed->part = i;
+        return *std::move(missed);
+      }
     }
     if (s != nullptr && !s->limited) continue;
     if (auto refused =
@@ -140,6 +138,8 @@ append_outcome apply_append(state_tables& state, const write_step& at) {
       s = &create_stream(state, part.stream, state.defaults.of(part.stream), at.subject());
     (i == 0 ? outcome.offset : outcome.other_offsets.emplace_back()) =
         record_offset(s == nullptr ? 0 : s->next_offset);
+    (i == 0 ? outcome.stream_id : outcome.other_stream_ids.emplace_back()) =
+        s == nullptr ? 0 : s->id;
     if (part.body().count > 0) store_records(state, state.streams.edit(*s), part, position, at);
     position += part.positions();
   }
@@ -161,8 +161,10 @@ bool is_futile_write(const state_tables& state, std::span<const proto::command> 
   // Entries that are not applied yet may fill a gap, or make room.
   if (known && known->code != errc::sequence_gap && known->code != errc::overloaded) return true;
   return std::ranges::any_of(write, [&](const proto::command& part) {
-    const stream_row* const s = part.expected ? state.streams.find(part.stream) : nullptr;
-    return s != nullptr && part.expected->value() < s->next_offset;
+    const stream_row* const s =
+        part.expected || part.only_if.stream_id ? state.streams.find(part.stream) : nullptr;
+    return s != nullptr && ((part.expected && part.expected->value() < s->next_offset) ||
+                            part.only_if.stream_id.value_or(s->id) < s->id);
   });
 }
 

@@ -1,6 +1,7 @@
 #include "actors/state/rules/durable_rules.hpp"
 
 #include "actors/state/rules/append_rules.hpp"
+#include "actors/state/rules/condition_rules.hpp"
 #include "actors/state/rules/content_rules.hpp"
 #include "actors/state/rules/life_rules.hpp"
 #include "actors/state/rules/run_rules.hpp"
@@ -137,6 +138,8 @@ append_outcome missing_durable(const state_tables& state, std::string_view name)
 
 append_outcome write_durable(state_tables& state, const write_step& at) {
   const proto::command& c = at.write[0];
+  if (auto missed = c.only_if.any() ? missed_on_stream(at.targets[0], c) : std::nullopt)
+    return *std::move(missed);
   auto known = c.durable->creates ? judge_creation(state, at) : judge_durable_append(state, at);
   append_outcome outcome = known ? *std::move(known) : store_durable(state, at);
   const stream_row* const s = at.targets[0];
