@@ -93,6 +93,17 @@ class Appending(NodeCase):
                          (412, "expected-offset-missed", b, 1, "rejected"))
         self.assertEqual(values(self.client.read_log(self.name)), [1, 2, [3]])
 
+    def test_a_stream_id_guards_appends_trims_and_deletions(self):
+        client, name = self.client, self.name
+        old = client.append(name, "ada").stream_id
+        client.delete_stream(name, expected_stream_id=old, expected_offset=1)
+        new = client.append(name, "bob", expected_stream_id=0).stream_id
+        for wrong in ({"expected_stream_id": old}, {"expected_offset": 0}):
+            self.assertRaises(cairn.ConditionFailed, client.append, name, "ada", **wrong)
+            self.assertRaises(cairn.ConditionFailed, client.trim_stream, name, 1, **wrong)
+            self.assertRaises(cairn.ConditionFailed, client.delete_stream, name, **wrong)
+        self.assertEqual(values(client.read(name, stream_id=new)), ["bob"])
+
     def test_own_key_stores_once(self):
         first, second = (self.client.append(self.name, 1, idempotency_key="k") for _ in range(2))
         self.assertEqual(first, second)

@@ -144,6 +144,20 @@ test("conditions, keys and atomic appends tell the facts of a refusal", async ()
   assert.deepEqual(await values(cairn.log("once/").read()), [1, 2n ** 60n]);
 });
 
+test("a stream id guards appends, trims and deletions", async () => {
+  const lock = cairn.stream("guarded");
+  const old = (await lock.append("ada")).streamId;
+  await lock.delete({ expectedStreamId: old, expectedOffset: 1 });
+  const { streamId } = await lock.append("bob", { expectedStreamId: 0 });
+  for (const wrong of [{ expectedStreamId: old }, { expectedOffset: 0 }]) {
+    await assert.rejects(lock.append("ada", wrong), { status: 412 });
+    await assert.rejects(cairn.appendAtomic([{ stream: lock.name, records: [], ...wrong }]), { status: 412 });
+    await assert.rejects(lock.trim(1, wrong), { status: 412 });
+    await assert.rejects(lock.delete(wrong), { status: 412 });
+  }
+  assert.deepEqual(await values(lock.read({ streamId })), ["bob"]);
+});
+
 test("a write whose answer is lost happens once", async () => {
   const lost = (pattern) => through(lossy(first(pattern))).stream("lost");
   assert.equal((await lost(/POST/).append("a", { expectedOffset: 0 })).offset, 0);

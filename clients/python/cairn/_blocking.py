@@ -163,15 +163,16 @@ class Client:
     # Iterables and models run the program's code, which may call this client. So they are read on the caller's thread.
 
     def append(self, stream: str, value: object, *, key: str | None = None, headers: Headers | None = None,
-               expected_offset: int | None = None, idempotency_key: str | None = None) -> Receipt:
+               expected_offset: int | None = None, expected_stream_id: int | None = None,
+               idempotency_key: str | None = None) -> Receipt:
         """Stores one record, once. It is durable when this returns. See `AsyncClient.append`."""
         return self.append_batch(stream, [Message(value, key, headers)], expected_offset=expected_offset,
-                                 idempotency_key=idempotency_key)
+                                 expected_stream_id=expected_stream_id, idempotency_key=idempotency_key)
 
     def append_batch(self, stream: str, values: Iterable[object], *, expected_offset: int | None = None,
-                     idempotency_key: str | None = None) -> Receipt:
+                     expected_stream_id: int | None = None, idempotency_key: str | None = None) -> Receipt:
         """Stores a record for each value or `Message`: all of them, or none."""
-        part = Append(stream, *batch_of(values), expected_offset=expected_offset)
+        part = Append(stream, *batch_of(values), expected_offset=expected_offset, expected_stream_id=expected_stream_id)
         return self.append_atomic([part], idempotency_key=idempotency_key)[0]
 
     def append_atomic(self, appends: Iterable[Append], *, idempotency_key: str | None = None) -> list[Receipt]:

@@ -71,19 +71,19 @@ class AsyncClient:
 
     async def append(self, stream: str, value: object, *, key: str | None = None,
                      headers: Headers | None = None, expected_offset: int | None = None,
-                     idempotency_key: str | None = None) -> Receipt:
+                     expected_stream_id: int | None = None, idempotency_key: str | None = None) -> Receipt:
         """Stores one record, once: bytes, JSON, a dataclass or a model. It is durable when this returns.
 
-        Raises ConditionFailed unless the record gets `expected_offset`. With your own `idempotency_key`, you can
-        repeat the call, even from another process.
+        Raises ConditionFailed unless the record gets `expected_offset` in the stream with `expected_stream_id`. With
+        your own `idempotency_key`, you can repeat the call, even from another process.
         """
         return await self.append_batch(stream, [Message(value, key, headers)], expected_offset=expected_offset,
-                                       idempotency_key=idempotency_key)
+                                       expected_stream_id=expected_stream_id, idempotency_key=idempotency_key)
 
     async def append_batch(self, stream: str, values: Iterable[object], *, expected_offset: int | None = None,
-                           idempotency_key: str | None = None) -> Receipt:
+                           expected_stream_id: int | None = None, idempotency_key: str | None = None) -> Receipt:
         """Stores a record for each value or `Message`: all of them, or none."""
-        part = Append(stream, *batch_of(values), expected_offset=expected_offset)
+        part = Append(stream, *batch_of(values), expected_offset=expected_offset, expected_stream_id=expected_stream_id)
         return (await _calls.append(self._link, [part], idempotency_key))[0]
 
     async def append_atomic(self, appends: Iterable[Append], *, idempotency_key: str | None = None) -> list[Receipt]:
@@ -164,11 +164,21 @@ class AsyncClient:
             compact=compact, compact_lag_ms=compact_lag_ms, compact_within_ms=compact_within_ms,
             tombstone_ms=tombstone_ms))
 
-    async def trim_stream(self, stream: str, before_offset: int) -> None:
-        await self._link.run(change("POST", stream_path(stream) + "/trim", before_offset=before_offset))
+    async def trim_stream(self, stream: str, before_offset: int, *, expected_offset: int | None = None,
+                          expected_stream_id: int | None = None) -> None:
+        """Raises ConditionFailed unless the stream has the expected next offset and id."""
+        await self._link.run(change("POST", stream_path(stream) + "/trim", before_offset=before_offset,
+                                    expected_offset=expected_offset, expected_stream_id=expected_stream_id))
 
-    async def delete_stream(self, stream: str) -> None:
-        await self._link.run(change("DELETE", stream_path(stream)))
+    async def delete_stream(self, stream: str, *, expected_offset: int | None = None,
+                            expected_stream_id: int | None = None) -> None:
+        """Raises ConditionFailed unless the stream has the expected next offset and id."""
+        call = change("DELETE", stream_path(stream))
+        for name, value in (("Offset", expected_offset), ("Stream-Id", expected_stream_id)):
+            if value is not None:
+                call.headers[f"Cairn-Expected-{name}"] = str(value)
+                call.query["conditional"] = "true"  # an older node would ignore the header, but it refuses this
+        await self._link.run(call)
 
     # Cursors
 

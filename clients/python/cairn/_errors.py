@@ -53,7 +53,7 @@ class StreamDeleted(Error):
 
 
 class ConditionFailed(Error):
-    """An expected offset or position did not match. After an append, `next_offset` is the actual one."""
+    """An expected offset, stream id or position did not match. For a stream, `next_offset` is the actual one."""
 
 
 class Conflict(Error):

@@ -48,6 +48,7 @@ class Call:
     timeout: float | None = None  #: overrides the client's, as does `retry_for`
     retry_for: float | None = None
     in_doubt: bool = False  #: an attempt may have been stored
+    headers: dict[str, str] = field(default_factory=dict)
 
 
 def get(path: str, **query: object) -> Call:
@@ -228,7 +229,7 @@ class Link:
             self._pools.append(httpx.AsyncHTTPTransport(verify=self._pool_tls, limits=limits, trust_env=False))
         headers = {"Accept": "application/json", "Content-Type": call.body and "application/json",
                    "Authorization": self._access.token and f"Bearer {self._access.token}",
-                   "Cairn-Cluster": self._cluster, "Idempotency-Key": call.idempotency_key}
+                   "Cairn-Cluster": self._cluster, "Idempotency-Key": call.idempotency_key, **call.headers}
         target = url + call.path + ("?" + urlencode(call.query, quote_via=quote) if call.query else "")
         request = asyncio.create_task(send(
             self._pools[-1], call.method, target, {name: str(value) for name, value in headers.items() if value},

@@ -50,20 +50,27 @@ def checked_name(stream: object) -> str:
 class Append:
     """One stream's part of an atomic append. Each value, or `Message`, becomes a record.
 
-    Without values, it only checks `expected_offset`. The values are encoded at once.
+    Without values, it only checks its conditions. The values are encoded at once.
     """
 
-    def __init__(self, stream: str, *values: object, expected_offset: int | None = None) -> None:
+    def __init__(self, stream: str, *values: object, expected_offset: int | None = None,
+                 expected_stream_id: int | None = None) -> None:
         self.stream = checked_name(stream)
         self.expected_offset = expected_offset
+        self.expected_stream_id = expected_stream_id
         self.encoded = [encode_record(value) for value in values]
+
+    @property
+    def is_conditional(self) -> bool:
+        return self.expected_offset is not None or self.expected_stream_id is not None
 
     def __repr__(self) -> str:
         return f"<Append of {len(self.encoded)} records to {self.stream!r}>"
 
 
 def encode_appends(appends: Iterable[Append]) -> bytes:
-    heads = ((encode(given(stream=one.stream, expected_offset=one.expected_offset)), one) for one in appends)
+    heads = ((encode(given(stream=one.stream, expected_offset=one.expected_offset,
+                           expected_stream_id=one.expected_stream_id)), one) for one in appends)
     return b"[%b]" % b",".join(b'%b,"records":[%b]}' % (head[:-1], b",".join(one.encoded)) for head, one in heads)
 
 
@@ -76,6 +83,7 @@ class Receipt:
     count: int
     timestamp: datetime
     position: int
+    stream_id: int = 0  #: 0: the stream does not exist, or an older node does not say
 
     @property
     def next_offset(self) -> int:

@@ -68,8 +68,12 @@ def _merged(appends: list[Append]) -> list[Append]:
             if first < 0 or part.expected_offset not in (None, first):
                 raise ValueError(f"the appends to {one.stream!r} cannot all have their expected_offset")
             part.expected_offset = first
+        if one.expected_stream_id is not None:
+            if part.expected_stream_id not in (None, one.expected_stream_id):
+                raise ValueError(f"the appends to {one.stream!r} cannot all have their expected_stream_id")
+            part.expected_stream_id = one.expected_stream_id
         part.encoded += one.encoded
-    return [part for part in parts.values() if part.encoded or part.expected_offset is not None]
+    return [part for part in parts.values() if part.encoded or part.is_conditional]
 
 
 def _failure(lease: Lease, job: Job, error: BaseException) -> Ack:
@@ -235,7 +239,7 @@ class Worker:
             if appends:
                 results[job.offset] = appends
                 size += sum(len(record) for one in appends for record in one.encoded)
-                conditional = any(one.expected_offset is not None for one in appends)
+                conditional = any(one.is_conditional for one in appends)
         return Ack(held.lease), results
 
     async def _commit(self, ack: Ack, results: dict[int, list[Append]]) -> bool:

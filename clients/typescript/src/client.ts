@@ -3,7 +3,7 @@ import { fromApi } from "./json.js";
 import { Link } from "./link.js";
 import { Log } from "./log.js";
 import type { CallOptions, ClientOptions, QueryOptions } from "./options.js";
-import { type Append, encodeAppends, keyedCall, type Receipt, type WriteOptions } from "./records.js";
+import { type Append, encodeAppends, keyedCall, type Receipt, receiptOf, type WriteOptions } from "./records.js";
 import { Stream, type StreamInfo, type StreamSettings } from "./stream.js";
 import { Subscription, type SubscriptionInfo } from "./subscription.js";
 
@@ -41,7 +41,7 @@ export class Cairn {
   async appendAtomic(appends: readonly Append[], options: WriteOptions = {}): Promise<Receipt[]> {
     checkFields("options", options, ["signal", "idempotencyKey"]);
     const call = keyedCall("/v1/append", `{"appends":${encodeAppends(appends, this.#link.strict)}}`, options);
-    return (await this.#link.call<{ appends: object[] }>(call)).body.appends.map(fromApi<Receipt>);
+    return (await this.#link.call<{ appends: object[] }>(call)).body.appends.map(fromApi<Receipt>).map(receiptOf);
   }
 
   /** In the order of their names. */

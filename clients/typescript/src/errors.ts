@@ -30,6 +30,7 @@ export type ErrorCode =
 /** What a node tells about a refusal. */
 export interface Facts {
   stream?: string;
+  streamId?: number;
   offset?: number;
   lowestOffset?: number;
   nextOffset?: number;

@@ -44,10 +44,12 @@ export interface StoredRecord<T = unknown> {
 /** One stream's part of an atomic append. */
 export interface Append {
   stream: string;
-  /** May be empty, to check only `expectedOffset`. */
+  /** May be empty, to check only the conditions. */
   records: readonly (NewRecord | Tombstone)[];
   /** Store only if this is the stream's next offset. */
   expectedOffset?: number | undefined;
+  /** Store only if the stream has this id. 0: only if it does not exist. */
+  expectedStreamId?: number | undefined;
 }
 
 export interface WriteOptions extends CallOptions {
@@ -62,6 +64,8 @@ export interface Receipt {
   count: number;
   timestamp: Date;
   position: number;
+  /** 0: the stream does not exist, or an older node does not say. */
+  streamId: number;
 }
 
 /** @internal */
@@ -141,12 +145,18 @@ export function decodeRecord<T>(stream: string, given: ApiRecord): StoredRecord<
 /** @internal */
 export function encodeAppends(appends: readonly Append[], strict: boolean): string {
   const parts = appends.map((append) => {
-    checkFields("an append", append, ["stream", "expectedOffset", "records"]);
-    const { stream, expectedOffset, records } = append;
-    const head = stringify({ stream: stream ?? "", expected_offset: expectedOffset }).slice(0, -1);
+    checkFields("an append", append, ["stream", "expectedOffset", "expectedStreamId", "records"]);
+    const { stream, expectedOffset, expectedStreamId, records } = append;
+    const conditions = { expected_offset: expectedOffset, expected_stream_id: expectedStreamId };
+    const head = stringify({ stream: stream ?? "", ...conditions }).slice(0, -1);
     return `${head},"records":[${records.map((one) => encodeRecord(one, strict)).join()}]}`;
   });
   return `[${parts.join()}]`;
+}
+
+/** @internal An undefined id would turn `expectedStreamId: receipt.streamId` into no condition. */
+export function receiptOf(told: Omit<Receipt, "streamId">): Receipt {
+  return { streamId: 0, ...told };
 }
 
 /** @internal A POST that is stored at most once, however often it is sent. */

@@ -5,7 +5,7 @@ import { escaped, type Link } from "./link.js";
 import type { CallOptions, QueryOptions } from "./options.js";
 import { READ_OPTIONS, type ReadOptions, readPages } from "./pages.js";
 import { Producer, type ProducerOptions } from "./producer.js";
-import { decodeRecord, encodeRecord, keyedCall } from "./records.js";
+import { decodeRecord, encodeRecord, keyedCall, receiptOf } from "./records.js";
 import type { ApiRecord, NewRecord, Receipt, RecordFields, StoredRecord, Tombstone, WriteOptions } from "./records.js";
 
 /** null: the default. For a limit, that is 0: none. */
@@ -48,14 +48,27 @@ export interface StreamRecord<T = unknown> extends StoredRecord<T> {
 export interface AppendOptions extends WriteOptions {
   /** Store only if this is the stream's next offset. Else the error is `expected-offset-missed`. */
   expectedOffset?: number | undefined;
+  /** Likewise, only if the stream has this id. 0: only if it does not exist. */
+  expectedStreamId?: number | undefined;
 }
+
+/** The conditions of a trim or a deletion are those of an append. */
+export type RemoveOptions = Omit<AppendOptions, "idempotencyKey">;
 
 export interface StreamReadOptions extends ReadOptions {
   /** Fail with `stream-deleted` if the name now means another stream. Keep it with an offset that you save. */
   streamId?: number | undefined;
 }
 
-const APPEND_OPTIONS = ["signal", "idempotencyKey", "expectedOffset"];
+const REMOVE_OPTIONS = ["signal", "expectedOffset", "expectedStreamId"];
+const APPEND_OPTIONS = [...REMOVE_OPTIONS, "idempotencyKey"];
+
+function conditionHeaders({ expectedOffset, expectedStreamId }: RemoveOptions): Record<string, string> {
+  const headers: Record<string, string> = {};
+  if (expectedOffset !== undefined) headers["Cairn-Expected-Offset"] = String(expectedOffset);
+  if (expectedStreamId !== undefined) headers["Cairn-Expected-Stream-Id"] = String(expectedStreamId);
+  return headers;
+}
 
 /** A handle on a name. The first append creates the stream. */
 export class Stream<T = unknown> {
@@ -75,8 +88,8 @@ export class Stream<T = unknown> {
     if (typeof options !== "object")
       throw new TypeError("options: expected an object, as in stream(name).append(value, options)");
     checkFields("options", options, [...APPEND_OPTIONS, "key", "headers"]);
-    const { key, headers, signal, idempotencyKey, expectedOffset } = options;
-    return this.appendBatch([{ value, key, headers }], { signal, idempotencyKey, expectedOffset });
+    const { key, headers, signal, idempotencyKey, expectedOffset, expectedStreamId } = options;
+    return this.appendBatch([{ value, key, headers }], { signal, idempotencyKey, expectedOffset, expectedStreamId });
   }
 
   /** Stores all of the records or none, exactly once. */
@@ -98,9 +111,8 @@ export class Stream<T = unknown> {
     if (typeof body !== "string") throw new TypeError("the text is not a string");
     checkFields("options", options, APPEND_OPTIONS);
     const call = keyedCall(`${this.#path}/records`, body, options);
-    const headers: Record<string, string> = { ...call.headers, "Content-Type": type };
-    if (options.expectedOffset !== undefined) headers["Cairn-Expected-Offset"] = String(options.expectedOffset);
-    return fromApi((await this.#link.call({ ...call, headers })).body);
+    const headers = { ...call.headers, ...conditionHeaders(options), "Content-Type": type };
+    return receiptOf(fromApi((await this.#link.call({ ...call, headers })).body));
   }
 
   producer(options: ProducerOptions = {}): Producer<T> {
@@ -158,11 +170,18 @@ export class Stream<T = unknown> {
   }
 
   /** Removes the records below this offset. */
-  async trim(beforeOffset: number, options: CallOptions = {}): Promise<void> {
-    await this.#link.change("POST", `${this.#path}/trim`, { beforeOffset }, options);
+  async trim(beforeOffset: number, options: RemoveOptions = {}): Promise<void> {
+    checkFields("options", options, REMOVE_OPTIONS);
+    const { signal, expectedOffset, expectedStreamId } = options;
+    const body = { beforeOffset, expectedOffset, expectedStreamId };
+    await this.#link.change("POST", `${this.#path}/trim`, body, { signal });
   }
 
-  async delete(options: CallOptions = {}): Promise<void> {
-    await this.#link.change("DELETE", this.#path, undefined, options);
+  async delete(options: RemoveOptions = {}): Promise<void> {
+    checkFields("options", options, REMOVE_OPTIONS);
+    const headers = conditionHeaders(options);
+    // An older node would ignore the headers, but it refuses this parameter.
+    const query = Object.keys(headers).length > 0 ? { conditional: "true" } : {};
+    await this.#link.call({ method: "DELETE", path: this.#path, query, headers, write: "once", signal: options.signal });
   }
 }

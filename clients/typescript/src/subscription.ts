@@ -2,7 +2,7 @@ import { checkFields } from "./errors.js";
 import { fromApi, isDate, stringify, toApi } from "./json.js";
 import { type Call, escaped, type Link } from "./link.js";
 import type { CallOptions, QueryOptions } from "./options.js";
-import { type ApiRecord, type Append, decodeRecord, encodeAppends, keyedCall } from "./records.js";
+import { type ApiRecord, type Append, decodeRecord, encodeAppends, keyedCall, receiptOf } from "./records.js";
 import type { Receipt, WriteOptions } from "./records.js";
 import type { StreamRecord } from "./stream.js";
 import { type Handler, Worker, type WorkOptions } from "./worker.js";
@@ -238,7 +238,7 @@ export class Subscription<T = unknown> {
       if (appends.some((one) => one.records.length > 0)) call.settledBy?.push("lease-lost");
     }
     const { body, repeated } = await this.#link.call<{ lost?: string[]; appends?: object[] }>({ ...call, ...more });
-    return { lost: body.lost ?? [], repeated, receipts: (body.appends ?? []).map(fromApi<Receipt>) };
+    return { lost: body.lost ?? [], repeated, receipts: (body.appends ?? []).map(fromApi<Receipt>).map(receiptOf) };
   }
 
   pending(options: QueryOptions & { state?: "leased" | "delayed" | "parked" } = {}): AsyncGenerator<PendingRow, void> {
