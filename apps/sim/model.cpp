@@ -58,6 +58,13 @@ void model::apply(const raft::entry& e) {
   }
 }
 
+bool model::misses(const proto::command& c) const {
+  const auto found = ids_.find(std::string(c.stream));
+  const std::uint64_t id = found == ids_.end() ? 0 : found->second;
+  return c.only_if.stream_id.value_or(id) != id ||
+         (c.expected && c.expected->value() != (id == 0 ? 0 : streams_.at(id).records.size()));
+}
+
 // Our clients use identities only in streams that are never deleted, and never skip a number.
 void model::append(const std::vector<proto::command>& write, std::uint64_t position,
                    unix_ms time_ms) {
@@ -66,11 +73,8 @@ void model::append(const std::vector<proto::command>& write, std::uint64_t posit
   if (who && producers_.contains(who->hash) &&
       producers_[who->hash] >= std::pair(who->epoch, who->seq))
     return;
-  const bool missed = std::ranges::any_of(write, [this](const proto::command& part) {
-    const auto found = ids_.find(std::string(part.stream));
-    return part.expected && part.expected->value() !=
-                                (found == ids_.end() ? 0 : streams_[found->second].records.size());
-  });
+  const bool missed =
+      std::ranges::any_of(write, [this](const proto::command& part) { return misses(part); });
   if (!missed && std::ranges::any_of(write, &proto::command::stripped)) return;
   if (const auto dead = ids_.find(std::string(k_dead_stream));
       write[0].stream == k_dead_stream && dead != ids_.end()) {
@@ -104,7 +108,7 @@ void model::append(const std::vector<proto::command>& write, std::uint64_t posit
 }
 
 void model::manage(const proto::command& c, unix_ms time_ms) {
-  if (ids_.contains(std::string(c.stream)) == c.is<proto::op::create>()) return;
+  if (ids_.contains(std::string(c.stream)) == c.is<proto::op::create>() || misses(c)) return;
   stream& s = open(c.stream, time_ms);
   s.configured = applied_;
   const settings_change change = c.settings();

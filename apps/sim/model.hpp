@@ -72,6 +72,7 @@ public:
   [[nodiscard]] stream_fates& fates_of(std::uint64_t id) { return streams_.at(id).fates; }
   [[nodiscard]] const transaction_book& transactions() const { return transactions_; }
   [[nodiscard]] bool has_gap_rules() const { return rules_ >= proto::k_cluster_version_gaps; }
+  [[nodiscard]] bool has_condition_rules() const { return rules_ >= proto::k_cluster_version_undo; }
   /// By id, with the deleted ones.
   [[nodiscard]] const std::map<std::uint64_t, stream>& streams() const { return streams_; }
   /// The ids of the existing streams, by name.
@@ -98,6 +99,7 @@ private:
   [[nodiscard]] bool may_append(const stream& s, const proto::command& c) const;
   [[nodiscard]] bool has_expired(const stream& s, unix_ms at_ms) const;
   void append(const std::vector<proto::command>& write, std::uint64_t position, unix_ms time_ms);
+  [[nodiscard]] bool misses(const proto::command& c) const;
   void manage(const proto::command& c, unix_ms time_ms);
   stream& open(std::string_view name, unix_ms time_ms);
   void expire(stream& s) const;

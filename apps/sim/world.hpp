@@ -152,10 +152,12 @@ private:
     std::size_t position = 0;  // in attempts_
     append_item item;          // without id and deadline
     bool numbered = false;     // of a producer
+    bool expects_id = false;
   };
   struct client {
     std::uint64_t call = 0;                       // 0: none
     std::map<std::uint64_t, std::uint64_t> ends;  // of each stream, as far as this client knows
+    std::map<std::uint64_t, std::uint64_t> ids;   // likewise
     std::optional<sent_append> unanswered;        // has an identity, and will be retried
     bool missed = false;                          // its last attempt missed the expected offset
     std::uint64_t epoch = 0;                      // as a producer

@@ -72,6 +72,11 @@ world::sent_append world::new_append(std::uint64_t id) {
     part.invoked = history_time_;
     if (random_.below(100) < swarm_.conditional_percent)
       write[i].expected = record_offset(c.ends[stream] + (random_.one_in(8) ? 1 : 0));
+    if (write[i].expected && model_.has_condition_rules() && random_.coin()) {
+      write[i].only_if.stream_id = c.ids[stream];
+      if (random_.coin()) write[i].expected.reset();
+      fresh.expects_id = true;
+    }
     part.values.resize(i > 0 && write[i].expected && random_.coin()
                            ? 0
                            : 1 + random_.below(swarm_.batch_records_max));
@@ -104,11 +109,15 @@ void world::attempt(std::uint64_t call, open_call& open, const sent_append& appe
   open.position = append.position;
   ++attempts_[append.position].made;
   on_machine(open.machine, random_.below(k_ns_per_ms),
-             [this, index = open.machine, client = open.client, item](machine& m) {
+             [this, index = open.machine, client = open.client, item,
+              expects_id = append.expects_id](machine& m) {
                append_item arrived = item;
                arrived.deadline_ns = time_.now_ns() + k_ns_per_ms * swarm_.client_timeout_ms;
-               if (const status taken = m.gate->submit(client + 1, arrived); !taken)
-                 return fail(index, "refuses a plain append: " + taken.error().detail);
+               const status taken = m.gate->submit(client + 1, arrived);
+               // This node may not know the cluster's version yet.
+               if (!taken && expects_id && taken.code() == errc::unsupported)
+                 return end_call(item.id);
+               if (!taken) return fail(index, "refuses a plain append: " + taken.error().detail);
                drive_soon(index);
              });
 }
@@ -161,8 +170,9 @@ void world::take_outcomes(std::uint64_t index, const actors::client_outcomes& an
     append_ended(index, open, outcome);
     if (!failure_.empty()) return;
     if (outcome.code == errc::none || outcome.code == errc::expected_offset_missed) {
-      clients_[open.client].ends[attempts_[open.position].parts.at(outcome.part).first] =
-          outcome.offset.value() + outcome.count;
+      const std::uint64_t stream = attempts_[open.position].parts.at(outcome.part).first;
+      clients_[open.client].ids[stream] = outcome.stream_id;
+      clients_[open.client].ends[stream] = outcome.offset.value() + outcome.count;
     }
     end_call(outcome.id);
   }
@@ -200,6 +210,13 @@ void world::append_ended(std::uint64_t index, const open_call& open,
       return fail(index, fmt::format("acknowledges value {} at offset {}, but the model differs",
                                      part.values[0], part.base));
     }
+    const std::uint64_t id = i == 0 ? outcome.stream_id : outcome.other_stream_ids.at(i - 1);
+    if (id == 0 && outcome.replayed && parts.size() > 1) continue;  // stored by older rules
+    const model::stream* const named = model_.find(id);
+    if (named == nullptr || part.base >= named->records.size() ||
+        named->records[part.base].position != stored->position)
+      return fail(index, fmt::format("acknowledges value {} with the wrong stream id {}",
+                                     part.values[0], id));
   }
   ++appends_ok_;
   replays_ += outcome.replayed;

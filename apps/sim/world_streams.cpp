@@ -81,7 +81,12 @@ void world::manage_stream() {
   const proto::operation trim = op::trim{offset};
   const proto::operation choices[] = {op::create{settings}, op::configure{settings}, trim,
                                       op::set_cursor{"c", offset}, lasts ? trim : op::remove{}};
-  send_as_operator({.stream = name, .what = choices[choice], .subject = offset % 3});
+  proto::command c{.stream = name, .what = choices[choice], .subject = offset % 3};
+  if (model_.has_condition_rules() && known != model_.ids().end() && !c.is<op::set_cursor>()) {
+    if (random_.one_in(4)) c.only_if.stream_id = known->second - random_.below(2);
+    if (random_.one_in(4)) c.expected = record_offset(model_.find(known->second)->records.size());
+  }
+  send_as_operator(c);
 }
 
 void world::send_as_operator(const proto::command& c) {
