@@ -266,6 +266,7 @@ struct delete_topics_reply {
     nullable_string name;
     uuid id{};
     refusal refused{};
+    std::optional<std::uint64_t> stream_id{};  // if it was asked for by id; not sent
     void fields(auto& f) { f(name)(id, since(6))(refused.code)(refused.message, since(5)); }
   };
   std::int32_t throttle_ms = 0;
@@ -320,6 +321,7 @@ private:
       answer.refused = {error_code::topic_forbidden, std::move(why->detail)};
     }
     if (answer.refused) return;
+    if (topic && !answer.name) answer.stream_id = topic->id;
     answer.name = name;
     answer.refused = topic ? budget_.take(topic->partitions) : missing_topic(name);
     if (topic) answer.id = id_of(*this, *topic);
@@ -327,10 +329,16 @@ private:
 
   void remove(delete_topics_reply::topic& answer) {
     const std::string stream = proto::stream_of_topic(answer.name.value_or(""));
-    write({.stream = stream, .what = proto::op::remove{}}, asked.timeout_ms,
-          [&answer](const outcome<append_receipt>& got) {
-            if (const auto* const failed = std::get_if<failure>(&got))
-              answer.refused = of_change(*failed);
+    write({.stream = stream, .what = proto::op::remove{}, .only_if = {answer.stream_id}},
+          asked.timeout_ms, [this, &answer](const outcome<append_receipt>& got) {
+            const auto* const failed = std::get_if<failure>(&got);
+            if (failed == nullptr) return;
+            // Below cluster version 12, only resolve() can check the id.
+            if (failed->code == errc::unsupported && std::exchange(answer.stream_id, {}))
+              return remove(answer);
+            answer.refused = failed->code == errc::expected_offset_missed
+                                 ? refusal{error_code::unknown_topic_id, "no topic has this id"}
+                                 : of_change(*failed);
           });
   }
 
