@@ -100,6 +100,7 @@ result<std::string> describe_stream(net::log_client& client, const streams_optio
     return std::string();
   }
   fmt::print("stream          {}\n", stream->name);
+  fmt::print("id              {}\n", stream->stream_id);
   fmt::print("lowest offset   {}\n", stream->lowest_offset);
   fmt::print("next offset     {}\n", stream->next_offset);
   if (stream->stable_offset < stream->next_offset)
