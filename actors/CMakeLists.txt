@@ -15,8 +15,10 @@ set(state_sources
   state/rules/durable_rules.cpp
   state/rules/first_release_rules.cpp
   state/rules/import_rules.cpp
+  state/rules/kafka_saver.cpp
   state/rules/life_rules.cpp
   state/rules/manage_rules.cpp
+  state/rules/removal_rules.cpp
   state/rules/room_rules.cpp
   state/rules/topic_rules.cpp
   state/rules/upkeep_rules.cpp
@@ -35,7 +37,8 @@ set(state_sources
   state/subscriptions/range_table.cpp
   state/subscriptions/subscription_backup.cpp
   state/subscriptions/subscription_table.cpp
-  state/upkeep/history_table.cpp)
+  state/upkeep/history_table.cpp
+  state/upkeep/removal_table.cpp)
 
 # The applied state, and how it is kept on disk and read.
 cairn_library(streams
@@ -56,7 +59,6 @@ cairn_library(streams
     streams/read/consumer_lists.cpp
     streams/read/consumer_search.cpp
     streams/read/kafka_lists.cpp
-    streams/read/kafka_saver.cpp
     streams/read/last_search.cpp streams/read/list_search.cpp
     streams/read/log_search.cpp
     streams/read/pack_search.cpp
@@ -69,6 +71,7 @@ cairn_library(streams
     streams/read/seek_search.cpp
     streams/read/work_search.cpp
     streams/recovery_writes.cpp
+    streams/removal_driver.cpp
     streams/round_driver.cpp
     streams/stream_store.cpp
     streams/upkeep/bucket_bypass.cpp
@@ -83,6 +86,7 @@ cairn_library(streams
     streams/upkeep/round_ledger.cpp
     streams/upkeep/round_recall.cpp
     streams/upkeep/scrubber.cpp
+    streams/upkeep/undo_room.cpp
   PLANTED
     state/kafka/transaction_table.cpp
     state/producers/identity_batches.cpp

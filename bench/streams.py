@@ -234,6 +234,35 @@ def spread() -> None:
                  for count in (1, 100, min(10_000, options.streams), options.streams)})
 
 
+def delete_steadily(port: int, count: int) -> float:
+    """Deletes 1,000 streams a second, in bursts of 50. Returns the rate that it has reached."""
+    begun = time.monotonic()
+    with contextlib.ExitStack() as stack:
+        links = [stack.enter_context(socket.create_connection((HOST, port))) for _ in range(50)]
+        for first in range(0, count, len(links)):
+            for n, link in zip(range(first, count), links):
+                link.sendall(f"DELETE /v1/streams/gone{n} HTTP/1.1\r\nHost: {HOST}\r\n\r\n".encode())
+            for link in links[:count - first]:
+                if not (answer := link.recv(4096)).startswith(b"HTTP/1.1 204"):
+                    raise Trouble(f"cannot delete a stream: {answer!r}")
+            time.sleep(max(0, begun + (first + len(links)) / 1000 - time.monotonic()))
+    return count / (time.monotonic() - begun)
+
+
+def deletions() -> None:
+    count, rates = int(1000 * options.seconds), []
+
+    def appends(undo: str) -> object:
+        with running(Cairn, options.bin / "cairnd", ["--undo-ms", undo]) as cluster, ThreadPoolExecutor(1) as pool:
+            create(cluster, "gone", range(count), count)
+            deleting = pool.submit(delete_steadily, cluster.client_port(cluster.leader()), count)
+            found = load(cluster)
+            rates.append(deleting.result())
+            return found
+    compare({"appends beside deletions, undo_ms 0": lambda: appends("0"), "undo_ms 1h": lambda: appends("1h")})
+    show("deletions a second", f"{min(rates):.0f} to {max(rates):.0f}")
+
+
 def quiet_waits(cluster: Cairn, work: Callable[[], object]) -> tuple[float, float]:
     """The median and the longest wait, in ms, of a client that appends one record at a time during `work`."""
     done, runs = threading.Event(), []
@@ -335,7 +364,7 @@ def growth(random_names: bool = False) -> None:
 if __name__ == "__main__":
     parts = {"one": beside_others, "keys": keys, "cleaning": cleaning, "million": million,
              "first": first_appends, "spread": spread, "stalls": stalls, "growth": growth,
-             "random": lambda: growth(random_names=True)}
+             "deletions": deletions, "random": lambda: growth(random_names=True)}
     parser = argparse.ArgumentParser(description=__doc__)
     clusters.add_directory_options(parser)
     parser.add_argument("--nats", default=shutil.which("nats-server"), help="nats-server 2.10 or newer")

@@ -54,7 +54,7 @@ cairn_library(net
     http/api/describe.cpp http/api/events.cpp http/api/explain.cpp http/api/health.cpp
     http/api/consumers.cpp http/api/first_release_routes.cpp http/api/groups.cpp
     http/api/transactions.cpp
-    http/api/history.cpp http/api/settings.cpp
+    http/api/history.cpp http/api/removals.cpp http/api/settings.cpp
     http/api/inspect.cpp http/api/inspect_json.cpp http/api/log_levels.cpp
     http/api/last.cpp http/api/node_event_stream.cpp http/api/read.cpp http/api/record_response.cpp
     http/api/recorder.cpp http/api/routes.cpp http/api/streams.cpp http/api/ui.cpp

@@ -233,12 +233,12 @@ bool bucket_leader::has_no_other_packs() {
 }
 
 maybe_command bucket_leader::tidy(const history_facts& now) {
-  const std::pair version(now.head.last_commit(), now.applied.first_position);
+  const std::pair version(now.head.last_commit(), now.applied.expired_below);
   if (!now.has_expired_packs && (version == tidy_at_ || now_ns() < tidy_retry_ns_))
     return std::nullopt;
   if (const auto chosen =
           choose_packs(node_.packs_in(now.has_expired_packs ? 0 : tidy_from_, UINT64_MAX),
-                       now.dead_below, now.applied.first_position, now.pack))
+                       now.dead_below, now.applied.expired_below, now.pack))
     return begin_job(
         now, chosen->second <= now.dead_below.value() ? job_kind::expire : job_kind::tidy, *chosen);
   if (std::exchange(tidy_from_, 0) != 0) {
@@ -261,7 +261,7 @@ maybe_command bucket_leader::begin_job(const history_facts& now, job_kind kind,
   job.row.set_token(node_.env.random_u64() >> 2U | k_pack_token_bit);
   job.row.set_begin(positions.first);
   job.row.set_end(positions.second);
-  job.row.set_spared(now.has_catalogs() && positions.second <= now.applied.first_position.value());
+  job.row.set_spared(now.has_catalogs() && positions.second <= now.applied.expired_below.value());
   v1::HistoryCommand c;
   c.mutable_begin()->set_last_job(now.head.last_job());
   c.mutable_begin()->set_token(job.row.token());

@@ -107,7 +107,7 @@ history_facts history_keeper::look() const {
     now.head = state.history().head();
     now.packs_end = state.history().end();
     now.applied = state.applied();
-    now.dead_below = state.dead_below();
+    now.dead_below = now.applied.kept_below;
     now.rules = state.rules();
     const pack_row oldest = state.history().object_after(0);
     now.has_expired_packs = oldest && oldest->end() <= now.dead_below.value();

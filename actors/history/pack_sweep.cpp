@@ -1,6 +1,7 @@
 #include "actors/history/pack_sweep.hpp"
 
 #include "actors/state/upkeep/compaction_table.hpp"
+#include "actors/state/upkeep/removal_table.hpp"
 #include "actors/streams/upkeep/budget.hpp"
 
 namespace cairn::actors {
@@ -77,6 +78,7 @@ bool pack_sweep::begin_if_due(unix_ms wall_ms, std::uint64_t now_ns) {
     round_ = round{{at.entry.index, at.next_position, std::max<unix_ms>(wall_ms, 0)},
                    history.head().last_job(),
                    erases_ ? state.compaction().round() : 0};
+    round_->awaits_removals = erases_;
     schedule_.begin(now_ns);
     std::erase_if(settled_, [&](const auto& known) { return known.second != state.removals(); });
   });
@@ -95,6 +97,14 @@ search_step pack_sweep::advance(unix_ms wall_ms, std::uint64_t now_ns, bool roun
     round_->has_skipped |= passed < round_->compaction || has_held;
     round_->compaction = 0;
     round_->last_job = node_.history(&history_table::head).last_job();
+  }
+  if (round& now = *round_; now.awaits_removals) {
+    node_.with_state([&](const stream_state& state) {
+      if (!now.removals) now.removals = state.applied().entry.index;
+      now.awaits_removals = state.kept().has_any_through(*now.removals);
+      now.last_job = state.history().head().last_job();
+    });
+    if (now.awaits_removals) return {};
   }
   for (round& now = *round_;;) {
     const auto [pack, removals, waits] = node_.with_state([&](const stream_state& state) {

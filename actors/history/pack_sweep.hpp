@@ -36,6 +36,8 @@ private:
     std::uint64_t compaction = 0;  // it waits until the packs have passed this round of that
     std::uint64_t next = 0;        // a position
     bool has_skipped = false;
+    bool awaits_removals = false;
+    std::optional<log_index> removals{};  // as in the eraser
   };
 
   [[nodiscard]] bool begin_if_due(unix_ms wall_ms, std::uint64_t now_ns);

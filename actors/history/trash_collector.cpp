@@ -1,5 +1,6 @@
 #include "actors/history/trash_collector.hpp"
 
+#include "actors/state/upkeep/removal_table.hpp"
 #include "storage/base/planted_bug.hpp"
 
 namespace cairn::actors {
@@ -22,13 +23,41 @@ std::uint64_t trash_grace_ms(const cluster_settings& settings) {
   return settings.erase_within_ms == 0 ? usual : std::min(usual, settings.erase_within_ms / 6);
 }
 
-std::vector<due_object> find_due_trash(const history_table& history, const bucket_difference& found,
+/// The jobs of the old catalogs that a restore needs to find the packs in the trash: for each pack
+/// the last one that names it, and the one with its streams. Those are the two oldest that were not
+/// trash yet when the pack became so.
+std::set<std::uint64_t> needed_catalogs(const stream_state& state, const cluster_settings& settings,
+                                        unix_ms wall_ms) {
+  std::map<unix_ms, int> wanted;  // how many more, of those that were in use at this time
+  for (const auto& [job, row] : state.history().trash()) {
+    if (!row.deleted() && row.name().empty()) wanted[row.since_ms()] = 2;
+  }
+  // After a shorter retention the packs stay for a while, but newer catalogs call them expired.
+  const unix_ms shortened_ms = state.kept().head().shortened_ms();
+  if (shortened_ms != 0 && std::cmp_less(std::abs(wall_ms - shortened_ms),
+                                         undo_window_ms(settings) + trash_grace_ms(settings)))
+    wanted[shortened_ms] = 2;
+  std::set<std::uint64_t> jobs;
+  for (const auto& [job, row] : state.history().trash()) {
+    if (row.deleted() || row.token() == 0 || !is_catalog(row.name())) continue;
+    for (auto it = wanted.begin(); it != wanted.end() && it->first <= row.since_ms();) {
+      jobs.insert(job);
+      it = --it->second == 0 ? wanted.erase(it) : std::next(it);
+    }
+  }
+  return jobs;
+}
+
+std::vector<due_object> find_due_trash(const stream_state& state, const bucket_difference& found,
                                        const cluster_settings& settings, unix_ms wall_ms) {
+  const history_table& history = state.history();
+  const std::set<std::uint64_t> needed = needed_catalogs(state, settings, wall_ms);
   std::vector<due_object> due;
   std::uint64_t last_missing = 0;  // a job
   for (const pack_row& pack : found.missing)
     last_missing = std::max(last_missing, pack->job());
   for (const auto& [job, row] : history.trash()) {
+    if (needed.contains(job)) continue;
     // A restore may find the records of a missing pack through these.
     if (last_missing != 0 && (job < last_missing || row.token() == 0) &&
         (row.rewritten_by() != 0 || is_catalog(row.name())))
@@ -61,10 +90,10 @@ std::uint64_t bucket_interval_ms(const cluster_settings& settings) {
 maybe_command collect_trash(history_context& node, bucket_tenure& tenure,
                             const cluster_settings& settings, backoff& deleting) {
   if (!deleting.is_due(node.now_ns()) || !tenure.may_delete()) return std::nullopt;
-  const auto [due, catalog_job] = node.history([&](const history_table& all) {
+  const auto [due, catalog_job] = node.with_state([&](const stream_state& state) {
     const unix_ms wall_ms = std::max<unix_ms>(node.env.now_ms(), 0);
-    return std::pair(find_due_trash(all, tenure.found(), settings, wall_ms),
-                     all.head().catalog().job());
+    return std::pair(find_due_trash(state, tenure.found(), settings, wall_ms),
+                     state.history().head().catalog().job());
   });
   if (due.empty()) deleting = {};
   const std::vector<pack_row> missing = tenure.found().missing;

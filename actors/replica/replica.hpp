@@ -324,6 +324,9 @@ private:
   [[nodiscard]] bool takes_appends() const;
   void note_refusal(const append_item& item);
   void watch_subscriptions();
+  [[nodiscard]] bool knows_settings() const;
+  [[nodiscard]] std::string removal_control();
+  [[nodiscard]] bool removals_are_due();
   void propose_control();
   [[nodiscard]] bool trim_is_due() const;
   [[nodiscard]] bool rules_are_behind();
@@ -418,17 +421,18 @@ private:
 
   // Streams.
   const std::shared_ptr<applied_streams> streams_;
-  std::deque<raft::entry> unapplied_;      // given to storage
-  std::vector<append_outcome> applied_;    // of the last entry
-  std::optional<raft::message> snapshot_;  // waits for copied()
-  record_offset first_position_;           // as applied
-  std::optional<log_index> flags_at_;      // the configuration whose flags streams_ has
-  trim_wanted trim_wanted_;                // of a leader
-  record_offset trim_proposed_;            // likewise
-  log_index patch_proposed_;               // likewise: the last entry that changes settings
-  bool control_wanted_ = false;            // likewise
-  bool control_may_reserve_ = false;       // once per tick, on a full disk
-  log_index control_proposed_;             // likewise
+  std::deque<raft::entry> unapplied_;           // given to storage
+  std::vector<append_outcome> applied_;         // of the last entry
+  std::optional<raft::message> snapshot_;       // waits for copied()
+  record_offset first_position_;                // as applied
+  std::optional<log_index> flags_at_;           // the configuration whose flags streams_ has
+  trim_wanted trim_wanted_;                     // of a leader
+  record_offset trim_proposed_;                 // likewise
+  log_index patch_proposed_;                    // likewise: the last entry that changes settings
+  bool control_wanted_ = false;                 // likewise
+  bool control_may_reserve_ = false;            // once per tick, on a full disk
+  log_index control_proposed_;                  // likewise
+  std::optional<std::uint64_t> removals_seen_;  // settings_changes() at this tick's look at them
 
   // Storage.
   std::shared_ptr<const raft::persist_batch> writing_;  // issued, not finished

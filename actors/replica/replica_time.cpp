@@ -48,13 +48,31 @@ void replica::want_trim(record_offset begin, std::uint64_t settings_changes) {
   if (leads()) trim_wanted_ = {begin, settings_changes};
 }
 
-// A trim must obey the settings at its own place in the log. So it waits until all entries that may
-// change them are applied: those of earlier leaders, configurations and patches.
+// True if all entries that may change them are applied: those of earlier leaders, configurations
+// and patches.
+bool replica::knows_settings() const {
+  return core_.log().term_of(visible_) == core_.term() &&
+         std::max(core_.configs().latest().index, patch_proposed_) <= visible_;
+}
+
+std::string replica::removal_control() {
+  return streams_->removal_control({clock_.for_expiry(members()), knows_settings()});
+}
+
+// Takes the state's lock only once in a tick, and after a change of the settings.
+bool replica::removals_are_due() {
+  const std::uint64_t changes = streams_->settings_changes();
+  if (removals_seen_ == changes || !leads() || rules_ < proto::k_cluster_version_undo ||
+      control_proposed_ > visible_ || !knows_settings())
+    return false;
+  removals_seen_ = changes;
+  return !removal_control().empty();
+}
+
+// A trim must obey the settings at its own place in the log.
 bool replica::trim_is_due() const {
   if (!leads() || trim_wanted_.begin <= std::max(trim_proposed_, first_position_)) return false;
-  return core_.log().term_of(visible_) == core_.term() &&
-         std::max(core_.configs().latest().index, patch_proposed_) <= visible_ &&
-         trim_wanted_.settings_changes == streams_->settings_changes();
+  return knows_settings() && trim_wanted_.settings_changes == streams_->settings_changes();
 }
 
 // True if the leader must tell the state about a new cluster version.
@@ -75,16 +93,17 @@ void replica::propose_control() {
   }
   const bool raises = rules_are_behind();
   const bool trims = trim_is_due();
-  control_wanted_ |= raises || trims;
+  control_wanted_ |= raises || trims || removals_are_due();
   if (!control_wanted_ || writing_ || transfer_) return;
   if (core_.log().last_index() > core_.handed_index() || !has_room_for(k_control_bytes_max)) return;
   raft::propose in;
   in.id = raft::proposal_id(++last_proposal_);
   in.kind = raft::entry_kind::control;
   in.timestamp_ms = log_time();
-  in.payload =
-      encode_control({trims ? trim_wanted_.begin : record_offset{},
-                      std::max<unix_ms>(settled_time(), 0), raises ? members_version_ : 0});
+  const bool has_removals = (raises ? members_version_ : rules_) >= proto::k_cluster_version_undo;
+  in.payload = encode_control({trims ? trim_wanted_.begin : record_offset{},
+                               std::max<unix_ms>(settled_time(), 0), raises ? members_version_ : 0,
+                               has_removals ? removal_control() : ""});
   const log_index before = core_.log().last_index();
   core_.step(std::move(in));
   if (core_.log().last_index() == before) return;
@@ -135,6 +154,8 @@ void replica::watch_expiry() {
   if (!serves || served_term_ != core_.term()) outages_.interrupt();
   if (serves) outages_.serve(static_cast<std::int64_t>(now_ns / 1'000'000));
   control_may_reserve_ = true;
+  streams_->watch_removals(now_ns);
+  removals_seen_.reset();
   expiry_time time = clock_.for_expiry(members());
   time.outages = &outages_;
   if (!leads() || !why_not().empty() || !clock_.is_set()) return leads_since_ns_.reset();

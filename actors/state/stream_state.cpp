@@ -7,6 +7,7 @@
 #include "actors/state/rules/group_rules.hpp"
 #include "actors/state/rules/import_rules.hpp"
 #include "actors/state/rules/manage_rules.hpp"
+#include "actors/state/rules/removal_rules.hpp"
 #include "actors/state/rules/room_rules.hpp"
 #include "actors/state/rules/run_rules.hpp"
 #include "actors/state/rules/topic_rules.hpp"
@@ -38,7 +39,7 @@ append_outcome apply_write(state_tables& state, const write_step& at) {
   if (const auto* call = c.as<op::transaction>()) return apply_transaction(state, call->body, at);
   if (const auto* call = c.as<op::history>()) return apply_history(state, call->body, at);
   if (const auto* call = c.as<op::compaction>()) return apply_compaction(state, call->body);
-  if (const auto* call = c.as<op::patch_settings>()) return state.settings.apply(call->body);
+  if (const auto* call = c.as<op::patch_settings>()) return patch_settings(state, call->body, at);
   if (c.is<op::restore>()) return import_page(state, at);
   if (c.is<op::remove_topic>()) return remove_topic(state, c, at);
   if (c.is<op::set_defaults>()) return set_defaults(state, c);
@@ -66,7 +67,7 @@ status stream_state::apply(const raft::entry& e, applied_entry& out,
   tables_.identities.forget_old(e.timestamp_ms, tables_.streams.clock().known().leapt_to_ms);
   if (e.kind == raft::entry_kind::control) {
     const auto control = decode_control(e);
-    if (!control) return unreadable();
+    if (!control || !control_removals(tables_, *control)) return unreadable();
     apply_control(tables_, *control);
   }
 
@@ -94,7 +95,7 @@ status stream_state::apply(const raft::entry& e, applied_entry& out,
   }
   tables_.journal.end_step();
   if (at.position != e.next_offset().value()) return unreadable();
-  tables_.streams.end_entry();
+  tables_.streams.end_entry(tables_.kept.expired_below(), tables_.kept.lowest_position());
   finish_runs(e.payload.span(), out.runs);
   if (out.runs.empty()) out.void_bytes = e.size_bytes();
   return {};
@@ -127,7 +128,7 @@ status stream_state::restore(std::uint64_t key, std::string_view value) {
 status stream_state::finish_restore() {
   tables_.identities.use_rules(rules());
   if (auto done = tables_.all.finish_restore(); !done) return done;
-  tables_.streams.end_entry();
+  tables_.streams.end_entry(tables_.kept.expired_below(), tables_.kept.lowest_position());
   if (rules() < proto::k_cluster_version_whole_copies)
     tables_.journal.start_anew(transactions().was_used());
   return {};

@@ -36,6 +36,7 @@ public:
   [[nodiscard]] const transaction_table& transactions() const { return tables_.transactions; }
   [[nodiscard]] const history_table& history() const { return tables_.history; }
   [[nodiscard]] const compaction_table& compaction() const { return tables_.compaction; }
+  [[nodiscard]] const removal_table& kept() const { return tables_.kept; }
   [[nodiscard]] const subscription_table& subscriptions() const { return tables_.subscriptions; }
   [[nodiscard]] const topic_table& topics() const { return tables_.streams.topics(); }
   [[nodiscard]] const floor_steps& steps() const { return tables_.streams.steps(); }
@@ -120,6 +121,7 @@ public:
   [[nodiscard]] journal_table& journal() { return tables_.journal; }
   [[nodiscard]] transaction_table& transactions() { return tables_.transactions; }
   [[nodiscard]] compaction_table& compaction() { return tables_.compaction; }
+  [[nodiscard]] removal_table& kept() { return tables_.kept; }
   [[nodiscard]] subscription_table& subscriptions() { return tables_.subscriptions; }
 
   // --- checkpoints: see table_list ---------------------------------------------------------------

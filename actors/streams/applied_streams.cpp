@@ -2,11 +2,13 @@
 
 #include "actors/state/kafka/group_table.hpp"
 #include "actors/state/kafka/transaction_table.hpp"
+#include "actors/state/rules/removal_rules.hpp"
 #include "actors/state/rules/topic_rules.hpp"
 #include "actors/state/stream_state.hpp"
 #include "actors/state/subscriptions/subscription_table.hpp"
 #include "actors/state/upkeep/compaction_table.hpp"
 #include "actors/state/upkeep/history_table.hpp"
+#include "actors/state/upkeep/removal_table.hpp"
 #include "storage/base/planted_bug.hpp"
 
 namespace cairn::actors {
@@ -74,7 +76,8 @@ status applied_streams::apply(const raft::entry& e, std::vector<append_outcome>&
   unsaved_commands_ += std::max(outcomes.size(), last_->runs.size());
   if (unsaved_.log_bytes >= checkpoint_bytes_ || unsaved_commands_ >= k_checkpoint_commands ||
       state_->applied().first_position > before.first_position ||
-      state_->dead_below() > before.dead_below)
+      state_->applied().expired_below > before.expired_below ||
+      state_->applied().kept_below > before.kept_below)
     checkpoint_due_ = true;
   return {};
 }
@@ -83,7 +86,15 @@ bool applied_streams::release_early(const raft::entry& e) {
   const auto control = e.kind == raft::entry_kind::control ? decode_control(e) : std::nullopt;
   const std::lock_guard lock(mutex_);
   if (may_spare(state_->tables(), e)) return false;
-  if (control) released_ = std::max(released_.load(), state_->topics().dead_below(control->begin));
+  if (e.index == state_->applied().entry.index.next()) {
+    early_begin_ = state_->applied().first_position;
+    early_removal_ = state_->kept().newest_entry();
+  }
+  if (!foresee_removals(state_->tables(), e, early_removal_)) return false;
+  if (!control) return true;
+  early_begin_ = std::max(early_begin_, control->begin);
+  if (early_removal_ == log_index{})
+    released_ = std::max(released_.load(), state_->topics().dead_below(early_begin_));
   return true;
 }
 
@@ -103,6 +114,16 @@ void applied_streams::take_due(due_commands& to, std::uint64_t now_ns) {
   for (const std::string& body :
        rounds.take_commands(*state_, to.now, now_ns, settings_.values.erase_within_ms))
     to.add({.what = proto::op::compaction{body}});
+}
+
+void applied_streams::watch_removals(std::uint64_t now_ns) {
+  const std::lock_guard lock(mutex_);
+  removals_.watch(*state_, settings_.values, now_ns);
+}
+
+std::string applied_streams::removal_control(const removal_driver::leader_facts& now) const {
+  const std::lock_guard lock(mutex_);
+  return removals_.control(*state_, settings_, now, rounds.progress().ends_through);
 }
 
 void applied_streams::note_read(std::string_view stream, unix_ms settled_ms) {
@@ -182,7 +203,8 @@ streams_summary applied_streams::summary() const {
           .had_subscriptions = state_->subscriptions().was_used(),
           .settings = settings_.values,
           .round = state_->compaction().round(),
-          .unsaved_bytes = unsaved_.log_bytes};
+          .unsaved_bytes = unsaved_.log_bytes,
+          .kept_removals = state_->kept().listed_count()};
 }
 
 std::optional<record_offset> applied_streams::next_offset(std::string_view stream) const {

@@ -6,6 +6,7 @@
 #include "actors/state/streams/log_control.hpp"
 #include "actors/state/subscriptions/subscription_tasks.hpp"
 #include "actors/streams/fair_mutex.hpp"
+#include "actors/streams/removal_driver.hpp"
 #include "actors/streams/round_driver.hpp"
 #include "proto/command.hpp"
 #include "storage/base/cluster_settings.hpp"
@@ -76,6 +77,7 @@ struct streams_summary {
   cluster_settings settings{};
   std::uint64_t round = 0;          ///< see compaction_table
   std::uint64_t unsaved_bytes = 0;  ///< of the entries after the last checkpoint
+  std::uint64_t kept_removals = 0;  ///< the listed rows of the removal_table
 };
 
 /// Everything that has changed since the previous checkpoint.
@@ -114,6 +116,9 @@ public:
   [[nodiscard]] bool wants_time(const expiry_time& now) const;
   /// Also those of round_driver::take_commands().
   void take_due(due_commands& to, std::uint64_t now_ns);
+  /// See removal_driver.
+  void watch_removals(std::uint64_t now_ns);
+  [[nodiscard]] std::string removal_control(const removal_driver::leader_facts& now) const;
   /// Changes when a round of compaction begins, has passed the packs, or finishes.
   [[nodiscard]] std::uint64_t round_changes() const { return round_changes_; }
   void note_read(std::string_view stream, unix_ms settled_ms);
@@ -227,6 +232,10 @@ private:
   std::shared_ptr<const run_tables> tables_;
   const std::unique_ptr<applied_entry> last_;
   settings_report settings_{.values = own_flags_.values};  // `set` is that of state_
+  removal_driver removals_;
+  // As of the last entry that release_early() has seen.
+  record_offset early_begin_;
+  log_index early_removal_;  // no later entry has a row; 0: none has
   applied_point saved_;
   storage::run_file_info unsaved_;
   std::uint64_t unsaved_commands_ = 0;

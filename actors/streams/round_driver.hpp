@@ -29,6 +29,7 @@ struct round_progress {
   bool misses_member = false;  ///< `begun` has been behind for some seconds
   bool has_passed = false;     ///< this node's files, the last round
   bool needs_room = false;     ///< the disk of some member is nearly full
+  log_index ends_through{};    ///< some member cannot keep the removals up to this entry
 };
 
 /// Thread-safe. Nothing here is durable.

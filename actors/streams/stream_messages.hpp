@@ -88,6 +88,7 @@ struct stream_store_counts {
   std::uint64_t table_bytes = 0;  ///< run files and cleaned segments
   std::uint64_t dead_bytes = 0;   ///< in those and in the log
   std::uint64_t saved_bytes = 0;  ///< by compressing records
+  std::uint64_t undo_bytes = 0;   ///< of kept records
   std::uint64_t damaged_files = 0;
   erasure_status erasure;
   compaction_status compaction;

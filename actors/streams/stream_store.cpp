@@ -80,7 +80,8 @@ stream_effects stream_store::work() {
   if (store_.writable && files_.is_committed()) release();
   packs_.follow();
   if (store_.writable) eraser_.report(packs_.erased(), last.copying);
-  if (store_.writable) compactor_.report(packs_.round(), last.copying);
+  if (store_.writable)
+    compactor_.report(packs_.round(), last.copying, undo_room_.unwanted(is_blocked_by_removals()));
 
   stream_effects out = std::exchange(store_.out, {});
   CAIRN_CHECK(
@@ -196,6 +197,16 @@ void stream_store::release() {
   files_.limit_memory(store_.config.history.table_memory_bytes);
 }
 
+// In each case the way out is to delete or trim streams, and that must help at once.
+bool stream_store::is_blocked_by_removals() const {
+  if (catch_up_.lacks_room() || compactor_.waits_for_removals()) return true;
+  return scrubber_.has_found_damage() && std::ranges::any_of(files_.tables(), [&](const auto& t) {
+           const errc outlook = repair_.outlook(*t).code();
+           return meter_.would_heal(*t) && outlook != errc::none && outlook != errc::would_block &&
+                  outlook != errc::unavailable;
+         });
+}
+
 std::uint64_t stream_store::due_ns(const upkeep_facts& now) {
   std::uint64_t wait_ns = erasure_schedule(store_.settings.erase_within_ms).look_ns();
   if (!why_unready().empty()) wait_ns = std::min(wait_ns, k_look_again_ns / 5);
@@ -309,6 +320,7 @@ stream_store_counts stream_store::counts() const {
     counts.dead_bytes += table->dead_bytes();
     counts.saved_bytes += table->info.saved_bytes();
   }
+  counts.undo_bytes = meter_.used().undo_bytes;
   counts.damaged_files = damage().size();
   return counts;
 }

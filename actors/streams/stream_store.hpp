@@ -11,6 +11,7 @@
 #include "actors/streams/upkeep/compactor.hpp"
 #include "actors/streams/upkeep/eraser.hpp"
 #include "actors/streams/upkeep/planner.hpp"
+#include "actors/streams/upkeep/undo_room.hpp"
 
 namespace cairn::actors {
 
@@ -80,6 +81,7 @@ private:
   [[nodiscard]] result<pace> run(upkeep_job job, const upkeep_facts& now);
   [[nodiscard]] status let_go_of_uploaded();
   void release();
+  [[nodiscard]] bool is_blocked_by_removals() const;
   [[nodiscard]] std::uint64_t due_ns(const upkeep_facts& now);
   [[nodiscard]] copy_receiver* running_copy();
   void drive_copy();
@@ -96,6 +98,7 @@ private:
   cleaner cleaner_{store_, scrubber_, meter_};
   eraser eraser_{store_, scrubber_, meter_, checkpoints_, cleaner_};
   compactor compactor_{store_, scrubber_, checkpoints_, cleaner_};
+  undo_room undo_room_{store_, meter_};
   pack_follower packs_{store_};
   repair_copy repair_{store_, packs_, scrubber_};
   room_copy room_{store_, packs_};

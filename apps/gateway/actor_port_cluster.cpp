@@ -112,6 +112,21 @@ caf::message inspect_message(v1::InspectRequest question, std::chrono::milliseco
       actors::inspect_question{std::make_shared<const v1::InspectRequest>(std::move(question))});
 }
 
+/// Clients cannot read kept records. Only their sum is known here, so each segment gets its share.
+std::vector<segment_info> with_kept_as_dead(std::vector<segment_info> segments,
+                                            std::uint64_t undo_bytes) {
+  const auto held = [](const segment_info& one) {
+    return static_cast<double>(one.size_bytes - std::min(one.size_bytes, one.dead_bytes));
+  };
+  double all = 1;
+  for (const segment_info& one : segments)
+    all += held(one);
+  const double share = std::min(static_cast<double>(undo_bytes) / all, 1.0);
+  for (segment_info& one : segments)
+    one.dead_bytes += static_cast<std::uint64_t>(share * held(one));
+  return segments;
+}
+
 /// Handles an actor's response: calls `then` with it, or `done` if there is none.
 template <class Response>
 auto on_response(auto done, auto then) {
@@ -138,7 +153,7 @@ request_id actor_port::describe_log(net::completion<net::log_description> done) 
           .size_bytes = log.size_bytes,
           .term = group.lead.term,
           .leader = backend_.leader(),
-          .segments = log.segments,
+          .segments = with_kept_as_dead(log.segments, counts->undo_bytes),
           .replicas = replicas_of(group, *cluster, backend_.node_id()),
           .erasure = erasure_of(counts->erasure, *cluster, backend_.node_id(), log.range.next,
                                 log.streams.settings.erase_within_ms),

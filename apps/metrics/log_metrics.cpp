@@ -89,6 +89,9 @@ void collect_streams(const node_metric_sources& from, singles& log) {
   log.gauge("cairn_streams_dead_bytes", "Estimated disk space that cleaning could free",
             files->dead_bytes);
   log.gauge("cairn_streams_saved_bytes", "Disk space that compression saves", files->saved_bytes);
+  log.gauge("cairn_undo_removals", "Removals that can be undone", now.kept_removals);
+  log.gauge("cairn_undo_bytes", "Estimated disk space of the records that are kept for an undo",
+            files->undo_bytes);
   log.gauge("cairn_erasure_position",
             "Records that died before this position are gone from all members",
             files->erasure.erased_to.value());

@@ -230,6 +230,31 @@ struct defaults_query {
   bool operator==(const defaults_query&) const = default;
 };
 
+struct removal_info {
+  std::uint64_t position = 0;
+  unix_ms time_ms = 0;
+  unix_ms until_ms = 0;
+  std::string subject{};
+  std::string_view kind{};  ///< a literal
+  std::string stream{};     ///< empty: the cluster's retention
+  std::uint64_t stream_id = 0;
+  std::uint64_t partitions = 0;
+};
+
+struct removals_reply {
+  std::vector<removal_info> removals{};
+  std::optional<std::uint64_t> next{};  ///< `below` for the next page
+};
+
+/// The removals that can be undone, the newest first. A page has all or none of one position.
+struct removals_query {
+  using reply = removals_reply;
+  std::string prefix{};
+  std::uint64_t below = UINT64_MAX;  ///< a position
+  std::uint64_t limit = 100;         ///< at least 1
+  bool operator==(const removals_query&) const = default;
+};
+
 /// Whether a page of a backup may wait for the history's bucket.
 enum class bucket_use : std::uint8_t {
   needed,
@@ -299,7 +324,7 @@ struct read_request {
                saved_streams_query, saved_runs_query, removed_query, set_query, subscriptions_query,
                pending_query, work_query, backlog_query, log_cursors_query, stream_cursors_query,
                topics_query, groups_query, pause_query, last_query, redrive_query, seek_query,
-               transactions_query>
+               transactions_query, removals_query>
       what{};
   bool linearizable = false;  ///< learn the end from the leader first
   unix_ms now_ms = 0;         ///< the log's time, for lags. The node sets it if wants_time()
@@ -327,7 +352,7 @@ struct read_request {
 /// The reply to a read_request: the type that its query names.
 using read_reply = std::variant<empty_reply, records_reply, last_reply, set_reply, stream_reply,
                                 list_reply, cursors_reply, backup_reply, consumers_reply,
-                                topics_reply, groups_reply, transactions_reply>;
+                                topics_reply, groups_reply, transactions_reply, removals_reply>;
 
 /// @pre `any` is the read_reply to a query that names `Reply`.
 template <class Reply, class Any>

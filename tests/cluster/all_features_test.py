@@ -28,7 +28,7 @@ KEYS = 5
 BATCH = 100  # records of one append, which is stored as several runs
 PAGES = ("/readyz?check=in-sync", "/metrics?node=NODE",
          "/metrics", "/v1/explain", "/v1/actors", "/v1/cluster", "/v1/streams", "/v1/subscriptions", "/v1/samples",
-         "/v1/log/records?from=0&limit=20", "/v1/log/last", "/v1/log", "/v1/node", "/v1/settings")
+         "/v1/log/records?from=0&limit=20", "/v1/log/last", "/v1/log", "/v1/node", "/v1/settings", "/v1/removals")
 
 
 def value(number):
@@ -133,7 +133,7 @@ class AllFeatures(Case):
 
     def change_settings(self, node, number):
         """To values that keep everything, and back."""
-        values = dict.fromkeys(("retention_ms", "erase_within_ms", "transaction_timeout_max_ms"),
+        values = dict.fromkeys(("retention_ms", "erase_within_ms", "transaction_timeout_max_ms", "undo_ms"),
                                86_400_000 if number // ROUND % 2 else None)
         status = self.request(node, "PATCH", "/v1/settings", {}, json.dumps(values).encode())
         self.assertIn(status, (200, None))

@@ -100,6 +100,7 @@ class Erasure(Case):
         api, mark = Streams(node), secrets.token_hex(16)
         for _ in range(100):
             api.append("user", mark * 100)
+        api.call("PATCH", "/v1/settings", {"undo_ms": 0}, 200)
         api.call("DELETE", path("user"), status=204)
         wait_until(lambda: any(name.endswith(".spare") for name in files_with(node.directory, mark)), PATIENCE_S,
                    "a recycled file")

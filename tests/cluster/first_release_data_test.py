@@ -254,8 +254,9 @@ class FirstRelease(Case):
 
     def test_a_copy_between_nodes_whose_logs_started_apart_keeps_the_live_records(self):
         self.unpack("three")
-        n1 = self.node("n1").spawn().wait_listening()
-        n3, n2 = (self.node(name, args=(*SMALL, "--join", n1.ports["peer"])) for name in ("n3", "n2"))
+        args = (*SMALL, "--undo-ms", "0")
+        n1 = self.node("n1", args=args).spawn().wait_listening()
+        n3, n2 = (self.node(name, args=(*args, "--join", n1.ports["peer"])) for name in ("n3", "n2"))
         n3.start()  # n1 takes its entries, and so counts bytes from offset 0; n2 counts from its own start
         n1.wait_ready()
         n2.start()

@@ -53,7 +53,7 @@ class DamagedLeader(Case):
 class LostMajority(Case):
     def setUp(self):
         super().setUp()
-        self.cluster = Cluster(self.dir, 3, ("--segment-bytes", "64KiB", "--election-ms", "1500"))
+        self.cluster = Cluster(self.dir, 3, ("--segment-bytes", "64KiB", "--election-ms", "1500", "--undo-ms", "0"))
         self.addCleanup(self.cluster.__exit__)
         self.cluster.start()
 

@@ -42,6 +42,7 @@ class SmallDisk(Case):
         self.api.call("DELETE", path(stream), status=204)
 
     def shorten_the_leaders_log(self, megabytes):
+        self.api.call("PATCH", "/v1/settings", {"undo_ms": 0}, 200)
         newest = max(self.leader.directory.rglob("*.store"))
         write(self.api, "junk", megabytes)
         self.delete("junk")

@@ -13,7 +13,7 @@ from harness.node import cairn
 from harness.streams import Streams, disk_bytes, path
 
 SEGMENT_BYTES = 256 << 10
-ARGS = ("--segment-bytes", str(SEGMENT_BYTES), "--election-ms", "1500")
+ARGS = ("--segment-bytes", str(SEGMENT_BYTES), "--election-ms", "1500", "--undo-ms", "0")
 
 
 def real_input(commits_max, packages_max):

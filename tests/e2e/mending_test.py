@@ -93,7 +93,7 @@ class Mending(Case):
         self.assertLessEqual(KINDS, {kind_of(file) for file in self.original.rglob("*")})
 
     def node(self, directory):
-        return Node(directory, args=["--segment-bytes", "64KiB"])
+        return Node(directory, args=["--segment-bytes", "64KiB", "--undo-ms", "0"])
 
     def copy(self):
         self.count += 1

@@ -112,6 +112,7 @@ class Api(Case):
         wait_until(lambda: self.api.get("/v1/log")["live_bytes"] < 10_000, 30, "live_bytes falls")
 
     def test_space_comes_back_from_batches_that_are_partly_trimmed(self):
+        self.api.call("PATCH", "/v1/settings", {"undo_ms": 0}, 200)
         values = [f"{n:1000}" for n in range(300)]
         for n in range(50):
             self.api.append_many({f"s{n}": values})

@@ -26,6 +26,8 @@ def fill(api, stream, megabytes):
 
 
 def wait_cleaned(api):
+    """Makes all removals final first."""
+    api.call("PATCH", "/v1/settings", {"undo_ms": 0}, 200)
     wait_until(lambda: api.get("/v1/log")["bytes"] < 4e6, 60, "the cleaner frees the space")
 
 

@@ -17,6 +17,14 @@ class AdminCase(ClientCase):
 
 
 class Topics(AdminCase):
+    def test_only_a_shorter_retention_is_a_removal(self):
+        self.rd.create(self.name, 2)
+        self.rd.produce(self.name, [{"value": b"x", "partition": 1}])
+        for ms in ("3600000", "7200000"):
+            results(self.rd.admin.alter_configs([ConfigResource("topic", self.name, {"retention.ms": ms})]))
+        [removal] = self.api.get(f"/v1/removals?prefix={self.name}")["removals"]
+        self.assertEqual((removal["kind"], removal["partitions"]), ("retention", 2))
+
     def test_create_grow_and_delete(self):
         self.rd.create(self.name, 2)
         self.assertEqual(self.partitions(self.name), [0, 1])

@@ -168,6 +168,14 @@ class Login(BrokerCase):
             answer = self.connect(token).call(METADATA, topics=[{"name": self.name}], operations=True)
             self.assertEqual(answer.topics[0].operations, expected)
 
+    def test_removals_name_their_subject(self):
+        self.assertEqual(self.admin.produce(self.name, batch(b"a", b"b"), 1), (Error.NONE, 0))
+        self.admin.call(wire.DELETE_RECORDS, topics=one(self.name, 1, offset=1))
+        self.admin.call(wire.DELETE_TOPICS, names=[self.name])
+        listed = self.node.get(f"/v1/removals?prefix={self.name}", name="admin").json()["removals"]
+        self.assertEqual([(found["kind"], found["stream"], found["partitions"], found["subject"]) for found in listed],
+                         [("delete", self.name, 2, "admin"), ("trim", f"{self.name}~1", 1, "admin")])
+
     def test_a_reader_changes_nothing(self):
         kafka, forbidden = self.connect(self.bob), Error.TOPIC_AUTHORIZATION_FAILED
         self.assertEqual(self.admin.produce(self.name, batch(b"a"), 1), (Error.NONE, 0))

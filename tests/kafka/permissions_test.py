@@ -75,7 +75,7 @@ ROUTES = {
     "admin": ["PUT /v1/limits", "POST /v1/cluster/members", "DELETE /v1/cluster/members/{id}", "POST /v1/log/leader",
               "POST /v1/log/history/takeover", "POST /v1/log/history/discard", "PATCH /v1/settings",
               "PUT /v1/log-levels/{component}", "POST /v1/trace", "POST /v1/transactions/{id}/abort",
-              f"POST {LOG}/leader"],
+              "GET /v1/removals", f"POST {LOG}/leader"],
     "admin all": ["GET /v1/backup/streams", "GET /v1/backup/records", "GET /v1/backup/removed", "POST /v1/restore"],
 }
 
@@ -198,6 +198,7 @@ class Everything(BrokerCase):
                 if verdict != expected(subject, needs):
                     wrong.append(f"{subject}, {sent}: {verdict}: {answer[:200]}")
                 may_see = expected(subject, VISIBLE if verdict == "allowed" else "read") == "allowed"
+                may_see |= verdict == "allowed" and what == "GET /v1/removals"  # an admin must see all
                 if PREFIX in answer and PREFIX not in sent and not may_see:
                     wrong.append(f"{subject}, {sent}: learns a name: {answer[:200]}")
                 if verdict == "allowed" and (what in DELETING_CALLS or "delete" in str(what).lower()):

@@ -46,6 +46,8 @@ enum class row_subkind : std::uint8_t {
   floor_step = 29,
   recent_producers = 30,
   journal = 31,
+  removals = 34,
+  removal = 35,
 };
 inline constexpr unsigned k_row_subkind_bits = 8;
 

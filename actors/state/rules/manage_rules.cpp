@@ -3,6 +3,7 @@
 #include "actors/state/rules/cursor_rules.hpp"
 #include "actors/state/rules/durable_rules.hpp"
 #include "actors/state/rules/life_rules.hpp"
+#include "actors/state/rules/removal_rules.hpp"
 #include "actors/state/rules/topic_rules.hpp"
 
 namespace cairn::actors {
@@ -21,7 +22,7 @@ bool asks_for(const op::create& create, const stream_settings& defaults,
 }
 
 append_outcome change_settings(state_tables& state, const stream_row& s,
-                               const settings_change& change) {
+                               const settings_change& change, const write_step& at) {
   const stream_settings before = s.settings();
   const topic_table::row_ptr topic = state.streams.topics().find(s.id);
   // A topic from before compaction has its times only in its row.
@@ -30,14 +31,19 @@ append_outcome change_settings(state_tables& state, const stream_row& s,
     return changed_by(change, opts_in ? proto::with_times_of(topic.get(), now) : now);
   };
   if (auto refused = refuse_settings(&s, changed(before))) return *std::move(refused);
+  retention_change removal(state, &s, at);
   if (v1::TopicRow row = topic ? *topic : v1::TopicRow();
       topic && (proto::drop_overruled(row, change, before) || opts_in)) {
     row.set_revision(row.revision() + 1);
     state.streams.put_topic(s.id, std::move(row));
   }
-  if (changed(before) == before) return {};
+  if (changed(before) == before) {
+    removal.finish();  // its topic may no longer be spared
+    return {};
+  }
   for (const stream_row* const partition : state.streams.partitions_of(s))
     configure_stream(state, *partition, changed(partition->settings()));
+  removal.finish();
   ++state.removals;
   return {};
 }
@@ -70,9 +76,11 @@ append_outcome manage_existing(state_tables& state, const stream_row& s, const p
     return {};
   }
   if (const auto* change = c.as<op::configure>())
-    return change_settings(state, s, change->settings);
+    return change_settings(state, s, change->settings, at);
   if (const auto* trim = c.as<op::trim>()) {
     if (trim->before_offset > s.next_offset) return beyond_end(s, trim->before_offset);
+    if (trim->before_offset > state.streams.floor_of(s).offset)
+      keep_trimmed(state, s, trim->before_offset, at);
     // This abandons its restore, as deleting does for other streams.
     if (s.importing && s.name == k_default_stream) remove_import_mark(state, s);
     if (trim->before_offset <= state.streams.floor_of(s).offset) return {.replayed = true};
@@ -82,6 +90,7 @@ append_outcome manage_existing(state_tables& state, const stream_row& s, const p
     CAIRN_CHECK(expire != nullptr || removes, "no rule for commands of kind {}", c.what.index());
     const auto due_ms = static_cast<std::uint64_t>(state.streams.expiries().expiry_of(s));
     if (expire != nullptr && (due_ms == 0 || due_ms > expire->time_ms)) return {.replayed = true};
+    keep_deleted(state, std::array{&s}, at);
     remove_stream(state, s, at);
   }
   ++state.removals;

@@ -9,6 +9,7 @@
 #include "actors/state/streams/log_cursor_table.hpp"
 #include "actors/state/streams/settings_table.hpp"
 #include "actors/state/subscriptions/subscription_table.hpp"
+#include "actors/state/upkeep/removal_table.hpp"
 
 namespace cairn::actors {
 
@@ -35,6 +36,7 @@ struct state_tables {
   history_table history{all};
   compaction_table compaction{all, streams, transactions, history};
   stream_facts view{streams, cursors, transactions, compaction};
+  removal_table kept{all, streams};
   subscription_table subscriptions{all, view};  // last, because each slice looks at all of them
 
   // For this node's readers, since loading. See stream_state.

@@ -1,6 +1,7 @@
 #include "actors/state/rules/topic_rules.hpp"
 
 #include "actors/state/rules/life_rules.hpp"
+#include "actors/state/rules/removal_rules.hpp"
 
 #include <charconv>
 
@@ -112,6 +113,7 @@ append_outcome put_topic(state_tables& state, const v1::KafkaCommand::Topic& to,
   if (state.rules() >= proto::k_cluster_version_gaps)
     settings = with_policy_of(row, now, creates, settings);
   if (auto refused = refuse_settings(first, settings)) return *std::move(refused);
+  retention_change removal(state, first, at);
   for (std::uint32_t i = 0; i < row.partitions(); ++i) {
     const std::string name = partition_stream(to.stream(), i);
     if (const stream_row* const s = state.streams.find(name)) {
@@ -124,6 +126,7 @@ append_outcome put_topic(state_tables& state, const v1::KafkaCommand::Topic& to,
   state.streams.put_topic(state.streams.find(to.stream())->id, std::move(row));
   for (const stream_row* const s : state.streams.partitions_of(*state.streams.find(to.stream())))
     state.compaction.follow(s->id);
+  removal.finish();
   if (!creates) ++state.removals;
   return {};
 }
@@ -139,6 +142,7 @@ append_outcome remove_topic(state_tables& state, const proto::command& c, const 
   byte_span rest = c.body().records;
   if (c.positions() != count || as_text(rest) != proto::removals_of(c.stream, count))
     return refused_topic(errc::unavailable, c.stream, "has just changed; try again");
+  keep_deleted(state, all, at);
   write_step part = at;
   std::vector<proto::command> removal;
   for (const stream_row* const s : all) {

@@ -74,16 +74,20 @@ void stream_table::begin_entry(const raft::entry& e) {
   if (applied_.entry.index == log_index{})
     edit(*find(k_default_stream)).created_ms = e.timestamp_ms;
   clock_.note_entry(e, applied_, rules_);
-  applied_ = {e.position(), e.next_offset(), e.timestamp_ms, applied_.first_position,
-              applied_.dead_below};
+  applied_.entry = e.position();
+  applied_.next_position = e.next_offset();
+  applied_.timestamp_ms = e.timestamp_ms;
   steps_.advance(e.timestamp_ms);
 }
 
-void stream_table::end_entry() {
+void stream_table::end_entry(record_offset expired_below, record_offset kept_from) {
   const record_offset before =
       std::exchange(applied_.dead_below, topics_.dead_below(applied_.first_position));
-  CAIRN_CHECK(applied_.dead_below >= before, "entry {} revives records",
-              applied_.entry.index.value());
+  applied_.expired_below = expired_below;
+  const record_offset kept_before =
+      std::exchange(applied_.kept_below, std::min(applied_.dead_below, kept_from));
+  CAIRN_CHECK(applied_.dead_below >= before && applied_.kept_below >= kept_before,
+              "entry {} revives records", applied_.entry.index.value());
 }
 
 void stream_table::follow(const log_control& control) {

@@ -68,7 +68,8 @@ public:
 
   /// These two enclose the changes of each entry. Call the second also after loading.
   void begin_entry(const raft::entry& e);
-  void end_entry();
+  /// `kept_from`: see removal_table::lowest_position().
+  void end_entry(record_offset expired_below, record_offset kept_from);
   void follow(const log_control& control);
 
   /// With the next id and the usual settings. @pre the name is new.

@@ -118,6 +118,7 @@ status catch_up_copy::take_size(const wire::copy_answer& answer) {
                           "up to position {}",
                           request_.end));
   trouble_.clear();
+  lacks_room_ = false;
   request_ = {.state = wanted_.index, .end = request_.end};
   state_writer_ =
       std::make_unique<storage::block_writer>(store_.env, files_.disk().path(state_.name()));
@@ -196,7 +197,8 @@ status catch_up_copy::finish() {
 void catch_up_copy::failed(const error& why, bool) {
   store_.out.copied = copy_ended{wanted_.index, false};
   trouble_ = "cannot copy the streams from the leader: " + why.detail;
-  if (why.code == errc::disk_full) {
+  lacks_room_ = why.code == errc::disk_full;
+  if (lacks_room_) {
     trouble_ += ". If this lasts, add disk space, or delete or trim streams";
     drop_copied();
     room_.want(wanted_.from);

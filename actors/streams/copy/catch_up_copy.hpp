@@ -26,6 +26,8 @@ public:
   /// This node will never get what it lacks.
   void give_up();
   [[nodiscard]] bool is_needed() const { return store_.applied().entry.index < offered_; }
+  /// True if the last copy has not fitted on the disk.
+  [[nodiscard]] bool lacks_room() const { return is_needed() && lacks_room_; }
   /// Why this node may lack records. Empty: it has all.
   [[nodiscard]] std::string why_behind() const;
 
@@ -45,6 +47,7 @@ private:
   log_index offered_;                 // the newest checkpoint that this node was told to copy
   std::string trouble_;               // why the last copy has failed
   std::optional<log_index> done_to_;  // for report()
+  bool lacks_room_ = false;
   // Of the running copy.
   copy_wanted wanted_;
   std::uint64_t needed_bytes_ = 0;

@@ -61,7 +61,7 @@ status repair_copy::take(const wire::copy_answer& answer) {
   for (live_run& r : *runs) {
     // A member that is behind sends records that this node may have erased.
     r.range = store_.streams->with_state(
-        [&r](const stream_state& state, const auto&) { return liveness(state).of(r); });
+        [&r](const stream_state& state, const auto&) { return liveness(state).kept(r); });
     if (!r.range.needs_row()) continue;
     cut_to(r.range, r, r.bytes);
     writer_->add(r, r.bytes.text());

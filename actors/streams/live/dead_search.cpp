@@ -4,6 +4,7 @@
 #include "actors/state/stream_state.hpp"
 #include "actors/state/upkeep/compaction_table.hpp"
 #include "actors/state/upkeep/history_table.hpp"
+#include "actors/state/upkeep/removal_table.hpp"
 #include "storage/base/planted_bug.hpp"
 
 namespace cairn::actors {
@@ -40,9 +41,11 @@ dead_search::dead_search(storage::env& env, const applied_streams& streams,
       const auto* const s = state.find(id);
       CAIRN_CHECK(s != nullptr, "round {} has the deleted stream {}", round_, id);
       const compaction_offsets to = rounds.of(id);
-      target t{s->last_position, state.floor_of(*s).offset};
-      t.packed_from =
-          std::max(state.floor_of(*s).position, first_pack ? first_pack->begin() : end_);
+      // Kept records take part: the state will forget their aborts, and purge their tombstones.
+      const storage::run_floor floor = state.kept().floor_of(id).value_or(storage::run_floor{});
+      target t{s->last_position, floor.offset};
+      t.emptied_at = state.kept().emptied_at(id);
+      t.packed_from = std::max(floor.position, first_pack ? first_pack->begin() : end_);
       t.oldest = {end_, s->last_position, s->next_offset, s->next_offset};
       if (passed_round >= rounds.finished_round()) t.keys_from = to.compacted_offset;
       t.keys_to = t.keys_from < to.compact_to || to.purged_offset > 0 ? to.compact_to : 0;
@@ -191,18 +194,23 @@ status dead_search::judge(const window& part, seen_keys& keys) {
   status scanned = read(part, true, [&](const live_run& r) {
     const target& t = targets_.at(r.stream);
     std::uint64_t& all_bytes = read_bytes[r.stream];
+    // No record replaces one from before a trim of the whole stream, which an undo would miss.
+    const auto era = std::ranges::upper_bound(t.emptied_at, r.offset) - t.emptied_at.begin();
+    const key_hash secret{secret_.low + r.stream, secret_.high + static_cast<std::uint64_t>(era)};
     proto::batch_reader reader(r.bytes.span());
     proto::record_view record;
     for (std::size_t left = r.bytes.size(); reader.next(record); left = reader.rest().size()) {
       const std::uint64_t offset = r.offset + r.cut + reader.position() - 1;
       if (offset >= t.keys_to || was_aborted(r.stream, offset)) break;
       const auto bytes = static_cast<std::uint32_t>(left - reader.rest().size());
-      all_bytes += bytes;
+      const bool is_live = r.bytes.size() - left >= r.undo_bytes;  // an estimate
+      if (is_live) all_bytes += bytes;
       if (!record.key) continue;
       if (record.tombstone && offset < t.purges_to && marks_.add(r.stream, offset))
         note_dead(part.from, bytes);
-      const key_hash key = hash_of_key(*record.key, {secret_.low + r.stream, secret_.high});
-      if (keys.covers(key)) found.push_back({key, r.stream, offset, bytes, offset >= t.keys_from});
+      const key_hash key = hash_of_key(*record.key, secret);
+      if (keys.covers(key))
+        found.push_back({key, r.stream, offset, bytes, offset >= t.keys_from, is_live});
     }
   });
   if (!scanned) return scanned;
@@ -218,7 +226,7 @@ status dead_search::judge(const window& part, seen_keys& keys) {
     } else if (marks_.add(one.stream, one.offset)) {
       marked_bytes += one.bytes;
       std::uint64_t& kept_bytes = targets_.at(one.stream).kept_bytes;
-      kept_bytes -= std::min<std::uint64_t>(kept_bytes, one.bytes);
+      if (one.is_live) kept_bytes -= std::min<std::uint64_t>(kept_bytes, one.bytes);
     }
   }
   note_dead(part.from, marked_bytes);

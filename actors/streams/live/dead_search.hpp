@@ -79,6 +79,7 @@ private:
     std::uint64_t kept_bytes = 0;
     std::uint64_t packed_from = 0;  // no pack has a live run of it below this position
     trail oldest{};
+    std::vector<std::uint64_t> emptied_at{};  // see removal_table
   };
   /// Positions [from, end) that had one table when they were surveyed.
   struct window {
@@ -92,6 +93,7 @@ private:
     std::uint64_t offset = 0;
     std::uint32_t bytes = 0;
     bool replaces = false;
+    bool is_live = false;
   };
 
   void start_share();

@@ -2,6 +2,7 @@
 
 #include "actors/state/stream_state.hpp"
 #include "actors/state/streams/topic_table.hpp"
+#include "actors/state/upkeep/removal_table.hpp"
 
 namespace cairn::actors {
 
@@ -31,7 +32,9 @@ bool live_scan::next(std::uint64_t bytes_max) {
     totals_.stored_bytes += r.stored_bytes();
   for (live_run& r : runs_) {
     live_totals::part& sum = r.spared ? totals_.spared : totals_.unspared;
-    sum.bytes += bytes_in(r, r.range);
+    sum.bytes += bytes_in(r, r.range) - r.undo_bytes;
+    totals_.spared.bytes += r.undo_bytes;
+    totals_.undo_bytes += r.undo_bytes;
     ++sum.runs;
     if (bytes_max == 0) continue;
     const std::uint64_t removed_before = r.removed_bytes;
@@ -98,16 +101,21 @@ void live_scan::choose_live(std::uint64_t bytes_max, std::uint64_t& end) {
   streams_.with_state([&](const stream_state& state, const auto&) {
     const liveness live(state);
     const bool is_stale = streams_.is_stale(state);
+    const bool has_kept = !skips_kept_ && !state.kept().all().empty();
     std::uint64_t bytes = 0;
     std::uint64_t append_end = 0;  // a full step goes on to it, so that a copied file can end there
     for (const storage::run& r : rows_) {
       if (bytes_max != 0 && bytes >= bytes_max && r.position >= append_end)
         end = std::min(end, r.position);
       if (r.position >= end) break;
-      live_range range = live.of(r);
+      const live_range shown = live.of(r);
+      const bool is_whole = shown.needs_row() && records_below(r, shown.first) == 0;
+      live_range range = has_kept && !is_whole ? live.kept(r) : shown;
       if (is_stale) range.purged_below = 0;  // the files may still have the deleted values
       if (!range.needs_row() || (wanted_ && !wanted_(r))) continue;
       runs_.push_back({r, range, state.topics().spared_from(r.stream).has_value()});
+      if (!is_whole) runs_.back().undo_bytes = bytes_in(r, range) - bytes_in(r, shown);
+      runs_.back().spared |= !shown.needs_row();
       totals_.can_expire = totals_.can_expire || live.can_expire(r);
       if (!range) continue;
       bytes += r.size;

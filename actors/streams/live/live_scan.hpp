@@ -1,4 +1,5 @@
-// The one iterator over live runs: in the log, in cleaned segments, or in a pack.
+// The one iterator over live runs: in the log, in cleaned segments, or in a pack. Kept records
+// (see liveness) count as live here, so that every file that is written has them.
 //
 //   while (scan.next()) use(scan.runs());
 //   return scan.outcome();
@@ -14,6 +15,7 @@ struct live_run : storage::run {
   live_range range;
   bool spared = false;   ///< the cluster's retention does not count it
   shared_bytes bytes{};  ///< if asked for; the run is then cut to `range`, and has a checksum
+  std::uint64_t undo_bytes = 0;  ///< the part of bytes_in() that is only kept
 };
 
 /// Sums over the steps so far. The bytes of a run that is partly dead are estimates.
@@ -24,6 +26,7 @@ struct live_totals {
   };
   part spared{};
   part unspared{};
+  std::uint64_t undo_bytes = 0;    ///< part of `spared`, so that kept records push out no live ones
   std::uint64_t stored_bytes = 0;  ///< with the dead records
   std::uint64_t thinned_runs = 0;  ///< lost purged or replaced records, in steps with bytes
   bool can_expire = false;         ///< see liveness
@@ -53,6 +56,8 @@ public:
 
   /// Other runs count as dead, and are not read. It is asked in order, under the state's lock.
   void keep_only(std::function<bool(const storage::run&)> wanted) { wanted_ = std::move(wanted); }
+  /// Kept records count as dead.
+  void skip_kept() { skips_kept_ = true; }
   /// Steps with bytes also remove the records that are `dead`, from the runs that `may_have` some.
   /// Both are asked in order, without a lock.
   void remove_if(std::function<bool(const storage::run&)> may_have, record_test dead) {
@@ -97,6 +102,7 @@ private:
   std::function<bool(const storage::run&)> wanted_;
   std::function<bool(const storage::run&)> may_have_dead_;
   record_test is_dead_;
+  bool skips_kept_ = false;
   bool owes_gaps_ = false;  // file_ may have gap rows that begin below next_ and reach it
   std::vector<storage::run> rows_;
   std::vector<live_run> runs_;

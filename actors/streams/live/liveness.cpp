@@ -3,6 +3,7 @@
 #include "actors/state/kafka/transaction_table.hpp"
 #include "actors/state/stream_state.hpp"
 #include "actors/state/upkeep/compaction_table.hpp"
+#include "actors/state/upkeep/removal_table.hpp"
 #include "storage/base/checksum.hpp"
 #include "storage/base/planted_bug.hpp"
 
@@ -38,11 +39,17 @@ std::uint64_t stream_liveness::past_dead(std::uint64_t offset) const {
 }
 
 std::optional<offset_span> liveness::next_dead(std::uint64_t id, std::uint64_t offset) const {
+  if (const auto* const gone = state_.kept().deleted(id)) return next_uncommitted(*gone, offset);
   return state_.transactions().aborted().next(id, offset);
 }
 
+std::uint64_t liveness::purged_below(std::uint64_t id) const {
+  const auto* const gone = state_.kept().deleted(id);
+  return gone != nullptr ? gone->purged_offset() : state_.compaction().of(id).purged_offset;
+}
+
 stream_liveness liveness::of_stream(std::uint64_t id, const storage::run_floor& floor) const {
-  stream_liveness known{floor, state_.compaction().of(id).purged_offset};
+  stream_liveness known{floor, purged_below(id)};
   copy_dead(id, 0, 0, known);
   known.has_dead = known.known_to != UINT64_MAX;
   return known;
@@ -63,6 +70,20 @@ live_range liveness::of(const storage::run& r) const {
   return s == nullptr ? live_range{} : above(state_.floor_of(*s), r);
 }
 
+live_range liveness::kept(const storage::run& r) const {
+  const removal_table& removals = state_.kept();
+  if (removals.all().empty() || planted(97)) return of(r);
+  if (r.stream != storage::k_event_stream) {
+    const auto floor = removals.floor_of(r.stream);
+    return floor ? above(*floor, r) : live_range{};
+  }
+  // A backup learns of a removal by its event.
+  if (r.position >= removals.all().begin()->second->position()) return of(r, {});
+  storage::run_floor floor = state_.floor_of_events();
+  floor.position = state_.applied().expired_below.value();
+  return of(r, floor);
+}
+
 live_range liveness::without_floor(const storage::run& r) const {
   return above({}, r);
 }
@@ -72,7 +93,7 @@ live_range liveness::above(const storage::run_floor& floor, const storage::run& 
   if (!range) return range;
   const auto span = next_dead(r.stream, range.first);
   range.is_gap = span && span->first <= range.first;
-  range.purged_below = state_.compaction().of(r.stream).purged_offset;
+  range.purged_below = purged_below(r.stream);
   return range;
 }
 

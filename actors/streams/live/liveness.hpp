@@ -7,7 +7,10 @@
 // leaves gaps. Replaced records are the exception: the state has no keys, so see
 // live_scan::remove_if().
 //
-// Invariants: members with the same entry applied agree, and a dead record stays dead.
+// A dead record is *kept* while its removal can be undone. Files hold it, but no reader sees it.
+//
+// Invariants: members with the same entry applied agree, a dead record stays dead, and one that
+// is neither live nor kept stays so.
 #pragma once
 
 #include "actors/state/kafka/transaction_ranges.hpp"
@@ -56,8 +59,10 @@ public:
 
   /// @pre the run is applied.
   [[nodiscard]] live_range of(const storage::run& r) const;
-  /// The same as if the stream had no floor, and also if it is deleted. For backups, which keep
-  /// trimmed and expired records for a restore to an earlier time.
+  /// What files must hold of it: the live records and the kept ones.
+  [[nodiscard]] live_range kept(const storage::run& r) const;
+  /// Like of(), but as if the stream had no floor, and also if it is deleted. For backups, which
+  /// keep trimmed and expired records for a restore to an earlier time.
   [[nodiscard]] live_range without_floor(const storage::run& r) const;
   /// Only what this floor takes.
   [[nodiscard]] static live_range of(const storage::run& r, const storage::run_floor& floor) {
@@ -77,6 +82,7 @@ public:
   [[nodiscard]] bool can_expire(const storage::run& r) const;
 
 private:
+  [[nodiscard]] std::uint64_t purged_below(std::uint64_t id) const;
   [[nodiscard]] live_range above(const storage::run_floor& floor, const storage::run& r) const;
 
   const stream_state& state_;

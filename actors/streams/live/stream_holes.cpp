@@ -82,6 +82,7 @@ result<std::map<std::string, std::uint64_t>> find_holes(const applied_streams& s
                              end, local_from)};
   hole_search search(local_from);
   live_scan scan(streams, 0, end);
+  scan.skip_kept();
   while (scan.next()) {
     streams.with_state([&](const stream_state& state, const auto&) {
       for (const live_run& r : scan.runs())

@@ -1,4 +1,5 @@
-// Lists streams, and the defaults for new ones.
+// Lists streams, the defaults for new ones, and removals.
+#include "actors/state/upkeep/removal_table.hpp"
 #include "actors/streams/read/run_search.hpp"
 
 namespace cairn::actors {
@@ -8,6 +9,17 @@ namespace {
 std::string_view group_in_list(const list_query& query, std::string_view name) {
   const bool groups = query.grouped && name.starts_with(query.prefix);
   return groups ? name.substr(0, name.find('/', query.prefix.size()) + 1) : std::string_view();
+}
+
+removal_info describe_removal(const v1::RemovalRow& row, unix_ms window_ms) {
+  constexpr std::array<std::string_view, 3> k_kinds{"delete", "trim", "retention"};
+  removal_info info{row.position(), row.time_ms(), row.time_ms() + window_ms, row.subject(),
+                    k_kinds.at(static_cast<std::size_t>(row.kind()))};
+  if (row.streams().empty()) return info;
+  info.stream = row.streams(0).name();
+  info.stream_id = row.streams(0).id();
+  info.partitions = static_cast<std::uint64_t>(row.streams_size());
+  return info;
 }
 
 }  // namespace
@@ -62,6 +74,32 @@ status answer_query(const read_source& source, const defaults_query& query, read
     }
   });
   return {};
+}
+
+status answer_query(const read_source& source, const removals_query& query, read_outcome& out) {
+  auto& reply = out.reply.emplace<removals_reply>();
+  const auto window_ms = static_cast<unix_ms>(undo_window_ms(source.streams.settings()));
+  const auto matches = [&](const v1::KeptStream& s) { return s.name().starts_with(query.prefix); };
+  for (std::uint64_t below = query.below;;) {
+    const auto rows = source.streams.with_state([&](const stream_state& state, const auto&) {
+      return state.kept().newest_below(below, k_look_rows);
+    });
+    if (rows.empty()) return {};
+    below = rows.back()->position();
+    for (const removal_table::row_ptr& row : rows) {
+      if (row->kind() == v1::RemovalRow::GONE ||
+          (!row->streams().empty() && std::ranges::none_of(row->streams(), matches)))
+        continue;
+      if (reply.removals.size() >= query.limit &&
+          reply.removals.back().position != row->position()) {
+        reply.next = reply.removals.back().position;
+        return {};
+      }
+      reply.removals.push_back(describe_removal(*row, window_ms));
+    }
+    if (rows.size() >= k_look_rows && source.disk == disk_use::nothing)
+      return error{errc::would_block, {}};
+  }
 }
 
 }  // namespace cairn::actors

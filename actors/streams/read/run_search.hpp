@@ -185,6 +185,7 @@ struct read_source {
 // Each sets the reply, and all but the first wait for the disk: list_search.cpp, last_search.cpp,
 // redrive_search.cpp, removed_search.cpp and stream_backup.cpp.
 status answer_query(const read_source& source, const defaults_query& query, read_outcome& out);
+status answer_query(const read_source& source, const removals_query& query, read_outcome& out);
 status answer_query(const read_source& source, const list_query& query, read_outcome& out);
 status answer_query(const read_source& source, const last_query& query, read_outcome& out);
 status answer_query(const read_source& source, const redrive_query& query, read_outcome& out);

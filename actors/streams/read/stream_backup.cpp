@@ -2,11 +2,11 @@
 // their runs.
 #include "actors/state/kafka/journal_table.hpp"
 #include "actors/state/kafka/transaction_table.hpp"
+#include "actors/state/rules/kafka_saver.hpp"
 #include "actors/state/streams/log_cursor_table.hpp"
 #include "actors/state/subscriptions/subscription_table.hpp"
 #include "actors/state/upkeep/compaction_table.hpp"
 #include "actors/streams/read/chosen_runs.hpp"
-#include "actors/streams/read/kafka_saver.hpp"
 #include "actors/streams/read/run_search.hpp"
 #include "actors/streams/read/stream_list.hpp"
 #include "proto/saved_consumers.hpp"

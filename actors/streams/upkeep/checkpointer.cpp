@@ -15,7 +15,7 @@ bool checkpointer::is_due() const {
 // had expired needs another checkpoint, which an idle log would never write.
 bool checkpointer::holds_unused_segment() const {
   const applied_point& saved = files_.saved();
-  const record_offset unused = std::max(record_offset(files_.cleaned_end()), saved.dead_below);
+  const record_offset unused = std::max(record_offset(files_.cleaned_end()), saved.kept_below);
   if (unused == record_offset{}) return false;
   const log_index needed = store_.log->segment_start(unused);
   return saved.entry.index.next() < needed && store_.applied().entry.index.next() >= needed;

@@ -74,8 +74,8 @@ table_layout cleaner::layout() const {
                    .file_bytes_max = store_.file_bytes_max(),
                    .cap_bytes = store_.settings.retention_bytes,
                    .span_ms = store_.span_ms(),
-                   .expired_to = files_.saved().first_position.value(),
-                   .dead_to = files_.saved().dead_below.value(),
+                   .expired_to = files_.saved().expired_below.value(),
+                   .dead_to = files_.saved().kept_below.value(),
                    .sealed_to = store_.log->active_offset().value(),
                    .damaged_to = damaged_to_};
   if (store_.streams->summary().rules >= proto::k_cluster_version_history)
@@ -164,7 +164,7 @@ void cleaner::release_log(bool hurries) {
     const bool in_log = store_.log->segment_start(last) != log_index{};
     if (in_log && end && *end <= store_.applied().next_position.value()) damaged_to_ = *end;
   }
-  const trim_log unused{std::max({record_offset(files_.cleaned_end()), files_.saved().dead_below,
+  const trim_log unused{std::max({record_offset(files_.cleaned_end()), files_.saved().kept_below,
                                   store_.streams->released_early()}),
                         files_.saved().entry.index.next()};
   const bool grew = unused != released_ && (unused.begin.value() > 0 || files_.cleaned_count() > 0);

@@ -3,6 +3,7 @@
 #include "actors/state/kafka/transaction_table.hpp"
 #include "actors/state/stream_state.hpp"
 #include "actors/state/upkeep/compaction_table.hpp"
+#include "actors/state/upkeep/removal_table.hpp"
 #include "storage/base/text.hpp"
 
 namespace cairn::actors {
@@ -52,6 +53,17 @@ void compactor::look(bool renewal_is_stuck) {
   failure_.clear();
 }
 
+bool compactor::waits_for_removals() const {
+  return recall_ && store_.streams->with_state([this](const stream_state& state, const auto&) {
+    const auto has_missed = [&](const v1::KeptStream& s) {
+      return std::max(s.round(), state.compaction().of(s.id()).round) > files_.content().round;
+    };
+    return std::ranges::any_of(state.kept().all(), [&](const auto& row) {
+      return std::ranges::any_of(row.second->streams(), has_missed);
+    });
+  });
+}
+
 bool compactor::needs_past() const {
   const bool is_in_doubt = store_.streams->with_state([this](const auto& state, const auto&) {
     return store_.streams->is_stale(state) && state.transactions().was_used();
@@ -83,6 +95,8 @@ result<bool> compactor::prepare() {
   if (finished > passed) {
     if (!has_no_help_) return false;
     if (!recall_) recall_.emplace(store_);
+    if (waits_for_removals())
+      return error{errc::unavailable, "it waits for the leader to make recent removals final"};
     if (auto knows = recall_->advance(finished); !knows || !*knows) return knows;
   }
   knows_to_ = std::max(passed, finished);
@@ -155,7 +169,7 @@ status compactor::rewrite(dead_search& search, std::size_t first) {
   return {};
 }
 
-void compactor::report(std::uint64_t in_packs, bool copying) {
+void compactor::report(std::uint64_t in_packs, bool copying, log_index unwanted) {
   const std::uint64_t in_files = files_.content().round;
   if (files_.is_committed() || in_files < durable_round_) durable_round_ = in_files;
   round_ledger::own_facts own{{std::min(durable_round_, in_packs)}};
@@ -171,6 +185,7 @@ void compactor::report(std::uint64_t in_packs, bool copying) {
       });
   // Twice the reserve, so that the round begins before appends are refused.
   own.report.needs_room = may_have_dead && store_.space().room_bytes < 2 * store_.reserve_bytes();
+  own.report.ends_through = unwanted;
   own.has_passed = durable_round_ >= own.round;
   if (own.has_passed) {
     failure_.clear();

@@ -36,11 +36,14 @@ public:
   [[nodiscard]] bool mends() const { return recall_ && failure_.empty() && !must_catch_up(); }
   /// Empty: it has not failed.
   [[nodiscard]] std::string why_not_mended() const { return recall_ ? failure_ : ""; }
+  /// True if mending waits for the end of removals, whose records it would leave as they are.
+  [[nodiscard]] bool waits_for_removals() const;
   /// True if mending may need the log and the older state files, and the disk has room for them.
   [[nodiscard]] bool needs_past() const;
   [[nodiscard]] bool is_idle() const { return !is_behind() && ledger.rests(); }
   /// Tells the members and the round_driver. `in_packs`: the round of the packs that readers see.
-  void report(std::uint64_t in_packs, bool copying);
+  /// `unwanted`: see undo_room.
+  void report(std::uint64_t in_packs, bool copying, log_index unwanted);
 
   round_ledger ledger;
 

@@ -1,5 +1,7 @@
 #include "actors/streams/upkeep/eraser.hpp"
 
+#include "actors/state/stream_state.hpp"
+#include "actors/state/upkeep/removal_table.hpp"
 #include "proto/cluster_version.hpp"
 #include "storage/base/planted_bug.hpp"
 #include "storage/files/paths.hpp"
@@ -18,6 +20,12 @@ bool eraser::is_due(const applied_point& at) const {
   return schedule_.is_due(files_.content().erased, at, store_.env.now_ms(), store_.now_ns());
 }
 
+bool eraser::waits_for_removals(const round& now) const {
+  return store_.streams->with_state([&](const stream_state& state, const auto&) {
+    return state.kept().has_any_through(now.removals.value_or(now.at.index));
+  });
+}
+
 void eraser::look() {
   const std::uint64_t within_ms = store_.settings.erase_within_ms;
   if (within_ms != ledger.status().within_ms) {  // a new deadline begins like a start of the node
@@ -34,6 +42,7 @@ void eraser::look() {
     round_ =
         round{{at.entry.index, at.next_position, at.timestamp_ms}, files_.content().last_number};
     round_->compaction = now.round;
+    if (now.kept_removals > 0) round_->last_number = UINT64_MAX;  // new files get kept records
     round_->clears_log =
         std::exchange(drops_seen_, files_.changes().drops) != files_.changes().drops;
     // An error text may quote a record that has died in the bucket, or before the last round.
@@ -42,6 +51,7 @@ void eraser::look() {
   // New files may still get replaced records, and compaction skips a stream that is then deleted.
   // So the search takes all files that exist when compaction has passed.
   if (round_ && files_.content().round < round_->compaction) {
+    round_->removals.reset();
     round_->last_number = UINT64_MAX;
     round_->searched_to = 0;
   }
@@ -78,6 +88,9 @@ result<eraser::progress> eraser::advance(round& now) {
   if (now.at.position == record_offset{}) return progress::done;
   if (!files_.content().copied.empty()) return progress::waits;
   if (files_.content().round < now.compaction) return progress::waits;
+  // Also those since the round began: a deleted stream may have missed its compaction.
+  if (!now.removals) now.removals = store_.applied().entry.index;
+  if (waits_for_removals(now)) return progress::waits;
   now.last_number = std::min(now.last_number, files_.content().last_number);
   if (now.searched_to < now.at.position.value()) return clear_next_table(now);
   if (now.clears_log && !planted(77)) {
@@ -207,6 +220,7 @@ std::string eraser::activity(bool bucket_lags, bool copying) const {
   if (!failure_.empty()) return "cannot erase: " + failure_;
   if (!round_) return bucket_lags ? "waits for the leader to erase in the bucket" : k_erasure_rests;
   if (files_.content().round < round_->compaction) return "waits for its compaction";
+  if (waits_for_removals(*round_)) return "keeps removed records for 'cairn undo'";
   if (round_->trim_asked_ns && store_.now_ns() - *round_->trim_asked_ns > k_patience_ns)
     return "has not removed the oldest files of its log";
   return "is rewriting its files";

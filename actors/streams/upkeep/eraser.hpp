@@ -60,10 +60,12 @@ private:
     std::uint64_t next_ns = 0;                     // of its next step
     std::uint64_t state_number = 0;                // of the complete checkpoint that it has written
     std::uint64_t compaction = 0;                  // the records of this round of it were dead then
+    std::optional<log_index> removals{};  // those up to this entry must end before the search
   };
   enum class progress : std::uint8_t { works, waits, done };
 
   [[nodiscard]] bool is_due(const applied_point& at) const;
+  [[nodiscard]] bool waits_for_removals(const round& now) const;
   [[nodiscard]] bool is_urgent() const { return store_.now_ns() >= urgent_ns(); }
   [[nodiscard]] result<progress> advance(round& now);
   [[nodiscard]] result<progress> clear_next_table(round& now);

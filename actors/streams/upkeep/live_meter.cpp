@@ -63,6 +63,9 @@ rewrite_choice live_meter::find_healed() {
     if (measure(table, k_mib_bytes)) return {i, i + 1};
     notes_[table] = {now.removals, {}, files_.content().local_from, notes_[table].totals};
     notes_[table].met_damage = true;
+    live_scan shown = store_.scan(table.begin, table.info.end);
+    shown.skip_kept();
+    notes_[table].would_heal = now.kept_removals > 0 && shown.finish(k_mib_bytes).ok();
   }
   return {};
 }
@@ -94,12 +97,31 @@ table_facts live_meter::facts_of(const storage::run_file& table) const {
           !scrubber_.health(table)};
 }
 
+live_meter::usage live_meter::used() const {
+  usage all;
+  if (unsaved_from_ >= files_.saved().next_position.value())
+    all = {unsaved_.totals.unspared.bytes, unsaved_.totals.undo_bytes};
+  for (const auto& table : files_.tables()) {
+    const live_totals& live = notes_[*table].totals;
+    if (live.live_bytes() == 0) continue;
+    const double factor = static_cast<double>(facts_of(*table).capped_bytes()) /
+                          static_cast<double>(live.live_bytes());
+    const auto on_disk = [factor](std::uint64_t bytes) {
+      return static_cast<std::uint64_t>(factor * static_cast<double>(bytes));
+    };
+    all.unspared_bytes += on_disk(live.unspared.bytes);
+    all.undo_bytes += on_disk(live.undo_bytes);
+  }
+  return all;
+}
+
 // Only for reports: these runs cannot be cleaned before their checkpoint.
 void live_meter::measure_unsaved(const streams_summary& now) {
   if (unsaved_.holds(now)) return;
-  live_scan scan = store_.scan(store_.streams->tables()->recent.back()->begin,
-                               now.applied.next_position.value());
+  const std::uint64_t begin = store_.streams->tables()->recent.back()->begin;
+  live_scan scan = store_.scan(begin, now.applied.next_position.value());
   if (!scan.finish()) return;
+  unsaved_from_ = begin;
   unsaved_ = {now.removals, now.applied.entry.index, 0, scan.totals()};
   store_.streams->set_unsaved_dead(static_cast<double>(scan.totals().dead_bytes()) /
                                    std::max(static_cast<double>(scan.totals().stored_bytes), 1.0));

@@ -11,6 +11,12 @@ namespace cairn::actors {
 
 class live_meter {
 public:
+  /// Estimates of disk space.
+  struct usage {
+    std::uint64_t unspared_bytes = 0;  ///< of the live records that the cap counts
+    std::uint64_t undo_bytes = 0;      ///< of the kept ones
+  };
+
   live_meter(store_context& store, scrubber& scrubs) : store_(store), scrubber_(scrubs) {}
 
   /// One step of a round through all tables, which ends with the cap. False: it has ended.
@@ -29,6 +35,11 @@ public:
   /// True if all records, dead or live, may exceed the cap.
   [[nodiscard]] bool above_cap() const;
   [[nodiscard]] table_facts facts_of(const storage::run_file& table) const;
+  [[nodiscard]] usage used() const;
+  /// True if find_healed() has found damage in kept records alone.
+  [[nodiscard]] bool would_heal(const storage::run_file& table) const {
+    return notes_[table].would_heal;
+  }
 
 private:
   struct measurement {
@@ -39,6 +50,7 @@ private:
     live_totals totals{};
     bool knows_spared = false;
     bool met_damage = false;  // find_healed() has failed; the totals are older
+    bool would_heal = false;
 
     [[nodiscard]] bool holds(const streams_summary& now) const {
       return removals == now.removals &&
@@ -58,8 +70,9 @@ private:
   scrubber& scrubber_;
   table_notes<measurement> notes_{files_};
   measurement unsaved_;
-  std::uint64_t next_ = 0;       // a position; 0 between rounds
-  std::uint64_t round_end_ = 0;  // the position after the last record when the round began
+  std::uint64_t unsaved_from_ = 0;  // where that began
+  std::uint64_t next_ = 0;          // a position; 0 between rounds
+  std::uint64_t round_end_ = 0;     // the position after the last record when the round began
   cap_version capped_at_{};
 };
 

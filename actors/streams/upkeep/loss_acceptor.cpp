@@ -132,7 +132,7 @@ status loss_acceptor::note_dropped(log_index last) {
 }
 
 result<bool> loss_acceptor::keep_all(const storage::run_file& table, rewriter* to) {
-  if (table.info.end <= state_->dead_below().value()) return false;
+  if (table.info.end <= state_->applied().kept_below.value()) return false;
   const auto runs = storage::recover_runs(files_.disk().env(), table);
   if (!runs) return runs.error();
   storage::file_remains own;
@@ -168,7 +168,7 @@ result<bool> loss_acceptor::keep_compressed(const storage::run_file& table,
 }
 
 bool loss_acceptor::keep(storage::run r, byte_span found, rewriter* to) {
-  const live_range live = liveness(*state_).of(r);
+  const live_range live = liveness(*state_).kept(r);
   if (!live.needs_row() || r.position < files_.content().local_from) return false;
   if (live.is_gap) {
     shared_bytes none;
@@ -181,14 +181,15 @@ bool loss_acceptor::keep(storage::run r, byte_span found, rewriter* to) {
     if (to != nullptr) to->add(r, as_text(found));
     return false;
   }
-  const auto* const s = state_->find(r.stream);
-  if (to == nullptr && s == nullptr) {
+  const bool is_event = r.stream == storage::k_event_stream;
+  const live_range shown = liveness(*state_).of(r);
+  if (to == nullptr && is_event) {
     loss_.events.push_back(r.position);
-  } else if (to == nullptr) {
-    auto& ranges = loss_.records[s->name];
-    if (ranges.empty() || ranges.back().end != live.first) ranges.push_back({live.first});
-    ranges.back().end = live.end;
-  } else if (s != nullptr) {
+  } else if (to == nullptr && shown) {
+    auto& ranges = loss_.records[state_->find(r.stream)->name];
+    if (ranges.empty() || ranges.back().end != shown.first) ranges.push_back({shown.first});
+    ranges.back().end = shown.end;
+  } else if (to != nullptr && !is_event) {
     const std::string bytes = proto::lost_records(r.count - r.cut);
     // The run ends at the same byte of its stream, so it expires when it would have.
     r.size += std::exchange(r.removed_bytes, 0);

@@ -36,8 +36,8 @@ void round_ledger::hear_answer(raft::node_id from, std::uint64_t files_round) {
 }
 
 round_ledger::messages round_ledger::talk(const own_facts& own, std::uint64_t now_ns) {
-  const bool repeats =
-      std::min(own.finished, own.report.passed) < own.round || own.report.needs_room;
+  const bool repeats = std::min(own.finished, own.report.passed) < own.round ||
+                       own.report.needs_room || own.report.ends_through != log_index{};
   const bool tells = members_[self_].report != own.report || (repeats && now_ns >= tell_at_ns_);
   if (tells) tell_at_ns_ = now_ns + k_look_again_ns;
   hear(self_, own.report, now_ns);
@@ -66,7 +66,10 @@ round_ledger::messages round_ledger::update(const own_facts& own, std::uint64_t 
   progress_ = {
       .passed = own.round, .settled = own.round, .begun = own.round, .has_passed = own.has_passed};
   for (const auto& [node, last] : members_) {
-    progress_.needs_room |= last.report.needs_room && now_ns - last.at_ns <= k_round_silence_ns;
+    if (now_ns - last.at_ns <= k_round_silence_ns) {
+      progress_.needs_room |= last.report.needs_room;
+      progress_.ends_through = std::max(progress_.ends_through, last.report.ends_through);
+    }
     progress_.passed_by[node] = last.report.passed;
     progress_.passed = std::min(progress_.passed, last.report.passed);
     if (std::max(last.report.passed, own.finished) >= own.round) continue;

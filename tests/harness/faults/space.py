@@ -106,8 +106,14 @@ class SpaceFaults(Faults):
         patiently(lambda: self.log_of(node)["next_position"] >= end and node.ask("/v1/streams?limit=1"),
                   lambda: f"{node.node_id} catches up; {self.case.cluster.said()}")
 
+    def end_removals(self):
+        self.insist("PATCH", "/v1/settings", {"undo_ms": 0})
+        patiently(lambda: not self.insist("GET", "/v1/removals").json()["removals"], self.case.cluster.said)
+        self.insist("PATCH", "/v1/settings", {"undo_ms": None})
+
     def wait_below(self, cap, nodes):
         """The cleaner alone must bring the nodes below the cap."""
+        self.end_removals()  # kept records may fill it to the brim
         for node in nodes:
             patiently(lambda node=node: self.log_of(node)["bytes"] < cap,
                       lambda node=node: f"{node.node_id} cleans down to {cap} bytes; {self.case.cluster.said()}")
@@ -122,6 +128,7 @@ class SpaceFaults(Faults):
         for node in nodes:
             node.args += flags
         self.kill_and_restart(nodes)
+        self.end_removals()  # a new cap is one, and limits no files until then
         yield cap
         for node in nodes:
             del node.args[-len(flags):]
@@ -157,6 +164,7 @@ class SpaceFaults(Faults):
 
             def is_cleaned():
                 self.churn(4)
+                self.end_removals()
                 return all(stores_of(node)[0].name > needed for node in others)
             patiently(is_cleaned, lambda: f"the others drop {needed}; {self.case.cluster.said()}")
             with ballast(follower, 20):

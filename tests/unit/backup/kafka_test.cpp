@@ -1,6 +1,6 @@
 // Kafka's topics and groups in backups and restores, with the real applied state as the cluster.
 #include "actors/state/kafka/group_table.hpp"
-#include "actors/streams/read/kafka_saver.hpp"
+#include "actors/state/rules/kafka_saver.hpp"
 #include "apps/backup/restore.hpp"
 #include "proto/record_codec.hpp"
 #include "storage/sim/sim_bucket.hpp"

@@ -3,6 +3,7 @@
 #include "actors/history/upload_survey.hpp"
 #include "actors/state/upkeep/compaction_table.hpp"
 #include "proto/record_walk.hpp"
+#include "proto/settings_codec.hpp"
 #include "storage/sim/sim_random.hpp"
 #include "tests/support/keyed_writes.hpp"
 #include "tests/unit/streams/tiered_streams.hpp"
@@ -127,6 +128,27 @@ TEST_CASE("compactor: the hash of a key is OpenSSL's SipHash-1-3") {
         actors::key_hash{0xf739445e14ea2177, 0xd6e938e0c109d46a});
   CHECK(actors::hash_of_key(as_byte_span(std::string_view("abcdefghijklmno")), {1, 2}) ==
         actors::key_hash{0x681deca8b95cce60, 0xf792f2cf9dc95fcd});
+}
+
+TEST_CASE("compactor: kept records are compacted, but not by those after a trim of all") {
+  on_disk s(k_plain);
+  s.write({.what = proto::op::patch_settings{
+               proto::encode_patch({{setting_number("undo_ms").value_or(0), 3'600'000}})}});
+  s.put({"a"}, "<replaced>");
+  s.put({"a"}, "<trimmed>");
+  s.write({.stream = "kept", .what = proto::op::trim{2}});
+  s.put({"a"}, "<replaced>");
+  s.put({"a"}, "<live>");
+  s.pass();
+  REQUIRE(s.offsets().compacted_offset == 4);
+  std::vector<std::uint64_t> stored;
+  actors::live_scan scan(*s.log->streams(), 0, s.log->log().next_offset().value());
+  while (scan.next()) {
+    for (const actors::live_run& r : scan.runs()) {
+      if (r.range && r.stream != storage::k_event_stream) stored.push_back(r.offset);
+    }
+  }
+  CHECK(stored == std::vector<std::uint64_t>{1, 3});
 }
 
 TEST_CASE("compactor: a full key set keeps its size, and has each key in exactly one share") {

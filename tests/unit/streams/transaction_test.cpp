@@ -1,6 +1,7 @@
 // Transactions as state. checked_state reloads after every write.
 #include "actors/state/kafka/group_table.hpp"
 #include "actors/state/kafka/transaction_rules.hpp"
+#include "actors/streams/live/liveness.hpp"
 #include "tests/unit/streams/checked_state.hpp"
 
 #include <random>
@@ -367,6 +368,29 @@ TEST_CASE_FIXTURE(txn_state, "transactions: a checkpoint does not repeat a trans
   }
   CHECK(table().open_ranges().size() == 20);
   CHECK(std::ranges::max(saved_rows) == 2);
+}
+
+TEST_CASE("transactions: a deleted stream that is kept has gaps for open and aborted records") {
+  txn_state s;
+  v1::RemovalControl undo;
+  undo.set_undo_ms(1000);
+  s.apply(
+      {s.plain.applied().entry.index.next(), s.term, raft::entry_kind::control, 0, 0,
+       s.plain.applied().next_position, s.now_ms,
+       actors::encode_control({{}, 0, proto::k_cluster_version_undo, undo.SerializeAsString()})});
+  for (const bool commits : {true, false, true}) {
+    s.put(s.a, "t");
+    REQUIRE(s.end(s.a, commits) == 0);
+    if (!commits) s.put(s.b, "t");
+  }
+  const std::vector<storage::run> runs = s.runs;
+  s.submit({"t", proto::op::remove{}});
+  std::string kept;
+  for (const storage::run& r : runs) {
+    const actors::live_range range = actors::liveness(*s.loaded).kept(r);
+    kept += range ? 'k' : range.needs_row() ? '-' : '?';
+  }
+  CHECK(kept == "k--k");
 }
 
 TEST_CASE("transactions: nothing is stored below cluster version 9") {

@@ -1,4 +1,4 @@
-#include "actors/streams/read/kafka_saver.hpp"
+#include "actors/state/rules/kafka_saver.hpp"
 
 #include "proto/journal.hpp"
 

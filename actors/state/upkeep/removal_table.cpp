@@ -1,0 +1,266 @@
+#include "actors/state/upkeep/removal_table.hpp"
+
+#include <ranges>
+
+namespace cairn::actors {
+namespace {
+
+bool has_deleted_streams(const v1::RemovalRow& row) {
+  return row.kind() == v1::RemovalRow::DELETE || row.kind() == v1::RemovalRow::GONE;
+}
+
+std::uint64_t weight_of_removal(const v1::RemovalRow& row) {
+  return 1 + row.ByteSizeLong() / 2048 + static_cast<std::uint64_t>(row.streams_size()) / 4;
+}
+
+// The state knows only the average size of a stream's records.
+std::uint64_t bytes_removed_from(const v1::KeptStream& s) {
+  const std::uint64_t end = s.trimmed_to() != 0 ? s.trimmed_to() : s.next_offset();
+  if (end <= s.floor_offset()) return 0;
+  return std::min(s.total_bytes() / s.next_offset() * (end - s.floor_offset()),
+                  s.total_bytes() - s.floor_bytes());
+}
+
+bool is_sound_stream(const v1::KeptStream& s) {
+  return s.uncommitted_size() % 2 == 0 && std::ranges::is_sorted(s.uncommitted()) &&
+         s.trimmed_to() <= s.next_offset();
+}
+
+}  // namespace
+
+storage::run_floor floor_before(const v1::KeptStream& s) {
+  return {s.floor_offset(), s.floor_bytes(), s.floor_ms(), s.floor_position()};
+}
+
+stream_settings settings_before(const v1::KeptStream& s) {
+  stream_settings settings;
+  auto value = s.settings().begin();
+  for (const stream_setting& one : k_stream_settings) {
+    if (value != s.settings().end()) settings.*one.value = std::min(*value++, k_setting_max);
+  }
+  return settings;
+}
+
+std::optional<offset_span> next_uncommitted(const v1::KeptStream& s, std::uint64_t offset) {
+  const auto& edges = s.uncommitted();
+  const int i = static_cast<int>(std::ranges::upper_bound(edges, offset) - edges.begin()) / 2 * 2;
+  return i == edges.size() ? std::nullopt : std::optional(offset_span{edges[i], edges[i + 1]});
+}
+
+auto removal_table::rows_of(std::uint64_t stream_id) const {
+  return std::ranges::subrange(by_stream_.lower_bound({stream_id, 0}),
+                               by_stream_.upper_bound({stream_id, UINT64_MAX}));
+}
+
+// Searches the numbers, which saves an index.
+removal_table::by_number::const_iterator removal_table::first_from(std::uint64_t position) const {
+  std::uint64_t low = 0;
+  for (std::uint64_t high = head_.last_number() + 1; low < high;) {
+    const std::uint64_t middle = (low + high) / 2;
+    const auto found = all().lower_bound(middle);
+    if (found != all().end() && found->second->position() < position) {
+      low = middle + 1;
+    } else {
+      high = middle;
+    }
+  }
+  return all().lower_bound(low);
+}
+
+removal_table::row_ptr removal_table::find(std::uint64_t position, std::string_view stream) const {
+  row_ptr of_cluster;
+  for (auto it = first_from(position); it != all().end() && it->second->position() == position;
+       ++it) {
+    const row_ptr& row = it->second;
+    if (row->streams().empty() && !of_cluster) of_cluster = row;
+    const auto has_name = [&](const v1::KeptStream& s) { return s.name() == stream; };
+    if (row->kind() != v1::RemovalRow::GONE && std::ranges::any_of(row->streams(), has_name))
+      return row;
+  }
+  return of_cluster;
+}
+
+std::vector<removal_table::row_ptr> removal_table::newest_below(std::uint64_t position,
+                                                                std::size_t count) const {
+  std::vector<row_ptr> found;
+  for (auto it = std::make_reverse_iterator(first_from(position)); it != all().rend(); ++it) {
+    if (found.size() >= count && it->second->position() != position) break;
+    position = found.emplace_back(it->second)->position();
+  }
+  return found;
+}
+
+log_index removal_table::newest_entry() const {
+  return log_index(all().empty() ? 0 : all().rbegin()->second->index());
+}
+
+bool removal_table::has_any_through(log_index entry) const {
+  return !all().empty() && all().begin()->second->index() <= entry.value();
+}
+
+bool removal_table::has_rows_of(std::uint64_t stream_id) const {
+  return !rows_of(stream_id).empty();
+}
+
+const v1::KeptStream* removal_table::deleted(std::uint64_t stream_id) const {
+  if (by_stream_.empty() || streams_.find(stream_id) != nullptr) return nullptr;
+  const auto rows = rows_of(stream_id);
+  return rows.empty() ? nullptr : rows.back().second;
+}
+
+std::optional<storage::run_floor> removal_table::floor_of(std::uint64_t stream_id) const {
+  const auto rows = rows_of(stream_id);
+  const stream_row* const s = streams_.find(stream_id);
+  storage::run_floor floor;
+  if (!rows.empty()) {
+    floor = floor_before(*rows.front().second);
+  } else if (s != nullptr) {
+    floor = streams_.floor_of(*s);
+  } else {
+    return std::nullopt;
+  }
+  floor.position = std::min(floor.position, expired_below().value());
+  return floor;
+}
+
+std::vector<std::uint64_t> removal_table::emptied_at(std::uint64_t stream_id) const {
+  std::vector<std::uint64_t> offsets;
+  for (const auto& [key, s] : rows_of(stream_id)) {
+    if (s->trimmed_to() == s->next_offset()) offsets.push_back(s->next_offset());
+  }
+  return offsets;
+}
+
+record_offset removal_table::expired_below() const {
+  if (of_cluster_.empty()) return streams_.applied().first_position;
+  return record_offset(rows_.at(*of_cluster_.begin())->first_position());
+}
+
+record_offset removal_table::lowest_position() const {
+  if (floor_counts_.empty()) return expired_below();
+  return std::min(expired_below(), record_offset(floor_counts_.begin()->first));
+}
+
+std::uint64_t removal_table::unchanged_cap_bytes() const {
+  std::uint64_t most = head_.retention().bytes();
+  for (auto it = of_cluster_.begin(); it != of_cluster_.end() && most != 0; ++it) {
+    const std::uint64_t before = rows_.at(*it)->retention().bytes();
+    most = before == 0 ? 0 : std::max(most, before);
+  }
+  return most;
+}
+
+log_index removal_table::entry_that_frees(std::uint64_t bytes) const {
+  for (const auto& [number, row] : all()) {
+    for (const v1::KeptStream& s : row->streams())
+      bytes -= std::min(bytes, bytes_removed_from(s));
+    if (bytes == 0 || row->streams().empty()) return log_index(row->index());
+  }
+  return newest_entry();
+}
+
+void removal_table::index_row(std::uint64_t number, const v1::RemovalRow& row, bool adds) {
+  const auto count = [adds](std::uint64_t& sum, std::uint64_t amount) {
+    return adds ? sum += amount : sum -= amount;
+  };
+  const auto list = [adds, number](std::set<std::uint64_t>& numbers) {
+    if (adds) numbers.insert(numbers.end(), number);
+    if (!adds) numbers.erase(number);
+  };
+  for (const v1::KeptStream& s : row.streams()) {
+    if (adds) by_stream_[{s.id(), number}] = &s;
+    if (!adds) by_stream_.erase({s.id(), number});
+    if (count(floor_counts_[s.floor_position()], 1) == 0) floor_counts_.erase(s.floor_position());
+  }
+  if (row.streams().empty()) list(of_cluster_);
+  if (row.kind() == v1::RemovalRow::GONE) count(gone_count_, 1);
+  const std::uint64_t weight = weight_of_removal(row);
+  count(weight_, weight);
+  share& own = shares_[row.subject()];
+  list(own.numbers);
+  by_weight_.erase({own.weight, row.subject()});
+  if (count(own.weight, weight) == 0) {
+    shares_.erase(row.subject());
+  } else {
+    by_weight_.emplace(own.weight, row.subject());
+  }
+}
+
+void removal_table::add(v1::RemovalRow row) {
+  CAIRN_CHECK(newest_entry().value() <= row.index(), "the removal at {} is late", row.position());
+  if (row.streams().empty()) head_.set_shortened_ms(row.time_ms());
+  const std::uint64_t number = head_.last_number() + 1;
+  head_.set_last_number(number);
+  index_row(number, *rows_.put(number, std::make_shared<v1::RemovalRow>(std::move(row))), true);
+  while (weight_ > rows_max_)
+    end(*shares_.at(by_weight_.rbegin()->second).numbers.begin());
+}
+
+void removal_table::end(std::uint64_t number) {
+  for (std::set<std::uint64_t> ending{number}; !ending.empty();) {
+    number = ending.extract(ending.begin()).value();
+    const row_ptr row = rows_.at(number);
+    rows_.erase(number);
+    index_row(number, *row, false);
+    std::set<std::uint64_t> oldest;  // of what is left of its streams
+    for (const v1::KeptStream& s : row->streams()) {
+      for (const auto& other : rows_of(s.id())) {
+        (has_deleted_streams(*row) ? ending : oldest).insert(other.first.second);
+        if (!has_deleted_streams(*row)) break;
+      }
+    }
+    for (const std::uint64_t next : oldest) {
+      const auto is_last = [&](const auto& s) {
+        return rows_of(s.id()).front().first.second == next;
+      };
+      const v1::RemovalRow& left = *rows_.at(next);
+      if (left.kind() == v1::RemovalRow::GONE && std::ranges::all_of(left.streams(), is_last))
+        ending.insert(next);
+    }
+  }
+}
+
+bool removal_table::end_through(log_index entry) {
+  const bool ends_any = has_any_through(entry);
+  while (has_any_through(entry))
+    end(all().begin()->first);
+  return ends_any;
+}
+
+void removal_table::put_head(state_rows& to) const {
+  // Also an empty one, because an older checkpoint may have other values.
+  if (streams_.rules() >= proto::k_cluster_version_undo)
+    to.add(row_subkind::removals, 0, head_.SerializeAsString());
+}
+
+bool removal_table::restore(row_type /*type*/, std::uint64_t /*number*/, std::string_view body) {
+  return parse_row(body, head_) && head_.last_number() <= k_setting_max / 2 &&
+         head_.shortened_ms() >= 0;
+}
+
+bool removal_table::format::load(std::uint64_t /*number*/, std::string_view body, row_ptr& row) {
+  const auto made = std::make_shared<v1::RemovalRow>();
+  row = made;
+  return parse_row(body, *made) && v1::RemovalRow::Kind_IsValid(made->kind()) &&
+         static_cast<std::uint64_t>(made->time_ms()) <= k_setting_max &&
+         std::ranges::all_of(made->streams(), is_sound_stream);
+}
+
+status removal_table::finish_restore() {
+  const applied_point& at = streams_.applied();
+  std::uint64_t first_position = 0;
+  rows_.adopt_or_drop("removals", [&](std::uint64_t number, const row_ptr& row) {
+    if (number > head_.last_number() || row->index() > at.entry.index.value()) return false;
+    if (row->streams().empty()) {
+      if (row->first_position() < first_position ||
+          row->first_position() > at.first_position.value())
+        return false;
+      first_position = row->first_position();
+    }
+    index_row(number, *row, true);
+    return true;
+  });
+  return {};
+}
+
+}  // namespace cairn::actors

@@ -1,0 +1,109 @@
+// The removals that can still be undone. While a row exists, files hold its streams from the floors
+// that they had before. See docs/internals/adr/0099-undo.md.
+#pragma once
+
+#include "actors/state/kafka/transaction_ranges.hpp"
+#include "actors/state/streams/stream_table.hpp"
+#include "proto/cairn/v1/removal.pb.h"
+
+namespace cairn::actors {
+
+[[nodiscard]] storage::run_floor floor_before(const v1::KeptStream& s);
+[[nodiscard]] stream_settings settings_before(const v1::KeptStream& s);
+/// The first of its uncommitted ranges that ends after `offset`.
+[[nodiscard]] std::optional<offset_span> next_uncommitted(const v1::KeptStream& s,
+                                                          std::uint64_t offset);
+
+/// Invariants: positions and entries never fall along the rows. A row's stream exists, or its
+/// newest row is that of its deletion, so its aborted records are known. No floor_of() ever falls.
+///
+/// Pure. Owner: one thread at a time. Rows never change, so any thread may keep a row_ptr.
+class removal_table final : public state_table {
+public:
+  /// A large row counts as several.
+  static constexpr std::uint64_t k_rows_max = 100'000;
+  using row_ptr = std::shared_ptr<const v1::RemovalRow>;
+  using by_number = std::map<std::uint64_t, row_ptr>;
+
+  /// Both outlive it.
+  removal_table(table_list& tables, const stream_table& streams)
+      : state_table(tables, {row_subkind::removals}),
+        streams_(streams),
+        rows_(tables, row_subkind::removal) {}
+
+  [[nodiscard]] const v1::RemovalsRow& head() const { return head_; }
+  [[nodiscard]] const by_number& all() const { return rows_.all(); }
+  [[nodiscard]] std::uint64_t listed_count() const { return rows_.size() - gone_count_; }
+  /// The listed row at this position that has the stream, else the cluster's there, else null.
+  [[nodiscard]] row_ptr find(std::uint64_t position, std::string_view stream) const;
+  /// About `count` rows below the position, the newest first. It has all or none of one position.
+  [[nodiscard]] std::vector<row_ptr> newest_below(std::uint64_t position, std::size_t count) const;
+  /// 0: there is no row.
+  [[nodiscard]] log_index newest_entry() const;
+  [[nodiscard]] bool has_any_through(log_index entry) const;
+
+  [[nodiscard]] bool has_rows_of(std::uint64_t stream_id) const;
+  /// Null: the stream exists, or is not kept. Valid until the next change.
+  [[nodiscard]] const v1::KeptStream* deleted(std::uint64_t stream_id) const;
+  /// From where files hold the stream. Nothing: it is deleted, and not kept.
+  [[nodiscard]] std::optional<storage::run_floor> floor_of(std::uint64_t stream_id) const;
+  /// The offsets at which a trim has taken all its records. Rising.
+  [[nodiscard]] std::vector<std::uint64_t> emptied_at(std::uint64_t stream_id) const;
+  /// See applied_point.
+  [[nodiscard]] record_offset expired_below() const;
+  /// No row keeps a run below this position. At most expired_below().
+  [[nodiscard]] record_offset lowest_position() const;
+  /// The cluster's `retention_bytes`, without the changes that can be undone. 0: no limit.
+  [[nodiscard]] std::uint64_t unchanged_cap_bytes() const;
+  /// An estimate of the entry through which rows must end to free so much.
+  [[nodiscard]] log_index entry_that_frees(std::uint64_t bytes) const;
+
+  void set_undo_ms(std::uint64_t ms) { head_.set_undo_ms(ms); }
+  void set_retention(const v1::ClusterRetention& now) { *head_.mutable_retention() = now; }
+  /// Never refuses. Above the limit, the subject with the most rows loses its oldest.
+  void add(v1::RemovalRow row);
+  /// True if any row has ended.
+  bool end_through(log_index entry);
+  /// All members must have the same. Only tests change it.
+  void set_rows_max(std::uint64_t count) { rows_max_ = count; }
+
+  void put_head(state_rows& to) const override;
+  bool restore(row_type type, std::uint64_t number, std::string_view body) override;
+  status finish_restore() override;
+
+private:
+  struct format {
+    using rows = by_number;
+    static std::string save(const row_ptr& row) { return row->SerializeAsString(); }
+    static bool load(std::uint64_t number, std::string_view body, row_ptr& row);
+  };
+  struct share {
+    std::uint64_t weight = 0;
+    std::set<std::uint64_t> numbers;
+  };
+  /// By stream id and row number.
+  using stream_map = std::map<std::pair<std::uint64_t, std::uint64_t>, const v1::KeptStream*>;
+
+  [[nodiscard]] auto rows_of(std::uint64_t stream_id) const;
+  [[nodiscard]] by_number::const_iterator first_from(std::uint64_t position) const;
+  /// Adds the row to all that is derived, or takes it out.
+  void index_row(std::uint64_t number, const v1::RemovalRow& row, bool adds);
+  /// Also ends the rows that are of no use without it.
+  void end(std::uint64_t number);
+
+  const stream_table& streams_;
+  std::uint64_t rows_max_ = k_rows_max;
+  v1::RemovalsRow head_;
+  row_table<format> rows_;
+
+  // Derived from the rows.
+  stream_map by_stream_;
+  std::set<std::uint64_t> of_cluster_;
+  std::map<std::uint64_t, std::uint64_t> floor_counts_;  // of by_stream_, by floor_position
+  std::map<std::string, share> shares_;
+  std::set<std::pair<std::uint64_t, std::string>> by_weight_;  // of shares_
+  std::uint64_t weight_ = 0;
+  std::uint64_t gone_count_ = 0;
+};
+
+}  // namespace cairn::actors

@@ -1,0 +1,44 @@
+// Decides what the leader's control entries say about removals: the settings in effect, and which
+// rows end. See docs/internals/adr/0099-undo.md.
+#pragma once
+
+#include "actors/state/rows/expiry_time.hpp"
+#include "storage/base/cluster_settings.hpp"
+
+#include <deque>
+
+namespace cairn::actors {
+
+class stream_state;
+
+/// Pure. Owner: one thread at a time. Nothing here is durable.
+class removal_driver {
+public:
+  struct leader_facts {
+    expiry_time time;
+    bool knows_settings = false;  ///< no entry that may change them waits to be applied
+  };
+
+  /// Notes when rows appear. Every member calls it on each tick, because any may lead next.
+  void watch(const stream_state& state, const cluster_settings& settings, std::uint64_t now_ns);
+  /// For log_control::removals. Empty: there is nothing to say. `unwanted`: some member cannot keep
+  /// the removals up to this entry.
+  [[nodiscard]] std::string control(const stream_state& state, const settings_report& settings,
+                                    const leader_facts& now, log_index unwanted) const;
+
+private:
+  /// The rows of later entries were not there before this time.
+  struct sighting {
+    std::uint64_t index = 0;
+    std::uint64_t at_ns = 0;
+  };
+
+  /// The last entry whose rows are old enough to end. 0: none.
+  [[nodiscard]] std::uint64_t last_old_entry(const stream_state& state, std::uint64_t window_ms,
+                                             const leader_facts& now) const;
+
+  std::optional<std::uint64_t> seen_index_;
+  std::deque<sighting> sightings_;  // younger than the window; both fields rise
+};
+
+}  // namespace cairn::actors

@@ -1,0 +1,52 @@
+#include "actors/streams/upkeep/undo_room.hpp"
+
+#include "actors/state/stream_state.hpp"
+#include "actors/state/upkeep/removal_table.hpp"
+
+namespace cairn::actors {
+
+std::uint64_t undo_room::excess_bytes(const disk_space& space) const {
+  const auto above = [](std::uint64_t bytes, std::uint64_t most) {
+    return bytes - std::min(bytes, most);
+  };
+  std::uint64_t file_bytes = store_.files.state_bytes() + store_.streams->summary().unsaved_bytes;
+  std::uint64_t freed_soon = 0;
+  for (const auto& table : store_.files.tables()) {
+    file_bytes += table->info.disk_bytes();
+    if (worth_rewriting(table->dead_bytes(), table->info.disk_bytes()))
+      freed_soon += table->dead_bytes();
+  }
+  // What is freed also shrinks the files, so four fifths of the shortfall are enough.
+  const std::uint64_t spare_bytes = above(space.room_bytes, store_.reserve_bytes());
+  const std::uint64_t on_disk = above(above(file_bytes / 4, spare_bytes) / 5 * 4, freed_soon);
+  const std::uint64_t cap_bytes = store_.streams->with_state(
+      [](const stream_state& state, const auto&) { return state.kept().unchanged_cap_bytes(); });
+  if (cap_bytes == 0) return on_disk;
+  const live_meter::usage used = meter_.used();
+  return std::max(
+      on_disk, std::min(used.undo_bytes, above(used.unspared_bytes + used.undo_bytes, cap_bytes)));
+}
+
+log_index undo_room::unwanted(bool is_blocked) {
+  constexpr unsigned k_steps_max = 16;
+  const streams_summary now = store_.streams->summary();
+  if (now.rules < proto::k_cluster_version_undo || now.settings.undo_ms == 0) return {};
+  const disk_space space = store_.space();
+  if (space.is_short || is_blocked) return log_index(UINT64_MAX);
+  const bool waits = store_.streams->with_state([this](const stream_state& state, const auto&) {
+    return state.kept().has_any_through(asked_);
+  });
+  if (waits) return asked_;
+  // The meter needs a moment to see what the last step has freed.
+  if (std::exchange(asked_, {}) != log_index{}) next_ns_ = store_.now_ns() + 2 * k_look_again_ns;
+  if (store_.now_ns() < next_ns_) return {};
+  const std::uint64_t excess = now.kept_removals == 0 ? 0 : excess_bytes(space);
+  // The rows' sizes are estimates, so the steps grow.
+  steps_ = excess == 0 ? 0 : std::min(steps_ + 1, k_steps_max);
+  if (steps_ == 0) return {};
+  return asked_ = store_.streams->with_state([&](const stream_state& state, const auto&) {
+    return state.kept().entry_that_frees(excess << (steps_ - 1));
+  });
+}
+
+}  // namespace cairn::actors

@@ -1,0 +1,28 @@
+// Decides which removals this node cannot keep any longer. It only asks: the leader ends them, for
+// all members. See docs/internals/adr/0099-undo.md.
+#pragma once
+
+#include "actors/streams/upkeep/live_meter.hpp"
+
+namespace cairn::actors {
+
+class undo_room {
+public:
+  undo_room(const store_context& store, const live_meter& meter) : store_(store), meter_(meter) {}
+
+  /// The entry up to which removals should end. On a full disk that includes future ones, so that
+  /// a deletion waits for no report. `is_blocked`: kept records hold up other work.
+  [[nodiscard]] log_index unwanted(bool is_blocked);
+
+private:
+  /// How much must go, so that the disk has room to spare and the cap holds.
+  [[nodiscard]] std::uint64_t excess_bytes(const disk_space& space) const;
+
+  const store_context& store_;
+  const live_meter& meter_;
+  log_index asked_;
+  std::uint64_t next_ns_ = 0;
+  unsigned steps_ = 0;  // in a row that have not been enough
+};
+
+}  // namespace cairn::actors

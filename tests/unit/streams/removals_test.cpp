@@ -1,0 +1,192 @@
+// The rows of removals, what files hold for them, and when they end.
+#include "proto/settings_codec.hpp"
+#include "tests/unit/streams/checked_state.hpp"
+#include "tests/unit/streams/tiered_streams.hpp"
+
+namespace cairn::testing::removals_test {
+
+namespace op = proto::op;
+constexpr unix_ms k_hour_ms = 3'600'000;
+
+std::string patch_of(std::string_view setting, std::uint64_t value) {
+  return proto::encode_patch({{setting_number(setting).value_or(0), value}});
+}
+
+std::string ending(log_index through) {
+  v1::RemovalControl c;
+  c.set_ends_through(through.value());
+  return c.SerializeAsString();
+}
+
+raft::entry control_after(const actors::applied_point& at, std::string removals,
+                          record_offset begin = {}, std::uint64_t rules = 0) {
+  return {.index = at.entry.index.next(),
+          .term = term_id(1),
+          .kind = raft::entry_kind::control,
+          .base_offset = at.next_position,
+          .timestamp_ms = at.timestamp_ms,
+          .payload = actors::encode_control({begin, at.timestamp_ms, rules, std::move(removals)})};
+}
+
+struct undoing : checked_state {
+  undoing() {
+    apply(control_after({}, {}, {}, proto::k_cluster_version_undo));
+    lead(now_ms, 0);
+  }
+  void submit(const proto::command& c) {
+    for (actors::stream_state* state : {&plain, loaded.get(), &sliced})
+      state->kept().set_rows_max(4);
+    REQUIRE(write({c}).code == errc::none);
+  }
+  void lead(unix_ms wall_ms, unix_ms monotonic_ms) {
+    driver.watch(plain, settings.values, static_cast<std::uint64_t>(monotonic_ms) * 1'000'000);
+    apply(control_after(plain.applied(),
+                        driver.control(plain, settings, {{wall_ms, wall_ms}, true}, {})));
+  }
+  /// For each run of records: L if it is live, k if it is kept, else a dot.
+  [[nodiscard]] std::string fates() const {
+    const actors::liveness live(*loaded);
+    std::string all;
+    for (const storage::run& r : runs) {
+      if (r.stream != storage::k_event_stream) all += live.of(r) ? 'L' : live.kept(r) ? 'k' : '.';
+    }
+    return all;
+  }
+
+  actors::removal_driver driver;
+  settings_report settings;
+};
+
+TEST_CASE("removals: each row keeps what it has removed, until both clocks say that it is old") {
+  undoing s;
+  for (int i = 0; i < 3; ++i)
+    s.submit(append_of("r", "s"));
+  s.submit({"s", op::trim{1}});
+  s.lead(s.now_ms, 0);
+  CHECK(s.fates() == "kLL");
+  s.now_ms += 10'000;
+  s.submit({"s", op::remove{}});
+  s.submit(append_of("r", "s"));
+  s.lead(s.now_ms + 100 * k_hour_ms, 10'000);
+  s.lead(s.now_ms, k_hour_ms);
+  CHECK(s.fates() == "kkkL");
+  s.lead(s.now_ms + k_hour_ms - 5000, 2 * k_hour_ms);
+  CHECK(s.fates() == ".kkL");
+  s.lead(s.now_ms + k_hour_ms + 1000, 2 * k_hour_ms);
+  CHECK(s.fates() == "...L");
+}
+
+TEST_CASE("removals: an expiry is kept only while its setting is new") {
+  undoing s;
+  settings_change brief;
+  brief[number_of_setting(&stream_settings::expire_ms)] = 1;
+  s.submit({"usual", op::create{brief}});
+  for (const char* name : {"usual", "slip"})
+    s.submit(append_of("r", name));
+  s.submit({"slip", op::configure{brief}});
+  const log_index slip = s.plain.applied().entry.index;
+  s.now_ms += k_hour_ms;
+  for (const char* name : {"usual", "slip"})
+    s.submit({name, op::expire{static_cast<std::uint64_t>(s.now_ms)}});
+  CHECK(s.fates() == ".k");
+  CHECK(s.loaded->kept().listed_count() == 1);
+  s.apply(control_after(s.plain.applied(), ending(slip)));
+  CHECK(s.loaded->kept().all().empty());
+}
+
+TEST_CASE("removals: the cluster's shorter retention also keeps a stream that is deleted later") {
+  undoing s;
+  for (const char* name : {"old", "a", "b"})
+    s.submit(append_of("r", name));
+  s.apply(control_after(s.plain.applied(), {}, record_offset(1)));
+  s.submit({.what = op::patch_settings{patch_of("retention_ms", 30)}});
+  const log_index slip = s.plain.applied().entry.index;
+  s.apply(control_after(s.plain.applied(), {}, record_offset(3)));
+  s.submit({"b", op::remove{}});
+  CHECK(s.fates() == ".kk");
+  CHECK(s.loaded->applied().kept_below.value() == 1);
+  s.apply(control_after(s.plain.applied(), ending(slip)));
+  CHECK(s.fates() == "...");
+  CHECK(s.loaded->applied().kept_below.value() == 3);
+}
+
+TEST_CASE(
+    "removals: at the limit the busiest subject loses its oldest, with that stream's others") {
+  undoing s;
+  for (const char* name : {"a", "b", "b", "c", "d", "e", "f"})
+    s.submit(append_of("r", name));
+  s.submit({.stream = "a", .what = op::remove{}, .sender = "ada"});
+  s.submit({.stream = "b", .what = op::trim{1}, .sender = "bob"});
+  for (const char* name : {"b", "c", "d"})
+    s.submit({.stream = name, .what = op::remove{}, .sender = "busy"});
+  CHECK(s.fates() == "k..kkLL");
+  for (const char* name : {"e", "f"})
+    s.submit({.stream = name, .what = op::remove{}, .sender = "busy"});
+  CHECK(s.fates() == "k...kkk");
+}
+
+TEST_CASE("removals: a full follower releases nothing that an unwritten entry keeps") {
+  stored_streams s(actors::history_config{});
+  s.write({.what = op::patch_settings{patch_of("undo_ms", k_hour_ms)}});
+  s.fill(4, 2);
+  actors::applied_streams& streams = *s.log->streams();
+  actors::applied_point at = streams.summary().applied;
+  const auto pass = [&](const raft::entry& e) {
+    REQUIRE(streams.release_early(e));
+    at.entry = e.position();
+  };
+  const proto::command removal{"junk", op::remove{}};
+  pass(entry_of_write({&removal, 1}, at.entry.index.next(), at.next_position, 0));
+  pass(control_after(at, {}, record_offset(4)));
+  CHECK(streams.released_early().value() == 0);
+  pass(control_after(at, ending(at.entry.index)));
+  CHECK(streams.released_early().value() == 4);
+}
+
+TEST_CASE("removals: erasure does not pass a row, on the disk or in the bucket") {
+  bucket_test::tiered s(std::make_shared<bucket_test::test_target>(), 30'000);
+  s.write({.what = op::patch_settings{patch_of("undo_ms", k_hour_ms)}});
+  s.fill(60, 60);
+  const actors::applied_point before = s.log->streams()->summary().applied;
+  s.delete_junk();
+  s.run();
+  CHECK(s.counts().record_bytes > 25'000);
+  CHECK(s.head().erased_position() <= before.next_position.value());
+  CHECK(s.store->counts().erasure.erased_to <= before.next_position);
+  s.commit(control_after(s.log->streams()->summary().applied, ending(before.entry.index.next())));
+  s.run(30);
+  CHECK(s.counts().record_bytes < 1000);
+  CHECK(s.store->counts().erasure.erased_to > before.next_position);
+}
+
+TEST_CASE("removals: a catalog stays as long as the packs that only it names") {
+  bucket_test::tiered s;
+  s.fill(60, 1);
+  s.run();
+  s.write({.what = op::patch_settings{patch_of("history_after_ms", 150'000)}});
+  s.run(20);
+  const std::string last = s.target->catalogs().back();
+  s.begin_at(s.counts().next_position);
+  s.run(120);
+  REQUIRE(s.target->catalogs().back() != last);
+  CHECK(std::ranges::count(s.target->catalogs(), last) == 1);
+  s.run(120);
+  CHECK(s.target->packs().empty());
+  CHECK(std::ranges::count(s.target->catalogs(), last) == 0);
+}
+
+TEST_CASE("removals: damage beyond repair in kept records ends them") {
+  stored_streams s(actors::history_config{});
+  s.write({.what = op::patch_settings{patch_of("undo_ms", k_hour_ms)}});
+  s.fill(100, 100);
+  s.delete_junk();
+  s.work();
+  CHECK(s.store->counts().undo_bytes > 45'000);
+  CHECK(s.log->streams()->rounds.progress().ends_through == log_index{});
+  s.env.flip_bit(k_first_store, as_text(s.env.bytes(k_first_store)).find("      12"), 0);
+  CHECK(s.store->repair(record_offset(13)).code() == errc::corruption);
+  s.work(5);
+  CHECK(s.log->streams()->rounds.progress().ends_through == log_index(UINT64_MAX));
+}
+
+}  // namespace cairn::testing::removals_test
