@@ -12,7 +12,7 @@ bool loss_watch::schedule::begin(const history_context& node, bool has_news) {
   const bool is_outdated = node.with_state([this](const stream_state& state) {
     // The stream's own retention may get there first. The trim then counts as no removal.
     const auto* const s = state.find(first_trim.first);
-    return std::exchange(removals, state.removals()) != state.removals() ||
+    return std::exchange(deaths, state.deaths()) != state.deaths() ||
            (s != nullptr && state.floor_of(*s).offset >= first_trim.second);
   });
   if (!has_news && !trouble.empty() && !is_outdated && now_ns < begun_ns + k_again_ns) return false;

@@ -29,7 +29,7 @@ private:
   /// A search costs as much as a sweep, so it is repeated only if its advice may be outdated.
   struct schedule : backoff {
     std::uint64_t begun_ns = 0;
-    std::uint64_t removals = 0;                        // of the state, at begun_ns
+    std::uint64_t deaths = 0;                          // of the state, at begun_ns
     std::pair<std::string, std::uint64_t> first_trim;  // of the advice
 
     /// False: a search could find nothing new.

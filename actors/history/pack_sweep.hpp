@@ -41,8 +41,8 @@ private:
   };
 
   [[nodiscard]] bool begin_if_due(unix_ms wall_ms, std::uint64_t now_ns);
-  [[nodiscard]] bool is_settled(const v1::PackRow& pack, std::uint64_t removals) const;
-  [[nodiscard]] result<bool> needs_rewrite(const v1::PackRow& pack, std::uint64_t removals);
+  [[nodiscard]] bool is_settled(const v1::PackRow& pack, std::uint64_t deaths) const;
+  [[nodiscard]] result<bool> needs_rewrite(const v1::PackRow& pack, std::uint64_t deaths);
   [[nodiscard]] search_step finish(const round& ended, std::uint64_t now_ns);
 
   const history_context& node_;
@@ -51,7 +51,7 @@ private:
   std::uint64_t rest_until_ns_ = 0;
   std::optional<round> round_;
   std::string trouble_;
-  /// By job: no run of the pack dies while stream_state::removals() has this value.
+  /// By job: no run of the pack dies while stream_state::deaths() has this value.
   std::map<std::uint64_t, std::uint64_t> settled_;
 };
 

@@ -40,7 +40,7 @@ applied_streams::~applied_streams() = default;
 void applied_streams::start_table(run_tables tables) {
   unsaved_ = {.begin = state_->applied().next_position.value()};
   unsaved_commands_ = 0;
-  live_at_removals_ = state_->removals();
+  live_at_deaths_ = state_->deaths();
   checkpoint_due_ = false;
   unsaved_dead_ = 0;
   tables.recent.push_back(std::make_shared<storage::memory_run_table>(unsaved_.begin));
@@ -72,7 +72,7 @@ status applied_streams::apply(const raft::entry& e, std::vector<append_outcome>&
 
   unsaved_.log_bytes += e.size_bytes();
   unsaved_.void_bytes += last_->void_bytes;
-  if (last_->may_expire) live_at_removals_.reset();
+  if (last_->may_expire) live_at_deaths_.reset();
   unsaved_commands_ += std::max(outcomes.size(), last_->runs.size());
   if (unsaved_.log_bytes >= checkpoint_bytes_ || unsaved_commands_ >= k_checkpoint_commands ||
       state_->applied().first_position > before.first_position ||
@@ -195,7 +195,7 @@ streams_summary applied_streams::summary() const {
           .keys = state_->identities().key_count(),
           .producers = state_->identities().producer_count(),
           .replays = replays_,
-          .removals = state_->removals(),
+          .deaths = state_->deaths(),
           .rules = state_->rules(),
           .doubted_ms = state_->doubted_ms(),
           .last_error_entry = state_->last_error_entry(),
@@ -313,7 +313,7 @@ checkpoint applied_streams::take_checkpoint(bool complete, const std::function<v
   unsaved_.end = state_->applied().next_position.value();
   checkpoint taken{state_->applied(), state_->take_changes(false),
                    complete,          tables_->recent.back(),
-                   unsaved_,          live_at_removals_};
+                   unsaved_,          live_at_deaths_};
   start_table(*tables_);
   lock.unlock();
   for (; !slices.empty(); slices.pop_back())

@@ -68,7 +68,7 @@ struct streams_summary {
   std::uint64_t keys = 0;
   std::uint64_t producers = 0;
   std::uint64_t replays = 0;     ///< duplicate appends since this node started
-  std::uint64_t removals = 0;    ///< see stream_state
+  std::uint64_t deaths = 0;      ///< see stream_state
   std::uint64_t rules = 0;       ///< likewise
   unix_ms doubted_ms = 0;        ///< likewise
   log_index last_error_entry{};  ///< likewise
@@ -87,8 +87,8 @@ struct checkpoint {
   bool complete = false;  ///< it has all rows
   std::shared_ptr<const storage::memory_run_table> table;
   storage::run_file_info info;  ///< its positions and log bytes
-  /// If set, all runs of the table are live while streams_summary::removals has this value.
-  std::optional<std::uint64_t> live_at_removals;
+  /// If set, all runs of the table are live while streams_summary::deaths has this value.
+  std::optional<std::uint64_t> live_at_deaths;
 };
 
 /// Thread-safe. No function waits for the disk.
@@ -239,7 +239,7 @@ private:
   applied_point saved_;
   storage::run_file_info unsaved_;
   std::uint64_t unsaved_commands_ = 0;
-  std::optional<std::uint64_t> live_at_removals_;  // see checkpoint
+  std::optional<std::uint64_t> live_at_deaths_;  // see checkpoint
   std::uint64_t replays_ = 0;
   std::deque<std::pair<record_offset, std::size_t>> changes_;  // with their entry's position
   record_offset changes_from_;

@@ -250,7 +250,7 @@ void stream_store::after_catch_up() {
   packs_.follow(true);
   checkpoints_.start_over(eraser_.after_copy());
   for (const auto& table : files_.tables())
-    meter_.forget(*table);  // the new state counts its removals anew
+    meter_.forget(*table);  // the new state counts its deaths anew
 }
 
 status stream_store::receive(raft::node_id from, peer_kind kind, const shared_bytes& head,

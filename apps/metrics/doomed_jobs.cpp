@@ -33,7 +33,7 @@ void doomed_jobs::update(const node_metric_sources& from, const std::string& sub
     const actors::range_table::queue& delayed = s->ranges().in(v1::PendingRow::DELAYED);
     if (!last) {
       const decltype(seen_) now{delayed.size(), delayed.empty() ? 0 : delayed.rbegin()->first,
-                                state.removals(), cluster_ms};
+                                state.deaths(), cluster_ms};
       if (std::exchange(seen_, now) == now && rows_ == 0) return false;
       rows_ = 0;
     }

@@ -240,7 +240,7 @@ append_outcome finish_import(state_tables& state, const proto::saved_stream& sav
   }
   configure_stream(state, *s, settings);
   state.streams.expiries().follow(*s);
-  ++state.removals;
+  ++state.deaths;
   return {};
 }
 

@@ -44,7 +44,7 @@ append_outcome change_settings(state_tables& state, const stream_row& s,
   for (const stream_row* const partition : state.streams.partitions_of(s))
     configure_stream(state, *partition, changed(partition->settings()));
   removal.finish();
-  ++state.removals;
+  ++state.deaths;
   return {};
 }
 
@@ -93,7 +93,7 @@ append_outcome manage_existing(state_tables& state, const stream_row& s, const p
     keep_deleted(state, std::array{&s}, at);
     remove_stream(state, s, at);
   }
-  ++state.removals;
+  ++state.deaths;
   return {};
 }
 

@@ -124,7 +124,7 @@ void change_cluster_retention(state_tables& state, const v1::ClusterRetention& n
     *row.mutable_retention() = before;
     row.set_first_position(first);
     state.kept.add(std::move(row));
-    ++state.removals;  // another row may have made way
+    ++state.deaths;  // another row may have made way
   }
   state.kept.set_retention(now);
 }
@@ -214,7 +214,7 @@ bool control_removals(state_tables& state, const log_control& control) {
   if (std::max(state.rules(), control.rules) < proto::k_cluster_version_undo ||
       !parse_row(control.removals, c))
     return false;
-  if (state.kept.end_through(log_index(c.ends_through()))) ++state.removals;
+  if (state.kept.end_through(log_index(c.ends_through()))) ++state.deaths;
   if (c.has_undo_ms()) state.kept.set_undo_ms(c.undo_ms());
   if (!c.has_retention()) return true;
   if (!state.kept.head().has_retention()) state.kept.set_retention(c.retention());  // no change

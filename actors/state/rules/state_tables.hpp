@@ -40,7 +40,7 @@ struct state_tables {
   subscription_table subscriptions{all, view};  // last, because each slice looks at all of them
 
   // For this node's readers, since loading. See stream_state.
-  std::uint64_t removals = 0;
+  std::uint64_t deaths = 0;
   std::uint64_t revisions = 0;
   log_index last_error_entry;
 };

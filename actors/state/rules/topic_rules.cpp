@@ -127,7 +127,7 @@ append_outcome put_topic(state_tables& state, const v1::KafkaCommand::Topic& to,
   for (const stream_row* const s : state.streams.partitions_of(*state.streams.find(to.stream())))
     state.compaction.follow(s->id);
   removal.finish();
-  if (!creates) ++state.removals;
+  if (!creates) ++state.deaths;
   return {};
 }
 
@@ -153,7 +153,7 @@ append_outcome remove_topic(state_tables& state, const proto::command& c, const 
     remove_stream(state, *s, part);
     ++part.position;
   }
-  ++state.removals;
+  ++state.deaths;
   return {};
 }
 

@@ -7,11 +7,11 @@ void apply_control(state_tables& state, const log_control& control) {
   const auto reaches = [&](std::uint64_t version) {
     return rules_before < version && version <= control.rules;
   };
-  if (control.begin > state.streams.applied().first_position) ++state.removals;
+  if (control.begin > state.streams.applied().first_position) ++state.deaths;
   state.streams.follow(control);
   state.identities.use_rules(state.rules());
   if (reaches(proto::k_cluster_version_settings) && state.streams.topics().spares_any())
-    ++state.removals;                                  // the cap must count again
+    ++state.deaths;                                    // the cap must count again
   if (reaches(proto::k_cluster_version_whole_copies))  // each member has had its own
     state.journal.start_anew(state.transactions.was_used());
 }

@@ -12,7 +12,7 @@ struct applied_entry {
   std::vector<std::size_t>
       changed;                   ///< std::hash of the names of changed streams and subscriptions
   std::uint64_t void_bytes = 0;  ///< bytes of the entry that no reader will ever need
-  /// False: all its runs are live for as long as stream_state::removals() stays the same.
+  /// False: all its runs are live for as long as stream_state::deaths() stays the same.
   bool may_expire = false;
 };
 

@@ -2,7 +2,7 @@
 // all reads ask here.
 //
 // A new reason for a record to be dead is stored in the applied state, which then raises
-// stream_state::removals(). If it takes the oldest records of a stream, it becomes part of
+// stream_state::deaths(). If it takes the oldest records of a stream, it becomes part of
 // stream_table::floor_of(), and that is all. One that takes whole runs goes into next_dead(), and
 // leaves gaps. Replaced records are the exception: the state has no keys, so see
 // live_scan::remove_if().
@@ -78,7 +78,7 @@ public:
   /// floor is, because they were aborted. It is forgotten once no file has them.
   [[nodiscard]] std::optional<offset_span> next_dead(std::uint64_t id,
                                                      std::uint64_t offset = 0) const;
-  /// True if the stream's retention may take the run without a rise of stream_state::removals().
+  /// True if the stream's retention may take the run without a rise of stream_state::deaths().
   [[nodiscard]] bool can_expire(const storage::run& r) const;
 
 private:

@@ -112,7 +112,7 @@ std::uint64_t stream_list_version(const stream_state& state) {
   const std::array facts{state.last_stream_id(),
                          state.streams_max(),
                          state.rules(),
-                         state.removals(),
+                         state.deaths(),
                          state.revisions(),
                          packed_open_version(state),
                          std::uint64_t{state.transactions().was_used()}};

@@ -50,8 +50,8 @@ status live_meter::measure(storage::run_file& table, std::uint64_t read_bytes) {
   scrubber_.after_read(table, scan.finish(read_bytes));
   if (!scan.outcome()) return scan.outcome();
   table.live_bytes = scan.totals().live_bytes();
-  notes_[table] = {now.removals, now.applied.entry.index, files_.content().local_from,
-                   scan.totals(), true};
+  notes_[table] = {now.deaths, now.applied.entry.index, files_.content().local_from, scan.totals(),
+                   true};
   return {};
 }
 
@@ -61,7 +61,7 @@ rewrite_choice live_meter::find_healed() {
     storage::run_file& table = *files_.tables()[i];
     if (scrubber_.health(table) || is_current(table, now)) continue;
     if (measure(table, k_mib_bytes)) return {i, i + 1};
-    notes_[table] = {now.removals, {}, files_.content().local_from, notes_[table].totals};
+    notes_[table] = {now.deaths, {}, files_.content().local_from, notes_[table].totals};
     notes_[table].met_damage = true;
     live_scan shown = store_.scan(table.begin, table.info.end);
     shown.skip_kept();
@@ -71,9 +71,9 @@ rewrite_choice live_meter::find_healed() {
 }
 
 void live_meter::assume_live(const storage::run_file& table, std::uint64_t runs,
-                             std::uint64_t removals) {
+                             std::uint64_t deaths) {
   CAIRN_CHECK(table.live_bytes == table.info.run_bytes, "{} has dead records", table.path);
-  notes_[table] = {removals, {}, 0, {.unspared = {table.info.run_bytes, runs}}};
+  notes_[table] = {deaths, {}, 0, {.unspared = {table.info.run_bytes, runs}}};
 }
 
 bool live_meter::is_current(const storage::run_file& table, const streams_summary& now) const {
@@ -122,7 +122,7 @@ void live_meter::measure_unsaved(const streams_summary& now) {
   live_scan scan = store_.scan(begin, now.applied.next_position.value());
   if (!scan.finish()) return;
   unsaved_from_ = begin;
-  unsaved_ = {now.removals, now.applied.entry.index, 0, scan.totals()};
+  unsaved_ = {now.deaths, now.applied.entry.index, 0, scan.totals()};
   store_.streams->set_unsaved_dead(static_cast<double>(scan.totals().dead_bytes()) /
                                    std::max(static_cast<double>(scan.totals().stored_bytes), 1.0));
 }

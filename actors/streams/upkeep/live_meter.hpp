@@ -25,9 +25,9 @@ public:
   [[nodiscard]] status measure(storage::run_file& table, std::uint64_t read_bytes = 0);
   /// A damaged table whose live records are all intact, so that it can be rewritten.
   [[nodiscard]] rewrite_choice find_healed();
-  /// For a new table whose `runs` are all live while streams_summary::removals has this value.
-  void assume_live(const storage::run_file& table, std::uint64_t runs, std::uint64_t removals);
-  void forget(const storage::run_file& table) { notes_[table].removals.reset(); }
+  /// For a new table whose `runs` are all live while streams_summary::deaths has this value.
+  void assume_live(const storage::run_file& table, std::uint64_t runs, std::uint64_t deaths);
+  void forget(const storage::run_file& table) { notes_[table].deaths.reset(); }
 
   [[nodiscard]] bool is_current(const storage::run_file& table, const streams_summary& now) const;
   /// True if a round would find nothing new.
@@ -44,7 +44,7 @@ public:
 private:
   struct measurement {
     // From before the scan.
-    std::optional<std::uint64_t> removals;
+    std::optional<std::uint64_t> deaths;
     log_index applied;
     std::uint64_t local_from = 0;
     live_totals totals{};
@@ -53,7 +53,7 @@ private:
     bool would_heal = false;
 
     [[nodiscard]] bool holds(const streams_summary& now) const {
-      return removals == now.removals &&
+      return deaths == now.deaths &&
              (met_damage || !totals.can_expire || applied == now.applied.entry.index);
     }
   };

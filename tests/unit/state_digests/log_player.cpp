@@ -122,7 +122,7 @@ private:
   }
 
   void apply(stream_state& state, const raft::entry& e) {
-    const std::uint64_t removals = state.removals();
+    const std::uint64_t removals = state.deaths();
     const std::uint64_t revisions = state.revisions();
     actors::applied_entry out;
     const status applied = state.apply(e, out);
@@ -138,7 +138,7 @@ private:
       out_.add("changed", {}, hash);
     out_.add("void, may expire", {}, out.void_bytes, out.may_expire);
     // Callers ask only whether the counters have moved.
-    floors_.add("removals, revisions, dead, error, limits", {}, state.removals() != removals,
+    floors_.add("removals, revisions, dead, error, limits", {}, state.deaths() != removals,
                 state.revisions() != revisions, state.dead_below().value(),
                 state.last_error_entry().value(), state.may_limit_records());
   }

@@ -110,13 +110,13 @@ TEST_CASE("slices: a checkpoint includes the entries that are applied while it i
 TEST_CASE("slices: a checkpoint says that its runs are live only if none can expire") {
   many_streams s;
   s.write(append_of("x", "a"));
-  CHECK(s.shared.take_checkpoint(false).live_at_removals == s.plain.removals());
+  CHECK(s.shared.take_checkpoint(false).live_at_deaths == s.plain.deaths());
   s.write(append_of("x", "a"));
   s.write({.stream = "a",
            .what = proto::op::configure{change_of(&stream_settings::retention_records, 1)}});
-  CHECK(s.shared.take_checkpoint(false).live_at_removals != s.plain.removals());
+  CHECK(s.shared.take_checkpoint(false).live_at_deaths != s.plain.deaths());
   s.write(append_of("x", "a"));
-  CHECK_FALSE(s.shared.take_checkpoint(false).live_at_removals);
+  CHECK_FALSE(s.shared.take_checkpoint(false).live_at_deaths);
 }
 
 TEST_CASE("slices: all streams still expire after the clock is set back") {

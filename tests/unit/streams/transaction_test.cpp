@@ -197,11 +197,11 @@ TEST_CASE_FIXTURE(txn_state, "transactions: an end can be repeated, but not chan
     CHECK(use == actors::room_use::ordinary);
     CHECK(produce(a, "u") == errc::transaction_not_open);
     CHECK(end(a, commits, 2) == 16);
-    const std::uint64_t removals = plain.removals();
+    const std::uint64_t removals = plain.deaths();
     CHECK(end(a, commits, 1) == 0);
     CHECK(use == actors::room_use::frees);
     CHECK(std::ranges::count(out.changed, std::hash<std::string_view>{}("t")) == 1);
-    CHECK((plain.removals() == removals) == commits);
+    CHECK((plain.deaths() == removals) == commits);
     CHECK(end(a, commits) == 0);
     CHECK(use == actors::room_use::minor);
   }
