@@ -22,7 +22,7 @@ std::optional<v1::JournalStep::Removal> last_facts_of(const state_tables& state,
   last.set_compact_to(marks.compact_to);
   last.set_purged_offset(state.compaction.purged_tombstones_end(s.id));
   last.set_has_forgotten(marks.round != 0 && state.streams.floor_of(s) != storage::run_floor{});
-  for (const stream_setting& one : k_stream_settings)
+  for (const stream_setting& one : listed_settings(s.settings()))
     last.add_settings(s.settings().*one.value);
   if (topic) {
     v1::TopicRow row = *topic;

@@ -21,7 +21,7 @@ void head_rows::put_head(state_rows& to) const {
     if (!has_later_settings(settings)) continue;
     v1::LaterDefaultsRow::Prefix& saved = *later.add_prefixes();
     saved.set_prefix(prefix);
-    for (const stream_setting& one : k_later_settings)
+    for (const stream_setting& one : listed_settings(settings, k_first_settings.size()))
       saved.add_settings(settings.*one.value);
   }
   to.add(row_kind::log, 0, value);

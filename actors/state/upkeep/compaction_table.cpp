@@ -450,7 +450,7 @@ void compaction_table::follow(std::uint64_t stream_id) {
   v1::CompactionRow& row = e.row;
   if (!has_later_settings(settings) && !row.has_gaps()) return remove(stream_id);
   row.clear_settings();
-  for (const stream_setting& one : k_later_settings)
+  for (const stream_setting& one : listed_settings(settings, k_first_settings.size()))
     row.add_settings(settings.*one.value);
 
   const v1::TopicRow* const topic = streams_.topic_row_of(s);

@@ -94,7 +94,7 @@ public:
 
   void put_head(state_rows& to) const override;
   bool restore(row_type type, std::uint64_t number, std::string_view body) override;
-  /// Gives the streams their k_later_settings, which these rows have.
+  /// Gives the streams their settings after the first five, which these rows have.
   status finish_restore() override;
 
 private:
