@@ -3,6 +3,9 @@
 
 #include "actors/state/stream_state.hpp"
 
+#include <cstdlib>
+#include <fstream>
+
 namespace cairn::testing {
 
 enum class log_step : std::uint8_t {
@@ -45,5 +48,32 @@ inline void put_log_entry(std::string& to, const raft::entry& e,
   e.payload = shared_bytes::from(std::string(from.text()));
   return e;
 }
+
+/// If CAIRN_RECORD_LOGS names a file, appends a test's log to it. Only for the newest version.
+class log_recorder {
+public:
+  explicit log_recorder(const actors::identity_limits& limits) : limits_(limits) {}
+  log_recorder(log_recorder&&) = delete;
+  ~log_recorder() {
+    if (path_ == nullptr || rules_ != proto::k_cluster_version_max) return;
+    static std::size_t logs = 0;
+    std::string start;
+    put_log_start(start, 'v' + std::to_string(rules_) + '.' + std::to_string(++logs), limits_);
+    std::ofstream(path_, std::ios::binary | std::ios::app) << start << entries_;
+  }
+
+  /// Call it before `state` applies the entry.
+  void add(const raft::entry& e, const actors::stream_state& state) {
+    if (path_ == nullptr) return;
+    put_log_entry(entries_, e, state.applied());
+    rules_ = state.rules();
+  }
+
+private:
+  const char* path_ = std::getenv("CAIRN_RECORD_LOGS");
+  actors::identity_limits limits_;
+  std::uint64_t rules_ = 0;
+  std::string entries_;
+};
 
 }  // namespace cairn::testing

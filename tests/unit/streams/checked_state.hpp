@@ -3,6 +3,7 @@
 
 #include "actors/state/stream_state.hpp"
 #include "tests/support/writes.hpp"
+#include "tests/unit/state_digests/state_log.hpp"
 
 #include <doctest/doctest.h>
 
@@ -68,6 +69,7 @@ struct checked_state {
   }
 
   void apply(const raft::entry& e) {
+    recorder.add(e, plain);
     REQUIRE(plain.apply(e, out).ok());
     REQUIRE(loaded->apply(e, out).ok());
     runs.insert(runs.end(), out.runs.begin(), out.runs.end());
@@ -103,6 +105,7 @@ struct checked_state {
   }
 
   const actors::identity_limits limits;
+  log_recorder recorder{limits};
   actors::stream_state plain;
   std::unique_ptr<actors::stream_state> loaded;
   actors::stream_state sliced;
