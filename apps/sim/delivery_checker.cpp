@@ -120,6 +120,7 @@ void delivery_checker::follow(const v1::ConsumerCommand& c, const append_outcome
   }
   // Our operator sometimes names a dead letter that the subscription selects.
   if (c.has_change() && outcome.code == errc::invalid_argument) return;
+  if (answer.plan_is_stale()) return;
   if (outcome.code != refusal_of(c, false)) {
     return violate(fmt::format("the command at position {} has the wrong outcome: {}", position_,
                                outcome.code == errc::none ? "success" : outcome.detail));
@@ -130,7 +131,7 @@ void delivery_checker::follow(const v1::ConsumerCommand& c, const append_outcome
   if (c.has_acknowledge()) acknowledge(*a, c.acknowledge(), answer);
   if (c.has_tick()) tick(*a, c.tick().ends_leases());
   if (c.has_resume()) resume(*a, c.resume());
-  if (c.has_seek()) start(*a, c.seek());
+  if (c.has_seek()) seek(*a, c);
   counts_.seeks += c.has_seek();
   if (c.has_redrive()) redrive(*a, c.redrive(), answer.redrive());
   for (const v1::Grant& given : answer.leases()) {
@@ -166,6 +167,36 @@ void delivery_checker::start(account& a, const v1::SeekOptions& at) {
         a.open[id][next] = {};
     }
   }
+}
+
+// The rows say which earlier records stay. check_rows() then finds any that was finished.
+void delivery_checker::seek(account& a, const v1::ConsumerCommand& c) {
+  const account before = a;
+  start(a, c.seek());
+  const actors::subscription& s = *subscriptions().find(a.key);
+  if (!c.has_plan() || s.position() >= position_) return;
+  for (const auto& [id, records] : before.open) {
+    auto& open = a.open[id];
+    for (const auto& [offset, record] : records) {
+      const actors::range* const row = s.ranges().first_of(id, offset);
+      const bool stays = row != nullptr && row->next <= offset;
+      // A time can be so near that records before it were appended after the plan.
+      const auto is_cut_later = [stream = id, at = offset](const auto& cut) {
+        return cut.stream_id() == stream && cut.offset() > at;
+      };
+      const bool was_known =
+          !c.seek().has_from_time_ms() || std::ranges::any_of(c.plan().cuts(), is_cut_later);
+      if (stays && !open.emplace(offset, record).second)
+        violate(a, id, offset, "keeps its row, although the seek delivers it again");
+      if (c.plan().goes_back() && c.plan().unreached() == 0 && was_known && !open.contains(offset))
+        violate(a, id, offset, "is unfinished, but a seek back has dropped it");
+    }
+  }
+  for (const auto& [number, lease] : before.leases) {
+    const actors::range* const row = s.ranges().first_of(lease.stream, lease.next);
+    if (lease.dying && row != nullptr && row->lease == number) a.leases[number] = lease;
+  }
+  a.missed_some = before.missed_some && s.ranges().size() > 0;
 }
 
 void delivery_checker::redrive(account& a, const v1::ConsumerCommand::Redrive& c,
@@ -274,7 +305,8 @@ void delivery_checker::check_rows(account& a) {
         ++next;
       }
       if (const model_record& last = stream.records.at(row.end - 1);
-          last.position >= position && last.time_ms >= a.from_ms)
+          last.position >= position && last.time_ms >= a.from_ms &&
+          !(row.redriven && (row.end <= stream.lowest || stream.fates.is_dead(row.end - 1))))
         violate(a, id, row.end - 1, "is in a row, although the position has not passed it");
       check_row(a, row);
     }

@@ -94,6 +94,7 @@ private:
   void follow(const v1::ConsumerCommand& c, const append_outcome& outcome);
   void create(const v1::ConsumerCommand& c, const v1::Subscription& created);
   void start(account& a, const v1::SeekOptions& at);
+  void seek(account& a, const v1::ConsumerCommand& c);
   void redrive(account& a, const v1::ConsumerCommand::Redrive& c, const v1::RedriveResult& told);
   void follow_cursor(const v1::ConsumerCommand& c, const append_outcome& outcome);
   void resume(account& a, const v1::ResumeOptions& which);

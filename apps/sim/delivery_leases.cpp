@@ -73,7 +73,8 @@ void delivery_checker::grant(account& a, const v1::Grant& given, bool dying) {
     if (offset == first && (given.attempt() == 0 || given.attempt() > record.deliveries))
       violate(a, id, offset, fmt::format("has not had {} attempts", given.attempt()));
   }
-  if (const model_record& last = stream->records[end - 1]; last.time_ms >= a.from_ms)
+  if (const model_record& last = stream->records[end - 1];
+      last.time_ms >= a.from_ms && end > stream->lowest && !stream->fates.is_dead(end - 1))
     a.leased_to = std::max(a.leased_to, last.position + 1);
   const std::uint64_t lease_ms = dying ? actors::subscription::k_dying_ms : a.settings.lease_ms();
   a.leases[given.lease()] = {id, first, end, time_ms_ + lease_ms, dying, given.unseen()};

@@ -109,9 +109,15 @@ void world::manage_subscription() {
 }
 
 void world::seek_subscription(const subscription_key& key) {
-  v1::ConsumerCommand c = proto::command_for(key);
-  draw_start(*c.mutable_seek(), truth_.end().value(), checker_->log_ms(), random_);
-  send_about_subscription(c);
+  const auto to = std::make_shared<v1::SeekOptions>();
+  draw_start(*to, truth_.end().value(), checker_->log_ms(), random_);
+  on_machine(machine_for_worker(), 0, [this, query = seek_query{key, to}](machine& m) {
+    m.consumers->read({query}, [this, &m](const actors::read_outcome& got) {
+      if (got.code == errc::internal) return fail(k_world, "a seek fails: " + got.detail);
+      if (got.code != errc::none || phase_ != work_phase::wild) return;
+      m.consumers->send(got.as<consumers_reply>().consumers->seek(), [](const append_outcome&) {});
+    });
+  });
 }
 
 // As the service does it: one node reads the letters, and then writes what it has found.

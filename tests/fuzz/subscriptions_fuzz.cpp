@@ -81,6 +81,7 @@ private:
       c.mutable_counted()->set_first_position(about(s->position()));
       c.mutable_counted()->set_seeks(about(s->seeks()));
       if (below(2) == 0) *c.mutable_seek() = start();
+      if (c.has_seek()) *c.mutable_plan() = plan(*s);
     } else if (choice == 12) {
       c.mutable_cursor()->mutable_change()->set_position(about(1));
       if (below(2) == 0) c.mutable_cursor()->clear_change();
@@ -136,6 +137,20 @@ private:
       records.set_time_ms(about(1));
     }
     return by;
+  }
+
+  v1::SeekPlan plan(const actors::subscription& s) {
+    v1::SeekPlan made;
+    made.set_seeks(about(s.seeks()));
+    made.set_redrives(s.saved().redrives());
+    made.set_goes_back(below(2) == 0);
+    made.set_in_ranges(about(s.ranges().records()));
+    if (const auto* const of = plain_.find(stream())) {
+      v1::SeekPlan::Cut& cut = *made.add_cuts();
+      cut.set_stream_id(of->id);
+      cut.set_offset(about(below(8)));
+    }
+    return made;
   }
 
   v1::SeekOptions start() {

@@ -2,6 +2,7 @@
 #include "actors/state/subscriptions/subscription.hpp"
 
 #include "actors/state/streams/selected_streams.hpp"
+#include "actors/state/subscriptions/scheduled.hpp"
 #include "storage/base/invalid.hpp"
 #include "storage/base/planted_bug.hpp"
 #include "storage/base/text.hpp"
@@ -155,12 +156,45 @@ status subscription::change(const v1::ConsumerCommand::Define& to, const consume
   return {};
 }
 
-status subscription::seek(const v1::SeekOptions& to, const consumer_step& at) {
-  if (auto good = start_at(to, row_, at); !good) return good;
+status subscription::seek(const v1::ConsumerCommand& c, const consumer_step& at) {
+  const v1::SeekPlan& plan = c.plan();
+  const bool is_planned = c.has_plan() && streams_.rules() >= proto::k_cluster_version_undo;
+  if (is_planned && (plan.seeks() != seeks() || plan.redrives() != row_.redrives())) {
+    at.answer.set_plan_is_stale(true);
+    return {};
+  }
+  const std::uint64_t lag = ranges_.records() + static_cast<std::uint64_t>(unscanned());
+  if (auto good = start_at(c.seek(), row_, at); !good) return good;
   row_.set_seeks(seeks() + 1);
   appends_seen_ = appends_.records;
-  ranges_.clear();
+  const bool is_at_end = position() >= at.position;
+  is_planned && !is_at_end ? cut_ranges(plan) : ranges_.clear();
+  if (!is_planned) return {};
+  // Workers and writers have gone on since the plan. Only at the end is it known by how much.
+  std::uint64_t skipped = plan.unreached();
+  if (is_at_end || !plan.goes_back()) skipped += plan.in_ranges() - ranges_.records();
+  if (is_at_end && plan.has_lag()) skipped += lag - static_cast<std::uint64_t>(plan.lag());
+  if (static_cast<std::int64_t>(skipped) > 0) row_.set_skipped(row_.skipped() + skipped);
   return {};
+}
+
+void subscription::cut_ranges(const v1::SeekPlan& plan) {
+  boost::unordered_flat_map<std::uint64_t, std::uint64_t> cuts;
+  for (const v1::SeekPlan::Cut& cut : plan.cuts())
+    cuts[cut.stream_id()] = cut.offset();
+  const std::vector all(ranges_.by_time().begin(), ranges_.by_time().end());
+  for (const auto& [time_ms, number] : all) {
+    range r = *ranges_.find(number);
+    r.end =
+        plan.goes_back() || is_scheduled(r) ? std::clamp(cuts[r.stream], r.next, r.end) : r.next;
+    r.redriven = true;
+    if (r.state == v1::PendingRow::LEASED && r.next < r.end) {
+      --r.attempt;  // it is not the record's fault
+      make_ready(std::move(r));
+    } else {
+      ranges_.put(std::move(r));
+    }
+  }
 }
 
 bool subscription::is_unfinished(const v1::ConsumerCommand::Redrive::Letter& letter) const {
@@ -176,6 +210,7 @@ status subscription::redrive(const v1::ConsumerCommand::Redrive& found, const co
         "dead_letter: subscription '{}' has none; to try parked records again, resume it", name());
   }
   v1::RedriveResult& told = *at.answer.mutable_redrive();
+  const bool is_told = streams_.rules() >= proto::k_cluster_version_undo;
   const stream_row* const dead = streams_.find(found.stream_id());
   if (dead == nullptr) return {};
   const auto cursors = streams_.cursors().list(*dead, proto::redrive_cursor_of(name()));
@@ -189,6 +224,7 @@ status subscription::redrive(const v1::ConsumerCommand::Redrive& found, const co
     const stream_row* const s = streams_.find(record.stream_id());
     if (s == nullptr || record.offset() >= s->next_offset || may_be_expired(record, streams_)) {
       told.set_missing(told.missing() + 1);
+      if (is_told) told.add_missing_offsets(letter.offset());
       continue;
     }
     if (!proto::selects(settings(), s->name) || is_unfinished(letter)) continue;
@@ -205,6 +241,7 @@ status subscription::redrive(const v1::ConsumerCommand::Redrive& found, const co
                 .redriven = true});
     told.set_redriven(told.redriven() + 1);
   }
+  if (is_told && told.redriven() > 0) row_.set_redrives(row_.redrives() + 1);
   return {};
 }
 
@@ -261,8 +298,13 @@ void subscription::add_records(const v1::Advance::Records& records) {
   const range* const last = range_before(records);
   if (last == nullptr) {
     const bool has_bounds = streams_.rules() >= proto::k_cluster_version_settings;
+    // The node that planned a seek may have known of a gap that this scan has not seen yet.
+    const range* const kept = streams_.rules() >= proto::k_cluster_version_undo
+                                  ? ranges_.last_of(records.stream_id())
+                                  : nullptr;
+    const bool overlaps = kept != nullptr && kept->redriven && kept->next <= records.offset();
     return make_ready({.stream = records.stream_id(),
-                       .next = records.offset(),
+                       .next = overlaps ? std::max(records.offset(), kept->end) : records.offset(),
                        .end = end,
                        .time_ms = records.time_ms(),
                        .position = has_bounds ? records.position() : 0,

@@ -81,8 +81,8 @@ public:
 
   /// invalid_argument: nothing has changed.
   [[nodiscard]] status change(const v1::ConsumerCommand::Define& to, const consumer_step& at);
-  /// Likewise. It may be behind afterwards.
-  [[nodiscard]] status seek(const v1::SeekOptions& to, const consumer_step& at);
+  /// Likewise. It may be behind afterwards. Without a plan, no range stays.
+  [[nodiscard]] status seek(const v1::ConsumerCommand& c, const consumer_step& at);
   /// Likewise. The caller moves the cursor to the answer's `next_offset`.
   [[nodiscard]] status redrive(const v1::ConsumerCommand::Redrive& found, const consumer_step& at);
   /// A selected record is stored at `position`. @pre !is_behind()
@@ -137,6 +137,8 @@ private:
     std::string_view error{};
   };
 
+  /// Drops all records that the plan does not keep, and ends the leases of workers.
+  void cut_ranges(const v1::SeekPlan& plan);
   void move_to(std::uint64_t position, const consumer_step& at);
   /// The range that these records would extend. Null: they need a new one.
   [[nodiscard]] const range* range_before(const v1::Advance::Records& records) const;

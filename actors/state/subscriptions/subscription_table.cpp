@@ -145,7 +145,7 @@ status subscription_table::run(subscription& s, const ConsumerCommand& c, const 
   } else if (c.has_resume()) {
     s.resume(c.resume(), at);
   } else if (c.has_seek()) {
-    if (auto done = s.seek(c.seek(), at); !done) return done;
+    if (auto done = s.seek(c, at); !done) return done;
     selectors_.of(s.settings()).caught_up.erase(s.id);
     *at.answer.mutable_subscription() = s.describe(at.position);
   } else if (c.has_redrive()) {
