@@ -207,6 +207,31 @@ class Reading(NodeCase):
         self.client.append(self.name + "/0", "new")
         self.assertEqual(values(self.client.read_log(self.name, last.next_position)), ["new"])
 
+    def test_a_watch_shows_deletions(self):
+        self.client.append(self.name, 1)
+        last = self.client.last(self.name)
+        self.client.delete_stream(self.name)
+        self.assertEqual(next(self.client.follow_log(self.name, last.next_position, events=True)).event, "deleted")
+
+    def test_a_redrive_warns_about_missing_records(self):
+        self.client.append(self.name, 1)
+        self.client.create_subscription(self.name, stream=self.name, max_attempts=1, dead_letter=self.name + "/dead")
+        self.client.work(self.name, lambda job: 1 // 0, until_idle=True)
+        self.client.delete_stream(self.name)
+        with self.assertLogs("cairn") as logs:
+            self.assertEqual(self.client.redrive(self.name).missing, 1)
+        self.assertIn("cairn subscriptions requeue", logs.output[0])
+
+    def test_a_reader_behind_the_retention_is_warned(self):
+        flags = ["--segment-ms", "1s", "--retention-ms", "1s", "--retention-check-ms", "100"]
+        node = self.enterContext(Node(self.dir / "short", args=flags)).start()
+        client = self.enterContext(cairn.Client(node.url))
+        client.set_log_cursor("slow", client.append("a", 1).position)
+        wait_until(lambda: client.append("a", 2) and client.log_cursor("slow").expired_before, LIMIT_S, "retention")
+        with self.assertLogs("cairn") as logs:
+            list(client.read_log(cursor="slow"))
+        self.assertIn("expired before position", logs.output[0])
+
     def test_reads_start_at_a_time(self):
         receipt = self.client.append(self.name, 1)
         self.assertEqual(values(self.client.read(self.name, receipt.timestamp)), [1])

@@ -378,6 +378,15 @@ test("last has all pages, and the place to go on from", async () => {
   assert.deepEqual(await values(cairn.log("last/").read({ from: nextPosition })), ["new"]);
 });
 
+test("a reader behind the cluster's retention is warned", async (t) => {
+  const { mock } = t.mock.method(console, "warn", () => {});
+  const short = await startNode("short", "--segment-ms", "1s", "--retention-ms", "1s", "--retention-check-ms", "100");
+  const client = new Cairn(short.url);
+  await until(async () => (await client.stream("a").append(1)) && (await short.ask("/v1/log")).first_position > 0);
+  await all(client.log().read({ from: 0 }));
+  assert.match(mock.calls[0].arguments[0], /expired before position [1-9]/);
+});
+
 test("what JSON changes is stored with one warning, or refused", async (t) => {
   const { mock } = t.mock.method(console, "warn", () => {});
   const strict = new Cairn({ servers: node.url, strictValues: true });

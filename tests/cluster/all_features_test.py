@@ -240,6 +240,7 @@ class AllFeatures(Case):
         work.ack(work.one())
         work.call("POST", "/seek", {"from_time": "2001-01-01T00:00:00Z"})
         work.ack(work.one(), action="delay", delay_ms=200)
+        work.call("POST", "/seek", {"from_time": "2001-01-01T00:00:00Z"})  # with a row to plan for
         work.ack(work.one(), action="dead")
         work.wait_for(dead=1)
         self.assertEqual(work.call("POST", "/redrive")["redriven"], 1)

@@ -5,11 +5,16 @@ Covers one-way and two-way partitions, chains and rings of majorities, and delay
 must not acknowledge appends or answer linearizable reads. The history checker sees all its responses.
 """
 
-from harness.case import long
+import subprocess
+
+from harness.case import bin_dir, long
 from harness.cluster import LOG, Cluster
 from harness.cluster_case import ClusterCase, main, wait_until
 from harness.faults.network import Network, faulty
 from harness.history import OK
+from harness.http import EventStream
+from harness.node import clean_environment
+from harness.streams import Streams
 from harness.workload import RECORDS, append
 
 
@@ -59,6 +64,33 @@ class Partitions(PartitionCase):
             self.assertIn(response.status, (503, 504), f"a linearizable read without a majority: {response}")
             self.assertEqual(client.get(f"{RECORDS}/0").status, 200, "a plain read of what it has")
             self.assertEqual(client.get("/livez").status, 200)
+
+    @long
+    def test_watchers_leave_a_node_that_is_cut_off(self):
+        self.least_terms = 1
+        self.begin_on_network()
+        api, alone = Streams(self.cluster.wait_leader()), self.cluster.followers()[0]
+        Streams(alone).append("watched", "before")
+        commands = (["tail", "--stream", "watched"], ["read", "--all", "--prefix", "watched"],
+                    ["tail", "--stream", "watched", "--cursor", "c"])
+        outputs = [self.dir / f"watcher{n}" for n in range(len(commands))]
+        for words, output in zip(commands, outputs):
+            watcher = self.enterContext(subprocess.Popen([bin_dir() / "cairn", "--server", alone.url, *words, "-f"],
+                                                         stdout=self.enterContext(output.open("w")),
+                                                         env=clean_environment()))
+            self.addCleanup(watcher.kill)
+
+        def wait_lines(count):
+            wait_until(lambda: all(one.read_text().count("\n") == count for one in outputs), 90,
+                       lambda: [one.read_text() for one in outputs])
+
+        wait_lines(1)
+        target = "/v1/streams/watched/records?consistency=linearizable"
+        with EventStream(alone.http_address, target, 90) as events, faulty(self.network):
+            self.network.isolate(self.number(alone))
+            api.append("watched", "after")
+            wait_lines(2)
+            self.assertRegex(b"".join(events.bytes()), b"event: error\ndata: .*no leader")
 
     @long
     def test_a_follower_alone_comes_back_without_disturbing(self):

@@ -70,7 +70,7 @@ class Subscriptions(Case):
             return now.pop("lag_seconds", 0) > 0 and now == {
                 "retention_seconds": 3600, "lag_records": 3, "blocked": 0, "paused": 1, "rows leased": 1,
                 "rows delayed": 1, "rows parked": 1, "records_total done": 1, "records_total dead": 0,
-                "records_total skipped": 1, "records_total expired": 0}
+                "records_total skipped": 1, "records_total expired": 0, "schedule_full": 0}
         wait_until(settled, WAIT_S, lambda: series(node, "mailer"))
         wait_until(lambda: sentences(node) == ["Subscription mailer has given up on 1 parked record."], WAIT_S,
                    lambda: sentences(node))
@@ -147,13 +147,18 @@ class Subscriptions(Case):
                        (f'cairn_subscription_rows{{{of},state="parked"}}', f"{wrong}x10"),
                        (f'cairn_subscription_rows{{{of},state="leased"}}', "5x10"),
                        (f'cairn_subscription_records_total{{{of},outcome="expired"}}', f"3+{wrong}x10")]
+        inputs += [(f'cairn_subscription_{name}{{job="cairn",instance="n1",subscription="full"}}', "1x10")
+                   for name in ("blocked", "schedule_full")]
+        inputs += [('cairn_log_cursors_expired{job="cairn",instance="n1"}', "1x10")]
+        others = ('{alertname="CairnSubscriptionScheduleFull",subscription="full"}',
+                  '{alertname="CairnLogCursorExpired"}')
         (self.dir / "test.yml").write_text(json.dumps({
             "rule_files": [str(REPOSITORY / "docs/alerts.yml")],
             "tests": [{"interval": "1m", "input_series": [{"series": s, "values": v} for s, v in inputs],
                        "promql_expr_test": [{
                            "expr": 'count by (alertname, subscription) (ALERTS{alertstate="firing"})',
                            "eval_time": "9m",
-                           "exp_samples": [
+                           "exp_samples": [{"labels": labels, "value": 1} for labels in others] + [
                                {"labels": f'{{alertname="CairnSubscription{alert}",subscription="bad"}}', "value": 1}
                                for alert in ("NearRetention", "MissedRecords", "Blocked", "Parked")]}]}]}))
         done = subprocess.run([program("promtool"), "test", "rules", str(self.dir / "test.yml")], capture_output=True,
