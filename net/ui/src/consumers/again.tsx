@@ -35,9 +35,18 @@ export function Seek({ about, act }: Props) {
   const [text, textField] = useField();
   const place = placeOf(kind, text.trim());
   const call = withJson("POST", `${subscriptionPath(about.name)}/seek`, place?.body ?? {});
+  const said = ({ skipped, delayed, warning }: Record<string, number>) =>
+    [
+      `It continues at ${place?.words}.`,
+      skipped > about.skipped && `It has skipped ${counted(skipped - about.skipped, "record")}.`,
+      delayed > 0 && `It keeps ${counted(delayed, "waiting job")}.`,
+      warning,
+    ]
+      .filter(Boolean)
+      .join(" ");
   return (
     <Panel title={`Seek ${about.name}`} close={close}>
-      <form onSubmit={(event) => submit(event, act, call, () => `It continues at ${place?.words}.`)}>
+      <form onSubmit={(event) => submit(event, act, call, said)}>
         <div class="pair">
           <label>
             Continue at
@@ -62,8 +71,9 @@ export function Seek({ about, act }: Props) {
           )}
         </div>
         <p>
-          Every record from there on is delivered, even if it was done. Earlier records are not, even if they are
-          unfinished or parked. Workers lose their leases.
+          Every record from there on is delivered, even if it was done. A seek back keeps earlier unfinished records. A
+          seek forward skips them, and one to the end also skips jobs that wait for their time. Workers lose their
+          leases.
         </p>
         <button class="danger" disabled={!place}>
           Seek to {place?.words ?? `a ${kind}`}
@@ -74,11 +84,12 @@ export function Seek({ about, act }: Props) {
   );
 }
 
-function redriven({ redriven: again, missing, next_offset: next, end_offset: end }: Record<string, number>) {
+function redriven({ redriven: again, missing, next_offset: next, end_offset: end, warning }: Record<string, number>) {
   return [
     `${counted(again, "record")} will be delivered again.`,
     missing > 0 && `${counted(missing, "record")} had been removed.`,
     next < end && `Redrive again for the other ${counted(end - next, "dead letter")}.`,
+    warning && `Warning: ${warning}`,
   ]
     .filter(Boolean)
     .join(" ");

@@ -202,7 +202,15 @@ function LogCursors() {
       cells={(one) => [
         one.name,
         <Selection prefix={one.prefix} />,
-        <Num n={one.position} />,
+        <>
+          <Num n={one.position} />
+          {one.expired_before && (
+            <span class="warn">
+              {" "}
+              expired before <Num n={one.expired_before} />
+            </span>
+          )}
+        </>,
         <Num n={one.end_position} />,
       ]}
       example={curl(withJson("PUT", "/v1/log/cursors/totals", { position: 0, prefix: "orders/" }))}

@@ -64,6 +64,7 @@ function Verdict({ about }: { about: Subscription }) {
             : " Later records of a stream wait behind its parked one.")}
         {expiring && ` Records expire after ${time(retentionOf(about))}.`}
         {about.blocked &&
+          !about.schedule_full &&
           " It has reached the limit of unfinished rows, and takes no further streams. Fix its workers, then retry or skip its parked records."}
       </p>
       {about.warning && <p class="warn">{about.warning}</p>}

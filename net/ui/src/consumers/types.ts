@@ -20,6 +20,7 @@ export type Subscription = Record<"id" | "lag_ms" | RowState | "done" | "dead" |
   lag_records: number | null;
   oldest: { stream: string; offset: number; timestamp: string; retention_ms: number | null } | null;
   blocked: boolean;
+  schedule_full?: boolean;
   warning?: string;
   last_error: string | null;
   last_error_time: string | null;
@@ -30,7 +31,11 @@ export type Row = Record<"offset" | "end_offset" | "attempt", number> & {
   due: string | null;
   last_error: string | null;
 };
-export type LogCursor = Record<"position" | "end_position" | "lag_ms", number> & { name: string; prefix: string };
+export type LogCursor = Record<"position" | "end_position" | "lag_ms", number> & {
+  name: string;
+  prefix: string;
+  expired_before?: number;
+};
 export type StreamCursor = Record<"offset" | "next_offset" | "lag_ms", number> & { stream: string; name: string };
 /** A consumer group of Kafka clients. `cursor` is its id in the characters that names allow. */
 export type Group = Record<"generation" | "lag_records" | "lag_ms", number> &
