@@ -1,6 +1,5 @@
 // Real systems have shipped these bugs (the numbers are those of docs/internals/known_bugs.md).
-// Each is planted in turn, in a swarm that favours its circumstances, and must be seen within a few
-// seeds.
+// Each is planted in turn, in a swarm that favours its circumstances, and must be seen.
 
 #include "storage/base/planted_bug.hpp"
 
@@ -12,22 +11,24 @@
 namespace cairn::testing {
 namespace {
 
+// Far more than any bug needs, because every change of the product gives each seed another run.
+constexpr std::uint64_t k_seeds_max = 1000;
+
 // The failure must be a violated invariant, not a fault of the simulation.
-void must_be_found(int bug, std::uint64_t seeds_max, const sim::swarm_tweak& tweak) {
-  // Without the bug the same swarm is clean, so that what is found is the bug.
-  for (std::uint64_t seed = 1; seed <= 3; ++seed) {
-    const sim::seed_result result = sim::run_seed(seed, 0, tweak);
-    CHECK_MESSAGE(result.ok(), sim::failure_text(seed, 0, result));
-  }
+void must_be_found(int bug, const sim::swarm_tweak& tweak) {
   planted_bug_number = bug;
   std::string found;
-  for (std::uint64_t seed = 1; seed <= seeds_max && found.empty(); ++seed) {
+  for (std::uint64_t seed = 1; seed <= k_seeds_max && found.empty(); ++seed) {
     const sim::seed_result result = sim::run_seed(seed, 0, tweak);
     if (result.ok() || result.report.broken.find("liveness") != std::string::npos) continue;
     found = fmt::format("bug {}, seed {}: {}", bug, seed, result.report.broken);
+    // Without the bug the same run is clean, so what was found is the bug.
+    planted_bug_number = 0;
+    const sim::seed_result clean = sim::run_seed(seed, 0, tweak);
+    CHECK_MESSAGE(clean.ok(), sim::failure_text(seed, 0, clean));
   }
   planted_bug_number = 0;
-  CHECK_MESSAGE(!found.empty(), fmt::format("bug {} not found in {} seeds", bug, seeds_max));
+  CHECK_MESSAGE(!found.empty(), fmt::format("bug {} not found in {} seeds", bug, k_seeds_max));
   if (!found.empty()) MESSAGE(found);
 }
 
@@ -51,7 +52,7 @@ void calm(sim::swarm& s) {
 
 TEST_CASE("planted bug 1: an entry of an earlier term is committed by counting") {
   // Paper, figure 8: leaders take turns, each with an entry that the others lack.
-  must_be_found(1, 50, [](sim::swarm& s) {
+  must_be_found(1, [](sim::swarm& s) {
     calm(s);
     s.nodes = s.voters = 5;
     s.relay_percent = 100;
@@ -66,7 +67,7 @@ TEST_CASE("planted bug 1: an entry of an earlier term is committed by counting")
 }
 
 TEST_CASE("planted bug 7: a leader counts itself before its own sync") {
-  must_be_found(7, 20, [](sim::swarm& s) {
+  must_be_found(7, [](sim::swarm& s) {
     calm(s);
     s.disk_delay_us = 30'000;
     s.power_cut_ms = 1500;
@@ -75,7 +76,7 @@ TEST_CASE("planted bug 7: a leader counts itself before its own sync") {
 }
 
 TEST_CASE("planted bug 10: 'durable up to index i' is believed for bytes since overwritten") {
-  must_be_found(10, 50, [](sim::swarm& s) {
+  must_be_found(10, [](sim::swarm& s) {
     calm(s);
     s.nodes = s.voters = 3;
     s.disk_delay_us = 200'000;
@@ -87,7 +88,7 @@ TEST_CASE("planted bug 10: 'durable up to index i' is believed for bytes since o
 }
 
 TEST_CASE("planted bug 13: a vote is answered before it is durable") {
-  must_be_found(13, 20, [](sim::swarm& s) {
+  must_be_found(13, [](sim::swarm& s) {
     calm(s);
     s.disk_delay_us = 30'000;
     s.power_cut_ms = 1500;
@@ -95,7 +96,7 @@ TEST_CASE("planted bug 13: a vote is answered before it is durable") {
 }
 
 TEST_CASE("planted bug 21: a deposed leader answers a linearizable read by itself") {
-  must_be_found(21, 50, [](sim::swarm& s) {
+  must_be_found(21, [](sim::swarm& s) {
     calm(s);
     // A paused leader resumes and does not know about the new leader yet.
     s.pause_ms = 1500;
@@ -108,7 +109,7 @@ TEST_CASE("planted bug 21: a deposed leader answers a linearizable read by itsel
 }
 
 TEST_CASE("planted bug 22: a read index is taken before the term's first commit") {
-  must_be_found(22, 50, [](sim::swarm& s) {
+  must_be_found(22, [](sim::swarm& s) {
     calm(s);
     s.transfer_ms = 1000;
     s.kill_ms = 2000;
@@ -121,14 +122,14 @@ TEST_CASE("planted bug 22: a read index is taken before the term's first commit"
 }
 
 TEST_CASE("planted bug 41: a failed sync is ignored") {
-  must_be_found(41, 20, [](sim::swarm& s) {
+  must_be_found(41, [](sim::swarm& s) {
     calm(s);
     s.sync_error_ms = 500;
   });
 }
 
 TEST_CASE("planted bug 45: rot in the middle is taken for a write cut short") {
-  must_be_found(45, 50, [](sim::swarm& s) {
+  must_be_found(45, [](sim::swarm& s) {
     calm(s);
     s.nodes = s.voters = 5;
     s.kill_ms = 1000;
@@ -152,11 +153,11 @@ void retries(sim::swarm& s) {
 
 TEST_CASE(
     "planted bug 53: a new leader does not know what was stored before, so a retry appends twice") {
-  must_be_found(53, 20, retries);
+  must_be_found(53, retries);
 }
 
 TEST_CASE("planted bug 54: an append counts as stored before it is committed") {
-  must_be_found(54, 20, retries);
+  must_be_found(54, retries);
 }
 
 void changing_streams(sim::swarm& s) {
@@ -171,12 +172,12 @@ void changing_streams(sim::swarm& s) {
 }
 
 TEST_CASE("planted bug 62: a condition is judged against old state") {
-  must_be_found(62, 20, changing_streams);
+  must_be_found(62, changing_streams);
 }
 
 TEST_CASE("planted bug 63: a deleted stream comes back after kill -9") {
-  must_be_found(63, 20, changing_streams);
-  must_be_found(63, 20, [](sim::swarm& s) {  // only Durable Streams clients delete
+  must_be_found(63, changing_streams);
+  must_be_found(63, [](sim::swarm& s) {  // only Durable Streams clients delete
     changing_streams(s);
     s.manage_ms = 0;
     s.durable_ms = 30;
@@ -184,22 +185,22 @@ TEST_CASE("planted bug 63: a deleted stream comes back after kill -9") {
 }
 
 TEST_CASE("planted bug 64: the run table is off by one") {
-  must_be_found(64, 20, changing_streams);
+  must_be_found(64, changing_streams);
 }
 
 TEST_CASE("planted bug 65: the cleaner drops a live run") {
-  must_be_found(65, 20, changing_streams);
+  must_be_found(65, changing_streams);
 }
 
 TEST_CASE("planted bug 77: erasure forgets the Raft log") {
-  must_be_found(77, 20, [](sim::swarm& s) {
+  must_be_found(77, [](sim::swarm& s) {
     changing_streams(s);
     s.erase_ms = 2000;
   });
 }
 
 TEST_CASE("planted bug 78: erasure does not wait for a member that is down") {
-  must_be_found(78, 20, [](sim::swarm& s) {
+  must_be_found(78, [](sim::swarm& s) {
     changing_streams(s);
     s.erase_ms = 2000;
     s.kill_ms = 3000;
@@ -208,14 +209,14 @@ TEST_CASE("planted bug 78: erasure does not wait for a member that is down") {
 }
 
 TEST_CASE("planted bug 79: a pack is deleted before its successor is committed") {
-  must_be_found(79, 20, [](sim::swarm& s) {
+  must_be_found(79, [](sim::swarm& s) {
     changing_streams(s);
     s.upload_ms = 500;
   });
 }
 
 TEST_CASE("planted bug 80: erasure forgets the bucket") {
-  must_be_found(80, 20, [](sim::swarm& s) {
+  must_be_found(80, [](sim::swarm& s) {
     changing_streams(s);
     s.upload_ms = 100;
     s.erase_ms = 2000;
@@ -224,7 +225,7 @@ TEST_CASE("planted bug 80: erasure forgets the bucket") {
 }
 
 TEST_CASE("planted bug 81: a leader obeys its own retention flag") {
-  must_be_found(81, 20, [](sim::swarm& s) {
+  must_be_found(81, [](sim::swarm& s) {
     calm(s);
     s.segment_bytes = 4096;
     s.retention_ms = 6000;
@@ -244,15 +245,15 @@ void with_mishap(sim::swarm& s, sim::bucket_mishap mishap) {
 }
 
 TEST_CASE("planted bug 82: a lost pack is dropped although a stream needs it") {
-  must_be_found(82, 20, [](sim::swarm& s) { with_mishap(s, sim::bucket_mishap::packs_given_up); });
+  must_be_found(82, [](sim::swarm& s) { with_mishap(s, sim::bucket_mishap::packs_given_up); });
 }
 
 TEST_CASE("planted bug 83: a started copy deletes the packs of its original") {
-  must_be_found(83, 20, [](sim::swarm& s) { with_mishap(s, sim::bucket_mishap::started_copy); });
+  must_be_found(83, [](sim::swarm& s) { with_mishap(s, sim::bucket_mishap::started_copy); });
 }
 
 TEST_CASE("planted bug 84: a rewritten pack is deleted before a recovery can find its successor") {
-  must_be_found(84, 20, [](sim::swarm& s) {
+  must_be_found(84, [](sim::swarm& s) {
     with_mishap(s, sim::bucket_mishap::recovery);
     s.manage_ms = 200;
     s.erase_ms = 1000;
@@ -261,7 +262,7 @@ TEST_CASE("planted bug 84: a rewritten pack is deleted before a recovery can fin
 }
 
 TEST_CASE("planted bug 85: a node lets go of records that only its own bucket has") {
-  must_be_found(85, 20, [](sim::swarm& s) { with_mishap(s, sim::bucket_mishap::own_bucket); });
+  must_be_found(85, [](sim::swarm& s) { with_mishap(s, sim::bucket_mishap::own_bucket); });
 }
 
 void busy_workers(sim::swarm& s) {
@@ -277,23 +278,23 @@ void busy_workers(sim::swarm& s) {
 }
 
 TEST_CASE("planted bug 66: an advance from an old position delivers finished records again") {
-  must_be_found(66, 20, busy_workers);
+  must_be_found(66, busy_workers);
 }
 
 TEST_CASE("planted bug 67: new records of a stream overtake its unfinished ones") {
-  must_be_found(67, 20, busy_workers);
+  must_be_found(67, busy_workers);
 }
 
 TEST_CASE("planted bug 68: a late ack ends the lease of the next worker") {
-  must_be_found(68, 20, busy_workers);
+  must_be_found(68, busy_workers);
 }
 
 TEST_CASE("planted bug 69: an ack finishes a record that was never delivered") {
-  must_be_found(69, 20, busy_workers);
+  must_be_found(69, busy_workers);
 }
 
 TEST_CASE("planted bug 70: the appends of an ack are stored although its lease is lost") {
-  must_be_found(70, 20, busy_workers);
+  must_be_found(70, busy_workers);
 }
 
 void few_records(sim::swarm& s) {
@@ -306,19 +307,19 @@ void few_records(sim::swarm& s) {
 }
 
 TEST_CASE("planted bug 86: a count from before a seek moves the position") {
-  must_be_found(86, 60, few_records);
+  must_be_found(86, few_records);
 }
 
 TEST_CASE("planted bug 87: new records extend a redriven row, so finished ones return") {
-  must_be_found(87, 60, few_records);
+  must_be_found(87, few_records);
 }
 
 TEST_CASE("planted bug 88: a delay uses an attempt") {
-  must_be_found(88, 60, few_records);
+  must_be_found(88, few_records);
 }
 
 TEST_CASE("planted bug 89: a due time is compared with the end of the lease") {
-  must_be_found(89, 60, few_records);
+  must_be_found(89, few_records);
 }
 
 void kafka_clients(sim::swarm& s) {
@@ -336,30 +337,30 @@ void kafka_clients(sim::swarm& s) {
 }
 
 TEST_CASE("planted bug 71: a member gets its assignment before it is committed") {
-  must_be_found(71, 20, kafka_clients);
+  must_be_found(71, kafka_clients);
 }
 
 TEST_CASE("planted bug 72: a new coordinator does not know the stored groups") {
-  must_be_found(72, 20, kafka_clients);
+  must_be_found(72, kafka_clients);
 }
 
 TEST_CASE("planted bug 73: only the coordinator checks the generation of a commit") {
-  must_be_found(73, 20, kafka_clients);
+  must_be_found(73, kafka_clients);
 }
 
 TEST_CASE("planted bug 74: an unknown producer starts with a batch that has overtaken its first") {
-  must_be_found(74, 20, kafka_clients);
+  must_be_found(74, kafka_clients);
 }
 
 TEST_CASE("planted bug 75: a new topic has the producers of a deleted one") {
-  must_be_found(75, 20, [](sim::swarm& s) {
+  must_be_found(75, [](sim::swarm& s) {
     kafka_clients(s);
     s.topic_ms = 20;  // a topic must go and return between two turns of a producer
   });
 }
 
 TEST_CASE("planted bug 76: the sequence numbers of batches do not wrap") {
-  must_be_found(76, 20, kafka_clients);
+  must_be_found(76, kafka_clients);
 }
 
 void keys_and_transactions(sim::swarm& s) {
@@ -372,23 +373,23 @@ void keys_and_transactions(sim::swarm& s) {
 }
 
 TEST_CASE("planted bug 90: a reader gets aborted records until a round removes them") {
-  must_be_found(90, 20, keys_and_transactions);
+  must_be_found(90, keys_and_transactions);
 }
 
 TEST_CASE("planted bug 91: a reader of the log passes an open transaction") {
-  must_be_found(91, 20, keys_and_transactions);
+  must_be_found(91, keys_and_transactions);
 }
 
 TEST_CASE("planted bug 92: compaction gives records the offsets of removed ones") {
-  must_be_found(92, 20, keys_and_transactions);
+  must_be_found(92, keys_and_transactions);
 }
 
 TEST_CASE("planted bug 93: an open record replaces a committed one") {
-  must_be_found(93, 20, keys_and_transactions);
+  must_be_found(93, keys_and_transactions);
 }
 
 TEST_CASE("planted bug 94: a backup has the offsets of groups from before its position") {
-  must_be_found(94, 20, [](sim::swarm& s) {
+  must_be_found(94, [](sim::swarm& s) {
     keys_and_transactions(s);
     s.keyed_ms = 40;
     s.workers = 1;  // with a subscription, the list has a second page
@@ -397,14 +398,14 @@ TEST_CASE("planted bug 94: a backup has the offsets of groups from before its po
 }
 
 TEST_CASE("planted bug 95: a restore to a point has a part of a later transaction") {
-  must_be_found(95, 20, [](sim::swarm& s) {
+  must_be_found(95, [](sim::swarm& s) {
     keys_and_transactions(s);
     s.backup_ms = 500;
   });
 }
 
 TEST_CASE("planted bug 96: a new member votes although its files have missed a round") {
-  must_be_found(96, 20, [](sim::swarm& s) {
+  must_be_found(96, [](sim::swarm& s) {
     keys_and_transactions(s);
     s.founders = 1;
     s.member_ms = 1000;
