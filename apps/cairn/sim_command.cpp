@@ -84,9 +84,16 @@ void print_run(std::FILE* to, std::uint64_t seed, const sim::seed_result& result
              seed, result.ok() ? "ok" : "FAILED", r.trace_hash, r.event_count,
              static_cast<double>(r.virtual_ns) / 1e9, r.appends_ok, r.appends_failed,
              r.appends_unknown, r.reads_ok, r.leaders, r.restarts, result.config.text());
+  if (const sim::undo_counts& u = r.undos; result.config.undo_ms != 0) {
+    fmt::print(to,
+               "undone: {} deletions, {} topics, {} trims, {} retentions, {} of the cluster, {} in "
+               "doubt; {} too late\n",
+               u.deletions, u.topics, u.trims, u.retentions, u.of_cluster, u.doubtful, u.too_late);
+  }
   if (result.config.backup_ms == 0) return;
   const sim::backup_counts& b = r.backups;
   fmt::print(
+      to,
       "backups: {} full, {} incremental, {} interrupted; restores: {} newest, {} by number, {} by "
       "time, {} by position, {} of history, {} in doubt\n",
       b.full, b.incremental, b.interrupted, b.newest, b.by_number, b.by_time, b.by_position,

@@ -32,6 +32,9 @@ cairn_library(sim
     trace.cpp
     transaction_book.cpp
     truth.cpp
+    undo/kept_records.cpp
+    undo/removal_book.cpp
+    undo/undo_operator.cpp
     watched_bucket.cpp
     world.cpp
     world_bucket.cpp

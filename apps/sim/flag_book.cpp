@@ -15,7 +15,8 @@ flag_book::flag_book(const swarm& config)
                                     ? config.cap_segments * config.segment_bytes
                                     : 0,
              .history_after_ms = config.upload_ms,
-             .erase_within_ms = config.erase_ms},
+             .erase_within_ms = config.erase_ms,
+             .undo_ms = config.undo_ms},
       flags_(config.nodes, usual_) {
   if (config.flag_ms != 0) encode_context();
 }
@@ -81,6 +82,7 @@ cluster_settings flag_book::in_effect() const {
   for (const cluster_settings& one : announced_) {
     all.retention_ms = longer(all.retention_ms, one.retention_ms);
     all.retention_bytes = longer(all.retention_bytes, one.retention_bytes);
+    all.undo_ms = std::max(all.undo_ms, one.undo_ms);
     // 0 wraps around, and so loses against every deadline.
     all.erase_within_ms = std::min(all.erase_within_ms - 1, one.erase_within_ms - 1) + 1;
   }

@@ -23,7 +23,7 @@ public:
 
   /// Follows the next committed entry.
   void apply(const raft::entry& e);
-  /// The retention and the deadline for erasure, as of the last entry.
+  /// The retention, `undo_ms` and the deadline for erasure, as of the last entry.
   [[nodiscard]] cluster_settings in_effect() const;
   /// Such a node obeys its flags before it has announced them.
   [[nodiscard]] bool has_sole_member() const { return !context_.empty() && announced_.size() == 1; }

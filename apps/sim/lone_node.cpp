@@ -65,12 +65,28 @@ void lone_node::open(const actors::log_store_config& config) {
 std::uint64_t lone_node::work(std::uint64_t now_ns) {
   disk_->set_monotonic_ns(now_ns + 1);
   disk_->set_now_ms(k_epoch_ms + static_cast<unix_ms>(now_ns / k_ns_per_ms));
+  end_removals();
   const actors::history_effects kept = keeper_->work();
   store_->admission().uploads.set(kept.status);
   if (kept.command) keeper_->command_ended(write(*kept.command).code);
   const actors::stream_effects stored = streams_->work();
   if (stored.trim) store_->trim(*stored.trim);
   return std::max(now_ns + k_ns_per_ms, kept.command ? 0 : std::min(kept.due_ns, stored.due_ns));
+}
+
+void lone_node::end_removals() {
+  actors::applied_streams& streams = *store_->streams();
+  if (streams.summary().rules < proto::k_cluster_version_undo) return;
+  streams.watch_removals(disk_->monotonic_ns());
+  actors::expiry_time now;
+  // This log's time stands still while it is ahead. The monotonic clock still guards new rows.
+  now.settled_ms = now.log_ms = std::max(disk_->now_ms(), last_ms_ + unix_ms{k_erase_ms});
+  // The time for retention stays, because the model does not follow this node.
+  const unix_ms settled_ms = streams.with_state([](const actors::stream_state& state, const auto&) {
+    return state.tables().streams.clock().known().settled_ms;
+  });
+  if (std::string due = streams.removal_control({now, true}); !due.empty())
+    commit(actors::encode_control({{}, settled_ms, 0, std::move(due)}), 0);
 }
 
 append_outcome lone_node::write(const append_item& item) {

@@ -22,6 +22,7 @@ public:
 
   /// Does the background work that is due, and returns when to call it again. @pre it is a copy.
   [[nodiscard]] std::uint64_t work(std::uint64_t now_ns);
+  void set_time(unix_ms now_ms) { disk_->set_now_ms(now_ms); }
   append_outcome write(const append_item& item);
   /// As POST /v1/restore does with a page.
   [[nodiscard]] status restore(std::string_view bytes);
@@ -37,6 +38,8 @@ public:
 
 private:
   void open(const actors::log_store_config& config);
+  /// As a leader's replica does.
+  void end_removals();
   /// Returns the outcomes of the entry's writes. One without positions is a control entry.
   std::vector<append_outcome> commit(const shared_bytes& payload, std::uint32_t positions);
 

@@ -34,6 +34,7 @@ void model::apply(const raft::entry& e) {
   std::uint64_t position = e.base_offset.value();
   std::vector<proto::command> write;
   for (byte_span rest = e.payload.span(); e.record_count > 0 && proto::next_write(rest, write);) {
+    if (observer_ != nullptr) observer_->before_write(write[0], position);
     if (write[0].is<proto::op::trim>()) {
       manage(write[0], e.timestamp_ms);
     } else if (const auto* call = write[0].as<proto::op::transaction>()) {
@@ -53,6 +54,7 @@ void model::apply(const raft::entry& e) {
     } else {
       manage(write[0], e.timestamp_ms);
     }
+    if (observer_ != nullptr) observer_->after_write(position);
     for (const proto::command& part : write)
       position += part.positions();
   }
@@ -116,7 +118,7 @@ void model::manage(const proto::command& c, unix_ms time_ms) {
     if (change[i]) s.settings.*k_stream_settings[i].value = *change[i];
   }
   if (const auto* trim = c.as<proto::op::trim>(); trim && trim->before_offset <= s.records.size())
-    s.lowest = std::max(s.lowest, trim->before_offset);
+    s.own_lowest = std::max(s.own_lowest, trim->before_offset);
   expire(s);
   const auto* const due = c.as<proto::op::expire>();
   const bool idle = due != nullptr && s.settings.expire_ms != 0 &&
@@ -131,14 +133,15 @@ void model::expire(stream& s) const {
   const bool is_spared = s.cleanup_policy.empty() ? keep.compact != 0
                                                   : s.cleanup_policy == "compact" &&
                                                         rules_ >= proto::k_cluster_version_settings;
-  for (; s.lowest < s.records.size(); ++s.lowest) {
-    const model_record& oldest = s.records[s.lowest];
+  for (; s.own_lowest < s.records.size(); ++s.own_lowest) {
+    const model_record& oldest = s.records[s.own_lowest];
     const bool too_many =
-        keep.retention_records != 0 && s.records.size() - s.lowest > keep.retention_records;
+        keep.retention_records != 0 && s.records.size() - s.own_lowest > keep.retention_records;
     const bool too_old = keep.retention_ms != 0 &&
                          settled_ms_ - oldest.time_ms > static_cast<unix_ms>(keep.retention_ms);
-    if (!too_many && !too_old && (is_spared || oldest.position >= first_position_)) return;
+    if (!too_many && !too_old) break;
   }
+  s.lowest = std::max({s.lowest, s.own_lowest, is_spared ? 0 : s.offset_at(first_position_)});
 }
 
 const model::stream* model::find(std::uint64_t id) const {

@@ -32,6 +32,7 @@ public:
   struct stream {
     std::vector<model_record> records;
     std::uint64_t lowest = 0;
+    std::uint64_t own_lowest = 0;  ///< without the cluster's retention, and without its deletion
     stream_settings settings;
     unix_ms active_ms = 0;
     log_index configured;  ///< the last entry that may have changed the settings
@@ -58,8 +59,16 @@ public:
     std::uint32_t partitions = 0;  ///< 0: it does not exist
     std::uint64_t revision = 0;
   };
+  /// Sees the model between the writes of an entry.
+  struct observer {
+    virtual ~observer() = default;
+    virtual void before_write(const proto::command& c, std::uint64_t position) = 0;
+    virtual void after_write(std::uint64_t position) = 0;
+  };
 
   model();
+  /// It must outlive the last apply().
+  void set_observer(observer* to) { observer_ = to; }
   /// Applies the next committed entry.
   void apply(const raft::entry& e);
 
@@ -104,6 +113,7 @@ private:
   stream& open(std::string_view name, unix_ms time_ms);
   void expire(stream& s) const;
 
+  observer* observer_ = nullptr;
   log_index applied_;
   term_id term_;
   unix_ms term_start_ms_ = 0;

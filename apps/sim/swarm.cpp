@@ -1,5 +1,7 @@
 #include "apps/sim/swarm.hpp"
 
+#include "storage/base/cluster_settings.hpp"
+
 #include <array>
 #include <fmt/format.h>
 
@@ -258,6 +260,13 @@ void draw_ways_back(swarm& s, testing::sim_random& random) {
   if (s.member_ms != 0) s.founders = d.sometimes(one_in, 1, 3);
 }
 
+// Likewise. With the default, no removal ends by its age.
+void draw_undo(swarm& s, testing::sim_random& random) {
+  const std::uint64_t short_ms = dice(random).between(300, 8000);
+  s.undo_ms = std::array<std::uint64_t, 3>{0, short_ms, k_undo_ms_default}.at(random.below(3));
+  if (random.coin()) s.old_version = proto::k_cluster_version_undo - 1;
+}
+
 std::string intervals_of(const swarm& s) {
   std::string text = "\nmean intervals in ms:";
   const auto interval = [&text](const char* name, std::uint64_t value) {
@@ -312,6 +321,7 @@ swarm swarm::draw(testing::sim_random& random, std::uint64_t nodes) {
   // A small disk needs entries that are much smaller than a segment.
   if (s.small_disks == 0) s.large_one_in = dice(random).sometimes(4, 30, 150);
   draw_ways_back(s, random);
+  draw_undo(s, random);
   return s;
 }
 
@@ -326,6 +336,7 @@ std::string swarm::text() const {
   if (retention_ms != 0) text += fmt::format(" (older than {} ms)", retention_ms);
   if (compress_ms != 0) text += fmt::format("; compress after {} ms", compress_ms);
   if (erase_ms != 0) text += fmt::format("; erase within {} ms", erase_ms);
+  if (undo_ms != 0) text += fmt::format("; undo within {} ms", undo_ms);
   if (upload_ms != 0) {
     text += fmt::format("; upload after {} ms, cache {} B, outages {} ms, faults 1 in {}{}",
                         upload_ms, cache_bytes, outage_ms, bucket_fault_one_in,
@@ -333,7 +344,8 @@ std::string swarm::text() const {
   }
   text += k_mishap_texts[static_cast<std::size_t>(mishap)];
   if (segment_ms != 0) text += fmt::format("; segments of {} ms", segment_ms);
-  if (upgrade_at_ms != 0) text += fmt::format("; version 6 until {} ms", upgrade_at_ms);
+  if (upgrade_at_ms != 0)
+    text += fmt::format("; version {} until {} ms", old_version, upgrade_at_ms);
   if (founders != 0) text += fmt::format("; {} founders are replaced", founders);
   if (small_disks != 0) text += fmt::format("; {} small disks", small_disks);
   if (failed_copy_percent != 0) text += fmt::format("; {} % of copies fail", failed_copy_percent);

@@ -3,6 +3,7 @@
 // fault each find more bugs than runs with all faults at once.
 
 #include "apps/sim/network.hpp"
+#include "proto/cluster_version.hpp"
 #include "storage/sim/sim_random.hpp"
 
 #include <cstdint>
@@ -82,7 +83,8 @@ struct swarm {
 
   std::uint64_t segment_ms = 0;  ///< a segment takes writes at most this long; 0: no limit
   std::uint64_t flag_ms = 0;     ///< a node restarts with other flags, or cluster settings are set
-  std::uint64_t upgrade_at_ms = 0;  ///< nodes that start before this time have cluster version 6
+  std::uint64_t upgrade_at_ms = 0;  ///< nodes that start before this time have `old_version`
+  std::uint32_t old_version = proto::k_cluster_version_history;
 
   std::uint64_t streams = 1;
   std::uint64_t lasting_streams = 1;  ///< this many streams are never deleted
@@ -124,7 +126,9 @@ struct swarm {
   std::uint64_t key_table_bytes = 4096;  ///< for a round of compaction
   std::uint64_t transactors = 0;
 
-  std::uint64_t backup_ms = 0;  ///< a backup is taken and restored
+  std::uint64_t backup_ms = 0;     ///< a backup is taken and restored
+  std::uint64_t undo_ms = 0;       ///< the cluster setting
+  std::uint64_t regret_ms = 2000;  ///< with it: a removal is undone; never 0
 
   bool small_windows = false;      ///< messages and windows of a few entries
   std::uint64_t append_bytes = 0;  ///< limit per message, with small_windows

@@ -5,6 +5,7 @@
 #include "apps/sim/keyed_clients.hpp"
 #include "apps/sim/member_replacer.hpp"
 #include "apps/sim/recovery_drill.hpp"
+#include "apps/sim/undo/undo_operator.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
@@ -60,6 +61,8 @@ world::world(std::uint64_t seed, const swarm& config)
     backups_ = std::make_unique<backup_operator>(random_.next(), around, model_,
                                                  bucket_ ? &bucket_->objects() : nullptr);
   }
+  if (config.undo_ms != 0)
+    undos_ = std::make_unique<undo_operator>(random_.next(), around, model_, flags_);
 }
 
 world::~world() = default;
@@ -73,6 +76,7 @@ actors::log_store_config world::store_config(std::uint64_t index) const {
   config.log.spare_segments_max = 0;
   const cluster_settings& flags = flags_.of(index);
   config.retention = {swarm_.segment_ms, flags.retention_bytes, flags.retention_ms};
+  config.undo_ms = flags.undo_ms;
   const bool strays = swarm_.mishap == bucket_mishap::own_bucket && index == 0 && faults_;
   config.history = {swarm_.compress_ms, flags.erase_within_ms,
                     strays ? bucket_->elsewhere() : bucket_, flags.history_after_ms,
@@ -96,7 +100,7 @@ actors::replica_config world::replica_config(std::uint64_t index) const {
   // Some clusters start with the old rules. A node that restarts brings the new ones.
   config.version_assumed = proto::k_cluster_version_max;
   if (time_.now_ns() < swarm_.upgrade_at_ms * k_ns_per_ms)
-    config.version_assumed = proto::k_cluster_version_history;
+    config.version_assumed = swarm_.old_version;
   if (seed_ % 8 == 0 && !gaps_ && swarm_.mishap == bucket_mishap::none &&
       time_.now_ns() < k_ns_per_s)
     config.version_assumed = proto::k_cluster_version_restore;
@@ -213,6 +217,10 @@ run_report world::run() {
   if (failure_.empty()) wait_for_uploads();
   if (failure_.empty()) settle_kafka();
   if (failure_.empty()) drain_subscriptions();
+  if (failure_.empty() && undos_ && !undos_->is_settled()) {
+    run_until("waits until removals end",
+              [this] { return undos_->is_settled() && calls_.empty() && converged(); });
+  }
   if (failure_.empty()) wait_for_expiry();
   if (failure_.empty()) check_answers();
   if (failure_.empty()) check_disks();
@@ -240,6 +248,7 @@ run_report world::run() {
   if (checker_) report.deliveries = checker_->counts();
   if (gaps_) report.gaps = gaps_->counts();
   if (backups_) report.backups = backups_->counts();
+  if (undos_) report.undos = undos_->counts();
   if (groups_) report.kafka = groups_->counts;
   for (const attempts& tried : attempts_) {
     const append_call& append = tried.parts[0].second;

@@ -19,6 +19,7 @@
 #include "apps/sim/swarm.hpp"
 #include "apps/sim/trace.hpp"
 #include "apps/sim/truth.hpp"
+#include "apps/sim/undo/undo_counts.hpp"
 #include "apps/sim/watched_bucket.hpp"
 
 #include <functional>
@@ -36,6 +37,7 @@ class keyed_clients;
 class lone_node;
 class member_replacer;
 class recovery_drill;
+class undo_operator;
 
 struct mishap_counts {
   std::uint64_t lost_packs = 0;
@@ -66,6 +68,7 @@ struct run_report {
   gap_counts gaps;
   mishap_counts mishaps;
   backup_counts backups;
+  undo_counts undos;
   std::string last_events;  ///< only after a violation
 };
 
@@ -430,6 +433,7 @@ private:
   std::unique_ptr<keyed_clients> keyed_;       // null in runs without them
   std::unique_ptr<backup_operator> backups_;   // likewise
   std::unique_ptr<member_replacer> replacer_;  // likewise
+  std::unique_ptr<undo_operator> undos_;       // likewise
   work_phase phase_ = work_phase::wild;
   record_offset acknowledged_;
   std::map<std::uint64_t, record_offset> deaths_;  // of values: the log's end when first seen dead

@@ -1,5 +1,6 @@
 // Erasure. When a node says that the cluster has erased up to a position, the world searches the
 // members' disks for the records that the model knew to be dead before it.
+#include "apps/sim/undo/undo_operator.hpp"
 #include "apps/sim/world.hpp"
 #include "storage/files/paths.hpp"
 
@@ -75,6 +76,7 @@ void world::check_erased(std::uint64_t index, record_offset erased_to) {
   if (erased_to <= erased_to_) return;
   const record_offset checked_to = std::exchange(erased_to_, erased_to);
   note(index, "all have erased: position", erased_to.value());
+  if (undos_) undos_->check_erased(erased_to);
   std::map<std::uint64_t, record_offset> dead;
   for (const auto& [value, position] : deaths_) {
     if (position >= checked_to && position < erased_to) dead.emplace(value, position);

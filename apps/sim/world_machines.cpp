@@ -280,7 +280,8 @@ void world::start(std::uint64_t index) {
   m.gate = std::make_unique<write_gate>(std::move(rules), *m.replica, *m.store->streams());
   m.reads = std::make_unique<actors::read_scheduler>(m.store->streams(), m.store->reader(),
                                                      m.store->admission(), m.read_observer);
-  if (checker_ || backups_ || swarm_.keyed_ms != 0) {  // every drive also drives the reads
+  if (checker_ || backups_ || undos_ ||
+      swarm_.keyed_ms != 0) {  // every drive also drives the reads
     m.consumers = std::make_unique<consumer_port>(*m.gate, *m.reads, time_,
                                                   [this, index] { drive_soon(index); });
   }

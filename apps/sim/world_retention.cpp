@@ -144,8 +144,8 @@ void world::wait_for_expiry() {
     if (&m != &first && segments.front().next_offset > lowest)
       continue;  // its segments end elsewhere
     if (segments.front().next_offset <= lowest &&
-        segments.front().next_offset > summary.applied.dead_below)
-      continue;  // it may have a spared topic, so it is left to the cleaner
+        segments.front().next_offset > summary.applied.kept_below)
+      continue;  // it may have a spared topic or kept records, so it is left to the cleaner
     return fail(node.value() - 1,
                 fmt::format("the segment at offset {} never expires; the log begins at {}",
                             segments.front().base_offset.value(), lowest.value()));

@@ -3,6 +3,7 @@
 #include "actors/state/stream_state.hpp"
 #include "actors/state/streams/topic_table.hpp"
 #include "actors/streams/live/stream_holes.hpp"
+#include "apps/sim/undo/undo_operator.hpp"
 #include "apps/sim/world.hpp"
 
 namespace cairn::sim {
@@ -105,6 +106,7 @@ void world::check_dead_records(std::uint64_t index) {
 void world::check_holes(std::uint64_t index) {
   const machine& m = *machines_[index];
   if (!m.streams->counts().unready.empty()) return;
+  if (undos_) undos_->check_files(m);
   const auto holes = actors::find_holes(*m.store->streams(), {});
   if (!holes || holes->empty()) return;
   fail(index, fmt::format("is ready, but stream {} lacks records below offset {}",
@@ -118,6 +120,7 @@ void world::watch_cap(machine& m) const {
   const std::uint64_t end = m.store->streams()->summary().applied.next_position.value();
   std::vector<storage::run> runs;
   actors::live_scan scan(*m.store->streams(), 0, end);
+  scan.skip_kept();
   while (scan.next())
     runs.insert(runs.end(), scan.runs().begin(), scan.runs().end());
   if (!scan.outcome()) {

@@ -2,6 +2,7 @@
 #include "apps/sim/backups/backup_operator.hpp"
 #include "apps/sim/direct_reads.hpp"
 #include "apps/sim/keyed_clients.hpp"
+#include "apps/sim/undo/undo_operator.hpp"
 #include "apps/sim/world.hpp"
 #include "proto/backup_page.hpp"
 
@@ -18,6 +19,7 @@ void world::drive_streams(std::uint64_t index) {
   if (crashes) m.disk.stop_at(m.disk.operations() + 1 + random_.below(30));
   if (m.replica->disk_full() && !m.replica->leads()) m.streams->make_room(m.status.leader);
   watch_cap(m);
+  if (undos_) undos_->watch(m);
   actors::stream_effects out = m.streams->work();
   if (crashes)
     return end(index, random_.coin() ? testing::crash_keep::at_random : testing::crash_keep::all);
@@ -116,6 +118,7 @@ void world::follow_commits(std::uint64_t index) {
       }
     }
     flags_.apply(e);
+    if (undos_) undos_->apply(e);
     checker_ ? checker_->apply(e) : model_.apply(e);
     if (backups_) backups_->apply(e);
     if (auto broken = groups_ ? groups_->apply(e) : ""; !broken.empty()) fail(index, broken);
@@ -222,6 +225,7 @@ void world::check_streams() {
     mend_tables(m);
     read_everything(m);
     check_holes(node.value() - 1);
+    if (undos_) undos_->check_member(m);
     const auto rows = m.store->streams()->take_checkpoint(true).rows.blocks;
     if (first.empty()) first = rows;
     if (rows != first)

@@ -57,7 +57,8 @@ sim::swarm with_many_backups(const sim::swarm& drawn, std::uint64_t seed) {
        {&sim::swarm::segment_bytes, &sim::swarm::kill_ms, &sim::swarm::transfer_ms,
         &sim::swarm::erase_ms, &sim::swarm::compress_ms, &sim::swarm::large_one_in,
         &sim::swarm::keys, &sim::swarm::workers, &sim::swarm::subscribe_ms, &sim::swarm::topic_ms,
-        &sim::swarm::batch_producers, &sim::swarm::group_members, &sim::swarm::retention_ms})
+        &sim::swarm::batch_producers, &sim::swarm::group_members, &sim::swarm::retention_ms,
+        &sim::swarm::undo_ms})
     s.*kept = drawn.*kept;
   s.trim_ms = s.retention_ms != 0 ? drawn.trim_ms : 0;
   s.upload_ms = seed % 2 * 200;
@@ -69,6 +70,21 @@ sim::swarm with_many_backups(const sim::swarm& drawn, std::uint64_t seed) {
   s.keyed_ms = s.think_ms = 200;
   s.backup_ms = s.member_ms = s.manage_ms = 400;
   return s;
+}
+
+// Few drawn swarms change the cluster's retention, or delete a topic that has records.
+void with_many_undos(sim::swarm& s, std::uint64_t seed) {
+  s = {};
+  s.clients = s.batch_producers = s.transactors = 1;
+  s.group_members = 2;
+  s.streams = 3;
+  s.segment_bytes = 4096;
+  s.down_ms = s.regret_ms = 100;
+  s.keyed_ms = s.think_ms = s.kafka_think_ms = 200;
+  s.manage_ms = s.topic_ms = s.trim_ms = 400;
+  s.flag_ms = 1000;
+  s.undo_ms = s.retention_ms = 8000;
+  s.upload_ms = seed % 2 * 1000;
 }
 
 }  // namespace
@@ -183,16 +199,34 @@ TEST_CASE("cluster: every kind of restore gives a past state, while all members 
   if (only == 0) CHECK(std::ranges::min(counts) > 0);
 }
 
+TEST_CASE("cluster: every kind of removal is undone") {
+  std::array<std::uint64_t, 7> counts{};
+  for (std::uint64_t seed = 1;
+       seed <= seed_count() / 25 || (seed <= 30 && std::ranges::min(counts) == 0); ++seed) {
+    const sim::seed_result result =
+        sim::run_seed(seed, 0, [seed](sim::swarm& s) { with_many_undos(s, seed); });
+    CHECK_MESSAGE(result.ok(), sim::failure_text(seed, 0, result));
+    const sim::undo_counts& u = result.report.undos;
+    std::ranges::transform(counts,
+                           std::array{u.deletions, u.topics, u.trims, u.retentions, u.of_cluster,
+                                      u.too_late, u.resumed},
+                           counts.begin(), std::plus());
+  }
+  MESSAGE(fmt::format("deletions, topics, trims, retentions, of the cluster, too late, resumed: {}",
+                      fmt::join(counts, ", ")));
+  CHECK(std::ranges::min(counts) > 0);
+}
+
 TEST_CASE("cluster: a seed that failed once does not fail again") {
   for (const std::uint64_t seed : seeds_that_failed()) {
     const sim::seed_result result = sim::run_seed(seed);
     CHECK_MESSAGE(result.ok(), sim::failure_text(seed, 0, result));
-    // Older seeds failed without backups and founders, then also without large records, keys,
+    // Older seeds failed without undo, backups and founders, then also without large records, keys,
     // Kafka, workers or Durable Streams.
     sim::swarm older = result.config;
     for (std::uint64_t* const clients :
-         {&older.founders, &older.backup_ms, &older.large_one_in, &older.keyed_ms, &older.topic_ms,
-          &older.workers, &older.durable_ms}) {
+         {&older.undo_ms, &older.founders, &older.backup_ms, &older.large_one_in, &older.keyed_ms,
+          &older.topic_ms, &older.workers, &older.durable_ms}) {
       if (std::exchange(*clients, 0) == 0) continue;
       const auto plain = sim::run_seed(seed, 0, [&older](sim::swarm& s) { s = older; });
       CHECK_MESSAGE(plain.ok(), sim::failure_text(seed, 0, plain));

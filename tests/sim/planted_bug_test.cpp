@@ -42,6 +42,7 @@ void calm(sim::swarm& s) {
   s.small_disks = s.failed_copy_percent = s.whole_streams = s.compress_ms = s.erase_ms = 0;
   s.upload_ms = s.outage_ms = s.bucket_fault_one_in = 0;
   s.segment_ms = s.flag_ms = s.upgrade_at_ms = s.keyed_ms = s.backup_ms = s.founders = 0;
+  s.undo_ms = 0;
   s.mishap = sim::bucket_mishap::none;
   s.net = calm_swarm.net;
   s.disk_delay_us = calm_swarm.disk_delay_us;
@@ -411,6 +412,13 @@ TEST_CASE("planted bug 96: a new member votes although its files have missed a r
     s.member_ms = 1000;
     s.wrong_clocks = s.file_rot_ms = 0;
     s.net.delay_jitter_ns = 20 * sim::k_ns_per_ms;
+  });
+}
+
+TEST_CASE("planted bug 97: the cleaner takes records whose removal can still be undone") {
+  must_be_found(97, [](sim::swarm& s) {
+    changing_streams(s);
+    s.undo_ms = 5000;
   });
 }
 
