@@ -2,6 +2,7 @@
 #pragma once
 
 #include "actors/replica/log_store.hpp"
+#include "actors/state/stream_state.hpp"
 #include "actors/streams/read/stream_reader.hpp"
 #include "apps/sim/model.hpp"
 #include "apps/sim/records.hpp"
@@ -35,6 +36,12 @@ inline result<shared_bytes> read_backup_page(const actors::log_store& store,
   const actors::read_outcome got = read_at_last(store, request);
   if (got.code != errc::none) return error{got.code, got.detail};
   return got.as<backup_reply>().page;
+}
+
+/// How many rows it has dropped when it loaded its state. No simulated fault may cause that.
+inline std::uint64_t broken_rows_of(const actors::log_store& store) {
+  return store.streams()->with_state(
+      [](const actors::stream_state& state, const auto&) { return state.broken_rows(); });
 }
 
 /// The live records, at least up to position `end`.

@@ -1,6 +1,7 @@
 #include "apps/sim/world.hpp"
 
 #include "apps/sim/backups/backup_operator.hpp"
+#include "apps/sim/direct_reads.hpp"
 #include "apps/sim/history_checker.hpp"
 #include "apps/sim/keyed_clients.hpp"
 #include "apps/sim/member_replacer.hpp"
@@ -336,7 +337,10 @@ void world::check_disks() {
     const auto copy = m->disk.clone_durable(seed_);
     const auto opened = open_store(m->node.value() - 1, *copy);
     if (!opened) return fail(m->node.value() - 1, "could not restart: " + opened.error().detail);
-    if (const auto streams = (*opened)->load_streams(); !streams && !m->flipped)
+    const auto streams = (*opened)->load_streams();
+    if (streams && broken_rows_of(**opened) != 0)
+      return fail(m->node.value() - 1, "would drop broken rows of its state at a restart");
+    if (!streams && !m->flipped)
       return fail(m->node.value() - 1, "could not restart: " + streams.error().detail);
     const auto found = (*opened)->boot_state();
     if (!found) return fail(m->node.value() - 1, "could not restart: " + found.error().detail);

@@ -3,6 +3,7 @@
 #include "actors/state/stream_state.hpp"
 #include "actors/state/streams/topic_table.hpp"
 #include "actors/streams/live/stream_holes.hpp"
+#include "apps/sim/direct_reads.hpp"
 #include "apps/sim/undo/undo_operator.hpp"
 #include "apps/sim/world.hpp"
 
@@ -105,6 +106,7 @@ void world::check_dead_records(std::uint64_t index) {
 // for that reason.
 void world::check_holes(std::uint64_t index) {
   const machine& m = *machines_[index];
+  if (broken_rows_of(*m.store) != 0) return fail(index, "has dropped broken rows of its state");
   if (!m.streams->counts().unready.empty()) return;
   if (undos_) undos_->check_files(m);
   const auto holes = actors::find_holes(*m.store->streams(), {});
