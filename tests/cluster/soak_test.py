@@ -1,11 +1,14 @@
 #!/usr/bin/env python3
-"""soak_test.py [--minutes M] [--seed S] [--nodes N] [--only FAULT,FAULT] [--compression] [--bucket]
+"""soak_test.py [--minutes M] [--seed S] [--nodes N] [--only FAULT,FAULT] [--compression] [--bucket] [--undo-ms T]
 
 Injects the faults of harness/faults/{nodes,space}.py in random order, under light load on every node, and prints
 the seed. The cluster is repaired after each fault. At the end the whole history is checked, and a backup is restored
 into a new cluster and compared. A run with fewer than 1,000 acknowledged appends or without a change of leader proves
 nothing, and fails. With --compression, the nodes also compress and erase every few seconds. With --bucket, they
 move their records to MinIO, and the faults are those of harness/faults/bucket.py.
+
+A stream is deleted or trimmed before each fault, and `cairn undo` must bring it back afterwards, unless the removal has
+ended. With a short --undo-ms, such as 10s, removals end and their space is freed during the faults.
 """
 
 import argparse
@@ -21,9 +24,11 @@ from harness.faults.space import PATIENCE_S, SpaceFaults
 from harness.node import Node, cairn
 from harness.stream_load import StreamLoad
 from harness.streams import Streams
+from harness.undo_drill import UndoDrill
 from harness.workload import read_all
 
-options = argparse.Namespace(minutes=1.0, seed=None, nodes=3, only=None, compression=False, bucket=False)
+options = argparse.Namespace(minutes=1.0, seed=None, nodes=3, only=None, compression=False, bucket=False,
+                             undo_ms=None)
 COMPRESSION = ("--compress-after-ms", "10s", "--erase-within-ms", "30s")
 
 
@@ -38,10 +43,12 @@ class Soak(ClusterCase):
             say(f"  soak: LEFT OUT, {missing}")
         names = options.only.split(",") if options.only else faults.all()
         args = (*self.args, *(COMPRESSION if options.compression else ()), *(faults.args if options.bucket else ()))
+        args += ("--undo-ms", options.undo_ms) if options.undo_ms else ()
         self.begin(faults.make_cluster(options.nodes, args), pace_s=0.05, ranges=options.nodes, batch_max=6,
                    value_bytes=120)
         streams = StreamLoad(self.cluster, self.seed)
         self.addCleanup(streams.stop)
+        undos = UndoDrill(faults)
         begun = time.monotonic()
         deck, number = [], 0
         while time.monotonic() - begun < options.minutes * 60:
@@ -50,9 +57,11 @@ class Soak(ClusterCase):
             name = deck.pop()
             number += 1
             say(f"  soak: {time.monotonic() - begun:6.1f} s  #{number} {name}")
-            faults.run(name)
-            wait_free_of_faults(self)
+            with undos.around():
+                faults.run(name)
+                wait_free_of_faults(self)
         say(f"  soak: faults {faults.done}")
+        say(f"  soak: {undos.conclude()}")
         say(f"  soak: {streams.conclude()}")
         if options.bucket:
             history = faults.wait_history()
@@ -94,6 +103,7 @@ if __name__ == "__main__":
     parser.add_argument("--only")
     parser.add_argument("--compression", "--history", action="store_true")
     parser.add_argument("--bucket", action="store_true")
+    parser.add_argument("--undo-ms")
     options, rest = parser.parse_known_args()
     Soak.seed = choose_seed(options.seed, soak=options.minutes is not None)
     options.minutes = options.minutes or 1.0

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""bank_soak_test.py [--minutes M] [--seed S]
+"""bank_soak_test.py [--minutes M] [--seed S] [--undo-ms T]
 
 Bank transfers (bank.py) go on through many lives of a cluster, with history and backups in MinIO. In each life, a
 leader is killed and all members are replaced. Then every kind of restore is tried, and the next life starts from one.
@@ -27,7 +27,7 @@ from harness.subscriptions import Subscription
 from harness.uploads import MinioTarget, wait_moved
 
 PATIENCE_S = 180
-options = argparse.Namespace(minutes=0, seed=None)
+options = argparse.Namespace(minutes=0, seed=None, undo_ms=None)
 # The arguments of `cairn restore`, and the least and the most transfers that it may have of each client.
 Point = collections.namedtuple("Point", "arguments least most")
 
@@ -105,6 +105,7 @@ class BankSoak(Case):
         """Returns the points of two backups, and other points."""
         history, backups = (f"s3://{self.target.bucket}/{folder.name}/{part}" for part in ("history", "backups"))
         args = ["--segment-bytes", "256KiB", "--history-target", history, "--history-after-ms", "3s"]
+        args += ["--undo-ms", options.undo_ms] if options.undo_ms else []
         self.cluster = cleanup.enter_context(BrokerCluster(folder, 1, args, environment=lambda _: self.target.env))
         [first] = self.cluster.start()
         begun = self.restore(first, origin) if origin else self.open_bank(first)
@@ -158,6 +159,7 @@ if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--minutes", type=float, default=options.minutes)
     parser.add_argument("--seed", type=int)
+    parser.add_argument("--undo-ms")
     options, rest = parser.parse_known_args()
     sys.argv[1:] = rest
     main()

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""soak_test.py [--minutes M] [--seed S] [--bucket]
+"""soak_test.py [--minutes M] [--seed S] [--undo-ms T] [--bucket]
 
 Idempotent producers and a group of consumers (librdkafka) run while nodes are killed, paused and cut off. Every record
 must be stored once, in order, at the acknowledged offset. The group must see each partition in order without a gap,
@@ -29,7 +29,7 @@ from harness.uploads import DirectoryTarget, MinioTarget, wait_history
 FIRST_FAULTS = ["kill leader", "pause leader", "cut leader", "replace consumer"]
 FAULTS = [*FIRST_FAULTS, "kill follower", "pause follower", "cut follower", "stop leader", "kill all"]
 SHORT_MINUTES = 0.1  # a longer run takes a random seed
-options = argparse.Namespace(minutes=SHORT_MINUTES, seed=None, bucket=False)
+options = argparse.Namespace(minutes=SHORT_MINUTES, seed=None, bucket=False, undo_ms=None)
 
 
 class Soak(Case):
@@ -47,6 +47,7 @@ class Soak(Case):
             say(f"  Kafka soak: no node is cut off: {reason}")
             self.network = None
         args = ["--segment-bytes", "1MiB", "--history-target", target.name, "--history-after-ms", "20s"]
+        args += ["--undo-ms", options.undo_ms] if options.undo_ms else []
         self.cluster = self.enterContext(BrokerCluster(self.dir, args=args, network=self.network,
                                                        environment=lambda _: target.env)).start()
         self.addresses = [node.kafka_address for node in self.cluster]
@@ -172,6 +173,7 @@ if __name__ == "__main__":
     parser.add_argument("--minutes", type=float, default=options.minutes)
     parser.add_argument("--seed", type=int)
     parser.add_argument("--bucket", action="store_true")
+    parser.add_argument("--undo-ms")
     options, rest = parser.parse_known_args()
     sys.argv[1:] = rest
     main()
