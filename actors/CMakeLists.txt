@@ -38,7 +38,8 @@ set(state_sources
   state/subscriptions/subscription_backup.cpp
   state/subscriptions/subscription_table.cpp
   state/upkeep/history_table.cpp
-  state/upkeep/removal_table.cpp)
+  state/upkeep/removal_table.cpp
+  state/upkeep/retention_table.cpp)
 
 # The applied state, and how it is kept on disk and read.
 cairn_library(streams
@@ -72,6 +73,7 @@ cairn_library(streams
     streams/read/work_search.cpp
     streams/recovery_writes.cpp
     streams/removal_driver.cpp
+    streams/gone_watch.cpp
     streams/round_driver.cpp
     streams/stream_store.cpp
     streams/upkeep/bucket_bypass.cpp
@@ -144,6 +146,8 @@ cairn_library(replica
     subscriptions/dead_letters.cpp
     subscriptions/dispatcher.cpp
     subscriptions/lease_reader.cpp
+    subscriptions/retention_count.cpp
+    subscriptions/retention_runner.cpp
     subscriptions/task_runner.cpp
   PLANTED history/bucket_leader.cpp history/bucket_tenure.cpp history/loss_watch.cpp
     history/pack_confirmer.cpp history/trash_collector.cpp replica/promotion.cpp

@@ -240,7 +240,7 @@ void raft_state::carry_out(replica_effects& out) {
     self_->send(config_.log, persist{std::move(out.persist)});
   }
   if (out.checkpoint_due) self_->send(config_.streams, run_chores{});
-  if (!out.tasks.due.empty()) {
+  if (!out.tasks.empty()) {
     if (const auto port = caf::actor_cast<caf::actor>(*config_.view->task_port.get()))
       caf::anon_send(port, std::move(out.tasks));
   }

@@ -191,6 +191,8 @@ void replica::watch_subscriptions() {
   served_ns_ = now_ns;
   served_term_ = core_.term();
   if (!leads_since_ns_) return;
+  // An idle leader takes several ticks at once, and these would not be found again at the next.
+  if (!out_.tasks.checks.empty() || !out_.tasks.counts.empty()) return;
   out_.tasks = streams_->find_tasks(
       log_time(), {outage_ns_ / 1'000'000, (now_ns - outage_end_ns_) / 1'000'000});
 }

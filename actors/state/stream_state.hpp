@@ -35,6 +35,7 @@ public:
   [[nodiscard]] const journal_table& journal() const { return tables_.journal; }
   [[nodiscard]] const transaction_table& transactions() const { return tables_.transactions; }
   [[nodiscard]] const history_table& history() const { return tables_.history; }
+  [[nodiscard]] const retention_table& retention() const { return tables_.retention; }
   [[nodiscard]] const compaction_table& compaction() const { return tables_.compaction; }
   [[nodiscard]] const removal_table& kept() const { return tables_.kept; }
   [[nodiscard]] const subscription_table& subscriptions() const { return tables_.subscriptions; }
@@ -120,6 +121,7 @@ public:
   /// Only for what is not replicated: find_tasks(), watch_forgetting(), and the limits of tests.
   [[nodiscard]] journal_table& journal() { return tables_.journal; }
   [[nodiscard]] transaction_table& transactions() { return tables_.transactions; }
+  [[nodiscard]] retention_table& retention() { return tables_.retention; }
   [[nodiscard]] compaction_table& compaction() { return tables_.compaction; }
   [[nodiscard]] removal_table& kept() { return tables_.kept; }
   [[nodiscard]] subscription_table& subscriptions() { return tables_.subscriptions; }

@@ -133,7 +133,10 @@ void applied_streams::note_read(std::string_view stream, unix_ms settled_ms) {
 
 subscription_tasks applied_streams::find_tasks(unix_ms log_ms, const lease_grace& grace) {
   const std::lock_guard lock(mutex_);
-  return state_->subscriptions().find_tasks(log_ms, grace);
+  subscription_tasks tasks = state_->subscriptions().find_tasks(log_ms, grace);
+  tasks.counts = state_->retention().find_tasks(log_ms);
+  gone_.look(*state_, tasks);
+  return tasks;
 }
 
 void applied_streams::renew_settings() {

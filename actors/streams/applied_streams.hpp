@@ -6,6 +6,7 @@
 #include "actors/state/streams/log_control.hpp"
 #include "actors/state/subscriptions/subscription_tasks.hpp"
 #include "actors/streams/fair_mutex.hpp"
+#include "actors/streams/gone_watch.hpp"
 #include "actors/streams/removal_driver.hpp"
 #include "actors/streams/round_driver.hpp"
 #include "proto/command.hpp"
@@ -236,6 +237,7 @@ private:
   // As of the last entry that release_early() has seen.
   record_offset early_begin_;
   log_index early_removal_;  // no later entry has a row; 0: none has
+  gone_watch gone_;
   applied_point saved_;
   storage::run_file_info unsaved_;
   std::uint64_t unsaved_commands_ = 0;

@@ -5,6 +5,7 @@
 namespace cairn::actors {
 
 void task_runner::run(const subscription_tasks& tasks) {
+  retention_.run(tasks);
   uncounted_.clear();
   for (const subscription_task& task : tasks.due) {
     if (task.ticks && ticking_.insert(task.of.id).second) tick(task);

@@ -4,6 +4,7 @@
 
 #include "actors/state/subscriptions/subscription_tasks.hpp"
 #include "actors/subscriptions/log_access.hpp"
+#include "actors/subscriptions/retention_runner.hpp"
 
 #include <set>
 
@@ -25,6 +26,7 @@ private:
   void count(const backlog_query& page, v1::ConsumerCommand::Counted so_far, bool has_first);
 
   log_access& log_;
+  retention_runner retention_{log_};
   std::set<std::uint64_t> ticking_;                           // ids of subscriptions
   std::set<std::uint64_t> counting_;                          // likewise
   std::vector<subscription_key> uncounted_;                   // not begun; by id

@@ -100,7 +100,7 @@ void actor_port::finish_read(request_id id, actors::read_outcome outcome) {
   auto failure = make_failure(code, std::move(outcome.detail));
   if (code == errc::unavailable) failure.leader = backend_.leader();
   if (code == errc::offset_not_written || code == errc::offset_trimmed ||
-      code == errc::offset_removed)
+      code == errc::offset_removed || (outcome.lost && outcome.bounds.next != record_offset{}))
     failure.bounds = outcome.bounds;
   read.mapped()(std::move(failure));
 }

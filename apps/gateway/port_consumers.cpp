@@ -41,6 +41,7 @@ request_id port_consumers::read(read_request request,
     if (failed == nullptr) return done({.reply = std::get<read_reply>(std::move(got))});
     actors::read_outcome outcome{failed->code, std::move(failed->detail)};
     outcome.bounds = failed->bounds.value_or(log_range{});
+    outcome.lost = failed->code == errc::corruption && failed->bounds;  // other damage has none
     done(std::move(outcome));
   });
 }

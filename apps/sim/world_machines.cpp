@@ -108,7 +108,7 @@ void world::carry_out(std::uint64_t index, actors::replica_effects& out) {
     take_outcomes(index, answer);
   for (const actors::barrier_answer& answer : out.barriers)
     take_barrier(index, answer);
-  if (m.consumers && !out.tasks.due.empty()) m.consumers->tasks.run(out.tasks);
+  if (m.consumers && !out.tasks.empty()) m.consumers->tasks.run(out.tasks);
   if (!out.advanced.empty()) m.reads->log_grew();
   drive_reads(index);
   check_waiting_reads(index);

@@ -210,6 +210,7 @@ class AllFeatures(Case):
         Subscription(first, "work").create(stream="http", due_header="due", dead_letter="dead")
         self.kafka.create("kafka", 2)
         self.kafka.create("table", 1, {"cleanup.policy": "compact", "max.compaction.lag.ms": "2000"})
+        Streams(first).call("PATCH", path("table"), {"retention_records": KEYS}, 200)  # it must remove no key
         self.transactor.init_transactions(PATIENCE_S)
         members = [self.kafka.member("group", ["kafka"]) for _ in range(2)]
         wait_shared(members, 1)

@@ -48,6 +48,7 @@ enum class row_subkind : std::uint8_t {
   journal = 31,
   removals = 34,
   removal = 35,
+  retention = 36,
 };
 inline constexpr unsigned k_row_subkind_bits = 8;
 

@@ -160,6 +160,7 @@ append_outcome open_import(state_tables& state, const proto::saved_stream& saved
   }
   s->created_ms = std::min(saved.created_ms, state.streams.applied().timestamp_ms);
   s->next_offset = saved.bounds.lowest.value();
+  state.retention.remove(*s);
   s->limited = s->next_offset == 0 ? nullptr : std::make_unique<stream_row::limits>();
   if (s->limited) s->limited->floor.offset = s->next_offset;
   s->importing = true;

@@ -52,7 +52,10 @@ stream_row& create_stream(state_tables& state, std::string_view name,
 }
 
 void configure_stream(state_tables& state, const stream_row& s, const stream_settings& settings) {
-  if (state.streams.configure(s, settings)) state.compaction.follow(s.id);
+  const stream_settings before = s.settings();
+  if (!state.streams.configure(s, settings)) return;
+  state.retention.configured(s, before);
+  state.compaction.follow(s.id);
 }
 
 void trim_stream(state_tables& state, const stream_row& s, std::uint64_t before_offset,
@@ -78,12 +81,14 @@ void remove_stream(state_tables& state, const stream_row& s, const write_step& a
   state.times.remove(id);
   state.producers.remove(id);
   state.compaction.remove(id);
+  state.retention.remove(s);
   state.streams.erase(s);
 }
 
 void remove_import_mark(state_tables& state, const stream_row& s) {
   const auto mark = state.cursors.all().lower_bound({s.id, std::string(proto::k_restore_mark)});
   s.importing = false;
+  if (s.is_counted()) state.retention.stored(s);
   state.compaction.follow(s.id);
   ++state.revisions;
   if (mark != state.cursors.all().end() && mark->first.first == s.id)

@@ -86,6 +86,7 @@ void store_records(state_tables& state, stream_row& s, const proto::command& par
     state.transactions.wrote(
         part.transaction, s.id, {s.next_offset, s.next_offset + count}, position,
         static_cast<std::int32_t>(proto::sequence_after(part.identity->seq, count - 1)));
+    state.retention.admit(s);
     last = nullptr;
   } else if (last != nullptr && last->stream == s.id &&
              state.transactions.open_ranges().contains(s.id, last->offset)) {
@@ -108,6 +109,7 @@ void store_records(state_tables& state, stream_row& s, const proto::command& par
   state.streams.grow(s, part.body().count, last->end_bytes());
   cut_run(state, s, part.body().records, part.body().count, at);
   if (s.limited) at.out.may_expire = true;
+  if (s.is_counted()) state.retention.stored(s);
   if (s.settings().compact != 0)
     state.compaction.stored(s.id, part.body().records, part.body().count);
 }

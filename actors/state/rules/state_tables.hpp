@@ -10,6 +10,7 @@
 #include "actors/state/streams/settings_table.hpp"
 #include "actors/state/subscriptions/subscription_table.hpp"
 #include "actors/state/upkeep/removal_table.hpp"
+#include "actors/state/upkeep/retention_table.hpp"
 
 namespace cairn::actors {
 
@@ -35,6 +36,7 @@ struct state_tables {
   transaction_table transactions{all, streams, groups, journal};
   history_table history{all};
   compaction_table compaction{all, streams, transactions, history};
+  retention_table retention{all, streams, transactions, compaction};
   stream_facts view{streams, cursors, transactions, compaction};
   removal_table kept{all, streams};
   subscription_table subscriptions{all, view};  // last, because each slice looks at all of them

@@ -1,6 +1,19 @@
 #include "actors/state/rules/upkeep_rules.hpp"
 
 namespace cairn::actors {
+namespace {
+
+// Like all retention, and unlike a trim, it leaves no event.
+append_outcome apply_count(state_tables& state, const v1::RetentionCount& count) {
+  if (!state.retention.accept(count)) return {.replayed = true};
+  const stream_row& s = *state.streams.find(count.stream_id());
+  if (count.before_offset() > s.limited->floor.offset)
+    state.streams.edit(s).limited->floor.offset = count.before_offset();
+  if (s.settings().compact != 0) state.compaction.counted(count);
+  return {};
+}
+
+}  // namespace
 
 void apply_control(state_tables& state, const log_control& control) {
   const std::uint64_t rules_before = state.rules();
@@ -14,6 +27,10 @@ void apply_control(state_tables& state, const log_control& control) {
     ++state.deaths;                                    // the cap must count again
   if (reaches(proto::k_cluster_version_whole_copies))  // each member has had its own
     state.journal.start_anew(state.transactions.was_used());
+  if (reaches(proto::k_cluster_version_undo)) {
+    for (const stream_row* const s : state.streams.index().ordered())
+      state.retention.admit(*s);
+  }
 }
 
 append_outcome apply_history(state_tables& state, std::string_view body, const write_step& at) {
@@ -26,6 +43,8 @@ append_outcome apply_history(state_tables& state, std::string_view body, const w
 }
 
 append_outcome apply_compaction(state_tables& state, std::string_view body) {
+  if (const auto c = parse_command<v1::CompactionCommand>(body); c.has_count())
+    return apply_count(state, c.count());
   const std::uint64_t round_before = state.compaction.round();
   append_outcome outcome = state.compaction.apply(body);
   if (state.compaction.round() != round_before) ++state.revisions;

@@ -16,6 +16,7 @@ struct stream_row {
     std::shared_ptr<const stream_settings> settings;  ///< null: the usual ones
     storage::run_floor floor;                         ///< from trims, and from earlier settings
     mutable unix_ms queued_ms = 0;                    ///< its place in the expiry_queue
+    bool is_counted = false;                          ///< derived: see retention_table
   };
 
   /// Extra state of streams created through the Durable Streams protocol.
@@ -40,6 +41,7 @@ struct stream_row {
   mutable bool changed = false;    ///< see stream_index
   mutable bool importing = false;  ///< it has a proto::k_restore_mark, and refuses appends
 
+  [[nodiscard]] bool is_counted() const { return limited && limited->is_counted; }
   [[nodiscard]] const stream_settings& settings() const {
     return limited && limited->settings ? *limited->settings : k_usual_settings;
   }

@@ -34,12 +34,14 @@ storage::run_floor stream_table::floor_of(const stream_row& s) const {
   if (!s.limited) return {.position = position};
   const stream_settings& keep = s.settings();
   const storage::run_floor& floor = s.limited->floor;
+  const std::uint64_t time_ms = std::max(floor.time_ms, clock_.oldest_kept_ms(keep.retention_ms));
+  if (s.limited->is_counted) return {floor.offset, floor.bytes, time_ms, position};
   const floor_steps::lag* const lag = keep.retention_bytes == 0 ? nullptr : steps_.find(s.id);
   const std::uint64_t bytes =
       lag != nullptr ? lag->kept_bytes : all_but(s.total_bytes, keep.retention_bytes);
   return {.offset = std::max(floor.offset, all_but(s.next_offset, keep.retention_records)),
           .bytes = std::max(floor.bytes, bytes),
-          .time_ms = std::max(floor.time_ms, clock_.oldest_kept_ms(keep.retention_ms)),
+          .time_ms = time_ms,
           .position = position};
 }
 

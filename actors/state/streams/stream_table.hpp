@@ -78,9 +78,14 @@ public:
   stream_row& edit(const stream_row& s) { return index_.edit(s); }
   /// Returns false if it has these settings already.
   bool configure(const stream_row& s, const stream_settings& settings);
+  /// While it is counted, its limits by size do not move its floor. @pre it has limits.
+  void set_counted(const stream_row& s, bool is_counted) {
+    s.limited->is_counted = is_counted;
+    steps_.remove(s.id);
+  }
   /// Notes an append of `count` records, after which the stream has had `total_bytes`.
   void grow(stream_row& s, std::uint64_t count, std::uint64_t total_bytes) {
-    if (s.limited) watch_size(s, total_bytes);
+    if (s.limited && !s.limited->is_counted) watch_size(s, total_bytes);
     s.next_offset += count;
     s.total_bytes = total_bytes;
     s.last_append_ms = applied_.timestamp_ms;

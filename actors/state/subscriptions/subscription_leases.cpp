@@ -397,6 +397,14 @@ void subscription::park(range r, const consumer_step& at) {
 }
 
 void subscription::tick(const v1::ConsumerCommand::Tick& tick, const consumer_step& at) {
+  if (tick.has_gone()) {
+    // After a seek, a range may begin with records that the read has not seen.
+    const v1::ConsumerCommand::Tick::Gone& gone = tick.gone();
+    const range* const r = ranges_.first_of(gone.stream_id(), gone.offset());
+    if (r != nullptr && r->next >= gone.offset())
+      pass_gap({.stream = gone.stream_id(), .end = gone.offset()}, gone.end_offset());
+    return;
+  }
   const auto for_each_due = [&](range_state state, std::size_t count_max, const auto& handle) {
     for (std::size_t i = 0; i < count_max; ++i) {
       const range* const r = ranges_.first(state);

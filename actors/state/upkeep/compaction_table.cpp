@@ -34,6 +34,7 @@ unix_ms dirty_due_ms(const v1::CompactionRow& row, const stream_settings& settin
   const auto ripe_ms = [&](const dirty_slice& slice) {
     return settings.compact_lag_ms == 0 ? 0 : later_by(slice.last_ms(), settings.compact_lag_ms);
   };
+  if (row.is_hurried()) return ripe_ms(row.slices(0));
   const unix_ms oldest_ms = row.slices(0).first_ms();
   unix_ms due_ms = k_never_due;
   if (settings.compact_within_ms != 0)
@@ -69,6 +70,7 @@ void raise_compact_to(v1::CompactionRow& row, std::uint64_t offset, unix_ms rest
   }
   row.mutable_slices()->DeleteSubrange(0, whole);
   row.mutable_latest()->set_compact_to(offset);
+  row.clear_is_hurried();
 }
 
 /// The offsets from `gap_from` to `offset` have no record.
@@ -502,6 +504,14 @@ void compaction_table::stored(std::uint64_t stream_id, byte_span records, std::u
   last.set_bytes(last.bytes() + records.size());
   last.set_last_ms(now_ms);
   requeue(stream_id, e);
+}
+
+void compaction_table::counted(const v1::RetentionCount& count) {
+  entry& e = entries_.edit(count.stream_id());
+  e.row.set_is_hurried(count.wants_round() && !e.row.slices().empty());
+  if (count.before_offset() != 0 && count.slices_size() == 1)
+    e.row.set_clean_bytes(std::min(e.row.clean_bytes(), count.slices(0).bytes()));
+  requeue(count.stream_id(), e);
 }
 
 void compaction_table::restored_gaps(std::uint64_t stream_id, std::uint64_t trailing) {

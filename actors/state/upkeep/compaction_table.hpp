@@ -82,6 +82,8 @@ public:
   void follow(std::uint64_t stream_id);
   /// After an append. @pre the stream has `compact`.
   void stored(std::uint64_t stream_id, byte_span records, std::uint64_t count);
+  /// The retention_table has accepted this count. @pre likewise.
+  void counted(const v1::RetentionCount& count);
   /// A restore has stored a run with gaps. Its last `trailing` offsets have no record.
   void restored_gaps(std::uint64_t stream_id, std::uint64_t trailing);
   void remove(std::uint64_t stream_id);
