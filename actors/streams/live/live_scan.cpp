@@ -5,6 +5,19 @@
 #include "actors/state/upkeep/removal_table.hpp"
 
 namespace cairn::actors {
+namespace {
+
+/// True if the run is open, or may have records that are replaced. It must push out no others.
+bool may_yet_die(const stream_state& state, const storage::run& r, std::uint64_t files_round) {
+  if (state.transactions().open_ranges().contains(r.stream, r.offset)) return true;
+  const auto* const s = state.compaction().any_may_have_gaps() ? state.find(r.stream) : nullptr;
+  if (s == nullptr || s->settings().compact == 0) return false;
+  const compaction_offsets rounds = state.compaction().of(r.stream);
+  return r.end_offset() >
+         (files_round >= rounds.round ? rounds.compact_to : rounds.compacted_offset);
+}
+
+}  // namespace
 
 live_scan::live_scan(const applied_streams& streams, pack_reader& packs, const v1::PackRow& pack,
                      std::uint64_t from)
@@ -118,6 +131,8 @@ void live_scan::choose_live(std::uint64_t bytes_max, std::uint64_t& end) {
       runs_.back().spared |= !shown.needs_row();
       totals_.can_expire = totals_.can_expire || live.can_expire(r);
       if (!range) continue;
+      if (!runs_.back().spared && may_yet_die(state, r, streams_.files_round()))
+        runs_.back().spared = totals_.can_expire = true;
       bytes += r.size;
       append_end = r.end_position() + r.rest_count;
     }

@@ -1,5 +1,7 @@
 #include "actors/streams/upkeep/live_meter.hpp"
 
+#include "actors/state/stream_state.hpp"
+
 namespace cairn::actors {
 namespace {
 
@@ -16,7 +18,7 @@ std::uint64_t position_at(live_scan scan, double share) {
   std::uint64_t bytes = 0;
   while (scan.next()) {
     for (const live_run& r : scan.runs()) {
-      if (!r.spared) positions.emplace_back(bytes += r.size, r.position);
+      if (!r.spared) positions.emplace_back(bytes += bytes_in(r, r.range), r.position);
     }
   }
   const auto wanted = static_cast<std::uint64_t>(share * static_cast<double>(bytes));
@@ -141,12 +143,16 @@ live_meter::cap_version live_meter::version_at(const applied_point& applied) con
           store_.streams->settings_changes()};
 }
 
-// Leaves out spared topics. In doubt it counts too little, so that they cost no other stream a
+// Leaves out spared runs. In doubt it counts too little, so that they cost no other stream a
 // record.
 std::uint64_t live_meter::counted_bytes(storage::run_file& table) {
   const measurement& last = notes_[table];
   if (!scrubber_.health(table)) return 0;
-  if (!last.knows_spared && store_.streams->summary().spares_topics && !measure(table)) return 0;
+  const auto may_spare = [](const stream_state& state, const auto&) {
+    return state.topics().spares_any() || state.transactions().was_used() ||
+           state.compaction().any_may_have_gaps();
+  };
+  if (!last.knows_spared && store_.streams->with_state(may_spare) && !measure(table)) return 0;
   const std::uint64_t bytes = facts_of(table).capped_bytes();
   const std::uint64_t spared = with_rows(last.totals.spared);
   if (spared == 0) return bytes;

@@ -150,6 +150,14 @@ TEST_CASE("spared topics: the cap counts them only after the policy has changed"
   CHECK(s.applied().first_position == record_offset{});
   s.set("compact,delete", 1);
   s.lead(20);
+  CHECK(s.read(0).code == errc::none);  // only a round tells which records are replaced
+  v1::CompactionCommand round;
+  round.mutable_begin()->set_takes_all(true);
+  for (const std::string& body :
+       {round.SerializeAsString(), actors::compaction_table::finish_command(1)}) {
+    s.write({.what = proto::op::compaction{body}});
+    s.lead(60);
+  }
   CHECK(s.read(0).code == errc::offset_trimmed);
 }
 
