@@ -42,6 +42,7 @@ status journal_copy::keep(const std::function<bool(std::uint64_t)>& stream) {
     const auto is_other = [&stream](const auto& one) { return !stream(one.stream_id()); };
     rows.erase(std::remove_if(rows.begin(), rows.end(), is_other), rows.end());
   };
+  thin(*journal_.mutable_kept());
   for (std::string& bytes : *journal_.mutable_chunks()) {
     auto chunk = proto::parse_chunk(bytes);
     if (!chunk) return chunk.error();

@@ -80,6 +80,8 @@ result<undone_steps> undo_steps(restore_plan& plan, const restore_point& point,
   undone.is_known = at.is_within(plan.journal);
   undone.has_all_aborts =
       plan.journal.has_head() && plan.journal.head().lost_transactions() <= since;
+  for (const v1::JournalStep::Removal& last : plan.journal.kept())
+    undone.removals[last.stream_id()] = last;
   const status read = proto::visit_steps(plan.journal, {since}, [&](const v1::JournalStep& step) {
     for (const v1::JournalRange& range : step.aborted())
       plan.hidden.add(range_of(range));

@@ -1,10 +1,304 @@
-// Reads the pages of an undo.
+// Reads the pages of an undo: the removals, streams as they were before one, and their records. It
+// follows each stream's chain of runs, so the size of the log does not matter.
+#include "actors/state/kafka/transaction_table.hpp"
+#include "actors/state/streams/topic_table.hpp"
+#include "actors/state/upkeep/compaction_table.hpp"
+#include "actors/state/upkeep/history_table.hpp"
+#include "actors/state/upkeep/removal_table.hpp"
+#include "actors/streams/read/chosen_runs.hpp"
 #include "actors/streams/read/run_search.hpp"
+#include "proto/cairn/v1/kafka_backup.pb.h"
+#include "proto/cairn/v1/undo.pb.h"
+#include "proto/saved_consumers.hpp"
 
 namespace cairn::actors {
+namespace {
 
-status answer_query(const read_source&, const removed_query&, read_outcome&) {
-  return error{errc::unsupported, "this node keeps no removed records"};
+using storage::run;
+
+error removal_has_ended() {
+  return {errc::not_found,
+          "too late: the removed records are no longer kept. The time of undo_ms has passed, or "
+          "the cluster had to free or erase them"};
+}
+
+const v1::KeptStream* stream_in(const v1::RemovalRow& row, std::uint64_t id) {
+  const auto found = std::ranges::find(row.streams(), id, &v1::KeptStream::id);
+  return found == row.streams().end() ? nullptr : &*found;
+}
+
+/// A stream as it is now, or was at its deletion.
+struct last_seen {
+  stream_view view;
+  proto::saved_stream saved;  // without cursors, unless it is deleted
+  removal_table::row_ptr removal;
+};
+
+result<last_seen> last_seen_at(const stream_state& state, const removed_place& place,
+                               const std::shared_ptr<const run_tables>& tables) {
+  const auto row = state.kept().all().find(place.removal);
+  if (row == state.kept().all().end()) return removal_has_ended();
+  if (place.row != 0 && !state.kept().all().contains(place.row)) return removal_has_ended();
+  last_seen seen;
+  seen.removal = row->second;
+  if (const auto* const s = state.find(place.stream)) {
+    seen.view = view_of(state, *s, tables);
+    seen.saved = {seen.view.info, s->id, s->durable ? s->durable->last_seq : "", {}};
+    return seen;
+  }
+  const v1::KeptStream* const last = state.kept().deleted(place.stream);
+  if (last == nullptr) return removal_has_ended();
+  auto page = proto::decode_page({nullptr, as_byte_span(last->page())});
+  if (!page) return page.error();
+  CAIRN_CHECK(page->streams.size() == 1, "the deleted stream {} has no row", last->id());
+  seen.saved = std::move(page->streams[0]);
+  seen.view = {liveness(state).of_stream(last->id(), floor_before(*last)),
+               static_cast<const stream_info&>(seen.saved),
+               last->id(),
+               last->total_bytes(),
+               last->last_position(),
+               tables,
+               state.history().head().may_have_holes(),
+               last->may_have_gaps()};
+  return seen;
+}
+
+/// Tells up to which offset records may have replaced those from before the removal.
+proto::compaction_mark mark_since(const stream_state& state, const v1::RemovalRow& removal,
+                                  std::uint64_t id) {
+  const v1::KeptStream* const last = state.kept().deleted(id);
+  const std::uint64_t end =
+      last != nullptr ? last->compact_to() : state.compaction().of(id).compact_to;
+  const v1::KeptStream* const then = stream_in(removal, id);
+  const bool took_all = then != nullptr && then->trimmed_to() == then->next_offset();
+  return {id, took_all ? std::min(end, then->next_offset()) : end};
+}
+
+class removed_search : run_search {
+public:
+  removed_search(const read_source& source, read_outcome& out)
+      : run_search(source.disk, out), source_(source) {}
+
+  status answer(const removed_query& query) {
+    if (query.places.empty()) list(query.prefix, query.from);
+    for (const removed_place& place : query.places) {
+      if (is_full()) break;
+      status done = place.end == 0 ? describe(place, query.with_later) : copy(place);
+      // Only while the row exists, a search that finds nothing means that there was nothing.
+      const bool is_kept = source_.streams.with_state([&](const stream_state& state, const auto&) {
+        const auto row = state.kept().all().find(place.removal);
+        if (row == state.kept().all().end()) return false;
+        marks_.push_back(mark_since(state, *row->second, place.stream));
+        return true;
+      });
+      if (!is_kept) out_.lost = false;
+      if (!is_kept) return removal_has_ended();
+      if (!done) return done;
+    }
+    proto::join_pieces(page_.runs);
+    page_.marks = std::move(marks_);
+    if (!kafka_.empty()) page_.runs.push_back({.bytes = shared_bytes::from(std::move(kafka_))});
+    out_.reply = backup_reply{shared_bytes::from(proto::encode_page(page_))};
+    return {};
+  }
+
+private:
+  [[nodiscard]] bool is_full() const {
+    return bytes_ >= proto::k_page_bytes || page_.runs.size() >= proto::k_page_rows;
+  }
+
+  void list(std::string_view prefix, std::uint64_t from) {
+    v1::SavedRemovals found;
+    const auto look = [&](const stream_state& state, const auto&) {
+      const auto& all = state.kept().all();
+      auto next = all.lower_bound(from);
+      for (std::size_t i = 0; next != all.end() && i < k_look_rows && !is_full(); ++next, ++i) {
+        const v1::RemovalRow& row = *next->second;
+        if (!row.streams().empty() && !row.streams(0).name().starts_with(prefix)) continue;
+        v1::RemovalRow& brief = (*found.mutable_rows())[next->first];
+        brief.set_kind(row.kind());
+        brief.set_position(row.position());
+        brief.set_time_ms(row.time_ms());
+        brief.set_lacks_cursors(row.lacks_cursors());
+        for (const v1::KeptStream& s : row.streams()) {
+          v1::KeptStream& named = *brief.add_streams();
+          named.set_id(s.id());
+          named.set_name(s.name());
+          named.set_next_offset(s.next_offset());
+        }
+        bytes_ += brief.ByteSizeLong();
+      }
+      from = page_.next_id = next == all.end() ? 0 : next->first;
+      return from != 0 && !is_full();
+    };
+    while (source_.streams.with_state(look)) {
+    }
+    proto::attach(page_, found);
+  }
+
+  /// Adds the ranges that are open now. Those of a deleted stream count as aborted.
+  void save_open(const stream_state& state, std::uint64_t id) {
+    const auto& open = state.transactions().open_ranges();
+    for (auto range = open.next(id); range; range = open.next(id, range->end))
+      page_.open.push_back({id, range->first, range->end});
+  }
+
+  /// Gives the stream the floor, settings and topic that it had at the removal.
+  void rewind(const stream_state& state, const removed_place& place, last_seen& s) {
+    const auto row = state.kept().all().find(place.row);
+    const v1::KeptStream* const then =
+        row == state.kept().all().end() ? nullptr : stream_in(*row->second, place.stream);
+    v1::SavedKafka kafka;
+    if (const auto topic = state.topics().find(place.stream)) {
+      kafka.add_topics()->set_stream_id(place.stream);
+      *kafka.mutable_topics(0)->mutable_row() = *topic;
+      kafka.AppendToString(&kafka_);
+    }
+    if (then != nullptr) {
+      s.view.floor = floor_before(*then);
+      s.saved.settings = settings_before(*then);
+      if (then == &row->second->streams(0)) kafka_ += row->second->kafka();  // the later one counts
+    }
+    if (s.removal->streams().empty())
+      s.view.floor.position = std::min(s.view.floor.position, s.removal->first_position());
+  }
+
+  status describe(const removed_place& place, bool with_later) {
+    const std::size_t kafka_bytes = kafka_.size();
+    auto s = source_.streams.with_state([&](const stream_state& state, const auto& tables) {
+      auto seen = last_seen_at(state, place, tables);
+      if (seen) rewind(state, place, *seen);
+      save_open(state, place.stream);
+      page_.has_transactions = state.transactions().was_used();
+      return seen;
+    });
+    if (!s) return s.error();
+    proto::saved_stream& saved = s->saved;
+    if (auto found = find_start(s->view); !found) return found;
+    saved.bounds.lowest = s->view.info.bounds.lowest;
+    saved.bytes = s->view.info.bytes;
+    if (s->removal->kind() != v1::RemovalRow::DELETE) {
+      saved.cursors.clear();  // they are of a later time
+      if (auto cut = with_later ? status() : cut_at_removal(*s); !cut) return cut;
+    }
+    bytes_ += proto::saved_bytes(saved) + kafka_.size() - kafka_bytes;
+    page_.streams.push_back(std::move(saved));
+    return {};
+  }
+
+  /// find_lowest(), which by itself would pass over missing runs.
+  status find_start(stream_view& s) {
+    const storage::run_floor& floor = s.floor;
+    s.info.bounds.lowest = record_offset(floor.offset);
+    s.info.bytes = s.total_bytes;
+    if (auto found = find_lowest(s); !found) return found;
+    const std::uint64_t lowest = s.info.bounds.lowest.value();
+    if (lowest == floor.offset || floor.time_ms != 0) return {};
+    const run first =
+        runs_.empty() ? run{.previous = s.last_position, .bytes_before = s.total_bytes} : runs_[0];
+    if (first.cut != 0 || first.previous < floor.position ||
+        first.previous_end_bytes() <= floor.bytes)
+      return {};
+    return missing(s, lowest - 1);
+  }
+
+  status cut_at_removal(last_seen& s) {
+    const v1::KeptStream* const then = stream_in(*s.removal, s.view.id);
+    result<record_offset> end = record_offset(then != nullptr ? then->next_offset() : 0);
+    if (then == nullptr) {
+      end = find_first(
+          s.view, {.offset = s.saved.bounds.lowest.value(), .position = s.removal->position()});
+    }
+    if (!end) return end.error();
+    for (int i = 0; then != nullptr && i + 1 < then->uncommitted_size(); i += 2)
+      page_.open.push_back({s.view.id, then->uncommitted(i), then->uncommitted(i + 1)});
+    if (*end == s.saved.bounds.next) return {};
+    s.saved.bounds = {std::min(s.saved.bounds.lowest, *end), *end};
+    s.saved.last_append_ms = 0;
+    s.saved.durable.closed = false;
+    s.saved.last_seq.clear();
+    return {};
+  }
+
+  error missing(const stream_view& s, std::uint64_t offset) {
+    out_.lost = true;  // no file is damaged
+    return {errc::corruption,
+            fmt::format("offset {} of stream '{}' is no longer stored", offset, s.info.name)};
+  }
+
+  // A page has whole appends, because retention by size keeps or drops those.
+  [[nodiscard]] bool wants_more() const {
+    return next_ < read_end_ && (next_ < append_end_ || !is_full());
+  }
+
+  status copy(const removed_place& place) {
+    next_ = append_end_ = place.offset;
+    read_end_ = place.end;
+    while (wants_more()) {
+      storage::run_floor from{.offset = next_};
+      const auto s = source_.streams.with_state(
+          [&](const stream_state& state, const auto& tables) -> result<last_seen> {
+            if (source_.streams.is_stale(state)) return stale_files();
+            round_ = state.compaction().finished_round();
+            from.position = state.applied().kept_below.value();
+            return last_seen_at(state, place, tables);
+          });
+      if (!s) return s.error();
+      if (read_end_ > s->view.info.bounds.next.value())
+        return error{errc::invalid_argument, "places: an offset is beyond the end of its stream"};
+      const auto chain = locate(s->view, from);
+      if (!chain) return chain.error();
+      for (const std::size_t table : chain->tables) {
+        if (auto copied = copy_table(s->view, table); !copied) return copied;
+      }
+      if (next_ == from.offset) return chain->beyond ? missing(s->view, next_) : chain->beyond;
+    }
+    return {};
+  }
+
+  status copy_table(const stream_view& s, std::size_t table) {
+    const table_view tables(*s.tables);
+    for (bool goes_on = true; goes_on && wants_more();) {
+      const std::uint64_t first = next_;
+      if (auto found = find(s, table, {.offset = first}, k_look_rows); !found) return found;
+      chosen_runs chosen;
+      source_.streams.with_state([&](const stream_state& state, const auto&) {
+        for (const run& r : runs_) {
+          // Gap rows overlap, so a later row may have the offset.
+          if (!wants_more() || r.end_offset() <= next_ || r.offset + r.cut > next_) continue;
+          bytes_ += chosen.add(state, r, page_);
+          next_ = r.end_offset();
+          if (!r.is_gap()) append_end_ = next_ + r.rest_count;
+        }
+      });
+      if (s.may_have_gaps && is_overtaken(source_.streams, tables.cleaned(table).get(),
+                                          tables.begin_of(table), round_))
+        return error{errc::unavailable, "a compaction has replaced the file; try again"};
+      std::vector<shared_bytes> bytes;
+      if (auto read = tables.read(source_.log, table, chosen.stored(), false, bytes); !read) {
+        out_.last_position = record_offset(chosen.stored()[bytes.size()].position);
+        return read;
+      }
+      chosen.fill(bytes, page_);
+      goes_on = next_ > first && runs_.size() == k_look_rows;
+    }
+    return {};
+  }
+
+  const read_source& source_;
+  proto::backup_page page_;
+  std::vector<proto::compaction_mark> marks_;  // one for each place that was begun
+  std::string kafka_;                          // a v1::SavedKafka
+  // Of the stream that is being copied.
+  std::uint64_t next_ = 0;
+  std::uint64_t append_end_ = 0;
+  std::uint64_t round_ = 0;  // the finished one when its tables were taken
+};
+
+}  // namespace
+
+status answer_query(const read_source& source, const removed_query& query, read_outcome& out) {
+  return removed_search(source, out).answer(query);
 }
 
 }  // namespace cairn::actors

@@ -6,6 +6,7 @@
 #include "actors/state/streams/log_cursor_table.hpp"
 #include "actors/state/subscriptions/subscription_table.hpp"
 #include "actors/state/upkeep/compaction_table.hpp"
+#include "actors/state/upkeep/removal_table.hpp"
 #include "actors/streams/read/chosen_runs.hpp"
 #include "actors/streams/read/run_search.hpp"
 #include "actors/streams/read/stream_list.hpp"
@@ -88,6 +89,29 @@ v1::SavedJournal save_journal(const stream_state& state, proto::backup_page& to)
   return state.journal().save();
 }
 
+/// The journal skips most deleted streams. A restore needs their ends to know that nothing is lost.
+v1::SavedJournal save_journal(const applied_streams& streams, proto::backup_page& to) {
+  std::vector<removal_table::row_ptr> rows;
+  v1::SavedJournal saved = streams.with_state([&](const stream_state& state, const auto&) {
+    for (const auto& [number, row] : state.kept().all())
+      rows.push_back(row);
+    return save_journal(state, to);
+  });
+  for (const removal_table::row_ptr& row : rows) {
+    if (row->kind() != v1::RemovalRow::DELETE && row->kind() != v1::RemovalRow::GONE) continue;
+    for (const v1::KeptStream& s : row->streams()) {
+      v1::JournalStep::Removal& last = *saved.add_kept();
+      last.set_stream_id(s.id());
+      last.set_next_offset(s.next_offset());
+      last.set_compact_to(s.compact_to());
+      last.set_purged_offset(s.purged_offset());
+      last.set_has_forgotten(s.round() != 0);
+      *last.mutable_settings() = s.settings();
+    }
+  }
+  return saved;
+}
+
 class page_reader : run_search {
 public:
   page_reader(const read_source& source, read_outcome& out)
@@ -106,9 +130,7 @@ private:
   status save(const saved_streams_query& query, proto::backup_page& page) {
     const std::string_view asked = query.consumers;
     if (asked == proto::k_consumers_journal) {
-      proto::attach(page, streams_.with_state([&](const stream_state& state, const auto&) {
-        return save_journal(state, page);
-      }));
+      proto::attach(page, save_journal(streams_, page));
       return {};
     }
     auto place = parse_place(asked);
@@ -195,8 +217,8 @@ private:
       return error{errc::unavailable, "this node is replacing its files; try another node"};
     page.begin = query.from;
     page.end = std::min(query.to, applied.next_position.value());
-    const std::uint64_t from = std::max(page.begin, applied.dead_below.value());
-    const std::uint64_t first = applied.first_position.value();
+    const std::uint64_t from = std::max(page.begin, applied.kept_below.value());
+    const std::uint64_t first = applied.expired_below.value();
     const table_view tables(*held);
     const std::size_t table = tables.number_of(from);
     if (query.bucket == bucket_use::none && table < tables.pack_count()) {
@@ -240,7 +262,7 @@ private:
           for (const run& r : rows.first(std::min(rows.size(), k_look_rows))) {
             if (bytes_ >= proto::k_page_bytes) page.end = std::min(page.end, r.position);
             if (r.first_position() >= page.end) continue;
-            if (r.position < first && !liveness(state).of(r).needs_row()) continue;
+            if (r.position < first && !liveness(state).kept(r).needs_row()) continue;
             if (const auto* const s = state.find(r.stream); s == nullptr || is_saved(*s, prefix))
               bytes_ += chosen.add(state, r, page);
           }
