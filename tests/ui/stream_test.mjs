@@ -204,8 +204,15 @@ const steps = {
   async "deleting asks for the name"(page) {
     await click(page, "Delete");
     assert(await page.isDisabled(".danger"));
+    await sees(page, ".panel", /1 h.*cairn undo payments\/eu2/);
     await enter(page, "to confirm", "payments/eu2");
     await until(async () => (await node.ask(`${EU}2`)).status === 404);
+  },
+
+  async "recent removals are listed with their commands"(page) {
+    await sees(page, "#removals tr", /deleted.*cairn undo payments\/eu2 --position \d+/);
+    await sees(page, "#removals tr", /trimmed.*cairn undo payments\/eu --as old\/payments\/eu /);
+    await audit(page, "removals");
   },
 
   async "the bucket is shown only if there is one, and its trouble stays text"(page) {

@@ -9,11 +9,11 @@ type Report = { settings: Record<string, Setting>; conflicts: { text: string; ad
 
 const FIRST_VERSION = 7;
 
-const useReport = () =>
+export const useReport = () =>
   useLoad<Report>((cluster.value?.cluster_version ?? 0) >= FIRST_VERSION ? "/v1/settings" : undefined, 3000).data;
 
 function shown(name: string, value: number | null) {
-  if (!value) return value === null ? "unknown" : "no limit";
+  if (!value) return value === null ? "unknown" : /^(undo_ms|backup_keep_days)$/.test(name) ? "none" : "no limit";
   return (name.endsWith("_ms") ? duration : name.endsWith("_bytes") ? size : count)(value);
 }
 

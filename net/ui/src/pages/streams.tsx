@@ -5,6 +5,7 @@ import { explanation } from "../live";
 import { Change, Headline, Num, Panel, Pending, Table, When, Wrong } from "../parts";
 import { change, go, route, withQuery } from "../route";
 import { Value } from "../stream/list";
+import { Removals } from "../stream/removals";
 import { topicOf } from "../stream/topic";
 import type { Log, StreamList } from "../types";
 import { totalsOf, useDetails, type Details, type Entry } from "./stream_details";
@@ -176,6 +177,7 @@ export function Streams() {
           </a>
         )}
       </p>
+      <Removals prefix={prefix} />{" "}
     </>
   );
 }

@@ -8,6 +8,7 @@ import { change, go, withQuery } from "../route";
 import type { Cursors, Stream, StreamList } from "../types";
 import { fields } from "./json";
 import { locate, readRows, recordsPath } from "./records";
+import { UndoHint } from "./removals";
 
 type Props = { stream: Stream; done: () => void };
 
@@ -71,7 +72,8 @@ function TrimEffects({ stream, keep }: { stream: Stream; keep: number }) {
       ))}
       {late.length > 5 && <p class="warn">{counted(late.length - 5, "more cursor")} would miss records.</p>}
       <Wrong problem={cursors.problem} />
-      <p>Offsets do not change. This cannot be undone.</p>
+      <p>Offsets do not change.</p>
+      <UndoHint stream={name} />
     </>
   );
 }
@@ -179,7 +181,8 @@ export function Settings({ stream, done }: Props) {
           <p>These settings apply to each of the topic’s {counted(stream.partitions, "partition")}.</p>
         )}
         {expiryOf(stream) && <p>{expiryOf(stream)} These settings cannot extend that.</p>}
-        {removes && <p class="warn">Records over the new limit will be deleted permanently.</p>}
+        {removes && <p class="warn">Records over the new limit will be deleted.</p>}
+        {removes && <UndoHint stream={stream.stream} />}
       </Change>
     </>
   );
@@ -224,8 +227,9 @@ export function Delete({ stream }: { stream: Stream }) {
         <b>
           {records}, {about(...all) + size(total((one) => one.bytes))}
         </b>
-        . This cannot be undone.
+        .
       </p>
+      <UndoHint stream={stream.stream} deletes />
       <label>
         Type {stream.stream} to confirm
         <input autocapitalize="off" {...bound} />

@@ -12,6 +12,7 @@ import { RecordList } from "./list";
 import { Close, Delete, expiryOf, Settings, Trim } from "./manage";
 import { RecordView } from "./record";
 import { locate, RATE_MAX, Records, ROWS_MAX } from "./records";
+import { Removals } from "./removals";
 import { PartitionChoice, topicOf, TopicSearch, useTopic, type Topic } from "./topic";
 
 type Props = { stream: Stream; records: Records };
@@ -264,11 +265,13 @@ function Missing({ name, reload }: { name: string; reload: () => void }) {
         {similar.map(({ stream }, i) => [i ? ", " : ". Similar names: ", <a href={`#/streams/${stream}`}>{stream}</a>])}
       </p>
       <p>
-        If it was deleted by mistake, do not create it or append to it: a restore needs the name to be free. Run{" "}
+        If it was deleted by mistake, do not create it or append to it: the name must stay free. Run{" "}
+        <code>cairn undo {topicOf(name) || name}</code>. If it is too late for that, run{" "}
         <code>cairn restore BACKUPS --prefix {topicOf(name) || name} --skip-existing --time TIME</code> with a time
         before the deletion.
       </p>
       <Wrong problem={create.problem} />
+      <Removals prefix={topicOf(name) || name} />
     </>
   );
 }
