@@ -95,11 +95,9 @@ class Operate(Operator):
         self.wait("cairn streams list | grep orders")
         self.assertRegex(self.follow("runbooks/disk_full"), r"(?ms)^orders .*^default ")
         self.wait("cairn backup verify machines/10.0.0.1/var/backups/cairn")  # the scheduled one
-        receipt = self.sh("curl --cacert $CAIRN_CA --cert $CAIRN_CERT --key $CAIRN_KEY -d 1 "
-                          "https://10.0.0.1:8080/v1/streams/default/records")
         self.wait("cairn backup machines/10.0.0.1/var/backups/cairn")
         self.sh("cairn streams delete orders")
-        self.follow("runbooks/deletion", instead={"2026-12-24T18:00:00Z": json.loads(receipt)["timestamp"]})
+        self.follow("runbooks/deletion")
         self.wait_values("orders", "seq 100")
         self.wait_values("old/orders", "seq 100")
         self.assertEqual(self.sh("cairn work mailer --until-empty -- cat"), "")
