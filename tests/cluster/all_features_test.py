@@ -237,6 +237,10 @@ class AllFeatures(Case):
         self.cluster.wait_voters(self.cluster.nodes, PATIENCE_S)
         self.nodes[-1].wait_ready()
         self.assert_table(self.nodes[-1])
+        Streams(first).call("DELETE", "/v1/streams/batch", status=204)
+        undone = cairn("-s", first.url, "--retry", PATIENCE_S, "undo", "batch")
+        self.assertEqual(undone.returncode, 0, undone.stderr)
+        last = Streams(first).append("default", 0)["position"]  # the backup must have the copy
         work = Subscription(first, "work")
         work.ack(work.one())
         work.call("POST", "/seek", {"from_time": "2001-01-01T00:00:00Z"})

@@ -108,7 +108,7 @@ COMMANDS = [
     "streams list -o json", "streams describe -o json", "cluster members -o json", "cluster log -o json",
     "subscriptions create work --stream default -o json", "subscriptions list -o json",
     "subscriptions pending work -o json", "subscriptions resume work -o json", "subscriptions delete work --yes",
-    "cluster transfer-leader n1 --log default", "log-level -o json", "settings -o json",
+    "cluster transfer-leader n1 --log default", "log-level -o json", "settings -o json", "undo -o json",
     "bench read --log default -c 1 -b 1 -d 0.1 --warm-up 0 -o json",
     "bench read -l default -c 1 -b 1 -d 0.1 --warm-up 0 -o json",
     "bench read -c 1 -b 1 -d 0.1 --warm-up 0 -o json",
