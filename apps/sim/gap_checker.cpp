@@ -2,6 +2,7 @@
 
 #include "actors/state/kafka/transaction_table.hpp"
 #include "actors/state/upkeep/compaction_table.hpp"
+#include "actors/state/upkeep/retention_table.hpp"
 
 namespace cairn::sim {
 namespace {
@@ -26,10 +27,70 @@ std::map<std::string, std::uint64_t> table_of(const model::stream& s,
   return table;
 }
 
+/// How many of the offsets [first, end) count for retention, if the stream ends there. A stream
+/// that is no longer compacted may still have replaced records.
+std::uint64_t held_in(const model::stream& s, std::uint64_t first, std::uint64_t end,
+                      bool or_replaced) {
+  std::uint64_t held = 0;
+  for (std::uint64_t offset = first; offset < end; ++offset) {
+    const record_fate& fate = s.fates.of(offset);
+    if (fate.is_committed() &&
+        (s.settings.compact == 0 ? or_replaced || fate.dead == k_never : !fate.key))
+      ++held;
+  }
+  if (s.settings.compact == 0) return held;
+  return held + table_of(s, std::span(s.records).subspan(first, end - first)).size();
+}
+
+/// True if its offsets say nothing about how much it holds.
+bool needs_count(const model::stream& s) {
+  if (s.settings.retention_records == 0) return false;
+  return s.settings.compact != 0 ||
+         held_in(s, s.lowest, s.records.size(), false) < s.records.size() - s.lowest;
+}
+
 }  // namespace
 
+std::string gap_checker::foresee(const raft::entry& e) {
+  std::string wrong;
+  std::vector<proto::command> write;
+  byte_span rest = e.payload.span();
+  std::uint64_t position = e.base_offset.value();
+  const status done = state_.apply(e, applied_, [&] {
+    CAIRN_CHECK(proto::next_write(rest, write), "entry {} is malformed", e.index.value());
+    model::counting now;
+    for (const auto* const s : state_.streams()) {
+      if (state_.retention().counts(s->id)) now.streams.insert(s->id);
+    }
+    const auto* const sent = write[0].as<proto::op::compaction>();
+    const append_outcome& outcome = applied_.outcomes.back();
+    if (v1::CompactionCommand c; sent != nullptr && outcome.code == errc::none &&
+                                 !outcome.replayed && c.ParseFromString(std::string(sent->body)) &&
+                                 c.count().before_offset() != 0) {
+      now.stream_id = c.count().stream_id();
+      now.before_offset = c.count().before_offset();
+      wrong += judge_count(c.count());
+    }
+    model_.foresee(position, std::move(now));
+    for (const proto::command& part : write)
+      position += part.positions();
+  });
+  return done ? wrong : done.error().detail;
+}
+
+std::string gap_checker::judge_count(const v1::RetentionCount& count) {
+  const model::stream& s = *model_.find(count.stream_id());
+  if (count.before_offset() <= s.lowest) return {};
+  ++count_trims_;
+  const std::uint64_t end =
+      std::max(count.before_offset(), std::min(count.end_offset(), stable_of(s)));
+  const std::uint64_t held = held_in(s, count.before_offset(), end, true);
+  if (s.settings.retention_records != 0 && held >= s.settings.retention_records) return {};
+  return fmt::format("expired early: {} of {} records are left after {}", held,
+                     s.settings.retention_records, count.ShortDebugString());
+}
+
 std::string gap_checker::apply(const raft::entry& e) {
-  if (const status done = state_.apply(e, applied_); !done) return done.error().detail;
   const transaction_book& book = model_.transactions();
   if (right_clocks_ && book.hurried_ms() > k_age_slack_ms)
     return fmt::format("a transaction times out {} ms early", book.hurried_ms());
@@ -53,6 +114,10 @@ std::string gap_checker::check_stream(std::uint64_t id, const raft::entry& e) {
   const model::stream& s = *model_.find(id);
   const auto* const real = state_.find(id);
   if (real == nullptr) return "does not exist";
+  if (state_.floor_of(*real).offset > s.lowest) return fmt::format("has lost offset {}", s.lowest);
+  if (state_.rules() >= proto::k_cluster_version_undo && !state_.retention().counts(id) &&
+      needs_count(s))
+    return "counts dead records for its retention";
   std::int64_t committed = -1;
   if (real->cursor_count != 0) {
     for (const cursor_info& one : state_.cursors(*real, std::string(k_transaction_group)))
@@ -186,6 +251,9 @@ bool gap_checker::is_compacted() const {
   return state_.compaction().round() == state_.compaction().finished_round() &&
          std::ranges::all_of(model_.ids(), [this](const auto& named) {
            const model::stream& s = *model_.find(named.second);
+           if (right_clocks_ && s.settings.retention_records != 0 &&
+               held_in(s, s.lowest, s.records.size(), false) > s.settings.retention_records)
+             return false;
            return !right_clocks_ || s.settings.compact == 0 || s.settings.compact_within_ms == 0 ||
                   s.fates.reached().compacted == s.records.size();
          });
@@ -195,6 +263,7 @@ gap_counts gap_checker::counts() const {
   gap_counts all = model_.transactions().counts();
   all.rounds = state_.compaction().finished_round();
   all.purges = purges_;
+  all.count_trims = count_trims_;
   all.skipped = skipped_;
   return all;
 }

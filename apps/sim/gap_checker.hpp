@@ -3,6 +3,7 @@
 
 #include "actors/state/stream_state.hpp"
 #include "apps/sim/direct_reads.hpp"
+#include "proto/cairn/v1/compaction.pb.h"
 
 namespace cairn::sim {
 
@@ -14,7 +15,9 @@ public:
   /// `streams` outlives it. Ages are checked only with `right_clocks`.
   gap_checker(model& streams, bool right_clocks) : model_(streams), right_clocks_(right_clocks) {}
 
-  /// The next committed entry. @pre the model has applied it.
+  /// The next committed entry. @pre the model has not applied it.
+  [[nodiscard]] std::string foresee(const raft::entry& e);
+  /// The same entry. @pre the model has applied it.
   [[nodiscard]] std::string apply(const raft::entry& e);
   /// A node has answered a records_query or a log_query. @pre without an error.
   [[nodiscard]] std::string saw_page(const read_request& asked, const actors::read_outcome& got);
@@ -22,7 +25,7 @@ public:
   [[nodiscard]] std::string check_states(const actors::log_store& node);
 
   [[nodiscard]] bool has_open() const;
-  /// True if no round runs, and `compact_within_ms` calls for none.
+  /// True if no round runs, `compact_within_ms` calls for none, and no stream is over its limit.
   [[nodiscard]] bool is_compacted() const;
   [[nodiscard]] gap_counts counts() const;
   /// For the report of a failure: the rounds and offsets, and what a node has stored.
@@ -39,6 +42,7 @@ private:
     bool uncommitted;
   };
 
+  [[nodiscard]] std::string judge_count(const v1::RetentionCount& count);
   [[nodiscard]] std::string check_stream(std::uint64_t id, const raft::entry& e);
   [[nodiscard]] std::string_view judge_round(std::uint64_t id, const stream_fates::offsets& to,
                                              const raft::entry& e);
@@ -51,6 +55,7 @@ private:
   actors::stream_state state_;
   actors::applied_entry applied_;
   std::map<std::uint64_t, std::map<std::uint64_t, unix_ms>> compacted_ms_;  // by stream and offset
+  std::uint64_t count_trims_ = 0;
   std::uint64_t purges_ = 0;
   std::uint64_t skipped_ = 0;
 };

@@ -14,7 +14,8 @@ settings_change draw_compaction(testing::sim_random& random, bool may_compact) {
   const auto set = [&change](std::uint64_t stream_settings::*which, std::uint64_t value) {
     change.at(number_of_setting(which)) = value;
   };
-  set(&stream_settings::retention_records, random.one_in(6) ? 10 + random.below(60) : 0);
+  set(&stream_settings::retention_records,
+      random.one_in(4) ? 1 + random.below(1 + random.below(60)) : 0);
   if (!may_compact) return change;
   set(&stream_settings::compact, random.one_in(6) ? 0 : 1);
   set(&stream_settings::compact_lag_ms, random.one_in(4) ? 1000 : 0);

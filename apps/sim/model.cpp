@@ -35,6 +35,7 @@ void model::apply(const raft::entry& e) {
   std::vector<proto::command> write;
   for (byte_span rest = e.payload.span(); e.record_count > 0 && proto::next_write(rest, write);) {
     if (observer_ != nullptr) observer_->before_write(write[0], position);
+    follow_counting(position);
     if (write[0].is<proto::op::trim>()) {
       manage(write[0], e.timestamp_ms);
     } else if (const auto* call = write[0].as<proto::op::transaction>()) {
@@ -128,6 +129,18 @@ void model::manage(const proto::command& c, unix_ms time_ms) {
   ids_.erase(std::string(c.stream));
 }
 
+void model::follow_counting(std::uint64_t position) {
+  const auto found = foreseen_.extract(position);
+  if (found.empty()) return;
+  const counting& now = found.mapped();
+  for (auto& [id, s] : streams_) {
+    s.is_counted = now.streams.contains(id);
+    if (id != now.stream_id) continue;
+    s.own_lowest = std::max(s.own_lowest, now.before_offset);
+    expire(s);
+  }
+}
+
 void model::expire(stream& s) const {
   const stream_settings& keep = s.settings;
   const bool is_spared = s.cleanup_policy.empty() ? keep.compact != 0
@@ -135,8 +148,8 @@ void model::expire(stream& s) const {
                                                         rules_ >= proto::k_cluster_version_settings;
   for (; s.own_lowest < s.records.size(); ++s.own_lowest) {
     const model_record& oldest = s.records[s.own_lowest];
-    const bool too_many =
-        keep.retention_records != 0 && s.records.size() - s.own_lowest > keep.retention_records;
+    const bool too_many = !s.is_counted && keep.retention_records != 0 &&
+                          s.records.size() - s.own_lowest > keep.retention_records;
     const bool too_old = keep.retention_ms != 0 &&
                          settled_ms_ - oldest.time_ms > static_cast<unix_ms>(keep.retention_ms);
     if (!too_many && !too_old) break;

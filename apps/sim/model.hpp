@@ -37,6 +37,7 @@ public:
     unix_ms active_ms = 0;
     log_index configured;  ///< the last entry that may have changed the settings
     stream_fates fates;
+    bool is_counted = false;  ///< see `counting`
 
     // Only for k_durable_names.
     std::string name;
@@ -59,6 +60,13 @@ public:
     std::uint32_t partitions = 0;  ///< 0: it does not exist
     std::uint64_t revision = 0;
   };
+  /// What the real state has made of a write, where the leader counts for `retention_records`.
+  struct counting {
+    std::set<std::uint64_t> streams;  ///< only a count applies their limit, from this write on
+    // If the write is a count that was accepted.
+    std::uint64_t stream_id = 0;
+    std::uint64_t before_offset = 0;
+  };
   /// Sees the model between the writes of an entry.
   struct observer {
     virtual ~observer() = default;
@@ -69,6 +77,8 @@ public:
   model();
   /// It must outlive the last apply().
   void set_observer(observer* to) { observer_ = to; }
+  /// For a write that is not applied yet. Without it, no stream is counted.
+  void foresee(std::uint64_t position, counting what) { foreseen_[position] = std::move(what); }
   /// Applies the next committed entry.
   void apply(const raft::entry& e);
 
@@ -111,6 +121,7 @@ private:
   [[nodiscard]] bool misses(const proto::command& c) const;
   void manage(const proto::command& c, unix_ms time_ms);
   stream& open(std::string_view name, unix_ms time_ms);
+  void follow_counting(std::uint64_t position);
   void expire(stream& s) const;
 
   observer* observer_ = nullptr;
@@ -124,6 +135,7 @@ private:
   std::map<std::string, topic> topics_;
   std::map<std::uint64_t, model_record> topic_records_;  // by position
   transaction_book transactions_;
+  std::map<std::uint64_t, counting> foreseen_;  // by position
   std::set<hash128> keys_;
   std::map<hash128, std::pair<std::uint64_t, std::uint64_t>> producers_;  // epoch, number
   std::uint64_t rules_ = 0;

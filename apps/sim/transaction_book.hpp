@@ -22,7 +22,8 @@ struct gap_counts {
   std::uint64_t offsets = 0;  ///< of the group
   std::uint64_t rounds = 0;   ///< that have ended
   std::uint64_t purges = 0;
-  std::uint64_t skipped = 0;  ///< offsets, by readers
+  std::uint64_t count_trims = 0;  ///< by the leader's count for retention
+  std::uint64_t skipped = 0;      ///< offsets, by readers
 };
 
 /// Pure.

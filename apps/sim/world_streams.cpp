@@ -119,6 +119,7 @@ void world::follow_commits(std::uint64_t index) {
     }
     flags_.apply(e);
     if (undos_) undos_->apply(e);
+    if (auto broken = gaps_ ? gaps_->foresee(e) : ""; !broken.empty()) fail(index, broken);
     checker_ ? checker_->apply(e) : model_.apply(e);
     if (backups_) backups_->apply(e);
     if (auto broken = groups_ ? groups_->apply(e) : ""; !broken.empty()) fail(index, broken);

@@ -172,8 +172,8 @@ TEST_CASE("cluster: transactions end in every way, and readers pass the gaps of 
   });
   CHECK_MESSAGE(result.ok(), sim::failure_text(1, 0, result));
   const sim::gap_counts& g = result.report.gaps;
-  const std::array counts{g.commits, g.aborts, g.timeouts, g.fenced,
-                          g.offsets, g.rounds, g.purges,   g.skipped};
+  const std::array counts{g.commits, g.aborts, g.timeouts, g.fenced,     g.offsets,
+                          g.rounds,  g.purges, g.skipped,  g.count_trims};
   CHECK_MESSAGE(std::ranges::min(counts) > 0, fmt::format("{}", fmt::join(counts, ", ")));
 }
 
