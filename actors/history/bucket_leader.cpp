@@ -238,9 +238,10 @@ maybe_command bucket_leader::tidy(const history_facts& now) {
     return std::nullopt;
   if (const auto chosen =
           choose_packs(node_.packs_in(now.has_expired_packs ? 0 : tidy_from_, UINT64_MAX),
-                       now.dead_below, now.applied.expired_below, now.pack))
+                       now.applied.kept_below, now.applied.expired_below, now.pack))
     return begin_job(
-        now, chosen->second <= now.dead_below.value() ? job_kind::expire : job_kind::tidy, *chosen);
+        now, chosen->second <= now.applied.kept_below.value() ? job_kind::expire : job_kind::tidy,
+        *chosen);
   if (std::exchange(tidy_from_, 0) != 0) {
     tidy_retry_ns_ = now_ns() + backoff::k_pause_ns_max;
     return std::nullopt;
@@ -349,7 +350,7 @@ status bucket_leader::add_packs(const history_facts& now, const own_job& job, re
   const bool adopts = job.kind == job_kind::adopt;
   v1::PackRow lost = *own.front();
   for (const pack_row& pack : adopts ? tenure_.successors_of(lost) : own) {
-    if (pack->end() <= now.dead_below.value()) continue;
+    if (pack->end() <= now.applied.kept_below.value()) continue;
     live_scan scan = node_.scan_of(*pack);
     if (adopts) scan.keep_only([&lost](const storage::run& r) { return take_place_in(lost, r); });
     if (job.kind == job_kind::compact) compactor_.filter(scan);

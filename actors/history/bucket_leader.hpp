@@ -16,7 +16,6 @@ struct history_facts {
   v1::HistoryRow head;
   std::uint64_t packs_end = 0;
   applied_point applied;
-  record_offset dead_below;
   std::uint64_t rules = 0;
   cluster_settings settings;
   pack_limits pack;

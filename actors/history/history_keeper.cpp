@@ -107,10 +107,9 @@ history_facts history_keeper::look() const {
     now.head = state.history().head();
     now.packs_end = state.history().end();
     now.applied = state.applied();
-    now.dead_below = now.applied.kept_below;
     now.rules = state.rules();
     const pack_row oldest = state.history().object_after(0);
-    now.has_expired_packs = oldest && oldest->end() <= now.dead_below.value();
+    now.has_expired_packs = oldest && oldest->end() <= now.applied.kept_below.value();
     now.round = state.compaction().round();
     now.finished_round = state.compaction().finished_round();
     now.packs_round = round_of_packs(state);

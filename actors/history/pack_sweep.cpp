@@ -33,18 +33,18 @@ std::uint64_t deadline_ms(const cluster_settings& settings) {
 
 }  // namespace
 
-std::optional<pack_span> choose_packs(std::span<const pack_row> packs, record_offset dead_below,
-                                      record_offset first_position, const pack_limits& limits) {
+std::optional<pack_span> choose_packs(std::span<const pack_row> packs, record_offset kept_below,
+                                      record_offset expired_below, const pack_limits& limits) {
   std::optional<pack_span> expired;
   const v1::PackRow* older = nullptr;
   for (const pack_row& pack : packs) {
     if (pack->file_bytes() == 0) continue;
-    if (pack->end() <= dead_below.value()) {
+    if (pack->end() <= kept_below.value()) {
       expired = {0, pack->end()};
       continue;
     }
     if (expired) break;
-    if (pack->end() <= first_position.value() && !pack->spared()) return span_of(*pack);
+    if (pack->end() <= expired_below.value() && !pack->spared()) return span_of(*pack);
     if (older != nullptr && are_worth_merging(*older, *pack, limits))
       return pack_span{older->begin(), pack->end()};
     older = pack.get();

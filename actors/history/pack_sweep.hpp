@@ -8,11 +8,11 @@
 
 namespace cairn::actors {
 
-/// The packs that lie wholly below `dead_below`; else one that has expired but for its spared
+/// The packs that lie wholly below `kept_below`; else one that has expired but for its spared
 /// streams; else two to merge.
 [[nodiscard]] std::optional<pack_span> choose_packs(std::span<const pack_row> packs,
-                                                    record_offset dead_below,
-                                                    record_offset first_position,
+                                                    record_offset kept_below,
+                                                    record_offset expired_below,
                                                     const pack_limits& limits);
 
 /// The sweeps of one leader. Owner: one thread. Nothing here is durable.

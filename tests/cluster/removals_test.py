@@ -8,7 +8,7 @@ from harness.backups import holders
 from harness.case import Case, long, main, wait_until
 from harness.cluster import Cluster
 from harness.mounts import skip_unless_root, tmpfs
-from harness.node import STEADY_LEADER, Node
+from harness.node import STEADY_LEADER, Node, cairn
 from harness.streams import Streams, path
 from harness.uploads import DirectoryTarget, holds, wait_history, wait_moved
 
@@ -86,6 +86,9 @@ class OneNode(Case):
         self.assertEqual(api.values("a/2"), [2])
         node.kill()
         self.assertEqual(removals(node.start()), listed)
+        for compact in (True, False):
+            patch(node, path("b"), compact=compact)
+        self.assertEqual(kinds(node)[:-len(listed)], [("retention", "b")])
 
     def test_a_flag_with_a_forgotten_unit_frees_nothing_until_the_time_is_over(self):
         node = self.start()
@@ -119,6 +122,17 @@ class OneNode(Case):
         fill(node, "live", 600)
         wait_small(node, 1100)
         self.assertEqual((kinds(node), Streams(node).get(path("live"))["lowest_offset"]), ([], 0))
+
+    @long
+    def test_the_cap_counts_neither_a_spared_stream_nor_the_copy_of_a_running_undo(self):
+        node = self.start("--retention-bytes", "20MiB")
+        for name, kilobytes in (("table", 8000), ("s", 19_000)):
+            fill(node, name, kilobytes)
+            patch(node, path(name), compact=name == "table")
+            delete(node, name)
+        self.assertEqual(kinds(node.wait_idle()), [("delete", "s"), ("delete", "table")])
+        done = cairn("-s", node.url, "undo", "s")
+        self.assertEqual((done.returncode, len(Streams(node).values("s"))), (0, 951), done.stderr)
 
     @long
     def test_a_cap_that_is_new_is_a_removal_itself(self):

@@ -186,7 +186,10 @@ void retention_change::finish() {
                              &stream_settings::retention_records, &stream_settings::expire_ms}) {
       if (is_tighter_limit(before.*limit, s.settings().*limit)) return true;
     }
-    // Without compaction, the cluster's retention is new to it.
+    // Without compaction, its own limits count every update, and the cluster's are new to it.
+    if (before.compact > s.settings().compact &&
+        (s.settings().retention_bytes | s.settings().retention_records) != 0)
+      return true;
     return was_spared_ && !state_.streams.topics().spared_from(s.id) &&
            ((of_cluster.ms() | of_cluster.bytes()) != 0 ||
             state_.streams.floor_of(s).position > kept.floor_position());

@@ -188,7 +188,8 @@ void removal_table::index_row(std::uint64_t number, const v1::RemovalRow& row, b
 
 void removal_table::add(v1::RemovalRow row) {
   CAIRN_CHECK(newest_entry().value() <= row.index(), "the removal at {} is late", row.position());
-  if (row.streams().empty()) head_.set_shortened_ms(row.time_ms());
+  // Of several in a row the first counts, because the bucket had the most before it.
+  if (row.streams().empty() && of_cluster_.empty()) head_.set_shortened_ms(row.time_ms());
   const std::uint64_t number = head_.last_number() + 1;
   head_.set_last_number(number);
   index_row(number, *rows_.put(number, std::make_shared<v1::RemovalRow>(std::move(row))), true);

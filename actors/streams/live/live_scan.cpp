@@ -17,6 +17,17 @@ bool may_yet_die(const stream_state& state, const storage::run& r, std::uint64_t
          (files_round >= rounds.round ? rounds.compact_to : rounds.compacted_offset);
 }
 
+/// `shown` is the run's live part.
+void note_kept(const stream_state& state, live_range shown, live_run& r) {
+  const auto* const s = state.find(r.stream);
+  r.is_imported = s != nullptr && s->importing;
+  r.undo_bytes = bytes_in(r, r.range) - bytes_in(r, shown);
+  if (r.undo_bytes == 0) return;
+  const auto* const gone = state.kept().deleted(r.stream);
+  r.was_spared = gone != nullptr ? settings_before(*gone).compact != 0 : r.spared;
+  r.spared |= !shown.needs_row();
+}
+
 }  // namespace
 
 live_scan::live_scan(const applied_streams& streams, pack_reader& packs, const v1::PackRow& pack,
@@ -48,6 +59,8 @@ bool live_scan::next(std::uint64_t bytes_max) {
     sum.bytes += bytes_in(r, r.range) - r.undo_bytes;
     totals_.spared.bytes += r.undo_bytes;
     totals_.undo_bytes += r.undo_bytes;
+    if (!r.was_spared) totals_.capped_undo_bytes += r.undo_bytes;
+    if (r.is_imported) totals_.imported_bytes += r.size;
     ++sum.runs;
     if (bytes_max == 0) continue;
     const std::uint64_t removed_before = r.removed_bytes;
@@ -127,8 +140,7 @@ void live_scan::choose_live(std::uint64_t bytes_max, std::uint64_t& end) {
       if (is_stale) range.purged_below = 0;  // the files may still have the deleted values
       if (!range.needs_row() || (wanted_ && !wanted_(r))) continue;
       runs_.push_back({r, range, state.topics().spared_from(r.stream).has_value()});
-      if (!is_whole) runs_.back().undo_bytes = bytes_in(r, range) - bytes_in(r, shown);
-      runs_.back().spared |= !shown.needs_row();
+      if (has_kept) note_kept(state, shown, runs_.back());
       totals_.can_expire = totals_.can_expire || live.can_expire(r);
       if (!range) continue;
       if (!runs_.back().spared && may_yet_die(state, r, streams_.files_round()))

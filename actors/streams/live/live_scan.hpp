@@ -16,6 +16,8 @@ struct live_run : storage::run {
   bool spared = false;   ///< the cluster's retention does not count it
   shared_bytes bytes{};  ///< if asked for; the run is then cut to `range`, and has a checksum
   std::uint64_t undo_bytes = 0;  ///< the part of bytes_in() that is only kept
+  bool was_spared = false;       ///< those bytes, while they were live
+  bool is_imported = false;      ///< its stream is being restored
 };
 
 /// Sums over the steps so far. The bytes of a run that is partly dead are estimates.
@@ -26,7 +28,9 @@ struct live_totals {
   };
   part spared{};
   part unspared{};
-  std::uint64_t undo_bytes = 0;    ///< part of `spared`, so that kept records push out no live ones
+  std::uint64_t undo_bytes = 0;  ///< part of `spared`, so that kept records push out no live ones
+  std::uint64_t capped_undo_bytes = 0;  ///< those of them that the cap has counted before
+  std::uint64_t imported_bytes = 0;
   std::uint64_t stored_bytes = 0;  ///< with the dead records
   std::uint64_t thinned_runs = 0;  ///< lost purged or replaced records, in steps with bytes
   bool can_expire = false;         ///< see liveness

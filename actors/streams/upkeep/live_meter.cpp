@@ -101,19 +101,21 @@ table_facts live_meter::facts_of(const storage::run_file& table) const {
 
 live_meter::usage live_meter::used() const {
   usage all;
-  if (unsaved_from_ >= files_.saved().next_position.value())
-    all = {unsaved_.totals.unspared.bytes, unsaved_.totals.undo_bytes};
-  for (const auto& table : files_.tables()) {
-    const live_totals& live = notes_[*table].totals;
-    if (live.live_bytes() == 0) continue;
-    const double factor = static_cast<double>(facts_of(*table).capped_bytes()) /
-                          static_cast<double>(live.live_bytes());
+  const auto add = [&all](const live_totals& live, std::uint64_t disk_bytes) {
+    const double factor =
+        static_cast<double>(disk_bytes) / std::max(static_cast<double>(live.live_bytes()), 1.0);
     const auto on_disk = [factor](std::uint64_t bytes) {
       return static_cast<std::uint64_t>(factor * static_cast<double>(bytes));
     };
     all.unspared_bytes += on_disk(live.unspared.bytes);
     all.undo_bytes += on_disk(live.undo_bytes);
-  }
+    all.capped_undo_bytes += on_disk(live.capped_undo_bytes);
+    all.imported_bytes += on_disk(live.imported_bytes);
+  };
+  if (unsaved_from_ >= files_.saved().next_position.value())
+    add(unsaved_.totals, unsaved_.totals.live_bytes());
+  for (const auto& table : files_.tables())
+    add(notes_[*table].totals, facts_of(*table).capped_bytes());
   return all;
 }
 

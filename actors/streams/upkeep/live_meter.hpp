@@ -13,8 +13,10 @@ class live_meter {
 public:
   /// Estimates of disk space.
   struct usage {
-    std::uint64_t unspared_bytes = 0;  ///< of the live records that the cap counts
-    std::uint64_t undo_bytes = 0;      ///< of the kept ones
+    std::uint64_t unspared_bytes = 0;     ///< of the live records that the cap counts
+    std::uint64_t undo_bytes = 0;         ///< of the kept ones
+    std::uint64_t capped_undo_bytes = 0;  ///< see live_totals
+    std::uint64_t imported_bytes = 0;     ///< likewise
   };
 
   live_meter(store_context& store, scrubber& scrubs) : store_(store), scrubber_(scrubs) {}

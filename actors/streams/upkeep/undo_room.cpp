@@ -21,10 +21,13 @@ std::uint64_t undo_room::excess_bytes(const disk_space& space) const {
   const std::uint64_t on_disk = above(above(file_bytes / 4, spare_bytes) / 5 * 4, freed_soon);
   const std::uint64_t cap_bytes = store_.streams->with_state(
       [](const stream_state& state, const auto&) { return state.kept().unchanged_cap_bytes(); });
-  if (cap_bytes == 0) return on_disk;
   const live_meter::usage used = meter_.used();
-  return std::max(
-      on_disk, std::min(used.undo_bytes, above(used.unspared_bytes + used.undo_bytes, cap_bytes)));
+  const std::uint64_t in_cap =
+      cap_bytes == 0 ? 0 : above(used.unspared_bytes + used.capped_undo_bytes, cap_bytes);
+  // A running undo must not push out the records that it reads. The meter lags behind the disk,
+  // so the copy counts twice there.
+  return std::max(above(on_disk, 2 * used.imported_bytes),
+                  std::min(used.capped_undo_bytes, above(in_cap, used.imported_bytes)));
 }
 
 log_index undo_room::unwanted(bool is_blocked) {
