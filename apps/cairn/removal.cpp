@@ -25,6 +25,7 @@ struct stream_extent {
   std::uint64_t bytes = 0;
   std::uint64_t idle_ms = 0;
   std::uint32_t partitions = 1;  // of the Kafka topic that starts with this stream
+  bool has_gaps = false;         // by compaction, so a count of offsets is too high
 
   [[nodiscard]] std::uint64_t count() const { return next_offset - lowest_offset; }
 };
@@ -57,9 +58,13 @@ result<stream_extent> extent_of(net::log_client& client, const std::string& stre
   const std::uint64_t now_ms = wall_clock_ms();
   const std::uint64_t partitions = std::clamp<std::uint64_t>(
       net::number_of(told, "partitions").value_or(1), 1, k_partitions_max);
-  return stream_extent{*lowest, next.value_or(0), net::number_of(told, "bytes").value_or(0),
-                       now_ms - std::min(now_ms, static_cast<std::uint64_t>(active_ms)),
-                       static_cast<std::uint32_t>(partitions)};
+  return stream_extent{
+      *lowest,
+      next.value_or(0),
+      net::number_of(told, "bytes").value_or(0),
+      now_ms - std::min(now_ms, static_cast<std::uint64_t>(active_ms)),
+      static_cast<std::uint32_t>(partitions),
+      told.contains("live_bytes") || net::number_of(told, "compacted_offset") > 0U};
 }
 
 /// 0: the change sets no such limit.
@@ -158,7 +163,8 @@ std::string removal_question(const removal& change, const result<removal_forecas
   }
   const std::uint64_t count = std::max(forecast->count, forecast->count_by_size);
   if (count == 0) return {};
-  return fmt::format("This removes {}{}.", count > forecast->count ? "about " : "",
+  const char* const doubt = count > forecast->count ? "about " : "";
+  return fmt::format("This removes {}{}.", forecast->before.has_gaps ? "up to " : doubt,
                      removal_text(change, *forecast, count));
 }
 
@@ -168,12 +174,22 @@ void say_removed(net::log_client& client, const removal& change,
   const removal_forecast& forecast = *counted;
   // Expiry by age can be late, so the forecast counts too.
   std::uint64_t count = forecast.count;
-  if (forecast.count_by_size > 0 && !forecast.deletes) {
+  const bool has_count = count > 0 && new_limit(change, "retention_records") > 0 &&
+                         new_limit(change, "retention_ms") == 0;
+  if ((forecast.count_by_size > 0 || has_count) && !forecast.deletes) {
     const auto after = sum_of_lowest_offsets(client, change.stream, forecast.before.partitions);
     const std::uint64_t lowest = forecast.before.lowest_offset;
+    // With compaction or transactions, the leader must first count what is live.
+    if (after && *after == lowest && (has_count || forecast.before.has_gaps))
+      return print_visibly(stderr,
+                           "Any records over the limit are removed shortly. Replaced and aborted "
+                           "ones do not count.\n");
+    if (after && has_count) count = 0;
     count = std::max(count, after ? *after - std::min(*after, lowest) : forecast.count_by_size);
   }
-  print_visibly(stderr, fmt::format("Removed {}.\n", removal_text(change, forecast, count)));
+  print_visibly(
+      stderr, fmt::format("Removed {}{}.\n", forecast.before.has_gaps && count > 0 ? "up to " : "",
+                          removal_text(change, forecast, count)));
 }
 
 // Where a question would be seen and answered; null: nowhere.

@@ -60,10 +60,13 @@ class LiveRetention(Case):
             put(node, name, "x", "y", tombstone=True)
             self.assertEqual(keys_of(node, name), {*KEYS, "hot"})
             put(node, name, "new")
+        said = cairn("-s", node.url, "streams", "set", "bytes", "--retention-records", "12", check=True).stderr
+        self.assertIn(b"Replaced and aborted ones do not count", said)
         api.call("PATCH", path("bytes"), {"retention_bytes": 11_000}, 200)
         for name in ("count", "bytes", "late"):
             self.wait_lowest(node, name, 1)
             self.assertEqual(keys_of(node, name), {*KEYS[1:], "hot", "new"})
+        self.assertEqual({one["stream"] for one in api.get("/v1/removals")["removals"]}, {"bytes"})
 
     def test_open_and_aborted_records_push_out_nothing_also_after_a_restart_and_a_restore(self):
         node = self.start()
