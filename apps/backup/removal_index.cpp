@@ -27,6 +27,7 @@ status removal_index::add_removals(const proto::backup_page& page) {
       member* const one = member_for(s.name(), s.id());
       if (one == nullptr) continue;
       one->rows.insert(number);
+      one->trimmed_to = std::max(one->trimmed_to, s.trimmed_to());
       if (given.kind() != v1::RemovalRow::DELETE && given.kind() != v1::RemovalRow::GONE) continue;
       one->deleted_by = number;
       one->gone_to = s.next_offset();
@@ -61,6 +62,12 @@ std::map<std::uint64_t, std::uint64_t> removal_index::candidates(const members& 
     for (const std::uint64_t number : one.rows) {
       if (matches(number)) found.emplace(number, id);
     }
+  }
+  // The cluster's retention must not hide the trims of a topic from which it has taken nothing.
+  const auto has_lost = [](const auto& one) { return one.second.gone_to > one.second.trimmed_to; };
+  if (!found.empty() && std::ranges::none_of(topic, has_lost)) return found;
+  for (const auto& [id, one] : topic) {
+    if (is_later_partition(choice_.name) && one.name != choice_.name) continue;
     for (const std::uint64_t number : of_cluster_) {
       if (number < one.deleted_by && one.created_ms <= row(number).time_ms())
         found.emplace(number, id);

@@ -28,8 +28,9 @@ private:
     std::string name;
     std::set<std::uint64_t> rows;
     std::uint64_t deleted_by = UINT64_MAX;
-    std::uint64_t gone_to = 0;  // an offset
-    unix_ms created_ms = 0;     // 0: not known
+    std::uint64_t gone_to = 0;     // an offset
+    std::uint64_t trimmed_to = 0;  // by its rows
+    unix_ms created_ms = 0;        // 0: not known
   };
   using members = std::map<std::uint64_t, member>;  // by id
 

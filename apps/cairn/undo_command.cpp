@@ -26,6 +26,7 @@ struct undo_flags {
   std::string output = "table";
   std::uint64_t rate_bytes = 0;
   bool accept_gaps = false;
+  bool force = false;
   bool confirmed = false;
 };
 
@@ -52,6 +53,30 @@ int list_removals(const undo_flags& flags, const global_options& global) {
   if (!all.empty() && !global.quiet)
     fmt::print(stderr, "To undo: cairn undo STREAM, or cairn undo --prefix P --since TIME\n");
   return exit_ok;
+}
+
+/// A full disk ends all removals, so a copy that does not fit would destroy its own source.
+status check_room_for_undo(net::log_client& client, std::uint64_t bytes) {
+  constexpr std::uint64_t k_usual_reserve_bytes = std::uint64_t{256} << 20U;
+  std::string lack;
+  if (const auto cap = cluster_setting_of(client, "retention_bytes"); cap > 0U && cap < bytes)
+    lack = "the cluster's retention_bytes is " + bytes_text(*cap);
+  const auto body = client.get("/v1/node?cluster=true");
+  if (!body) print_error("warning: cannot check the free disk space: " + body.error().detail);
+  for (const auto& node : objects_in(net::answer_object(body ? *body : "{}"), "nodes")) {
+    const std::uint64_t size = net::number_of(node, "disk_bytes").value_or(0);
+    std::uint64_t room = net::number_of(node, "disk_free_bytes").value_or(0);
+    room -= std::min({room, size / 6, k_usual_reserve_bytes});
+    if (size != 0 && room < bytes)
+      lack = fmt::format("{} has room for {}", text_in(node, "node"), bytes_text(room));
+  }
+  if (lack.empty()) return {};
+  return error{
+      errc::disk_full,
+      fmt::format("nothing was restored: the whole copy takes up to {}, but {}. If space "
+                  "runs out, the removed records are lost.\n  Make room. Or save them with "
+                  "'cairn backup DIR' on another disk, and then add --force.",
+                  bytes_text(bytes), lack)};
 }
 
 /// One run of the command.
@@ -123,6 +148,8 @@ private:
     if (const unix_ms since_ms = flags_.choice.since_ms;
         kept_ms && since_ms != 0 && std::cmp_greater(backup::wall_clock_ms() - since_ms, *kept_ms))
       tell("warning: this finds only the removals of the last " + duration_text(*kept_ms));
+    if (flags_.force) return {};
+    if (auto fits = check_room_for_undo(*client, plan.source.live_bytes); !fits) return fits;
     if (!plan.of_cluster) return {};
     const std::uint64_t age_ms = cluster_setting_of(*client, "retention_ms").value_or(0);
     if (age_ms != 0 && age_ms < k_retention_ms_min)
@@ -206,6 +233,8 @@ void add_undo_command(CLI::App& app, const global_options& global, int& code) {
                    "Drop the streams' retention, expiry and compaction");
   command.add_flag("--accept-gaps", flags->accept_gaps,
                    "Go on if compaction has changed a stream since the removal");
+  command.add_flag("--force", flags->force,
+                   "Go on if the copy may not fit the disks or the cluster's retention");
   command.add_flag("--dry-run", flags->options.dry_run, "Only say what would be restored");
   command.add_flag("--yes,-y", flags->confirmed, "Do not ask");
   add_rate_flag(command, flags->rate_bytes);

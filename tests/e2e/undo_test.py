@@ -9,7 +9,8 @@ from harness.backups import BackupCase, cursors, fill
 from harness.case import bin_dir, long, main, wait_until
 from harness.cluster import Cluster
 from harness.kafka.drain import bytes_read_by
-from harness.node import cairn, clean_environment
+from harness.mounts import tmpfs
+from harness.node import Node, cairn, clean_environment
 from harness.streams import Streams, path
 from harness.subscriptions import Subscription
 from harness.terminal import Terminal
@@ -156,6 +157,25 @@ class OneNode(UndoCase):
         self.api.append("a", 1, 503)
         self.assertIn("too late", self.said("undo", "a", code=1))
         self.assertIn("cannot be undone", self.said("streams", "delete", "a"))
+
+    def test_a_harmless_retention_of_the_cluster_does_not_hide_a_trim(self):
+        self.begin()
+        self.api.append_many({"a": [1, 2]})
+        self.cairn("streams", "trim", "a", "--before", 1)
+        self.cairn("settings", "set", "retention_ms", "30d")
+        self.cairn("undo", "a", "--as", "b")
+        self.assertEqual(self.api.values("b"), [1, 2])
+
+    def test_a_copy_that_would_fill_the_disk_is_refused(self):
+        disk = self.enterContext(tmpfs(self.dir / "disk", 64))
+        self.node = self.enterContext(Node(disk / "n1", args=["--segment-bytes", "1MiB", "--compress-after-ms", "0"]))
+        self.api = self.start()
+        fill(self.api, "a", 32)
+        self.delete("a")
+        self.assertIn("n1 has room for", self.said("undo", "a", code=1))
+        self.api.get(path("a"), 404)
+        self.assertEqual(len(self.removals()), 1)
+        self.cairn("undo", "a", "--force", "--dry-run")
 
     def test_an_undo_does_not_read_the_rest_of_the_log(self):
         self.begin()

@@ -124,6 +124,7 @@ private:
           v1::KeptStream& named = *brief.add_streams();
           named.set_id(s.id());
           named.set_name(s.name());
+          named.set_trimmed_to(s.trimmed_to());
           named.set_next_offset(s.next_offset());
         }
         bytes_ += brief.ByteSizeLong();
@@ -223,7 +224,9 @@ private:
   error missing(const stream_view& s, std::uint64_t offset) {
     out_.lost = true;  // no file is damaged
     return {errc::corruption,
-            fmt::format("offset {} of stream '{}' is no longer stored", offset, s.info.name)};
+            fmt::format("offset {} of stream '{}' is no longer stored. If its own retention has "
+                        "just taken it, start again, or undo one partition at a time",
+                        offset, s.info.name)};
   }
 
   // A page has whole appends, because retention by size keeps or drops those.
