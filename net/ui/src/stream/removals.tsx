@@ -1,5 +1,5 @@
 // Removals that `cairn undo` can still take back.
-import { duration } from "../format";
+import { duration, moment } from "../format";
 import { useLoad } from "../hooks";
 import { useReport } from "../pages/cluster_settings";
 import { Table, When } from "../parts";
@@ -54,7 +54,7 @@ export function Removals({ prefix }: { prefix: string }) {
     <code>
       {commandOf(one.stream, one.kind === "delete")} --position {one.position}
     </code>,
-    <When time={one.until} />,
+    moment(one.until),
     <When time={one.time} />,
     one.subject ?? "–",
   ]);
