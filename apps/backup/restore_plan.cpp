@@ -150,6 +150,7 @@ private:
     if (r.position < end_) {
       if (!restored) {
         reached_ = r.position + 1;
+        runs_end_ = std::max(reached_, r.position + r.count);
         reached_ms_ = log_ms_;
         undated_.clear();
       }
@@ -223,6 +224,12 @@ private:
     return continues == continues_at_.end() || continues->second > 0;
   }
 
+  /// True if a command before the position may have created it in the millisecond of the next run.
+  [[nodiscard]] bool may_be_older(const proto::saved_stream& s) const {
+    return !point_.time_ms && s.created_ms - 1 == end_ms_ &&
+           (runs_end_ < end_ || reached_ms_ >= s.created_ms);
+  }
+
   /// True if the two are neighbouring partitions, and one command has probably created both. That
   /// is a guess for streams that no list has.
   [[nodiscard]] bool is_twin(const proto::saved_stream& s,
@@ -256,7 +263,10 @@ private:
       const bool created =
           id <= newest_seen || (has_twin ? plan_.streams.contains(id - 1) : was_created(s));
       const bool existed = seen || (created && !ids.contains(s.name));
-      after_point |= survivor != nullptr && !created;
+      if (survivor != nullptr && !created) {
+        after_point |= !may_be_older(s);
+        if (!after_point && !ids.contains(s.name)) plan_.maybe_empty.insert(s.name);
+      }
       if (existed && s.created_ms == INT64_MAX) s.created_ms = reached_ms_;
       if (has.deleted || (!existed && (survivor != nullptr || after_point))) continue;
       const std::string_view doubt = doubt_about(s, has, survivor);
@@ -372,6 +382,7 @@ private:
   // The point is not before this position and time: those of the last run before it.
   std::uint64_t reached_ = 0;
   unix_ms reached_ms_ = 0;
+  std::uint64_t runs_end_ = 0;                                     // of that run
   std::unordered_map<std::uint64_t, std::uint64_t> continues_at_;  // first offset after the point
   std::set<std::uint64_t> deleted_;                                // between the backups
   std::set<std::uint64_t> unlisted_;                               // in neither backup's list

@@ -349,6 +349,15 @@ TEST_CASE_FIXTURE(kafka_backups, "restore without a journal: all parts of an app
   }
 }
 
+TEST_CASE_FIXTURE(kafka_backups, "restore of topics: one that may have existed is named") {
+  old.put_topic("new", 2);
+  const std::uint64_t position = old.position();
+  old.step_ms = 0;
+  old.append("new");
+  back_up();
+  CHECK(plan({{}, position}).maybe_empty == name_set{"new", "new~1"});
+}
+
 TEST_CASE_FIXTURE(kafka_backups, "restore of topics: an earlier cluster version refuses") {
   old.append("plain");
   CHECK_FALSE(back_up().has_kafka);
