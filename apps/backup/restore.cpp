@@ -124,8 +124,7 @@ private:
   }
 
   status write(const run_source& from) {
-    const std::uint64_t earliest = is_undo() ? plan_.source.position : 0;
-    const std::uint64_t first_position = resumes_ ? earliest : end_position_;
+    const std::uint64_t first_position = resumes_ && !is_undo() ? 0 : end_position_;
     status done = open();
     if (done) done = look();
     if (done) leave_out_reserved();
@@ -355,12 +354,16 @@ private:
   status fill(const run_source& from) {
     page_sender to(cluster_, restore_step::fill, sending());
     std::uint64_t sent_at_bytes = pace_.bytes;
+    for (const auto& [id, there] : present_) {
+      if (is_undo()) copied_before_[there.id] = there.bounds.next.value();
+    }
     for (const auto& [name, row] : plan_.consumers.subscriptions)
       positions_.want(row.position());
     for (const auto& [name, row] : plan_.consumers.cursors)
       positions_.want(row.position());
     const status read = read_planned(from, plan_, pace_, [&](proto::saved_run& r) -> status {
-      add_to_digest(digests_[r.stream], r);
+      std::uint64_t& digest = digests_[r.stream];
+      if (!is_undo()) add_to_digest(digest, r);
       const proto::saved_stream& s = plan_.streams.at(r.stream);
       if (proto::is_lost(r.bytes.text())) summary_.lost.insert(s.name);
       const auto age_ms = static_cast<unix_ms>(s.settings.retention_ms);
@@ -370,9 +373,11 @@ private:
       if (!r.is_gap()) positions_.pass_saved(r);
       if (r.sparse) gap_offsets_ += r.count - proto::spread_of(r).count;
       if (r.offset + r.count <= there.bounds.next.value()) return {};
-      // An earlier attempt may have read from a node that had merged fewer gaps.
-      if (r.is_gap() && r.offset < there.bounds.next.value())
+      // The source of an undo may have been compacted since an earlier attempt. So its runs may end
+      // elsewhere, and only those of this attempt can be compared.
+      if ((r.is_gap() || is_undo()) && r.offset < there.bounds.next.value())
         split_off(r, there.bounds.next.value() - r.offset);
+      if (is_undo()) add_to_digest(digest, r);
       if (!takes_kafka_ && has_kafka_fields(r)) {
         status able = to.finish();  // one thread at a time may write
         if (able) able = require_kafka("The backup has records of Kafka clients");
@@ -429,7 +434,7 @@ private:
             const auto digest = stored.find(r.stream);
             if (r.count == 0 || digest == stored.end()) continue;
             seen.add({r.stream, r.offset, r.offset + r.count});
-            if (r.is_gap()) continue;
+            if (r.is_gap() || (is_undo() && r.offset < copied_before_[r.stream])) continue;
             add_to_digest(digest->second, r);
             positions_.pass_stored(r);
           }
@@ -497,6 +502,7 @@ private:
   std::string mark_;
   position_map positions_;
   std::uint64_t gap_offsets_ = 0;
+  std::unordered_map<std::uint64_t, std::uint64_t> copied_before_;  // offsets, by id in the cluster
   // These use the stream ids of the backup.
   std::unordered_map<std::string, std::uint64_t> ids_;
   std::unordered_map<std::uint64_t, existing> present_;
