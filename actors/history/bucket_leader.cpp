@@ -336,7 +336,8 @@ status bucket_leader::build(const history_facts& now, own_job& job, history_effe
   v1::HistoryCommand::Commit& c = *job.commit.emplace().mutable_commit();
   *c.mutable_pack() = job.row;
   c.set_open_bytes(now.head.open_bytes());
-  c.set_repairs(now.has_catalogs() && (uploads || adopts) && job.row.begin() < now.packs_end);
+  const bool is_unread = uploads || adopts || job.kind == job_kind::give_up;
+  c.set_repairs(now.has_catalogs() && is_unread && job.row.begin() < now.packs_end);
   c.set_may_have_holes(adopts);
   return {};
 }

@@ -237,10 +237,11 @@ private:
     }
     if (first > page.begin) page.cleaned_to = std::min(first, page.end);
     if (tables.cleaned(table)) page.cleaned_to = page.end;
-    // The start of the log takes events of any age with it.
+    // The start of the log takes events of any age with it. So does a lost pack, and the state
+    // does not know where that was.
+    const bool lacks_any = first > page.begin || (table < tables.pack_count() && has_lost_packs());
     page.next_id = page.cleaned_to;
-    page.time_ms =
-        std::max<unix_ms>(first > page.begin ? applied.timestamp_ms : events_expired_ms(), 1);
+    page.time_ms = std::max<unix_ms>(lacks_any ? applied.timestamp_ms : events_expired_ms(), 1);
     std::vector<shared_bytes> bytes;
     const status read = tables.read(log_, table, chosen.stored(), false, bytes);
     if (!read) out_.last_position = record_offset(chosen.stored()[bytes.size()].position);
@@ -302,6 +303,12 @@ private:
       out_.last_position = own.last_position;
     });
     return outcome;
+  }
+
+  [[nodiscard]] bool has_lost_packs() const {
+    return streams_.with_state([](const stream_state& state, const auto&) {
+      return state.history().head().last_repair() != 0;
+    });
   }
 
   /// Events that are newer than this have not expired, if they are in the range of `runs_`.

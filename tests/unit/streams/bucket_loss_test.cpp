@@ -1,5 +1,6 @@
 // A bucket that loses objects, or takes no more.
 #include "actors/state/stream_state.hpp"
+#include "proto/backup_page.hpp"
 #include "tests/unit/streams/tiered_streams.hpp"
 
 namespace cairn::testing::bucket_test {
@@ -37,6 +38,12 @@ TEST_CASE("bucket: lost packs are given up once the streams that it names are tr
   CHECK(s.status.trouble == "");
   CHECK(s.ask({log_query{}}).code == errc::none);
   CHECK(s.text(after) == s.kept.substr(after * 500));
+
+  // A backup must learn that deletions and trims may be missing there.
+  const auto saved = s.ask({saved_runs_query{"", 0, 1}});
+  REQUIRE(saved.code == errc::none);
+  CHECK(proto::decode_page(saved.as<backup_reply>().page)->time_ms ==
+        s.log->streams()->summary().applied.timestamp_ms);
 }
 
 TEST_CASE("bucket: the search for a lost pack's streams ends although uploads go on") {
