@@ -391,6 +391,46 @@ class Upgrades(ClusterCase):
             cairn("-s", node.start().url, "restore", self.dir / "backups", check=True)
             check(node)
 
+    def test_undo_conditions_and_counted_retention_begin_at_version_12(self):
+        if RELEASED < 9:
+            self.skipTest("the old programs have no compaction")
+        for node in self.nodes:
+            node.held_at, node.args = min(OLD, 11), [*STEADY_LEADER]
+        n1, n2, n3 = self.nodes
+        n3.program = n2.program = "new"
+        self.cluster.start()
+        wait_until(lambda: self.cluster.command("cluster", "transfer-leader", "n3").returncode == 0, 60,
+                   self.cluster.said)
+        api = Streams(n3)
+
+        def put(keys, kept):
+            for key in keys:
+                api.append("table", key, Cairn_Key=key)
+            for reader in map(Streams, self.nodes):
+                wait_until(lambda one=reader: one.values("table") == list(kept), 60, f"only {kept}")
+
+        api.call("PUT", path("table"), {"compact": True, "retention_records": 3}, 201)
+        put("abcc", "bcc")  # all members follow the old rule
+        api.append_many({"early": [1], "late": [2]})
+        api.call("DELETE", path("early"), status=204)
+        own = api.get(path("late"))["stream_id"]
+        api.append("late", 3, 501, Cairn_Expected_Stream_Id=str(own))
+
+        self.assertEqual(n1.stop(), 0, n1.output())
+        n1.program = "new"
+        n1.start()
+        self.wait_version(NEW)
+        api.call("DELETE", path("late"), status=412, Cairn_Expected_Offset="0")
+        api.call("DELETE", path("late"), status=204, Cairn_Expected_Stream_Id=str(own))
+        put("cc", "bcccc")
+        put("de", "ccccde")
+        listed = Streams(n1).get("/v1/removals?consistency=linearizable")["removals"]
+        self.assertEqual([one["stream"] for one in listed], ["late"])
+        undone = cairn("-s", n1.url, "undo", "late")
+        self.assertEqual(undone.returncode, 0, undone)
+        self.assertEqual(Streams(n2).values("late"), [2])
+        self.assert_nobody_crashed(self.nodes)
+
     def test_an_absent_member_holds_the_version(self):
         n1, n2, n3 = self.nodes
         n2.program = n3.program = "new"
