@@ -100,6 +100,15 @@ std::uint64_t gap_before(const v1::CompactionRow& row, const transaction_ranges&
   return offset;
 }
 
+/// How far a round may go. The stable offset passes open records below the floor, but a removal
+/// may keep those. They must replace nothing, and their abort must not be forgotten.
+std::uint64_t decided_offset(const transaction_table& transactions, const stream_row& s,
+                             std::uint64_t rules) {
+  const auto open = transactions.open_ranges().next(s.id);
+  return open && rules >= proto::k_cluster_version_undo ? open->first
+                                                        : transactions.stable_offset(s);
+}
+
 /// Only the last few spans stay exact. One covers the others, and the records between them.
 void note_forgotten(v1::CompactionRow& row, std::vector<offset_span> spans) {
   constexpr int k_spans_max = 16;
@@ -272,7 +281,8 @@ std::map<std::uint64_t, compaction_table::step> compaction_table::find_steps(
         if (!has_age(slice.last_ms(), s.settings().compact_lag_ms, now)) break;
         next.compact_to = slice.end_offset();
       }
-      next.compact_to = std::min(next.compact_to, transactions_.stable_offset(s));
+      next.compact_to =
+          std::min(next.compact_to, decided_offset(transactions_, s, streams_.rules()));
       if (next.compact_to <= e.row.latest().compact_to()) next.compact_to = 0;
     }
     if (next.purges || next.compact_to != 0) steps[id] = next;
@@ -345,7 +355,8 @@ bool compaction_table::begin(const expiry_time& now, bool takes_all) {
     entry& e = entries_.edit_or_add(id);
     if (next.compact_to != 0)
       raise_compact_to(e.row, next.compact_to, open_since_ms(transactions_, s.name));
-    const std::uint64_t stable = transactions_.stable_offset(s);
+    const std::uint64_t stable = std::max(e.row.latest().stable_offset(),
+                                          decided_offset(transactions_, s, streams_.rules()));
     raise_stable(e.row, stable, gap_before(e.row, transactions_.aborted(), id, stable));
     if (const std::uint64_t taken = take_ranges(id, *e.row.mutable_latest()); taken > 0)
       head_.set_covered_ranges(std::min(ranges, head_.covered_ranges() + taken));

@@ -1,5 +1,6 @@
 // The rows of removals, what files hold for them, and when they end.
 #include "proto/settings_codec.hpp"
+#include "tests/support/keyed_writes.hpp"
 #include "tests/unit/streams/checked_state.hpp"
 #include "tests/unit/streams/tiered_streams.hpp"
 
@@ -74,6 +75,24 @@ TEST_CASE("removals: each row keeps what it has removed, until both clocks say t
   CHECK(s.fates() == ".kkL");
   s.lead(s.now_ms + k_hour_ms + 1000, 2 * k_hour_ms);
   CHECK(s.fates() == "...L");
+}
+
+TEST_CASE("removals: a round stops at an open record that a trim has passed") {
+  undoing s;
+  s.submit({"kept", op::create{naming({.compact = 1})}});
+  letter_writer writer{[&s](const proto::command& c) { s.submit(c); }};
+  writer.put("a");
+  writer.put_open("a");
+  writer.put("b");
+  s.submit({"kept", op::trim{2}});
+  s.now_ms += 10'000;
+  v1::CompactionCommand c;
+  c.mutable_begin()->set_settled_ms(s.now_ms);
+  c.mutable_begin()->set_log_ms(s.now_ms);
+  c.mutable_begin()->set_slowdown(1);
+  c.mutable_begin()->set_takes_all(true);
+  s.submit({.what = op::compaction{c.SerializeAsString()}});
+  CHECK(s.plain.compaction().of(s.plain.find("kept")->id).compact_to == 1);
 }
 
 TEST_CASE("removals: an expiry is kept only while its setting is new") {
