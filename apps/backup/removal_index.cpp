@@ -97,6 +97,7 @@ std::vector<removed_place> removal_index::choose(undo_plan& plan) const {
   plan.prefix = choice_.name;
   for (const auto& [name, topic] : topics_) {
     auto found = candidates(topic);
+    if (passed_.contains(name)) found.erase(found.lower_bound(passed_.at(name)), found.end());
     if (found.empty()) continue;
 
     // A generation is a first partition, and the others with the next ids.

@@ -18,6 +18,8 @@ public:
 
   /// The streams to ask for. Sets the plan's `prefix` and `removed_before`.
   [[nodiscard]] std::vector<removed_place> choose(undo_plan& plan) const;
+  /// From now on, choose() takes an earlier removal for this topic.
+  void pass_over(const std::string& topic, std::uint64_t number) { passed_[topic] = number; }
   /// @pre a chosen place has it.
   [[nodiscard]] const v1::RemovalRow& row(std::uint64_t number) const { return rows_.at(number); }
   /// True if records after those of this chosen stream are gone too.
@@ -46,6 +48,7 @@ private:
   std::map<std::uint64_t, v1::RemovalRow> rows_;
   std::vector<std::uint64_t> of_cluster_;  // that match
   std::map<std::string, members> topics_;
+  std::map<std::string, std::uint64_t> passed_;
 };
 
 }  // namespace cairn::backup

@@ -352,6 +352,12 @@ private:
   }
 
   status fill(const run_source& from) {
+    for (const auto& [id, s] : plan_.streams) {
+      const record_offset copied = present_[id].bounds.next;
+      if (is_undo() && s.bounds.lowest < copied && copied < s.bounds.next &&
+          plan_.purged_offset[id] > copied.value())
+        return purged_meanwhile(s.name);
+    }
     page_sender to(cluster_, restore_step::fill, sending());
     std::uint64_t sent_at_bytes = pace_.bytes;
     for (const auto& [id, there] : present_) {
@@ -520,6 +526,12 @@ private:
 };
 
 }  // namespace
+
+error purged_meanwhile(const std::string& stream) {
+  return {errc::not_found, fmt::format("the source of '{}' was compacted meanwhile, so deleted "
+                                       "keys could come back; start again",
+                                       stream)};
+}
 
 result<std::optional<deletion>> last_deletion(target& from, const manifest& backup,
                                               const std::string& prefix) {

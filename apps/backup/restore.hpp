@@ -132,6 +132,9 @@ result<restore_summary> restore(const cluster_access& cluster, target& from, res
 result<restore_summary> restore(const cluster_access& cluster, const run_source& from,
                                 restore_plan plan, const restore_options& options, pacer& pace);
 
+/// The error of an undo that may have copied a value, and cannot get its tombstone: not_found.
+[[nodiscard]] error purged_meanwhile(const std::string& stream);
+
 /// The name of the stream's proto::k_restore_mark; empty if it has none.
 [[nodiscard]] std::string_view mark_of(const proto::saved_stream& s);
 

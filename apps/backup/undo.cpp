@@ -70,13 +70,33 @@ status hide_later_commits(const cluster_access& cluster, std::span<const removed
   return {};
 }
 
-/// Leaves out the topics that had no records, and notes the removals of the others.
-status note_removals(const removal_index& index, std::span<const removed_place> places,
-                     undo_plan& plan) {
+name_set filled_topics(const undo_plan& plan) {
   name_set filled;
   for (const auto& [id, s] : plan.streams) {
     if (s.bounds.lowest < s.bounds.next) filled.emplace(first_partition_of(s.name));
   }
+  return filled;
+}
+
+/// A removal that found a topic empty must not hide the one that emptied it. True if one does.
+bool pass_over_empty(const undo_plan& plan, std::span<const removed_place> places,
+                     removal_index& index) {
+  const name_set filled = filled_topics(plan);
+  bool found = false;
+  for (const removed_place& place : places) {
+    const auto s = plan.streams.find(place.stream);
+    const std::string topic(s == plan.streams.end() ? "" : first_partition_of(s->second.name));
+    if (filled.contains(topic) || !plan.removed_before.contains(topic)) continue;
+    index.pass_over(topic, place.removal);
+    found = true;
+  }
+  return found;
+}
+
+/// Leaves out the topics that had no records, and notes the removals of the others.
+status note_removals(const removal_index& index, std::span<const removed_place> places,
+                     undo_plan& plan) {
+  const name_set filled = filled_topics(plan);
   plan.source.position = UINT64_MAX;
   std::set<std::uint64_t> deleted;
   for (const removed_place& place : places) {
@@ -131,6 +151,9 @@ status read_removed(const cluster_access& cluster, const restore_plan& plan,
     if (!page) return page.error();
     for (std::size_t i = 0; i < page->marks.size(); ++i) {
       const proto::saved_stream& s = plan.streams.at(places[i].stream);
+      if (places[i].offset > s.bounds.lowest.value() &&
+          page->marks[i].purged_offset > std::max(places[i].offset, plan.purged_offset.at(s.id)))
+        return purged_meanwhile(s.name);
       if (may_lack_keys(plan, s, page->marks[i].compact_to) &&
           !may_lack_keys(plan, s, plan.compact_to.at(s.id)))
         return error{errc::not_found,
@@ -156,6 +179,7 @@ status read_removed(const cluster_access& cluster, const restore_plan& plan,
 result<undo_plan> plan_undo(const cluster_access& cluster, const undo_choice& choice) {
   const std::string prefix(choice.is_prefix ? choice.name : first_partition_of(choice.name));
   removal_index index(choice);
+  unix_ms complete_from_ms = 0;
   // In this order, a stream that is deleted meanwhile is in one of the lists.
   status done = cluster.list_streams(prefix, [&](proto::backup_page& page) {
     for (const proto::saved_stream& s : page.streams)
@@ -163,15 +187,23 @@ result<undo_plan> plan_undo(const cluster_access& cluster, const undo_choice& ch
     return status();
   });
   if (done)
-    done = cluster.list_removals(prefix, [&](auto& page) { return index.add_removals(page); });
+    done = cluster.list_removals(prefix, [&](auto& page) {
+      complete_from_ms = std::max(complete_from_ms, page.time_ms);
+      return index.add_removals(page);
+    });
   undo_plan plan;
-  const std::vector<removed_place> all = index.choose(plan);
-  for (std::span places(all); done && !places.empty();) {
-    auto page = read_places(cluster, places, choice.with_later);
-    if (!page) return page.error();
-    places = places.subspan(page->marks.size());
-    done = add_to_plan(*page, plan);
+  std::vector<removed_place> all;
+  for (bool again = true; done && again; again = pass_over_empty(plan, all, index)) {
+    plan = undo_plan();
+    all = index.choose(plan);
+    for (std::span places(all); done && !places.empty();) {
+      auto page = read_places(cluster, places, choice.with_later);
+      if (!page) return page.error();
+      places = places.subspan(page->marks.size());
+      done = add_to_plan(*page, plan);
+    }
   }
+  plan.complete_from_ms = complete_from_ms;
   if (done) done = note_removals(index, all, plan);
   if (done && plan.has_transactions && !choice.with_later)
     done = hide_later_commits(cluster, all, plan);

@@ -251,6 +251,7 @@ void undo_hint::say(const global_options& global, bool has_removed) const {
     }
     for (const std::string& word : connection_words(global))
       text += ' ' + quoted_for_shell(word);
+    text += "\nThat time ends sooner if a disk is short of space.";
     return false;
   };
   const bool is_known =

@@ -13,6 +13,7 @@
 #include "apps/cairn/visible_text.hpp"
 #include "net/text/rfc3339.hpp"
 #include "storage/base/amount.hpp"
+#include "storage/base/text.hpp"
 
 #include <boost/json/serialize.hpp>
 #include <fmt/format.h>
@@ -73,7 +74,7 @@ status check_room_for_undo(net::log_client& client, std::uint64_t bytes) {
   if (lack.empty()) return {};
   return error{
       errc::disk_full,
-      fmt::format("nothing was restored: the whole copy takes up to {}, but {}. If space "
+      fmt::format("nothing was restored: the copy takes up to {}, but {}. If space "
                   "runs out, the removed records are lost.\n  Make room. Or save them with "
                   "'cairn backup DIR' on another disk, and then add --force.",
                   bytes_text(bytes), lack)};
@@ -104,7 +105,7 @@ private:
     options.prefix = plan->prefix;
     status fine = check_new_names(*plan, options);
     if (fine) fine = report_doubts(*plan);
-    if (fine) fine = check_settings(*plan);
+    if (fine) fine = check_settings(*cluster, *plan);
     if (!fine) return fine;
     options.before_writing = [this, intent = intent_of(*plan)](const auto& consumers) -> status {
       if (!consumers.empty()) tell("warning: " + repeats_text(consumers));
@@ -140,7 +141,7 @@ private:
     return error{errc::not_found, "nothing was restored. To go on anyway, add --accept-gaps"};
   }
 
-  status check_settings(const backup::undo_plan& plan) {
+  status check_settings(const backup::cluster_access& cluster, const backup::undo_plan& plan) {
     constexpr std::uint64_t k_retention_ms_min = 60'000;
     const auto client = open_client(global_);
     if (!client) return error{errc::invalid_argument, "nothing was restored"};
@@ -148,8 +149,19 @@ private:
     if (const unix_ms since_ms = flags_.choice.since_ms;
         kept_ms && since_ms != 0 && std::cmp_greater(backup::wall_clock_ms() - since_ms, *kept_ms))
       tell("warning: this finds only the removals of the last " + duration_text(*kept_ms));
+    if (flags_.choice.since_ms != 0 && flags_.choice.since_ms < plan.complete_from_ms)
+      tell("warning: removals before " + utc_text(plan.complete_from_ms) +
+           " may have ended, and are then left out");
     if (flags_.force) return {};
-    if (auto fits = check_room_for_undo(*client, plan.source.live_bytes); !fits) return fits;
+    std::uint64_t bytes = plan.source.live_bytes;
+    status listed = cluster.list_streams(
+        flags_.options.as.value_or(std::string(first_partition_of(plan.prefix))), [&](auto& page) {
+          for (const proto::saved_stream& s : page.streams)  // of an earlier attempt
+            bytes -= backup::mark_of(s).empty() ? 0 : std::min(bytes, s.bytes);
+          return status();
+        });
+    if (!listed) return listed;
+    if (auto fits = check_room_for_undo(*client, bytes); !fits) return fits;
     if (!plan.of_cluster) return {};
     const std::uint64_t age_ms = cluster_setting_of(*client, "retention_ms").value_or(0);
     if (age_ms != 0 && age_ms < k_retention_ms_min)
@@ -198,6 +210,10 @@ private:
 };
 
 unix_ms since_ms_of(const std::string& word) {
+  constexpr std::size_t k_epoch_digits = 12;
+  if (word != "0" && word.size() < k_epoch_digits &&
+      word.find_first_not_of("0123456789") == std::string::npos)
+    throw CLI::ValidationError("--since", fmt::format("'{}' needs a unit, as in 10m", word));
   if (const auto time = net::parse_time(http_time_of(word).value_or(""))) return *time;
   const auto now_ms = static_cast<std::uint64_t>(backup::wall_clock_ms());
   if (const auto age_ms = milliseconds_from_text(word))

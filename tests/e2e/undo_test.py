@@ -121,7 +121,7 @@ class OneNode(UndoCase):
         self.delete("a")
         for words in (["b"], [""], ["a", "--position", 0], ["a", "--as", "_x"], ["a", "--as", "x~1"]):
             self.cairn("undo", *words, code=1)
-        for words in (["--as", "x"], ["a", "--prefix", "a"], ["--since", "soon"]):
+        for words in (["--as", "x"], ["a", "--prefix", "a"], ["--since", "soon"], ["--since", 10]):
             self.cairn("undo", *words, code=2)
         for places, status in (("1-2", 400), ("1-2-0-0-0," * 81, 400), ("9-9-0-0-0", 404), ("1-0-0-0-1", 404)):
             self.api.get(f"/v1/backup/removed?places={places}", status)
@@ -227,6 +227,10 @@ class MovedRecords(UndoCase):
         self.check_both_ways(before)
         self.assertIn("--with-later", self.said("undo", "--position", self.removals()[0]["position"], "--as", "old/"))
         self.assertEqual(self.state("old/a"), before)
+        self.cairn("settings", "set", "retention_ms", "20d")  # neither of these two finds a record
+        self.cairn("streams", "delete", "a")
+        self.cairn("undo", "a")
+        self.assertEqual(self.state("a"), before)
 
     def upload(self):
         wait_moved([self.node], store(self.node, {"mark": [1]}))

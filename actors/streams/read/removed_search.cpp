@@ -19,7 +19,7 @@ using storage::run;
 error removal_has_ended() {
   return {errc::not_found,
           "too late: the removed records are no longer kept. The time of undo_ms has passed, or "
-          "the cluster had to free or erase them"};
+          "the cluster needed the disk space, or had to erase them"};
 }
 
 const v1::KeptStream* stream_in(const v1::RemovalRow& row, std::uint64_t id) {
@@ -63,7 +63,8 @@ result<last_seen> last_seen_at(const stream_state& state, const removed_place& p
   return seen;
 }
 
-/// Tells up to which offset records may have replaced those from before the removal.
+/// Tells up to which offset records may have replaced those from before the removal, and
+/// tombstones have been purged since.
 proto::compaction_mark mark_since(const stream_state& state, const v1::RemovalRow& removal,
                                   std::uint64_t id) {
   const v1::KeptStream* const last = state.kept().deleted(id);
@@ -71,7 +72,10 @@ proto::compaction_mark mark_since(const stream_state& state, const v1::RemovalRo
       last != nullptr ? last->compact_to() : state.compaction().of(id).compact_to;
   const v1::KeptStream* const then = stream_in(removal, id);
   const bool took_all = then != nullptr && then->trimmed_to() == then->next_offset();
-  return {id, took_all ? std::min(end, then->next_offset()) : end};
+  const std::uint64_t purged =
+      last != nullptr ? last->purged_offset() : state.compaction().purged_tombstones_end(id);
+  return {id, took_all ? std::min(end, then->next_offset()) : end, 0,
+          then == nullptr || purged > then->purged_offset() ? purged : 0};
 }
 
 class removed_search : run_search {
@@ -114,6 +118,7 @@ private:
       auto next = all.lower_bound(from);
       for (std::size_t i = 0; next != all.end() && i < k_look_rows && !is_full(); ++next, ++i) {
         const v1::RemovalRow& row = *next->second;
+        if (next->first > 1 && !all.contains(next->first - 1)) page_.time_ms = row.time_ms();
         if (!row.streams().empty() && !row.streams(0).name().starts_with(prefix)) continue;
         v1::RemovalRow& brief = (*found.mutable_rows())[next->first];
         brief.set_kind(row.kind());
