@@ -144,6 +144,18 @@ def write_gaps(node, name):
     return [("GET", path(name, rest), None, {}) for rest in ("", "/records?from=0", "/records/5")]
 
 
+def write_count(node, name):
+    """As write_all_commands(), for a counted stream whose retention takes a parked record."""
+    api, work = Streams(node), Subscription(node, name).create(stream=name)
+    api.call("PUT", path(name), {"compact": True, "compact_lag_ms": NEVER_MS, "retention_records": 2}, 201)
+    api.append(name, 0, Cairn_Key="a")
+    work.ack(work.one(), action="dead")
+    records = [{"key": key, "value": 1} for key in "bccc"]
+    api.call("POST", "/v1/append", {"appends": [{"stream": name, "records": records}]}, 201)
+    work.wait_for(parked=0, expired=1)
+    return [("GET", target, None, {}) for target in (path(name, "/records?from=earliest"), work.path)]
+
+
 def write_pieces(node, name):
     """As write_all_commands(), for an append of several runs. Retention by size ends inside it."""
     api = Streams(node)
@@ -188,6 +200,7 @@ def write_and_restore(node, prefix, leases, topics):
     more, leases[prefix] = write_consumers(node, prefix)
     requests += more + restore_consumers(node, f"restored-{prefix}") + write_webhook(node, f"hook-{prefix}")
     requests += write_schedule(node, f"schedule-{prefix}") + write_transactions(node, f"paid-{prefix}")
+    requests += write_count(node, f"counted-{prefix}")
     with tempfile.TemporaryDirectory() as target:
         for words in (["backup", target], ["restore", target, "--as", f"copy/{prefix}"]):
             cairn("-s", "%s:%d" % node.http_address, *words, "--prefix", prefix, check=True)
@@ -254,7 +267,7 @@ def write_archive(folder, *release):
         node.stop()
         api = Streams(node.start())
         requests += write_and_restore(node, "log", leases, topics)
-        reads = ("/v1/log/records?from=0", "/v1/streams", "/v1/defaults", "/v1/settings")
+        reads = ("/v1/log/records?from=0", "/v1/streams", "/v1/defaults", "/v1/settings", "/v1/removals")
         requests += [("GET", target, None, {}) for target in reads]
         answers = [(request, answer_to(api, *request)) for request in requests]
         for _, answer in answers:  # the log grows with the repeated appends
@@ -342,6 +355,10 @@ class Golden(Case):
                 if life == 1:
                     self.assertEqual(api.append("cleaned/plain", "more")["offset"], 6)
                     self.check_subscriptions(node, recorded.get("leases", {}))
+                    if any(request[1] == "/v1/removals" for request, _ in recorded["answers"]):
+                        for name in ("checkpoint/gone", "log/gone"):
+                            self.run_cairn("-s", node.url, "undo", name)
+                            self.assertEqual(api.values(name), [{"é": [1.5, None]}])
                 self.assertEqual(node.stop(), 0)
 
     def check_subscriptions(self, node, leases):
