@@ -72,14 +72,7 @@ status applied_streams::apply(const raft::entry& e, std::vector<append_outcome>&
 
   unsaved_.log_bytes += e.size_bytes();
   unsaved_.void_bytes += last_->void_bytes;
-  // See undo_room: the meter must look at what a restore has written.
-  const auto is_imported = [this](const storage::run& r) {
-    const auto* const s = state_->find(r.stream);
-    return s != nullptr && s->importing;
-  };
-  if (last_->may_expire ||
-      (!state_->kept().all().empty() && std::ranges::any_of(last_->runs, is_imported)))
-    live_at_deaths_.reset();
+  if (last_->may_expire) live_at_deaths_.reset();
   unsaved_commands_ += std::max(outcomes.size(), last_->runs.size());
   if (unsaved_.log_bytes >= checkpoint_bytes_ || unsaved_commands_ >= k_checkpoint_commands ||
       state_->applied().first_position > before.first_position ||

@@ -290,6 +290,7 @@ status stream_store::repair(record_offset position) {
   storage::run_file& table = *files_.tables()[i];
   if (scrubber_.health(table) && meter_.measure(table, k_mib_bytes))
     scrubber_.after_read(table, table.verify());
+  if (!scrubber_.health(table)) cleaner_.wake();  // the meter must see it before a deletion
   return repair_.outlook(table);
 }
 

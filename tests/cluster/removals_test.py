@@ -122,6 +122,12 @@ class OneNode(Case):
         fill(node, "live", 600)
         wait_small(node, 1100)
         self.assertEqual((kinds(node), Streams(node).get(path("live"))["lowest_offset"]), ([], 0))
+        self.assertIn("retention_bytes needs their space", node.output())
+        fill(node, "small", 20)
+        delete(node, "small")
+        fill(node, "live", 600)
+        wait_until(lambda: Streams(node).get(path("live"))["lowest_offset"] > 0, PATIENCE_S, node.output)
+        self.assertEqual(kinds(node.wait_idle()), [("delete", "small")])
 
     @long
     def test_the_cap_counts_neither_a_spared_stream_nor_the_copy_of_a_running_undo(self):

@@ -63,11 +63,14 @@ rewrite_choice live_meter::find_healed() {
     storage::run_file& table = *files_.tables()[i];
     if (scrubber_.health(table) || is_current(table, now)) continue;
     if (measure(table, k_mib_bytes)) return {i, i + 1};
+    const bool had_live_damage = notes_[table].had_live_damage;
     notes_[table] = {now.deaths, {}, files_.content().local_from, notes_[table].totals};
     notes_[table].met_damage = true;
     live_scan shown = store_.scan(table.begin, table.info.end);
     shown.skip_kept();
-    notes_[table].would_heal = now.kept_removals > 0 && shown.finish(k_mib_bytes).ok();
+    const bool is_intact = now.kept_removals > 0 && shown.finish(k_mib_bytes).ok();
+    notes_[table].had_live_damage = had_live_damage || !is_intact;
+    notes_[table].would_heal = had_live_damage && is_intact;
   }
   return {};
 }

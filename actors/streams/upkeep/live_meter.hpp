@@ -38,7 +38,7 @@ public:
   [[nodiscard]] bool above_cap() const;
   [[nodiscard]] table_facts facts_of(const storage::run_file& table) const;
   [[nodiscard]] usage used() const;
-  /// True if find_healed() has found damage in kept records alone.
+  /// True if find_healed() has found damage in live records, and all of those are only kept now.
   [[nodiscard]] bool would_heal(const storage::run_file& table) const {
     return notes_[table].would_heal;
   }
@@ -53,6 +53,7 @@ private:
     bool knows_spared = false;
     bool met_damage = false;  // find_healed() has failed; the totals are older
     bool would_heal = false;
+    bool had_live_damage = false;
 
     [[nodiscard]] bool holds(const streams_summary& now) const {
       return deaths == now.deaths &&

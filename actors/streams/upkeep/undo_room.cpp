@@ -22,12 +22,22 @@ std::uint64_t undo_room::excess_bytes(const disk_space& space) const {
   const std::uint64_t cap_bytes = store_.streams->with_state(
       [](const stream_state& state, const auto&) { return state.kept().unchanged_cap_bytes(); });
   const live_meter::usage used = meter_.used();
-  const std::uint64_t in_cap =
-      cap_bytes == 0 ? 0 : above(used.unspared_bytes + used.capped_undo_bytes, cap_bytes);
+  // A log at its cap is always a little above it, and ending small removals would not change that.
+  const bool is_small = used.capped_undo_bytes < std::min(store_.file_bytes_max(), cap_bytes / 16);
+  const std::uint64_t in_cap = cap_bytes == 0 || is_small
+                                   ? 0
+                                   : above(used.unspared_bytes + used.capped_undo_bytes, cap_bytes);
   // A running undo must not push out the records that it reads. The meter lags behind the disk,
   // so the copy counts twice there.
   return std::max(above(on_disk, 2 * used.imported_bytes),
                   std::min(used.capped_undo_bytes, above(in_cap, used.imported_bytes)));
+}
+
+void undo_room::warn(std::string_view cause) {
+  if (store_.now_ns() < warn_at_ns_) return;
+  warn_at_ns_ = store_.now_ns() + 60 * k_look_again_ns;
+  store_.tell(stream_event::kind::trouble,
+              fmt::format("removals become final before undo_ms has passed, because {}", cause));
 }
 
 log_index undo_room::unwanted(bool is_blocked) {
@@ -35,7 +45,12 @@ log_index undo_room::unwanted(bool is_blocked) {
   const streams_summary now = store_.streams->summary();
   if (now.rules < proto::k_cluster_version_undo || now.settings.undo_ms == 0) return {};
   const disk_space space = store_.space();
-  if (space.is_short || is_blocked) return log_index(UINT64_MAX);
+  if (space.is_short || is_blocked) {
+    if (now.kept_removals > 0)
+      warn(space.is_short ? "this node's disk is full"
+                          : "they hold up a repair or a copy on this node");
+    return log_index(UINT64_MAX);
+  }
   const bool waits = store_.streams->with_state([this](const stream_state& state, const auto&) {
     return state.kept().has_any_through(asked_);
   });
@@ -47,6 +62,8 @@ log_index undo_room::unwanted(bool is_blocked) {
   // The rows' sizes are estimates, so the steps grow.
   steps_ = excess == 0 ? 0 : std::min(steps_ + 1, k_steps_max);
   if (steps_ == 0) return {};
+  warn(excess_bytes({}) == excess ? "the cluster's retention_bytes needs their space"
+                                  : "this node's disk is getting full");
   return asked_ = store_.streams->with_state([&](const stream_state& state, const auto&) {
     return state.kept().entry_that_frees(excess << (steps_ - 1));
   });

@@ -8,7 +8,7 @@ namespace cairn::actors {
 
 class undo_room {
 public:
-  undo_room(const store_context& store, const live_meter& meter) : store_(store), meter_(meter) {}
+  undo_room(store_context& store, const live_meter& meter) : store_(store), meter_(meter) {}
 
   /// The entry up to which removals should end. On a full disk that includes future ones, so that
   /// a deletion waits for no report. `is_blocked`: kept records hold up other work.
@@ -17,11 +17,13 @@ public:
 private:
   /// How much must go, so that the disk has room to spare and the cap holds.
   [[nodiscard]] std::uint64_t excess_bytes(const disk_space& space) const;
+  void warn(std::string_view cause);
 
-  const store_context& store_;
+  store_context& store_;
   const live_meter& meter_;
   log_index asked_;
   std::uint64_t next_ns_ = 0;
+  std::uint64_t warn_at_ns_ = 0;
   unsigned steps_ = 0;  // in a row that have not been enough
 };
 

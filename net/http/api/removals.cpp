@@ -20,12 +20,8 @@ void run_list_removals(exchange& x, const request_head&, std::string_view) {
   const read_request& asked = x.parameters.read;
   x.read(std::get<removals_query>(asked.what), asked.linearizable,
          [&x](const removals_reply& reply) {
-           std::vector<removal_info> shown = reply.removals;
-           std::erase_if(shown, [&x](const removal_info& one) {
-             return !one.stream.empty() && !x.who.may(action::read, one.stream);
-           });
            std::string out = "{";
-           list_member(out, "removals", shown, [&](const removal_info& one) {
+           list_member(out, "removals", reply.removals, [&](const removal_info& one) {
              member(out += '{', "position", one.position);
              time_member(out, "time", one.time_ms);
              append_or_null(out += R"(,"subject":)", one.subject);

@@ -194,18 +194,20 @@ TEST_CASE("removals: a catalog stays as long as the packs that only it names") {
   CHECK(std::ranges::count(s.target->catalogs(), last) == 0);
 }
 
-TEST_CASE("removals: damage beyond repair in kept records ends them") {
-  stored_streams s(actors::history_config{});
-  s.write({.what = op::patch_settings{patch_of("undo_ms", k_hour_ms)}});
-  s.fill(100, 100);
-  s.delete_junk();
-  s.work();
-  CHECK(s.store->counts().undo_bytes > 45'000);
-  CHECK(s.log->streams()->rounds.progress().ends_through == log_index{});
-  s.env.flip_bit(k_first_store, as_text(s.env.bytes(k_first_store)).find("      12"), 0);
-  CHECK(s.store->repair(record_offset(13)).code() == errc::corruption);
-  s.work(5);
-  CHECK(s.log->streams()->rounds.progress().ends_through == log_index(UINT64_MAX));
+TEST_CASE("removals: damage ends them only if a removal was the way out of it") {
+  for (const bool was_live : {false, true}) {
+    stored_streams s(actors::history_config{});
+    s.write({.what = op::patch_settings{patch_of("undo_ms", k_hour_ms)}});
+    s.fill(100, 100);
+    if (!was_live) s.delete_junk();
+    s.work();
+    s.env.flip_bit(k_first_store, as_text(s.env.bytes(k_first_store)).find("      12"), 0);
+    CHECK(s.store->repair(record_offset(13)).code() == errc::corruption);
+    s.work(5);
+    if (was_live) s.delete_junk();
+    s.work(5);
+    CHECK(s.log->streams()->rounds.progress().ends_through == log_index(was_live ? UINT64_MAX : 0));
+  }
 }
 
 }  // namespace cairn::testing::removals_test
