@@ -13,6 +13,23 @@ append_outcome apply_count(state_tables& state, const v1::RetentionCount& count)
   return {};
 }
 
+// A lost pack waits only for its live records. Once it is given up, or rebuilt with holes, no undo
+// may rely on it.
+void end_lost_removals(state_tables& state, const v1::HistoryCommand::Commit& c) {
+  if (!c.repairs() || (c.pack().file_bytes() != 0 && !c.may_have_holes())) return;
+  const auto is_there = [&c](const v1::KeptStream& s) {
+    return s.floor_position() < c.pack().end() && s.last_position() >= c.pack().begin();
+  };
+  log_index last;
+  for (const auto& [number, row] : state.kept.all()) {
+    const bool reaches_back = row->streams().empty()
+                                  ? row->first_position() < c.pack().end()
+                                  : std::ranges::any_of(row->streams(), is_there);
+    if (reaches_back && row->position() > c.pack().begin()) last = log_index(row->index());
+  }
+  if (state.kept.end_through(last)) ++state.deaths;
+}
+
 }  // namespace
 
 void apply_control(state_tables& state, const log_control& control) {
@@ -38,6 +55,8 @@ append_outcome apply_history(state_tables& state, std::string_view body, const w
   append_outcome outcome =
       state.history.apply(body, {at.entry.index, at.entry.base_offset, at.entry.timestamp_ms,
                                  first->total_bytes, state.rules()});
+  if (outcome.code == errc::none && !state.kept.all().empty())
+    end_lost_removals(state, parse_command<v1::HistoryCommand>(body).commit());
   if (outcome.code == errc::none) state.compaction.follow_packs(body);
   return outcome;
 }

@@ -10,7 +10,8 @@ constexpr std::uint64_t k_window_slack_ms = 250;
 bool may_end_early(const swarm& s) {
   const bool has_cap = s.trim_ms != 0 && s.retention_ms == 0;
   return has_cap || s.small_disks + s.disk_full_ms + s.bit_flip_ms + s.rot_ms != 0 ||
-         !s.true_time || s.mishap == bucket_mishap::packs_given_up;
+         !s.true_time || s.mishap == bucket_mishap::packs_given_up ||
+         s.mishap == bucket_mishap::packs_put_back;
 }
 
 }  // namespace
@@ -26,12 +27,16 @@ std::uint64_t removal_book::window_ms() const {
 }
 
 void removal_book::apply(const raft::entry& e) {
+  const std::uint64_t next_number = state_.kept().head().last_number() + 1;
   const status done = state_.apply(e, applied_);
   CAIRN_CHECK(done.ok(), "{}", done.error().detail);
   const std::uint64_t window = flags_.has_sole_member() ? 0 : window_ms();
   was_off_ |= window == 0;
   new_.clear();
   const auto& rows = state_.kept().all();
+  // A lost pack can end a row within its own entry.
+  was_off_ |= may_end_early(config_) && next_number <= state_.kept().head().last_number() &&
+              !rows.contains(next_number);
   for (auto it = rows.upper_bound(all_.empty() ? 0 : all_.rbegin()->first); it != rows.end();
        ++it) {
     if (it->second->kind() == v1::RemovalRow::GONE) continue;

@@ -178,6 +178,21 @@ TEST_CASE("removals: erasure does not pass a row, on the disk or in the bucket")
   CHECK(s.store->counts().erasure.erased_to > before.next_position);
 }
 
+TEST_CASE("removals: one ends when a lost pack with its records is given up") {
+  bucket_test::tiered s;
+  s.write({.what = op::patch_settings{patch_of("undo_ms", k_hour_ms)}});
+  s.fill(100, 1);
+  s.run(30);
+  s.write({"kept", op::remove{}});
+  s.run(30);
+  REQUIRE(s.log->streams()->summary().kept_removals == 1);
+  s.target->bucket.lose(s.target->packs().at(0));
+  s.restart();
+  s.run(120);
+  CHECK(s.head().findings().missing_packs() == 0);
+  CHECK(s.log->streams()->summary().kept_removals == 0);
+}
+
 TEST_CASE("removals: a catalog stays as long as the packs that only it names") {
   bucket_test::tiered s;
   s.fill(60, 1);
