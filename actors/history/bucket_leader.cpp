@@ -200,7 +200,12 @@ maybe_command bucket_leader::mend_losses(const history_facts& now) {
     return begin_job(now, job_kind::upload, span_of(*still_here));
   if (!still_here && !now.upload) uploads_.trouble.clear();
   if (!tenure_.may_drop() || tenure_.is_contested()) return std::nullopt;
-  return act_on(now, job_kind::give_up, losses_.advance(missing, now.head));
+  search_step searched = losses_.advance(missing, now.head);
+  // The search counts only live records. Kept ones that are still here can be uploaded again.
+  if (searched.job && searched.job->first >= local_from &&
+      node_.streams->summary().kept_removals != 0)
+    searched.job.reset();
+  return act_on(now, job_kind::give_up, std::move(searched));
 }
 
 maybe_command bucket_leader::act_on(const history_facts& now, job_kind kind, search_step searched) {

@@ -11,7 +11,7 @@ bool may_end_early(const swarm& s) {
   const bool has_cap = s.trim_ms != 0 && s.retention_ms == 0;
   return has_cap || s.small_disks + s.disk_full_ms + s.bit_flip_ms + s.rot_ms != 0 ||
          !s.true_time || s.mishap == bucket_mishap::packs_given_up ||
-         s.mishap == bucket_mishap::packs_put_back;
+         s.mishap == bucket_mishap::packs_put_back || s.mishap == bucket_mishap::own_bucket;
 }
 
 }  // namespace
