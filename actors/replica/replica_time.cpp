@@ -62,11 +62,12 @@ std::string replica::removal_control() {
 // Takes the state's lock only once in a tick, and after a change of the settings.
 bool replica::removals_are_due() {
   const std::uint64_t changes = streams_->settings_changes();
-  if (removals_seen_ == changes || !leads() || rules_ < proto::k_cluster_version_undo ||
-      control_proposed_ > visible_ || !knows_settings())
+  if (removals_seen_ == changes || !leads() || control_proposed_ > visible_ || !knows_settings())
     return false;
   removals_seen_ = changes;
-  return !removal_control().empty();
+  // An earlier leader may have raised them beyond the version that this node assumes.
+  if (rules_ < proto::k_cluster_version_undo) rules_ = streams_->summary().rules;
+  return rules_ >= proto::k_cluster_version_undo && !removal_control().empty();
 }
 
 // A trim must obey the settings at its own place in the log.
