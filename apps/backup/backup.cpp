@@ -105,6 +105,11 @@ private:
         trails_[s.id] = {s.bounds.lowest.value(), s.bounds.next.value(),
                          use_ == history_use::all ? 0 : s.bounds.lowest.value()};
       }
+      // It also does where a gap has grown backwards, over records that had expired.
+      for (const proto::compaction_mark& mark : page.marks) {
+        if (const auto has = trails_.find(mark.stream); has != trails_.end())
+          has->second.trimmed_to = has->second.from;
+      }
       return status();
     });
     const status same = check_history(last.records, last.log_ms);
