@@ -274,6 +274,8 @@ void world::calm_down() {
   if (swarm_.member_ms != 0 || swarm_.bit_flip_ms != 0) swarm_.without_kafka = 0;
   for (std::uint64_t i = 0; i < machines_.size(); ++i) {
     machine& m = *machines_[i];
+    // A follower refuses writes while its clock and the leader's are not set. It may coordinate.
+    if (swarm_.without_kafka != 0 && m.wall_offset_ms == -k_epoch_ms) m.wall_offset_ms = 0;
     m.disk.clear_faults();
     m.disk.set_capacity_bytes(m.capacity_bytes);
     m.disk_free_ns = std::min(m.disk_free_ns, time_.now_ns() + 6 * k_ns_per_s);
