@@ -30,7 +30,10 @@ void removal_book::apply(const raft::entry& e) {
   const std::uint64_t next_number = state_.kept().head().last_number() + 1;
   const status done = state_.apply(e, applied_);
   CAIRN_CHECK(done.ok(), "{}", done.error().detail);
-  const std::uint64_t window = flags_.has_sole_member() ? 0 : window_ms();
+  std::uint64_t window = flags_.has_sole_member() ? 0 : window_ms();
+  // A leader meets its own deadline for erasure before it has announced that flag.
+  for (std::uint64_t i = 0; i < config_.nodes; ++i)
+    window = undo_window_ms({.erase_within_ms = flags_.of(i).erase_within_ms, .undo_ms = window});
   was_off_ |= window == 0;
   new_.clear();
   const auto& rows = state_.kept().all();
