@@ -28,6 +28,7 @@ LABELS = {
     "kafka_groups": "state: stable, empty",
     "kafka_(unsupported_)?requests": "api",
     "log_append_failures": "log, code",
+    "log_cursors_expired": "",
     "peer_cut": "role: node, observer",
     "peer_dropped": "reason",
     "peer_link_up": "peer",
@@ -42,7 +43,7 @@ LABELS = {
     "tls_expiry": "certificate: node, ca, public",
     "traces": "result: exported, partial, failed, dropped",
     "webhook_requests_total": "result: done, retry, unavailable, gone",
-    "compaction|erasure|history|log|raft|streams|upkeep": "log",
+    "compaction|erasure|history|log|raft|streams|undo|upkeep": "log",
 }
 OF_CAF = {
     "caf_actor_mailbox_size": "Messages waiting for actors of a kind, such as `cairn.raft`",
