@@ -71,7 +71,7 @@ class Nodes(Case):
         def point_to(place):
             (self.dir / "next").symlink_to(place)
             (self.dir / "next").replace(link)
-        flags = ("--backup-target", f"{link}/b", "--backup-interval-ms", "10s")
+        flags = ("--backup-target", f"{link}/b", "--backup-interval-ms", "10s", "--backup-keep-days", "1")
         with Node(self.dir / "n1", args=flags) as node:
             expect("-s", node.start().url, backup="good")
             point_to(os.devnull)
