@@ -104,7 +104,7 @@ void send_definition(request& from, const v1::ConsumerCommand& c, defined_subscr
                        proto::hide_secrets(about);
                        done(about, created);
                      });
-               });
+               });  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): std::function frees it
 }
 
 // A plan is stale only if another seek or a redrive has succeeded, so one of them always ends.

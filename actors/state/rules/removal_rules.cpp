@@ -99,16 +99,17 @@ v1::RemovalRow removal_of(const state_tables& state, v1::RemovalRow::Kind kind,
 
 proto::saved_stream saved_for_undo(const state_tables& state, const stream_row& s) {
   const record_offset next(s.next_offset);
-  proto::saved_stream saved{{s.name,
-                             {record_offset(state.streams.floor_of(s).offset), next},
-                             s.total_bytes,
-                             s.created_ms,
-                             s.last_append_ms,
-                             s.settings(),
-                             s.durable ? durable_info(*s.durable) : durable_info{}},
-                            s.id,
-                            s.durable ? s.durable->last_seq : "",
-                            state.cursors.list(s)};
+  proto::saved_stream saved{
+      {s.name,
+       {record_offset(state.streams.floor_of(s).offset), next},
+       s.total_bytes,
+       s.created_ms,
+       s.last_append_ms,
+       s.settings(),
+       s.durable ? static_cast<const durable_info&>(*s.durable) : durable_info{}},
+      s.id,
+      s.durable ? s.durable->last_seq : "",
+      state.cursors.list(s)};
   for (cursor_info& cursor : saved.cursors)  // only committed offsets can be beyond the end
     cursor.offset = std::min(cursor.offset, next);
   return saved;
