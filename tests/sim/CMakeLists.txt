@@ -1,8 +1,8 @@
 # Each tier runs more seeds. Those that once failed are in the default tier.
 if(CAIRN_SANITIZE)
-  set(seeds ENVIRONMENT CAIRN_SIM_SEEDS=30)
+  set(seeds ENVIRONMENT CAIRN_SIM_SEEDS=50)
 else()
-  set(seeds ARGS "--test-case=*every seed" ENVIRONMENT CAIRN_SIM_SEEDS=30)
+  set(seeds ARGS "--test-case=*every seed" ENVIRONMENT CAIRN_SIM_SEEDS=50)
   cairn_add_test(cluster_sim_100_seeds COMMAND cluster_sim_tests LABELS sim COST 60)
   cairn_add_test(cluster_sim_300_seeds COMMAND cluster_sim_tests TIER long LABELS sim COST 120
     ENVIRONMENT CAIRN_SIM_SEEDS=300)
