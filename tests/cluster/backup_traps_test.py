@@ -194,6 +194,7 @@ class Restores(BackupCase):
         api = self.cluster()
         api.call("PUT", path("age"), {"retention_ms": 3_600_000}, 201)
         api.call("PUT", path("count"), {"retention_records": 1}, 201)
+        api.call("PUT", path("later"), {}, 201)  # a creation in the millisecond of the point gets a warning
         self.cairn("backup", self.target)
         api.call("PATCH", path("count"), {"retention_records": None}, 200)
         api.append_many({"age": [1], "count": [1, 2, 3]})
