@@ -19,7 +19,7 @@ TEST_CASE("gateway: an appended JSON text is answered with a receipt and read ba
   CHECK(
       made.body ==
       "{\"stream\":\"default\",\"offset\":0,\"count\":1,\"timestamp\":\"2023-11-14T22:13:20.000Z\","
-      "\"position\":0,\"term\":3,\"index\":1,\"durable_on\":1,\"replicas\":1}\n");
+      "\"position\":0,\"term\":3,\"index\":1,\"durable_on\":1,\"replicas\":1,\"stream_id\":1}\n");
   const auto read = client.get("/v1/streams/default/records/0");
   CHECK(read.status == 200);
   CHECK(read.header("content-type") == "application/json");
