@@ -317,6 +317,9 @@ def node_facts(directory):
             wait_until(lambda: b"n2" in client.get("/v1/events?follow=false&kind=membership").body, 60, "n2 joins")
             for line in COMMANDS:
                 yield from command_facts(node, line)
+                if line.startswith("subscriptions create"):  # the leader counts its records afterwards
+                    wait_until(lambda: client.get("/v1/subscriptions/work").json()["lag_records"] is not None,
+                               60, "the count")
             for _ in range(3):  # for a second segment
                 client.request("POST", "/", JSON, json.dumps({"record": {"value": "YWFh" * 1000}}).encode())
             # The first sample is taken before the election, and the next a second later.
