@@ -104,7 +104,7 @@ class Last(Case):
         node = self.enterContext(Node(self.dir / "n1")).start()
         page = (REPOSITORY / "docs/build/modelling.md").read_text()
         block = re.search(r"## A key-value store.*?```sh\n(.*?)```", page, re.S)[1]
-        script = "\n".join(line for line in block.splitlines() if line.startswith("curl"))
+        script = "\n".join(line for line in block.splitlines() if not line.startswith("cairn"))
         output = subprocess.check_output(["sh", "-ec", script.replace("localhost:8081", node.url)])
         history, last = (json.loads(line)["records"] for line in output.splitlines()[-2:])
         self.assertEqual(([one["value"] for one in history], values(last)), (["off", "on"], [("devices/lamp", "on")]))
