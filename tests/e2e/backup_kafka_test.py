@@ -77,8 +77,8 @@ class StoredBackup(BackupCase):
         self.api.call("DELETE", path("orders"), status=204)
         self.cairn("backup", self.target)
         first, second, _ = (record["position"] for record in self.api.log("orders") if "event" in record)
-        self.assertIn("'orders~1', 'orders~2'", self.restore("--before-position", second, "--skip-existing", code=1))
-        self.restore("--before-position", first, "--skip-existing")
+        self.assertRegex(self.restore("--before-position", second, "--skip-existing"),
+                         f"left out whole\nusing backup 2, before position {first}\n")
         self.assert_whole(self.api)
 
 
