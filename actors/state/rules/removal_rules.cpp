@@ -1,6 +1,7 @@
 #include "actors/state/rules/removal_rules.hpp"
 
 #include "actors/state/rules/kafka_saver.hpp"
+#include "proto/backup_page.hpp"
 #include "proto/settings_codec.hpp"
 
 namespace cairn::actors {
