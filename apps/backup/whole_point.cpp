@@ -164,6 +164,8 @@ result<append_start> find_append_start(target& from, const restore_plan& plan,
 
 status doubt_old_offsets(target& from, restore_plan& plan) {
   const std::uint64_t begin = plan.listed_from;
+  // No journal has brought the list to its end, so a cursor may have moved after its page.
+  plan.has_inexact_cursors |= begin < plan.source.position;
   if (!plan.has_transactions || plan.kafka.groups.empty() || begin >= plan.source.position)
     return {};
   std::vector<parcel> parcels = plan.source.records;
