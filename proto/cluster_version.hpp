@@ -34,7 +34,9 @@ inline constexpr std::uint32_t k_cluster_version_pieces = 10;
 inline constexpr std::uint32_t k_cluster_version_whole_copies = 11;
 /// Removals can be undone; retention counts no dead records; more conditions.
 inline constexpr std::uint32_t k_cluster_version_undo = 12;
+/// Allows rules, tokens and quotas in the cluster, and standbys.
+inline constexpr std::uint32_t k_cluster_version_access = 13;
 /// This program supports all versions up to this one.
-inline constexpr std::uint32_t k_cluster_version_max = 12;
+inline constexpr std::uint32_t k_cluster_version_max = 13;
 
 }  // namespace cairn::proto
