@@ -226,17 +226,18 @@ result<int> run_auth_can(const security_flags& flags) {
   const auto verdict = flags.prefix && net::is_about_streams(*what)
                            ? rights.decide_all(*what, flags.stream)
                            : rights.decide(*what, flags.stream);
+  const std::size_t line = verdict.rule != nullptr ? verdict.rule->line : 0;
   if (flags.output == "json") {
-    print_object({{"allowed", verdict.allowed}, {"policy", path}, {"line", verdict.line}});
+    print_object({{"allowed", verdict.allowed}, {"policy", path}, {"line", line}});
     return verdict.allowed ? exit_ok : exit_failed;
   }
-  if (verdict.line == 0) {
+  if (line == 0) {
     fmt::print("no: {} has no matching rule\n", path);
     return exit_failed;
   }
   const auto rows = net::read_policy_rows(*text);
-  const auto row = std::ranges::find(*rows, verdict.line, &net::policy_row::line);
-  fmt::print("{}: {}:{}: {}\n", verdict.allowed ? "yes" : "no", path, verdict.line, row->text);
+  const auto row = std::ranges::find(*rows, line, &net::policy_row::line);
+  fmt::print("{}: {}:{}: {}\n", verdict.allowed ? "yes" : "no", path, line, row->text);
   return verdict.allowed ? exit_ok : exit_failed;
 }
 

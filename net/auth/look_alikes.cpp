@@ -128,6 +128,7 @@ std::u32string characters_of(std::string_view text) {
 
 /// Empty: it is not refused.
 std::string_view refused_kind_of(char32_t c) {
+  if (c >= ' ' && c <= '~' && c != '"') return {};
   for (const character_range& range : k_refused_characters) {
     if (c >= range.first && c <= range.last) return range.kind;
   }

@@ -2,292 +2,272 @@
 
 #include "net/auth/look_alikes.hpp"
 #include "net/auth/policy_rows.hpp"
-#include "net/auth/token.hpp"
-#include "net/text/scan.hpp"
+#include "storage/base/checksum.hpp"
 #include "storage/base/invalid.hpp"
 #include "storage/base/text.hpp"
 #include "storage/base/topic.hpp"
 
 #include <algorithm>
-#include <array>
 #include <fmt/format.h>
-#include <set>
+#include <unordered_map>
+#include <unordered_set>
 
 namespace cairn::net {
 
 namespace {
 
-constexpr std::array<std::string_view, 5> k_action_names{"append", "read", "manage", "observe",
-                                                         "admin"};
+/// A revocation's id, and the same without the note that a spreadsheet may have joined to it.
+std::array<std::string_view, 2> ids_revoked_by(std::string_view name) {
+  return {without_padding(name), name.substr(0, name.find(';', 1))};
+}
 
-/// `or_longer`: also true if the pattern matches some name that begins with `name`. Tracks all
-/// positions in the pattern at once, so no name causes backtracking.
-bool pattern_matches(std::string_view pattern, std::string_view name, bool or_longer) {
-  while (!pattern.empty() && !name.empty() && pattern[0] != '*') {
-    if (pattern[0] != name[0]) return false;
-    pattern.remove_prefix(1);
-    name.remove_prefix(1);
+/// The names in the rules of one source. A misspelt name disables a rule only if the right one has
+/// rights, and so is there too.
+class name_register {
+public:
+  /// Fails if the rule conflicts with an earlier one, but remembers it anyway.
+  status add(const policy_rule& rule) {
+    const status as_name = add_spelling(rule.name, rule);
+    const status as_group =
+        rule.kind == rule_kind::membership ? add_spelling(rule.object, rule) : status();
+    const status as_role = add_role(rule);
+    return !as_name ? as_name : !as_group ? as_group : as_role;
   }
-  if (pattern == "**") return true;
-  std::array<bool, k_stream_name_bytes_max + 1> reached{true};  // by position in the pattern
-  const std::size_t end = pattern.size();
-  for (std::size_t at = 0;; ++at) {
-    bool any = reached[end];
-    for (std::size_t i = 0; i < end; ++i) {
-      any = any || reached[i];
-      if (reached[i] && pattern[i] == '*') reached[i + 1] = true;
-    }
-    if (!any || at == name.size()) return or_longer ? any : reached[end];
-    reached[end] = false;
-    for (std::size_t i = end; i-- > 0;) {
-      if (pattern[i] != '*') {
-        if (std::exchange(reached[i], false) && pattern[i] == name[at]) reached[i + 1] = true;
-      } else if (name[at] == '/' && !pattern.substr(i).starts_with("**")) {
-        reached[i] = false;
-      }
-    }
+
+  [[nodiscard]] bool has_rules(const std::string& name) const { return holders_.contains(name); }
+
+private:
+  status add_spelling(const std::string& name, const policy_rule& rule) {
+    const auto bare = without_padding(name);
+    const auto& [first, line] =
+        spellings_.try_emplace(outline_of(bare), name, rule.line).first->second;
+    if (without_padding(first) == bare) return {};
+    return invalid(
+        "'{}' looks like the name '{}' in {}, but has other spaces or letters of another alphabet",
+        clean_text(name, 80), clean_text(first, 80),
+        rule.in_file() ? fmt::format("line {}", line) : "another rule");
   }
-}
 
-/// Rejects patterns that match no name. They are mistakes, and dangerous in a deny rule.
-bool is_pattern(std::string_view pattern) {
-  std::string name(pattern);
-  std::ranges::replace(name, '*', 'x');
-  if (name.starts_with('_')) name[0] = 'x';  // system streams
-  return is_stream_name(name) && pattern.find("***") == pattern.npos;
-}
+  status add_role(const policy_rule& rule) {
+    bool is_both = false;
+    if (rule.kind == rule_kind::revocation) {
+      for (const std::string_view id : ids_revoked_by(rule.name))
+        is_both = holders_.contains(*ids_.emplace(id).first) || is_both;
+    } else {
+      is_both = ids_.contains(*holders_.insert(rule.name).first);
+    }
+    if (!is_both) return {};
+    return invalid("'{}': expected a token's id after 'r', not a subject; see 'cairn tokens show'",
+                   clean_text(rule.name, 80));
+  }
 
-error bad_field(std::string_view field, std::string_view expected) {
-  return {errc::invalid_argument,
-          fmt::format("'{}': expected {}", clean_text(field, 80), expected)};
-}
+  /// The first name with each outline_of(), and its line.
+  std::unordered_map<std::u32string, std::pair<std::string, std::size_t>> spellings_;
+  std::unordered_set<std::string> holders_;
+  std::unordered_set<std::string> ids_;
+};
 
-/// Quotes none of the token, which is a secret.
-error whole_token(std::string_view kind, const token_claims& claims) {
-  const std::string subject = clean_text(claims.subject, 256);
-  if (kind != "r") return invalid("this is a whole token; write its subject, '{}'", subject);
-  if (claims.id.empty())
-    return invalid("this token has no id to revoke; remove the permissions of '{}'", subject);
-  return invalid("this is a whole token; write its id: r, {}", clean_text(claims.id, 256));
-}
-
-/// Apostrophes may be part of a name, but around it they are quotes.
-bool is_policy_name(std::string_view name) {
-  const auto is_quote = [](char c) { return c == '\'' || c == '`'; };
-  return is_subject_name(name) && !is_quote(name.front()) && !is_quote(name.back());
-}
-
-constexpr std::string_view k_whole_number =
-    "the whole number; a spreadsheet has rounded it. Enter it as text";
-
-/// 1.08E+20: what a spreadsheet makes of a long number, such as a subject from Google.
-bool is_rounded_number(std::string_view name) {
-  const auto mantissa = take_until(name, "E+");
-  return mantissa.size() > 0 && mantissa.find_first_not_of("0123456789.") == mantissa.npos &&
-         parse_exact_u64(name).has_value();
-}
-
-std::string without_semicolons(std::string_view name) {
-  return std::string(name.substr(0, name.find_last_not_of("; ") + 1));
+/// Semicolons belong to a group's name if it has rules under that name. Otherwise they are padding,
+/// and notes in further cells follow them.
+status drop_padding(std::string& group, const name_register& names) {
+  if (!names.has_rules(group)) group.resize(without_padding(group).size());
+  if (names.has_rules(group) || !names.has_rules(group.substr(0, group.find(';')))) return {};
+  return invalid("'{}': expected a group's name without a note after it", clean_text(group, 80));
 }
 
 }  // namespace
 
-std::string_view to_string(action what) {
-  return k_action_names.at(static_cast<std::size_t>(what));
-}
-
-result<action> parse_action(std::string_view word) {
-  if (word == "produce") return action::append;
-  if (word == "consume") return action::read;
-  const auto found = std::ranges::find(k_action_names, word);
-  if (found != k_action_names.end()) return static_cast<action>(found - k_action_names.begin());
-  return bad_field(word, "append, read, manage, observe or admin");
-}
-
-bool is_subject_name(std::string_view name) {
-  const auto refused = [](unsigned char c) {
-    return c < ' ' || c == 0x7f || c == ',' || c == '"' || c == '*';
-  };
-  return !name.empty() && name.size() <= 256 && trimmed(name) == name &&
-         std::ranges::none_of(name, refused);
-}
-
-std::size_t subject_rights::line_for(action what, bool deny, std::string_view name,
-                                     bool or_longer) const {
-  for (const policy_rule* const rule : rules_) {
-    if (rule->what == what && rule->deny == deny &&
-        pattern_matches(rule->pattern, name, or_longer)) {
-      return rule->line;
-    }
-  }
-  return 0;
+const policy_rule* subject_rights::rule_for(const policy_index::question& asked) const {
+  return index_ ? index_->find(mine_, asked) : nullptr;
 }
 
 // Only stars match '?', so it stands for any text without a slash. A name with more slashes than
 // any pattern stands for all deeper names, because only `**` can match the extra slash.
-std::size_t subject_rights::line_for_all(action what, bool deny, std::string_view prefix) const {
-  std::ptrdiff_t slashes = 0;
-  for (const policy_rule* const rule : rules_)
-    slashes = std::max(slashes, std::ranges::count(rule->pattern, '/'));
-  std::size_t line = 0;
+const policy_rule* subject_rights::rule_for_all(action what, bool deny,
+                                                std::string_view prefix) const {
+  const policy_rule* rule = nullptr;
   for (std::string name : {std::string(prefix), std::string(prefix) + '?'}) {
     if (name.empty() || name.ends_with('/')) continue;
-    for (std::ptrdiff_t depth = 0; depth <= slashes + 1; ++depth, name += "/?") {
-      line = line_for(what, deny, name, false);
-      if (line == 0) return 0;
+    for (std::size_t depth = 0; depth <= mine_.depth() + 1; ++depth, name += "/?") {
+      rule = rule_for({what, deny, name});
+      if (rule == nullptr) return nullptr;
+      if (rule->object.ends_with("**")) break;  // it matches the deeper names too
     }
   }
-  return line;
+  return rule;
 }
 
 policy_verdict subject_rights::decide(action what, std::string_view stream) const {
   stream = is_about_streams(what) ? first_partition_of(stream) : std::string_view();
-  if (const auto line = line_for(what, true, stream, false)) return {false, line};
-  const auto line = line_for(what, false, stream, false);
-  return {line != 0, line};
+  if (const auto* const rule = rule_for({what, true, stream})) return {false, rule};
+  const auto* const rule = rule_for({what, false, stream});
+  return {rule != nullptr, rule};
 }
 
 policy_verdict subject_rights::decide_all(action what, std::string_view prefix) const {
   if (const auto topic = topic_of_prefix(prefix); !topic.empty()) return decide(what, topic);
-  if (const auto line = line_for(what, true, prefix, true)) return {false, line};
-  const auto line = line_for_all(what, false, prefix);
-  return {line != 0, line};
+  if (const auto* const rule = rule_for({what, true, prefix, true})) return {false, rule};
+  const auto* const rule = rule_for_all(what, false, prefix);
+  return {rule != nullptr, rule};
 }
 
 bool subject_rights::allows_some(action what, std::string_view prefix) const {
-  return line_for(what, false, prefix, true) != 0 && line_for_all(what, true, prefix) == 0;
+  return rule_for({what, false, prefix, true}) != nullptr &&
+         rule_for_all(what, true, prefix) == nullptr;
+}
+
+bool subject_rights::is_owner() const {
+  return std::ranges::all_of(k_all_actions,
+                             [this](action what) { return decide_all(what, {}).allowed; });
+}
+
+struct policy::file_part {
+  std::vector<policy_rule> rules;
+  std::vector<std::string> texts;
+  std::string fingerprint;
+};
+
+struct policy::tables {
+  /// What one source says about a subject or group.
+  struct holder {
+    std::vector<std::size_t> permissions;  // numbers in the index
+    std::vector<std::string> groups;
+  };
+  using source = std::unordered_map<std::string, holder>;
+
+  holder& holder_of(const policy_rule& rule) {
+    return (rule.in_file() ? file : cluster)[rule.name];
+  }
+
+  std::shared_ptr<const policy_index> index;
+  source file;
+  source cluster;
+  std::unordered_set<std::string> revoked;
+};
+
+policy::policy(std::shared_ptr<const file_part> file, std::vector<policy_rule> of_cluster)
+    : file_(std::move(file)) {
+  auto made = std::make_shared<tables>();
+  std::vector<policy_rule> all = std::move(of_cluster);
+  all.insert(all.end(), file_->rules.begin(), file_->rules.end());
+  for (const policy_rule& rule : all) {
+    if (rule.kind == rule_kind::membership) made->holder_of(rule).groups.push_back(rule.object);
+    if (rule.kind != rule_kind::revocation) continue;
+    for (const std::string_view id : ids_revoked_by(rule.name))
+      made->revoked.emplace(id);
+  }
+  std::erase_if(all, [](const policy_rule& rule) { return rule.kind != rule_kind::permission; });
+  made->index = std::make_shared<const policy_index>(std::move(all));
+  std::size_t number = 0;
+  for (const policy_rule& rule : made->index->rules())
+    made->holder_of(rule).permissions.push_back(number++);
+  tables_ = std::move(made);
 }
 
 result<policy> policy::parse(std::string_view text) {
   const auto rows = read_policy_rows(text);
   if (!rows) return rows.error();
-  policy made;
-  spellings names;
+  auto file = std::make_shared<file_part>();
+  name_register names;
   for (const policy_row& row : *rows) {
-    if (auto added = made.add_row(row, names); !added) {
-      return error{errc::invalid_argument,
-                   fmt::format("line {}: {}", row.line, added.error().detail)};
+    auto rule = parse_rule(row.cells);
+    if (!rule) return invalid("line {}: {}", row.line, rule.error().detail);
+    rule->line = row.line;
+    if (auto added = names.add(*rule); !added)
+      return invalid("line {}: {}", row.line, added.error().detail);
+    file->rules.push_back(*std::move(rule));
+  }
+  std::set<std::string> texts;
+  for (policy_rule& rule : file->rules) {
+    if (rule.kind == rule_kind::membership) {
+      if (auto dropped = drop_padding(rule.object, names); !dropped)
+        return invalid("line {}: {}", rule.line, dropped.error().detail);
     }
+    texts.insert(rule.text());
   }
-  if (auto dropped = made.drop_padding(); !dropped) return dropped.error();
-  for (const auto& id : made.revoked_) {
-    if (!made.rules_.contains(id) && !made.groups_.contains(id)) continue;
-    return bad_field(id, "a token's id after 'r', not a subject; see 'cairn tokens show'");
-  }
-  std::ranges::sort(made.revoked_);
-  return made;
+  file->texts.assign(texts.begin(), texts.end());
+  const std::string joined = fmt::format("{}", fmt::join(texts, "\n"));
+  file->fingerprint = fmt::format("{:016x}", checksum64(as_byte_span(joined)));
+  return policy(std::move(file), {});
 }
 
-// A spreadsheet that expects semicolons keeps `g, bob, staff` in one cell, and pads it with them.
-// Notes in further cells follow those semicolons.
-status policy::drop_padding() {
-  const auto is_known = [this](const std::string& name) {
-    return rules_.contains(name) || groups_.contains(name);
+result<policy> policy::with_cluster(std::span<const std::string> rules) const {
+  std::vector<policy_rule> read;
+  read.reserve(rules.size() + file_->rules.size());
+  for (const std::string& text : rules) {
+    auto rule = read_spelled_rule(text);
+    if (!rule) return invalid("the rule '{}': {}", clean_text(text), rule.error().detail);
+    read.push_back(*std::move(rule));
+  }
+  return policy(file_, std::move(read));
+}
+
+subject_rights policy::collect(const std::string& subject, bool file_only) const {
+  std::vector<std::size_t> numbers;
+  std::vector<std::string> open{subject, std::string(k_every_subject)};
+  std::unordered_set<std::string> known(open.begin(), open.end());
+  const auto take = [&](const tables::source& from, const std::string& name) {
+    const auto found = from.find(name);
+    if (found == from.end()) return;
+    const auto& [permissions, groups] = found->second;
+    numbers.insert(numbers.end(), permissions.begin(), permissions.end());
+    for (const std::string& group : groups) {
+      if (known.insert(group).second) open.push_back(group);
+    }
   };
-  for (auto& [member, group] : groups_) {
-    if (!is_known(group)) group = without_semicolons(group);
-    if (!is_known(group) && is_known(group.substr(0, group.find(';'))))
-      return bad_field(group, "a group's name without a note after it");
+  while (!open.empty()) {
+    const std::string name = std::move(open.back());
+    open.pop_back();
+    take(tables_->file, name);
+    if (!file_only) take(tables_->cluster, name);
   }
-  for (std::size_t i = revoked_.size(); i-- > 0;) {
-    const std::string id = revoked_[i];
-    for (auto shorter : {without_semicolons(id), id.substr(0, id.find(';'))}) {
-      if (!shorter.empty() && shorter != id) revoked_.push_back(std::move(shorter));
-    }
-  }
-  return {};
-}
-
-// A misspelt name disables a rule only if the right one has rights, and so is in the file too.
-status policy::add_name(std::string_view name, std::size_t line, spellings& names) {
-  if (!is_policy_name(name))
-    return bad_field(name, "a name of 1 to 256 bytes without quotes, tabs or '*'");
-  if (is_rounded_number(name)) return bad_field(name, k_whole_number);
-  const auto bare = without_semicolons(name);
-  const auto& [first, first_line] = names.try_emplace(outline_of(bare), name, line).first->second;
-  if (without_semicolons(first) == bare) return {};
-  return error{errc::invalid_argument,
-               fmt::format("'{}' looks like the name '{}' in line {}, but has other spaces or "
-                           "letters of another alphabet",
-                           clean_text(name, 80), clean_text(first, 80), first_line)};
-}
-
-status policy::add_row(const policy_row& row, spellings& names) {
-  const std::size_t line = row.line;
-  const std::size_t fields = row.cells.size();
-  std::size_t taken = 0;
-  const auto next = [&] { return taken < fields ? std::string_view(row.cells[taken++]) : ""; };
-  const auto kind = next();
-  if (!(kind == "p" && (fields == 4 || fields == 5)) && !(kind == "g" && fields == 3) &&
-      !(kind == "r" && fields == 2)) {
-    // Do not quote the line: the file may be a private key, given by mistake.
-    return error{errc::invalid_argument,
-                 "expected 'p, SUBJECT, PATTERN, ACTION[, deny]', 'g, SUBJECT, GROUP' or "
-                 "'r, TOKEN_ID'"};
-  }
-  const auto name = next();
-  const auto object = next();
-  if (const auto claims = unverified_claims(name)) {
-    if (!is_policy_name(name)) return whole_token(kind, *claims);
-    if (kind == "r" && !claims->id.empty())
-      revoked_.push_back(claims->id);  // short enough to pass for an id
-  }
-  if (auto added = add_name(name, line, names); !added) return added;
-  if (kind == "r") {
-    // A note or a pasted space would become part of the id, and nothing would be revoked.
-    if (std::ranges::any_of(name,
-                            [](unsigned char c) { return c <= ' ' || c > '~' || c == '#'; })) {
-      return bad_field(name, "a token's id in ASCII, without spaces or '#'");
-    }
-    revoked_.emplace_back(name);
-    return {};
-  }
-  if (kind == "g") {
-    if (auto added = add_name(object, line, names); !added) return added;
-    groups_.emplace(name, object);
-    return {};
-  }
-  if (!is_pattern(object)) return bad_field(object, "a stream name, which may contain * and **");
-  if (is_rounded_number(object)) return bad_field(object, k_whole_number);
-  const auto what = parse_action(next());
-  if (!what) return what.error();
-  if (!is_about_streams(*what) && object != "*" && object != "**") {
-    return bad_field(object, "**, because this action is about the whole cluster");
-  }
-  const auto effect = fields == 5 ? next() : "allow";
-  if (effect != "allow" && effect != "deny") return bad_field(effect, "allow or deny");
-  rules_.emplace(name, policy_rule{std::string(object), *what, effect == "deny", line});
-  return {};
+  subject_rights rights;
+  rights.index_ = tables_->index;
+  rights.mine_ = tables_->index->select(numbers, subject);
+  return rights;
 }
 
 subject_rights policy::rights_of(const std::string& subject) const {
-  subject_rights rights;
-  std::set<std::string> known{subject};
-  for (std::vector<std::string> open{subject}; !open.empty();) {
-    const std::string name = std::move(open.back());
-    open.pop_back();
-    for (auto [rule, end] = rules_.equal_range(name); rule != end; ++rule)
-      rights.rules_.push_back(&rule->second);
-    for (auto [group, end] = groups_.equal_range(name); group != end; ++group) {
-      if (known.insert(group->second).second) open.push_back(group->second);
-    }
-  }
-  std::ranges::sort(rights.rules_, {}, &policy_rule::line);
-  return rights;
+  subject_rights by_file = collect(subject, true);
+  if (tables_->cluster.empty() || by_file.is_owner()) return by_file;
+  return collect(subject, false);
 }
 
 std::set<std::string_view> policy::names() const {
   std::set<std::string_view> all;
-  for (const auto& [name, rule] : rules_)
-    all.insert(name);
-  for (const auto& [name, group] : groups_)
-    all.insert(name);
+  for (const tables::source* const source : {&tables_->file, &tables_->cluster}) {
+    for (const auto& [name, holder] : *source)
+      all.insert(name);
+  }
+  all.erase(k_every_subject);
   return all;
 }
 
 bool policy::is_revoked(const std::string& token_id) const {
-  return std::ranges::binary_search(revoked_, token_id);
+  return tables_->revoked.contains(std::string(without_padding(token_id)));
+}
+
+const std::vector<std::string>& policy::file_rules() const {
+  return file_->texts;
+}
+
+const std::string& policy::fingerprint() const {
+  return file_->fingerprint;
+}
+
+status check_added_rules(std::span<const std::string> kept, std::span<const std::string> added) {
+  name_register names;
+  const auto add = [&](const std::string& text) -> status {
+    const auto rule = read_spelled_rule(text);
+    return rule ? names.add(*rule) : rule.error();
+  };
+  for (const std::string& text : kept)
+    static_cast<void>(add(text));
+  for (const std::string& text : added) {
+    if (auto fits = add(text); !fits)
+      return invalid("the rule '{}': {}", clean_text(text), fits.error().detail);
+  }
+  return {};
 }
 
 }  // namespace cairn::net

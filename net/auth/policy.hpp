@@ -1,43 +1,27 @@
 #pragma once
-// The policy file: who may do what to which streams (docs/reference/security.md). Immutable once
-// parsed.
+// Who may do what to which streams (docs/reference/security.md). A policy has the rules of a file,
+// and may have those of the cluster too. Immutable, thread-safe and cheap to copy.
 
-#include "storage/base/result.hpp"
+#include "net/auth/policy_index.hpp"
+#include "net/auth/policy_rule.hpp"
 
-#include <cstdint>
-#include <map>
-#include <optional>
+#include <memory>
 #include <set>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
 
 namespace cairn::net {
 
-/// No action implies another. The first three apply to streams, the others to the cluster.
-enum class action : std::uint8_t { append, read, manage, observe, admin };
-
-[[nodiscard]] constexpr bool is_about_streams(action what) {
-  return what <= action::manage;
-}
-[[nodiscard]] std::string_view to_string(action what);
-/// Also knows proglog's `produce` and `consume`. invalid_argument lists the actions.
-[[nodiscard]] result<action> parse_action(std::string_view word);
-
-/// A `p` line.
-struct policy_rule {
-  std::string pattern;
-  action what = action::read;
-  bool deny = false;
-  std::size_t line = 0;  ///< from 1
-};
-
 struct policy_verdict {
   bool allowed = false;
-  std::size_t line = 0;  ///< the deciding line; 0: no line allows it
+  /// The deciding rule; null: none allows it. Lives as long as the subject_rights.
+  const policy_rule* rule = nullptr;
 };
 
-/// The rules for one subject and its groups. Points into its policy.
+/// The rules for one subject and its groups. Keeps them alive. A decision costs by the length of
+/// the name, not by the number of rules or groups.
 class subject_rights {
 public:
   /// `stream` is empty for actions on the cluster.
@@ -46,43 +30,54 @@ public:
   [[nodiscard]] policy_verdict decide_all(action what, std::string_view prefix) const;
   /// True if a rule allows it for some name under `prefix`, and not all of them are denied.
   [[nodiscard]] bool allows_some(action what, std::string_view prefix) const;
+  /// True if it has all five actions on all streams.
+  [[nodiscard]] bool is_owner() const;
 
 private:
   friend class policy;
-  [[nodiscard]] std::size_t line_for(action what, bool deny, std::string_view name,
-                                     bool or_longer) const;
-  [[nodiscard]] std::size_t line_for_all(action what, bool deny, std::string_view prefix) const;
+  [[nodiscard]] const policy_rule* rule_for(const policy_index::question& asked) const;
+  [[nodiscard]] const policy_rule* rule_for_all(action what, bool deny,
+                                                std::string_view prefix) const;
 
-  std::vector<const policy_rule*> rules_;  // by line
+  std::shared_ptr<const policy_index> index_;  // null: no rights
+  policy_index::selection mine_;
 };
-
-struct policy_row;
 
 class policy {
 public:
   /// Reads the bytes of the file: see policy_rows.hpp. invalid_argument: "line 3: ...".
   [[nodiscard]] static result<policy> parse(std::string_view text);
+  /// The same file with these rules of the cluster, in place of earlier ones. Indexes all rules
+  /// again. invalid_argument only if one does not come from spell_rule().
+  [[nodiscard]] result<policy> with_cluster(std::span<const std::string> rules) const;
 
+  /// Both sources count, groups span both, and a deny in either wins. But whom the file alone
+  /// makes an owner stays one. An empty `subject` gets what all subjects have in common.
   [[nodiscard]] subject_rights rights_of(const std::string& subject) const;
-  /// All subjects and groups that may have a permission. Points into the policy.
+  /// The subjects and groups that rules name. Others may have permissions through
+  /// k_every_subject. Points into the policy.
   [[nodiscard]] std::set<std::string_view> names() const;
   [[nodiscard]] bool is_revoked(const std::string& token_id) const;
 
+  /// The rules of the file in their one spelling: sorted, and each once.
+  [[nodiscard]] const std::vector<std::string>& file_rules() const;
+  /// A hash of file_rules(), in hex.
+  [[nodiscard]] const std::string& fingerprint() const;
+
 private:
-  /// The first name with each outline_of(), and its line.
-  using spellings = std::map<std::u32string, std::pair<std::string_view, std::size_t>>;
+  struct file_part;
+  struct tables;
+  policy(std::shared_ptr<const file_part> file, std::vector<policy_rule> of_cluster);
+  [[nodiscard]] subject_rights collect(const std::string& subject, bool file_only) const;
 
-  status add_row(const policy_row& row, spellings& names);
-  status drop_padding();
-  static status add_name(std::string_view name, std::size_t line, spellings& names);
-
-  std::multimap<std::string, policy_rule> rules_;   // by subject or group
-  std::multimap<std::string, std::string> groups_;  // by member
-  std::vector<std::string> revoked_;                // sorted
+  std::shared_ptr<const file_part> file_;
+  std::shared_ptr<const tables> tables_;
 };
 
-/// True if a policy can name it: 1 to 256 bytes, no commas, quotes, stars or control characters,
-/// and no space at either end.
-[[nodiscard]] bool is_subject_name(std::string_view name);
+/// Refuses an `added` rule with a name that looks like another one in either list, or that is both
+/// a subject and a revoked id. Conflicts among the `kept` rules pass: concurrent changes can leave
+/// them. All rules come from spell_rule(). invalid_argument names the rule.
+[[nodiscard]] status check_added_rules(std::span<const std::string> kept,
+                                       std::span<const std::string> added);
 
 }  // namespace cairn::net

@@ -1,7 +1,7 @@
 #include "net/auth/policy_rows.hpp"
 
 #include "net/auth/look_alikes.hpp"
-#include "net/auth/policy.hpp"
+#include "net/auth/policy_rule.hpp"
 #include "net/text/saved_text.hpp"
 #include "net/text/scan.hpp"
 #include "storage/base/invalid.hpp"
@@ -116,6 +116,13 @@ bool is_header(const cell_list& cells) {
 }
 
 }  // namespace
+
+result<std::vector<std::string>> read_policy_cells(std::string_view line) {
+  line.remove_suffix(line.size() - (line.find_last_not_of("\r\n") + 1));
+  if (line.find_first_of("\r\n") != std::string_view::npos)
+    return invalid("expected one rule, without a line break");
+  return cells_of(without_byte_order_mark(line), ',');
+}
 
 result<std::vector<policy_row>> read_policy_rows(std::string_view file) {
   const auto decoded = decode_saved_text(file);

@@ -23,5 +23,7 @@ struct policy_row {
 /// Leaves out comments, empty rows, `sep=` and the header. Refuses the characters that
 /// look_alikes.hpp describes. invalid_argument: "line 3: ...", or the file is not text.
 [[nodiscard]] result<std::vector<policy_row>> read_policy_rows(std::string_view file);
+/// Likewise for one line in UTF-8, which is no header. None for a comment or an empty row.
+[[nodiscard]] result<std::vector<std::string>> read_policy_cells(std::string_view line);
 
 }  // namespace cairn::net

@@ -197,7 +197,7 @@ class Policy(SecureCase):
         for question, answer in {"a append x/y": (0, 5), "a append x/no": (1, 6), "a append x/y/z": (1, None),
                                  "a read x/y": (1, None), "d append x/y": (1, None), "a observe": (0, 7)}.items():
             self.assertEqual(self.can(policy, *question.split()), answer, question)
-        for line in ("p, a, x", "p, a, x, read,, deny", "p, a, x, read, Deny", "p, *, x, read", "p, a, x/, read",
+        for line in ("p, a, x", "p, a, x, read,, deny", "p, a, x, read, Deny", "p, a*, x, read", "p, a, x/, read",
                      "q, a", "p, a, ***, read", "p, a, x/*, admin", "g, a,", "r, 17 # lost"):
             self.assertEqual(self.can("# first\n" + line, "a", "admin"), (2, 2), line)
 
