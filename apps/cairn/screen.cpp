@@ -91,7 +91,7 @@ std::string printable(std::string_view bytes, bool utf8) {
   text.reserve(bytes.size());
   while (!bytes.empty()) {
     const auto size = utf8_sequence_bytes(bytes);
-    if (size == 0 || cli::controls_terminal(bytes.substr(0, size)) || (size > 1 && !utf8)) {
+    if (size == 0 || controls_terminal(bytes.substr(0, size)) || (size > 1 && !utf8)) {
       text.push_back(bytes[0] == '\t' || bytes[0] == '\n' ? ' ' : '?');
     } else {
       text.append(bytes.substr(0, size));

@@ -10,24 +10,6 @@
 
 namespace cairn::cli {
 
-namespace {
-
-std::uint32_t code_point_of(std::string_view character) {
-  std::uint32_t point = static_cast<unsigned char>(character.front());
-  if (character.size() > 1) point &= 0x7fU >> character.size();
-  for (const char c : character.substr(1))
-    point = point << 6U | (static_cast<unsigned char>(c) & 0x3fU);
-  return point;
-}
-
-}  // namespace
-
-bool controls_terminal(std::string_view character) {
-  const std::uint32_t point = code_point_of(character);
-  return point < 0x20 || (point >= 0x7f && point < 0xa0) || (point >= 0x2028 && point <= 0x202e) ||
-         (point >= 0x2066 && point <= 0x2069);
-}
-
 std::string visible_text(std::string_view text) {
   std::string shown;
   shown.reserve(text.size());

@@ -7,12 +7,8 @@
 
 namespace cairn::cli {
 
-/// True for a UTF-8 character that a terminal obeys instead of showing it: C0, DEL, C1, line and
-/// paragraph separators, and those that override the direction of text. @pre one valid character
-[[nodiscard]] bool controls_terminal(std::string_view character);
-
-/// `text` with such characters as \u001b, and invalid bytes as \xe9. Tabs and newlines stay. Valid
-/// JSON on one line keeps its meaning, unless it has a CR between its tokens.
+/// `text` with each that controls_terminal() as \u001b, and invalid bytes as \xe9. Tabs and
+/// newlines stay. Valid JSON on one line keeps its meaning, unless it has a CR between its tokens.
 [[nodiscard]] std::string visible_text(std::string_view text);
 
 /// Prints visible_text() if `file` is a terminal, and otherwise the exact bytes.

@@ -24,9 +24,9 @@ void append_escaped(std::string& out, std::string_view text, bool quotes) {
     } else if (quotes && (c == '"' || c == '\\')) {
       out += '\\';
       out += text[i++];
-    } else if (c < 0x20 || c == 0x7f) {
-      fmt::format_to(std::back_inserter(out), "\\u{:04x}", c);
-      ++i;
+    } else if (controls_terminal(text.substr(i, length))) {
+      fmt::format_to(std::back_inserter(out), "\\u{:04x}", code_point_of(text.substr(i, length)));
+      i += length;
     } else {
       out += text.substr(i, length);
       i += length;

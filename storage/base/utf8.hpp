@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <string_view>
 
 namespace cairn {
@@ -24,6 +25,23 @@ namespace cairn {
   if (first == 0xf0 && byte(1) < 0x90) return 0;
   if (first == 0xf4 && byte(1) >= 0x90) return 0;
   return size;
+}
+
+/// @pre one valid character
+[[nodiscard]] inline std::uint32_t code_point_of(std::string_view character) {
+  std::uint32_t point = static_cast<unsigned char>(character.front());
+  if (character.size() > 1) point &= 0x7fU >> character.size();
+  for (const char c : character.substr(1))
+    point = point << 6U | (static_cast<unsigned char>(c) & 0x3fU);
+  return point;
+}
+
+/// True for a UTF-8 character that a terminal obeys instead of showing it: C0, DEL, C1, line and
+/// paragraph separators, and those that override the direction of text. @pre one valid character
+[[nodiscard]] inline bool controls_terminal(std::string_view character) {
+  const std::uint32_t point = code_point_of(character);
+  return point < 0x20 || (point >= 0x7f && point < 0xa0) || (point >= 0x2028 && point <= 0x202e) ||
+         (point >= 0x2066 && point <= 0x2069);
 }
 
 }  // namespace cairn
