@@ -1,7 +1,7 @@
 # Peer links, used by nodes and by the console.
 cairn_library(peer_hub
   SRCS peer/peer_hub.cpp
-  DEPS cairn::actors cairn::net_auth cairn::net_peer prometheus-cpp::core)
+  DEPS cairn::actors cairn::net_auth cairn::net_changes cairn::net_peer prometheus-cpp::core)
 
 # Passes the requests of clients to the actors.
 cairn_library(gateway

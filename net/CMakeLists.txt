@@ -42,6 +42,11 @@ cairn_library(net_http
     http/first_release_words.cpp http/body_decoder.cpp
   DEPS cairn::base cairn::net_compression cairn::net_text fmt::fmt)
 
+# The audit log's words for changes. The peer port needs them too.
+cairn_library(net_changes KIND cold
+  SRCS service/change_text.cpp
+  DEPS cairn::base cairn::net_text cairn::proto fmt::fmt)
+
 # The service, the loop and the HTTP server read the same large headers, so they are one unit.
 cairn_library(net
   SRCS service/client_limit.cpp service/cursors.cpp service/groups.cpp service/names.cpp
@@ -59,6 +64,7 @@ cairn_library(net
     http/api/last.cpp http/api/node_event_stream.cpp http/api/read.cpp http/api/record_response.cpp
     http/api/recorder.cpp http/api/routes.cpp http/api/streams.cpp http/api/ui.cpp
   DEPS cairn::base cairn::proto cairn::net_auth cairn::net_records cairn::net_http cairn::asio fmt::fmt
+    cairn::net_changes
     cairn::net_explain cairn::net_openapi cairn::net_trace cairn::net_ui prometheus-cpp::core Threads::Threads
   PCH <boost/asio/io_context.hpp> <boost/asio/ip/tcp.hpp> <boost/asio/post.hpp>
     <boost/asio/steady_timer.hpp>

@@ -253,7 +253,11 @@ actors::inspect_actor_config inspect_of(const running_node& node,
        .started_ms = node.started_ms,
        .subscriptions = node.subscriptions.health,
        .transactions = node.subscriptions.transactions,
-       .flags = [&node] { return flags_to_compare(node.config, node.security.webhooks.get()); },
+       .flags =
+           [&node] {
+             return flags_to_compare(node.config, node.security.webhooks.get(),
+                                     node.security.keeper.get());
+           },
        .observers =
            [hub = node.hub.get()] {
              const auto links = hub->links();

@@ -54,11 +54,17 @@ v1::LogState log_limits_of(const node_config& config) {
 }
 
 std::map<std::string, std::string> flags_to_compare(const node_config& config,
-                                                    const net::webhook::rules* webhooks) {
+                                                    const net::webhook::rules* webhooks,
+                                                    const net::gatekeeper* keeper) {
   const auto bare = [](const std::string& path) {
     return path.substr(0, path.find_last_not_of('/') + 1);
   };
+  const auto in_use = keeper != nullptr ? keeper->fingerprints() : net::gatekeeper::file_hashes{};
   return {
+      {"auth-policy", in_use.policy.empty() ? "" : "fingerprint " + in_use.policy},
+      {"auth-jwks", in_use.keys.empty() ? "" : "fingerprint " + in_use.keys},
+      {"auth-issuer", keeper != nullptr ? config.auth.issuer : ""},
+      {"auth-audience", keeper != nullptr ? config.auth.audience : ""},
       {"history-target", config.history.target ? bare(config.history.target->name()) : ""},
       {"backup-target", bare(config.backup.target)},
       {"backup-interval-ms", fmt::to_string(config.backup.interval_ms)},

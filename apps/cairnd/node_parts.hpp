@@ -28,8 +28,8 @@ namespace cairn::apps {
 [[nodiscard]] v1::LogState log_limits_of(const node_config& config);
 
 /// The flags that `cairn doctor` compares between nodes. Every observer sees them, so they have no
-/// secrets. `webhooks` may be null.
+/// secrets. `webhooks` and `keeper` may be null.
 [[nodiscard]] std::map<std::string, std::string> flags_to_compare(
-    const node_config& config, const net::webhook::rules* webhooks);
+    const node_config& config, const net::webhook::rules* webhooks, const net::gatekeeper* keeper);
 
 }  // namespace cairn::apps

@@ -8,6 +8,21 @@
 #include <fmt/format.h>
 
 namespace cairn::console {
+namespace {
+
+const char* advice_for_flag(std::string_view flag) {
+  if (flag == "--auth-policy") {
+    return "Each node obeys its own policy file, so a revoked token may still work on some. Copy "
+           "the right file to all nodes; they reload it.";
+  }
+  if (flag == "--auth-jwks") {
+    return "Each node accepts the tokens of its own keys. Copy the right file to all nodes; they "
+           "reload it. Keys from a provider can differ for a minute after it has changed them.";
+  }
+  return "Each node acts on its own value. Correct the wrong ones, and restart those nodes.";
+}
+
+}  // namespace
 
 void check_settings(net::log_client& client, std::vector<finding>& into) {
   const auto body = client.get("/v1/settings");
@@ -47,10 +62,9 @@ void compare_flags(const std::map<std::string, boost::json::object>& facts, bool
       values += fmt::format("{}{} on {}", values.empty() ? "" : "; ",
                             value.empty() ? "none" : value, names_text(names));
     }
-    into.push_back(
-        {"flags", std::ranges::count(k_harmless, flag) > 0 ? weight::note : weight::bad,
-         fmt::format("{} differs between the nodes ({}).", flag, values),
-         "Each node acts on its own value. Correct the wrong ones, and restart those nodes."});
+    into.push_back({"flags", std::ranges::count(k_harmless, flag) > 0 ? weight::note : weight::bad,
+                    fmt::format("{} differs between the nodes ({}).", flag, values),
+                    advice_for_flag(flag)});
   }
 }
 

@@ -2,6 +2,7 @@
 
 #include "actors/peer/peer_plane.hpp"
 #include "actors/type_ids.hpp"
+#include "apps/peer/console_changes.hpp"
 #include "apps/peer/peer_hub_metrics.hpp"
 #include "apps/peer/peer_hub_observers.hpp"
 #include "net/auth/gatekeeper.hpp"
@@ -45,8 +46,8 @@ std::size_t number_of(peer_lane lane) {
 
 /// Why an observer may not do `what`; empty: it may.
 std::string objection_to(const net::gatekeeper& keeper, const net::peer_origin& from,
-                         net::action what, std::string_view request, std::string_view prefix = {}) {
-  net::caller who;
+                         net::caller& who, net::action what, std::string_view request,
+                         std::string_view prefix = {}) {
   auto refused = keeper.authenticate({.door = "console",
                                       .address = from.host,
                                       .request = request,
@@ -126,6 +127,7 @@ private:
     /// Envelopes of an observer that their receivers still process.
     std::shared_ptr<std::atomic<std::size_t>> unread =
         std::make_shared<std::atomic<std::size_t>>(0);
+    console_changes changes;
     // Guarded by mutex_.
     std::array<std::shared_ptr<peer_channel>, k_peer_lanes> lanes;
     std::size_t ready = 0;
@@ -214,7 +216,8 @@ status hub::begin() {
   endpoint.tls = config_.tls;
   if (config_.keeper) {
     endpoint.refuse_observer = [this](const net::peer_origin& from) {
-      return objection_to(*config_.keeper, from, net::action::observe, "connect");
+      net::caller who;
+      return objection_to(*config_.keeper, from, who, net::action::observe, "connect");
     };
   }
   if (config_.refuse) {
@@ -384,6 +387,8 @@ bool hub::send(const std::string& node, peer_lane lane, peer_envelope envelope) 
       // Use a lane even before the other one is ready, to answer messages that arrived on it.
       to = found->second->lanes.at(number_of(lane));
       up = found->second->up;
+      if (envelope.kind == peer_kind::inspect_answer)
+        found->second->changes.end(envelope.head.span());
     }
   }
   if (!to) {
@@ -419,9 +424,11 @@ bool hub::permit(const peer_envelope& question) {
     return false;
   }
   const auto [what, request] = permission_for(asked);
+  net::caller who;
   v1::InspectAnswer refusal;
   refusal.set_detail(
-      objection_to(*config_.keeper, from->origin, what, request, asked.streams().prefix()));
+      objection_to(*config_.keeper, from->origin, who, what, request, asked.streams().prefix()));
+  if (who.audited() != nullptr) from->changes.begin(*who.audited(), asked);
   if (refusal.detail().empty()) return true;
   refusal.set_id(asked.id());
   refusal.set_node(config_.node_id);

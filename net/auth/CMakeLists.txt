@@ -1,5 +1,5 @@
 cairn_library(net_auth
   SRCS gatekeeper.cpp key_fetcher.cpp token.cpp
-    look_alikes.cpp policy.cpp policy_index.cpp policy_rows.cpp policy_rule.cpp
+    audit.cpp look_alikes.cpp policy.cpp policy_index.cpp policy_rows.cpp policy_rule.cpp
   DEPS cairn::base cairn::net_outbound cairn::net_text cairn::net_tls fmt::fmt simdjson::simdjson
     Threads::Threads)

@@ -28,12 +28,6 @@ constexpr std::int64_t k_issuer_ahead_s = 60;
 constexpr unsigned k_forgeries_max = 50;  // per address and window
 constexpr std::chrono::milliseconds k_forgery_window{5'000};
 
-/// The observer makes the logger build the line at any log level; the field `audit` makes it write
-/// the line.
-log_line audit_line() {
-  return {log_component::gateway, log_level::warning, [](log_record&) {}};
-}
-
 failure unauthenticated(std::string detail, bool has_token) {
   return {.code = errc::unauthenticated,
           .detail = std::move(detail),
@@ -214,6 +208,8 @@ struct caller::state {
   bool is_prefix = false;
   const char* called = nullptr;  // null: the client has sent `stream`
 
+  std::shared_ptr<const audit_facts> audited;
+
   [[nodiscard]] bool allows(action wanted) const {
     const auto& rights = standing->rights;
     return (is_prefix ? rights.decide_all(wanted, stream) : rights.decide(wanted, stream)).allowed;
@@ -223,25 +219,25 @@ struct caller::state {
     return standing->token.empty() ? certificate_expires_s : standing->claims.expires_s;
   }
 
-  void audit(log_line&& line, std::string_view result, std::string_view text) const {
-    std::move(line)
-        .field("audit", result)
-        .field("subject", standing ? standing->claims.subject : "")
-        .field("token_id", standing ? standing->claims.id : "")
-        .field("action", what ? to_string(*what) : "")
-        .field(is_prefix ? "prefix" : "stream", stream)
-        .field("protocol", door)
-        .field("request", request)
-        .field("client", address)
-        .say("{}", text);
+  [[nodiscard]] audit_facts facts() const {
+    return {.subject = standing ? standing->claims.subject : "",
+            .token_id = standing ? standing->claims.id : "",
+            .action = what ? to_string(*what) : "",
+            .stream = stream,
+            .is_prefix = is_prefix,
+            .door = door,
+            .request = request,
+            .address = address};
+  }
+
+  void audit(std::string_view text) {
+    audited = std::make_shared<const audit_facts>(facts());
+    audit_allowed(*audited, text);
   }
 
   failure refuse(failure why) {
     ++keeper->refusals;
-    // Rate-limited per subject, so that unauthenticated requests cannot hide the attempts of a
-    // known client.
-    const auto source = standing ? 1 + std::hash<std::string>{}(standing->claims.subject) % 64 : 0;
-    audit(audit_line().sparsely(source), "refused", "a request was refused: " + why.detail);
+    audit_refused(facts(), why.detail);
     if (why.code != errc::forbidden) standing = nullptr;
     return why;
   }
@@ -295,7 +291,7 @@ struct caller::state {
     is_prefix = all;
     if (auto refused = check_requirement()) return refused;
     if (wanted == action::manage || wanted == action::admin) {
-      audit(audit_line(), "allowed", sentence("uses"));
+      audit(sentence("uses"));
     }
     return std::nullopt;
   }
@@ -337,7 +333,11 @@ std::optional<failure> caller::require_some(action what) {
 }
 
 void caller::audit(std::string_view text) const {
-  if (state_) state_->audit(audit_line(), "allowed", text);
+  if (state_) state_->audit(text);
+}
+
+const audit_facts* caller::audited() const {
+  return state_ ? state_->audited.get() : nullptr;
 }
 
 std::optional<failure> caller::recheck() {
@@ -427,6 +427,14 @@ result<bool> gatekeeper::reload_keys() {
   if (impl_->config.jwks_file.empty()) return false;
   if (impl_->fetcher) return impl_->fetcher->poll();
   return impl_->reload(impl_->jwks_file, impl_->config.jwks_file, impl_->keys);
+}
+
+gatekeeper::file_hashes gatekeeper::fingerprints() const {
+  std::unique_lock lock(impl_->mutex);
+  const auto rules = impl_->rules;
+  const auto keys = impl_->keys;
+  lock.unlock();
+  return {rules->fingerprint(), keys->fingerprints()};
 }
 
 std::uint64_t gatekeeper::refusals() const {

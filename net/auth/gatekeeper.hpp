@@ -12,6 +12,7 @@
 // unavailable (the provider's keys have never been fetched). They go to the audit log, and so does
 // each `manage` and `admin` that is allowed.
 
+#include "net/auth/audit.hpp"
 #include "net/auth/policy.hpp"
 #include "net/service/failure.hpp"
 #include "storage/base/shared_limit.hpp"
@@ -86,6 +87,8 @@ public:
 
   /// Adds to the audit log what an allowed request is about, if its path does not say.
   void audit(std::string_view text) const;
+  /// Of its latest `allowed` line in the audit log, and valid until the next. Null: it has none.
+  [[nodiscard]] const audit_facts* audited() const;
 
   /// For filtering lists: no lock, no allocation, no audit.
   [[nodiscard]] bool may(action what, std::string_view stream = {}) const;
@@ -133,6 +136,13 @@ public:
   /// reports how the latest fetch went.
   [[nodiscard]] result<bool> reload_policy();
   [[nodiscard]] result<bool> reload_keys();
+
+  struct file_hashes {
+    std::string policy;
+    std::string keys;  ///< empty: it has none
+  };
+  /// Of the policy file and the keys that are in use, to compare nodes.
+  [[nodiscard]] file_hashes fingerprints() const;
 
   /// Requests refused since the start, over all protocols.
   [[nodiscard]] std::uint64_t refusals() const;

@@ -5,6 +5,7 @@
 #include "net/text/json_out.hpp"
 #include "net/text/saved_text.hpp"
 #include "net/tls/pem.hpp"
+#include "storage/base/checksum.hpp"
 #include "storage/base/invalid.hpp"
 #include "storage/base/text.hpp"
 
@@ -375,6 +376,19 @@ bool token_keys::same_as(const token_keys& other) const {
     return a.id == b.id && a.algorithms == b.algorithms &&
            EVP_PKEY_eq(a.key.get(), b.key.get()) == 1;
   });
+}
+
+std::string token_keys::fingerprints() const {
+  std::set<std::string> all;
+  for (const entry& one : keys_) {
+    std::string der(static_cast<std::size_t>(std::max(i2d_PUBKEY(one.key.get(), nullptr), 0)),
+                    '\0');
+    unsigned char* end = writable_octets(der);
+    if (!der.empty()) i2d_PUBKEY(one.key.get(), &end);
+    der += fmt::format("{} {}", one.algorithms, one.id);
+    all.insert(fmt::format("{:08x}", checksum32(as_byte_span(der))));
+  }
+  return fmt::format("{}", fmt::join(all, ", "));
 }
 
 signing_key create_signing_key() {

@@ -49,6 +49,8 @@ public:
   [[nodiscard]] const std::vector<std::string>& skipped() const { return skipped_; }
   /// In any order.
   [[nodiscard]] bool same_as(const token_keys& other) const;
+  /// A short hash of each key with its id and algorithms, sorted and joined by commas.
+  [[nodiscard]] std::string fingerprints() const;
 
 private:
   struct entry {

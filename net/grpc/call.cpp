@@ -431,6 +431,7 @@ void call::finish() {
 void call::fail(std::string_view reason, const failure& what) {
   if (ended()) return;
   cancel();
+  audit_failure(reason);
   if (what.may_be_stored() && outcome != write_outcome::not_a_write)
     outcome = write_outcome::unknown;
   auto code = code_of(what.code);

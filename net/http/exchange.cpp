@@ -146,6 +146,7 @@ void exchange::answer(int answer_status, std::string_view content_type, std::str
 
 void exchange::fail(const problem& what) {
   cancel();
+  audit_failure(what.code);
   if (status != 0) return break_off();
   if (what.close) keep_alive = false;
   if (what.may_be_stored && outcome != write_outcome::not_a_write) outcome = write_outcome::unknown;

@@ -2,11 +2,23 @@
 
 #include "net/text/trace_context.hpp"
 #include "net/trace/tracer.hpp"
+#include "proto/cairn/v1/kafka.pb.h"
 #include "proto/topics.hpp"
 
 #include <cstring>
 
 namespace cairn::net {
+namespace {
+
+void end_change(audited_change& change, const failure* failed, bool is_write) {
+  if (failed == nullptr) return change.done();
+  // A question to another node is unavailable also if only its answer is missing.
+  if (failed->may_be_stored() || (!is_write && failed->code == errc::unavailable))
+    return change.unknown(failed->detail);
+  change.failed(failed->detail);
+}
+
+}  // namespace
 
 void client_service::renew(std::string_view stream, std::uint64_t stream_id,
                            const stream_expiry& expiry) {
@@ -40,6 +52,31 @@ void request::spare_groups(proto::command& c, completion<append_receipt>& done) 
   };
 }
 
+audited_change& request::begin_change(change_text what) {
+  audit_facts facts = *who.audited();
+  if (!what.stream.empty()) facts.stream = std::move(what.stream);
+  change_ = std::make_unique<audited_change>(std::move(facts), std::move(what.text));
+  return *change_;
+}
+
+void request::audit_failure(std::string_view code) {
+  if (change_) return change_->unknown(code);
+  if (is_audited()) begin_change({}).failed(code);
+}
+
+void request::audit_write(const proto::command& c, completion<append_receipt>& done) {
+  begin_change(describe_change(c));
+  if (!c.is<proto::op::kafka>()) return;
+  // The refusal of such a command can be inside its receipt.
+  done = [this, then = std::move(done)](net::outcome<append_receipt> got) {
+    const auto* const receipt = std::get_if<append_receipt>(&got);
+    v1::KafkaAnswer answer;
+    if (receipt != nullptr && answer.ParseFromString(receipt->answer) && answer.error() != 0)
+      change_->failed(v1::GroupError_Name(answer.error()));
+    then(std::move(got));
+  };
+}
+
 void request::submit(std::span<proto::command> parts, completion<append_receipt> done) {
   append_tracer* const tracer = service_->config.tracer;
   if (tracer != nullptr && parts[0].is<proto::op::append>())
@@ -55,6 +92,7 @@ void request::submit(std::span<proto::command> parts, completion<append_receipt>
     hash128& hash = identity->hash;
     std::memcpy(hash.data(), who.private_hash(as_text(hash)).data(), hash.size());
   }
+  if (is_audited()) audit_write(parts[0], done);
   // The node knows the outcome best. The request times out only if the node does not answer.
   const steady_time due = write_deadline();
   await(service_->port_->write(parts, due, std::move(done)), due + service_->limits.backend_grace,
@@ -62,6 +100,7 @@ void request::submit(std::span<proto::command> parts, completion<append_receipt>
 }
 
 void request::submit(cluster_change change, completion<cluster_changed> done) {
+  if (is_audited()) begin_change(describe_change(change));
   const steady_time due = change.deadline = write_deadline();
   await(service_->port_->change_cluster(std::move(change), std::move(done)),
         due + service_->limits.backend_grace, true);
@@ -105,6 +144,7 @@ void request::settle(failure* failed) {
   pending_ = 0;
   deadline = steady_time::max();
   if (failed != nullptr && !failed->denied) failed->stream = stream;
+  if (change_) end_change(*change_, failed, pending_writes_);
   on_answer();
 }
 
@@ -113,6 +153,7 @@ void request::cancel() {
   if (pending_ == 0) return;
   service_->port_->cancel(std::exchange(pending_, 0));
   if (pending_writes_) outcome = write_outcome::unknown;
+  if (change_) change_->unknown("the request ended before the answer");
 }
 
 failure request::about(failure what) const {

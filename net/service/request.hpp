@@ -5,6 +5,7 @@
 #include "net/auth/gatekeeper.hpp"
 #include "net/backend.hpp"
 #include "net/limits.hpp"
+#include "net/service/change_text.hpp"
 #include "net/service/client_limit.hpp"
 #include "proto/asking.hpp"
 #include "storage/base/latest.hpp"
@@ -142,10 +143,19 @@ public:
   }
   template <class Done>
   void inspect(v1::InspectRequest question, std::chrono::milliseconds timeout, Done done) {
+    if (is_audited()) begin_change(describe_change(question));
     await(service_->port_->inspect(std::move(question), timeout,
                                    settling<inspect_answer>(std::move(done))),
           fallback_after(timeout));
   }
+
+  /// True for a write that the audit log has as `allowed`. The calls above then log their outcomes.
+  [[nodiscard]] bool is_audited() const {
+    return outcome != write_outcome::not_a_write && who.audited() != nullptr;
+  }
+  /// For a change that uses none of those calls. The result is valid until the next change or the
+  /// end of the request. @pre is_audited()
+  audited_change& begin_change(change_text what);
 
   [[nodiscard]] bool pending() const { return pending_ != 0; }
   /// Forgets the pending call and the deadline. A write still runs, so `outcome` becomes unknown.
@@ -182,6 +192,10 @@ protected:
   request(request&&) = default;
   request& operator=(request&&) = default;
 
+  /// A protocol calls it in fail(), so that a change that never reaches the node has an outcome.
+  /// It takes the code, because the detail may quote a body with secrets.
+  void audit_failure(std::string_view code);
+
   /// Until when the node may try a write that starts now.
   [[nodiscard]] virtual steady_time write_deadline() const = 0;
   /// The node has answered; `done` runs next.
@@ -212,6 +226,7 @@ private:
   void submit(read_request question, completion<read_reply> done);
   void submit(pull_request wanted, completion<leases> done);
   void spare_groups(proto::command& c, completion<append_receipt>& done);
+  void audit_write(const proto::command& c, completion<append_receipt>& done);
   /// False: it has called fail().
   [[nodiscard]] bool may_wait();
   void await(request_id id, steady_time until, bool writes = false);
@@ -222,6 +237,7 @@ private:
   request_id pending_ = 0;
   bool pending_writes_ = false;
   client_limit::claim waiting_;
+  std::unique_ptr<audited_change> change_;  // the latest; it may have ended
   std::string parent_;
   std::string span_;
 };

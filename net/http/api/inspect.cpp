@@ -85,6 +85,15 @@ void append_nodes(std::string& out, const cluster_answers& all, const inspect_wr
   });
 }
 
+void end_cluster_change(audited_change& change, const cluster_answers& all) {
+  std::vector<std::string_view> silent;
+  for (const auto& [node, said] : all.by_node) {
+    if (std::holds_alternative<failure>(said[0])) silent.push_back(node);
+  }
+  if (silent.empty()) return change.done();
+  change.unknown(fmt::format("not confirmed by {}", fmt::join(silent, ", ")));
+}
+
 }  // namespace
 
 std::optional<problem> take_node(exchange& x, query_reader& query) {
@@ -121,9 +130,14 @@ void answer_from_all(exchange& x, std::vector<v1::InspectRequest> questions, clu
 
 void answer_inspection(exchange& x, v1::InspectRequest question, inspect_writer write) {
   if (x.parameters.whole_cluster) {
-    return answer_from_all(
-        x, {std::move(question)},
-        [write](std::string& out, const cluster_answers& all) { append_nodes(out, all, write); });
+    audited_change* const change =
+        x.is_audited() ? &x.begin_change({describe_change(question).text + " cluster=true"})
+                       : nullptr;
+    return answer_from_all(x, {std::move(question)},
+                           [write, change](std::string& out, const cluster_answers& all) {
+                             if (change != nullptr) end_cluster_change(*change, all);
+                             append_nodes(out, all, write);
+                           });
   }
   question.set_node(x.parameters.node);
   x.inspect(std::move(question), k_inspect_deadline, [&x, write](const inspect_answer& got) {

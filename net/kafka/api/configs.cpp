@@ -164,6 +164,8 @@ private:
           result = named_twice("a setting");
         if (!result) result = unless_caught_up(failed);
         if (!result) alter(wanted, result);
+        if (wanted.type == k_topic_resource && !this->asked.only_checks)
+          audit_refusal(*this, proto::stream_of_topic(wanted.name), "configure", result);
       }
     });
   }

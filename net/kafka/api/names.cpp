@@ -55,6 +55,17 @@ refusal check_topic(exchange& x, const std::string& topic, action needed) {
   return {};
 }
 
+void audit_refusal(const exchange& x, const std::string& stream, std::string change,
+                   const refusal& why) {
+  if (!why || x.who.audited() == nullptr || !is_stream_name(first_partition_of(stream)) ||
+      !x.who.may(action::manage, stream))
+    return;
+  audit_facts facts = *x.who.audited();
+  facts.stream = stream;
+  audited_change(std::move(facts), std::move(change))
+      .failed(why.message.value_or(fmt::format("Kafka error {}", static_cast<int>(why.code))));
+}
+
 refusal check_topic_visible(exchange& x, const std::string& topic) {
   const std::string stream = proto::stream_of_topic(topic);
   if (is_stream_name(stream) && may_see(x.who, stream)) return {};

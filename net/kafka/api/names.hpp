@@ -67,7 +67,11 @@ template <class T, class KeyOf>
 [[nodiscard]] bool may_see(const caller& who, std::string_view stream);
 /// invalid_topic, or topic_forbidden.
 [[nodiscard]] refusal check_topic(exchange& x, const std::string& topic, action needed);
-/// Likewise, but any permission for the topic will do.
+/// Tells the audit log that `change` has failed before it became a command. Does nothing unless
+/// `why` is a refusal, and the request was allowed to manage the stream.
+void audit_refusal(const exchange& x, const std::string& stream, std::string change,
+                   const refusal& why);
+/// As check_topic(), but any permission for the topic will do.
 [[nodiscard]] refusal check_topic_visible(exchange& x, const std::string& topic);
 /// invalid_group_id, or group_forbidden.
 [[nodiscard]] error_code check_group(exchange& x, const std::string& group);

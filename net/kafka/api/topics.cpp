@@ -100,6 +100,8 @@ private:
         if (!answer.refused) answer.refused = unless_caught_up(failed);
         if (!answer.refused)
           answer.refused = budget_.take(static_cast<std::uint32_t>(count_of(wanted)));
+        if (!asked.only_checks)
+          audit_refusal(*this, proto::stream_of_topic(wanted.name), "create", answer.refused);
         if (!answer.refused) create(count_of(wanted), own, answer);
       }
     });
@@ -221,12 +223,14 @@ private:
         result = check_topic(*this, wanted.name, action::manage);
         if (repeated.contains(wanted.name)) result = named_twice("the topic");
         if (!result) result = unless_caught_up(failed);
-        if (result) continue;
-        const auto topic = find_topic(*this, wanted.name);
-        result = topic ? check(wanted, *topic) : missing_topic(wanted.name);
+        const auto topic = result ? std::nullopt : find_topic(*this, wanted.name);
+        if (!result) result = topic ? check(wanted, *topic) : missing_topic(wanted.name);
         if (topic && !result)
           result = budget_.take(static_cast<std::uint32_t>(wanted.count) - topic->partitions);
-        if (!topic || result || asked.only_checks) continue;
+        if (asked.only_checks) continue;
+        audit_refusal(*this, proto::stream_of_topic(wanted.name),
+                      fmt::format("configure partitions={}", wanted.count), result);
+        if (!topic || result) continue;
         change_topic(*this, *topic, topic_settings(*topic),
                      static_cast<std::uint32_t>(wanted.count), asked.timeout_ms, result);
       }
@@ -300,6 +304,8 @@ private:
       const auto same = repeated_in(reply.topics, &delete_topics_reply::topic::id);
       for (delete_topics_reply::topic& answer : reply.topics) {
         if (!answer.refused && same.contains(answer.id)) answer.refused = named_twice("the topic");
+        if (answer.name)
+          audit_refusal(*this, proto::stream_of_topic(*answer.name), "delete", answer.refused);
         if (!answer.refused) remove(answer);
       }
     });
@@ -390,21 +396,24 @@ private:
     }
   }
 
+  void refuse(const std::string& stream, std::int64_t wanted, error_code why,
+              delete_records_reply::partition& answer) {
+    answer.error = why;
+    audit_refusal(*this, stream, fmt::format("trim before_offset={}", wanted), {why});
+  }
+
   void look_up(const std::string& stream, std::int64_t wanted,
                delete_records_reply::partition& answer) {
     read(stream_query{.stream = stream}, true, [=, this, &answer](const auto& got) {
       const auto* const found = std::get_if<stream_reply>(&got);
       if (found == nullptr) {
-        answer.error = of_read(std::get<failure>(got));
-        return;
+        return refuse(stream, wanted, of_read(std::get<failure>(got)), answer);
       }
       const log_range& bounds = found->info.bounds;
       const auto before =
           wanted == -1 ? bounds.next : record_offset(static_cast<std::uint64_t>(wanted));
-      if (before > bounds.next) {
-        answer.error = error_code::offset_out_of_range;
-        return;
-      }
+      if (before > bounds.next)
+        return refuse(stream, wanted, error_code::offset_out_of_range, answer);
       write({.stream = stream, .what = proto::op::trim{before.value()}}, asked.timeout_ms,
             [&answer, lowest = std::max(before, bounds.lowest)](const auto& trimmed) {
               const auto* const failed = std::get_if<failure>(&trimmed);
