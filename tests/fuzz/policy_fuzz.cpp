@@ -1,10 +1,42 @@
 // A prefix, the rest of a name, and a policy, one after the other in lines. What holds for a prefix
 // holds for each name that begins with it. A deny rule in a line of its own holds, whatever is
-// around it.
+// around it. A line that the cluster accepts means the same in a file.
 #include "net/auth/policy.hpp"
 #include "net/text/scan.hpp"
 
+#include <algorithm>
 #include <cstdint>
+
+namespace {
+
+void check_as_cluster_rules(std::string_view text, const std::string& name) {
+  using namespace cairn::net;
+  std::vector<std::string> rules;
+  std::string listed;
+  while (!text.empty()) {
+    const auto line = take_until(text, "\n");
+    static_cast<void>(read_spelled_rule(line));
+    const auto rule = spell_rule(line);
+    if (!rule) continue;
+    const auto again = spell_rule(*rule);
+    CAIRN_CHECK(again && *again == *rule, "'{}' has a second spelling", *rule);
+    rules.push_back(*rule);
+    listed += *rule + '\n';
+  }
+  const auto kept = policy::parse("")->with_cluster(rules);
+  CAIRN_CHECK(kept.ok(), "a stored rule cannot be read");
+  const auto file = policy::parse(listed);
+  CAIRN_CHECK(file.ok() == check_added_rules({}, rules).ok(),
+              "the two sources refuse different rules");
+  if (!file) return;
+  CAIRN_CHECK(std::ranges::equal(file->file_rules(), std::set(rules.begin(), rules.end())),
+              "a listed rule changes");
+  CAIRN_CHECK(kept->rights_of("s").decide(action::read, name).allowed ==
+                  file->rights_of("s").decide(action::read, name).allowed,
+              "the two sources disagree about {}", name);
+}
+
+}  // namespace
 
 extern "C" int policy_fuzz(const std::uint8_t* data, std::size_t size) {
   using namespace cairn::net;
@@ -16,6 +48,7 @@ extern "C" int policy_fuzz(const std::uint8_t* data, std::size_t size) {
   };
   const std::string prefix = take_line();
   const std::string name = prefix + take_line();
+  check_as_cluster_rules(text, name);
   const auto around =
       std::string(text) + "\np, s, **, read\np, s, x, read, deny\n" + std::string(text);
   // With zero bytes the file may be UTF-16, and then our lines are other text.

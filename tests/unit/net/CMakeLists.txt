@@ -16,4 +16,6 @@ cairn_test(compression_tests
   SRCS body_decoder_test.cpp decompressor_test.cpp
   DEPS cairn::net_compression cairn::net_http SANITIZE address LABELS unit)
 
+cairn_test(policy_tests SRCS policy_test.cpp DEPS cairn::net_auth SANITIZE address LABELS unit)
+
 add_subdirectory(peer)
