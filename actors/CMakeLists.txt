@@ -18,6 +18,7 @@ set(state_sources
   state/rules/kafka_saver.cpp
   state/rules/life_rules.cpp
   state/rules/manage_rules.cpp
+  state/rules/quota_rules.cpp
   state/rules/removal_rules.cpp
   state/rules/room_rules.cpp
   state/rules/topic_rules.cpp
@@ -29,6 +30,7 @@ set(state_sources
   state/streams/fork_table.cpp
   state/streams/head_rows.cpp
   state/streams/log_cursor_table.cpp
+  state/streams/quota_table.cpp
   state/streams/retention_clock.cpp
   state/streams/settings_table.cpp
   state/streams/stream_row.cpp
@@ -70,6 +72,7 @@ cairn_library(streams
     streams/read/stream_list.cpp
     streams/read/stream_reader.cpp
     streams/read/seek_search.cpp
+    streams/read/usage_search.cpp
     streams/read/work_search.cpp
     streams/recovery_writes.cpp
     streams/removal_driver.cpp
@@ -89,6 +92,7 @@ cairn_library(streams
     streams/upkeep/round_recall.cpp
     streams/upkeep/scrubber.cpp
     streams/upkeep/undo_room.cpp
+    streams/upkeep/usage_meter.cpp
   PLANTED
     state/kafka/transaction_table.cpp
     state/producers/identity_batches.cpp

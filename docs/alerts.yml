@@ -52,7 +52,7 @@ groups:
           summary: "fdatasync on {{ $labels.instance }} takes {{ $value }} s"
           what_to_do: "If this node still leads, move the leadership with 'cairn cluster transfer-leader NODE'. Give the node a dedicated disk."
       - alert: CairnAppendsRefused
-        expr: sum by (instance, code) (rate(cairn_log_append_failures_total{code!~"expected-offset-missed|not-found|already-exists|key-reused|sequence-.*|producer-fenced|lease-lost|subscription-.*|stream-.*|content-type-mismatch"}[5m])) > 0
+        expr: sum by (instance, code) (rate(cairn_log_append_failures_total{code!~"expected-offset-missed|not-found|already-exists|key-reused|sequence-.*|producer-fenced|lease-lost|subscription-.*|stream-.*|content-type-mismatch|quota-exceeded"}[5m])) > 0
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -64,6 +64,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has little or no disk space left"
           what_to_do: "Grow the file system, or see docs/runbooks/disk_full.md. Never delete files in a data directory."
+      - alert: CairnQuotaNearlyFull
+        expr: max by (log, prefix) (cairn_quota_bytes >= 0.9 * cairn_quota_bytes_max)
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The prefix '{{ $labels.prefix }}' has used 90 % of its quota; at 100 %, appends are refused"
+          what_to_do: "`cairn usage PREFIX` shows what takes the space. Delete or limit streams, or raise the quota with `cairn quotas set`."
       - alert: CairnFenced
         expr: cairn_log_fenced == 1
         labels: {severity: critical}

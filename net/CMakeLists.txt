@@ -58,7 +58,7 @@ cairn_library(net
     http/api/append.cpp http/api/append_identity.cpp http/api/backup.cpp http/api/change.cpp
     http/api/describe.cpp http/api/events.cpp http/api/explain.cpp http/api/health.cpp
     http/api/consumers.cpp http/api/first_release_routes.cpp http/api/groups.cpp
-    http/api/transactions.cpp
+    http/api/quotas.cpp http/api/transactions.cpp
     http/api/history.cpp http/api/removals.cpp http/api/settings.cpp
     http/api/inspect.cpp http/api/inspect_json.cpp http/api/log_levels.cpp
     http/api/last.cpp http/api/node_event_stream.cpp http/api/read.cpp http/api/record_response.cpp

@@ -118,6 +118,10 @@ constexpr std::array k_command_kinds{
         {.is_upkeep = true, .version = k_cluster_version_gaps, .feature = "compaction"}),
     kind_row<op::transaction, &op::transaction::body>(
         {.has_subject = true, .version = k_cluster_version_gaps, .feature = "a transaction"}),
+    kind_row<op::quota, &op::quota::body>({.needs_time = false,
+                                           .is_upkeep = true,
+                                           .version = k_cluster_version_access,
+                                           .feature = "a quota"}),
 };
 
 constexpr bool has_each_kind_in_order() {

@@ -90,6 +90,10 @@ inline std::uint64_t list_bytes_of(const read_reply& reply) {
     return k_kib_bytes * list->streams.size();
   if (const auto* const list = std::get_if<cursors_reply>(&reply))
     return k_kib_bytes * list->cursors.size();
+  if (const auto* const list = std::get_if<quotas_reply>(&reply))
+    return k_kib_bytes * list->quotas.size();
+  if (const auto* const list = std::get_if<usage_reply>(&reply))
+    return k_kib_bytes * list->parts.size();
   if (const auto* const list = std::get_if<consumers_reply>(&reply))
     return list->consumers->ByteSizeLong();
   return std::holds_alternative<stream_reply>(reply) ? k_kib_bytes : 0;

@@ -87,6 +87,7 @@ replica_effects replica::take() {
     ask_reads();
     more = take_ready();
   }
+  settle_possible_retries();
   settle_reads();
   release_held();
   ask_for_room();
@@ -318,12 +319,14 @@ void replica::close(const std::string& reason) {
 
 bool replica::drained() const {
   return waiting_.empty() && open_items_ == 0 && forwards_.empty() && held_.empty() &&
-         barrier_count_ == 0;
+         possible_retries_.empty() && barrier_count_ == 0;
 }
 
 void replica::abandon(const std::string& reason) {
   close(reason);
   refuse_waiting(errc::unavailable, reason);
+  for (const possible_retry& one : std::exchange(possible_retries_, {}))
+    refuse(one.waiting, errc::outcome_unknown, reason);
   for (open_frame& frame : std::exchange(open_, {}))
     lose(frame, reason);
   while (!forwards_.empty())

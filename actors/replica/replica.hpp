@@ -268,6 +268,12 @@ private:
       return storage::frame_stride_bytes(item.payload.size());
     }
   };
+  /// A quota refuses it, unless it is the retry of an append that is in the log.
+  struct possible_retry {
+    waiting_item waiting;
+    append_outcome refusal;
+    std::optional<raft::log_position> last{};  // no later entry has the original
+  };
   /// An append that has been put into an entry.
   struct open_item {
     origin from;
@@ -334,7 +340,7 @@ private:
   // replica_appends.cpp
   void wait(waiting_item item);
   void propose_waiting();
-  [[nodiscard]] std::vector<waiting_item> next_group();
+  [[nodiscard]] std::vector<waiting_item> next_group(bool checks_quotas);
   void propose(std::span<const waiting_item> items, unix_ms timestamp_ms);
   [[nodiscard]] append_item without_futile_records(const append_item& item);
   void count_proposed(proposed_entry& entry, const append_item& item);
@@ -355,6 +361,11 @@ private:
   void refuse_for_room(const waiting_item& item, errc code, const std::string& detail);
   [[nodiscard]] std::string why_majority_lacks_room() const;
   void spare_followers_room();
+  [[nodiscard]] bool any_quota_is_reached() const;
+  /// True: it has taken the item.
+  [[nodiscard]] bool stop_at_quota(waiting_item& item);
+  void settle_possible_retries();
+  void answer_unwritten(const waiting_item& item, append_outcome outcome);
   void disk_is_full(std::uint64_t refused_bytes);
   void room_is_found(std::uint64_t reserved_bytes);
 
@@ -453,6 +464,7 @@ private:
 
   // Appends.
   std::deque<waiting_item> waiting_;
+  std::vector<possible_retry> possible_retries_;
   std::vector<proto::command> write_;  // the commands of the current item
   std::deque<open_frame> open_;        // ascending in id
   std::uint64_t open_bytes_ = 0;

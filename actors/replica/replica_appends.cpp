@@ -56,8 +56,11 @@ void replica::propose_waiting() {
   // The reservation does not cover the core's own entries, so write them first, alone.
   if (core_.log().last_index() > core_.handed_index()) return;
   spare_followers_room();
+  // A new leader may not have applied an acknowledged deletion, or a higher quota.
+  const bool checks_quotas = any_quota_is_reached();
+  if (checks_quotas && core_.log().term_of(visible_) != core_.term()) return;
   const unix_ms timestamp_ms = log_time();
-  const std::vector<waiting_item> group = next_group();
+  const std::vector<waiting_item> group = next_group(checks_quotas);
   for (std::span rest(group); !rest.empty();) {
     std::size_t count = 1;
     for (auto bytes = rest[0].item.payload.size(); count < rest.size(); ++count) {
@@ -70,7 +73,7 @@ void replica::propose_waiting() {
 }
 
 // Takes as many waiting appends as fit the reserved space and the core's limit.
-std::vector<replica::waiting_item> replica::next_group() {
+std::vector<replica::waiting_item> replica::next_group(bool checks_quotas) {
   std::vector<waiting_item> group;
   std::uint64_t room_bytes = 0;
   std::uint64_t open_bytes = open_bytes_;
@@ -83,6 +86,10 @@ std::vector<replica::waiting_item> replica::next_group() {
     }
     if (waiting_.front().needs_time && !clock_.is_set()) {
       refuse(waiting_.front(), errc::unavailable, std::string(log_clock::k_not_set));
+      waiting_.pop_front();
+      continue;
+    }
+    if (checks_quotas && stop_at_quota(waiting_.front())) {
       waiting_.pop_front();
       continue;
     }

@@ -36,6 +36,8 @@ void replica::apply_visible() {
     if (!fence_reason_.empty()) return;
     const raft::entry& e = unapplied_.front();
     if (auto done = streams_->apply(e, applied_); !done) return fence(done.error().detail);
+    // Quotas must not wait for the next measurement to see the trims of earlier terms.
+    if (e.kind == raft::entry_kind::no_op && any_quota_is_reached()) out_.checkpoint_due = true;
     if (e.kind == raft::entry_kind::control)
       first_position_ = streams_->summary().applied.first_position;
     for (; !open_.empty() && open_.front().entry.index <= e.index; open_.pop_front()) {

@@ -1,8 +1,9 @@
 // Disk space on the leader: reserves it ahead, and decides what is still written on a full disk.
-// See docs/internals/adr/0061-a-way-out-of-a-full-disk.md.
+// See docs/internals/adr/0061-a-way-out-of-a-full-disk.md. A quota is a full disk for one prefix.
 
 #include "actors/raft/quorum.hpp"
 #include "actors/replica/replica.hpp"
+#include "actors/state/rules/quota_rules.hpp"
 #include "actors/state/stream_state.hpp"
 #include "storage/segment/frame.hpp"
 
@@ -119,8 +120,54 @@ void replica::refuse_for_room(const waiting_item& item, errc code, const std::st
   auto receipt = streams_->with_state(
       [this](const stream_state& state, const auto&) { return state.receipt_of(write_); });
   if (!receipt) return refuse(item, code, detail);
-  receipt->id = item.item.id;
-  answer({item.from, *receipt, item.item.payload.size()}, facts_at(visible_));
+  answer_unwritten(item, *std::move(receipt));
+}
+
+void replica::answer_unwritten(const waiting_item& item, append_outcome outcome) {
+  if (outcome.code == errc::quota_exceeded) note_refusal(item.item);
+  outcome.id = item.item.id;
+  answer({item.from, std::move(outcome), item.item.payload.size()}, facts_at(visible_));
+}
+
+bool replica::any_quota_is_reached() const {
+  return streams_->with_state(
+      [](const stream_state& state, const auto&) { return state.quotas().any_is_reached(); });
+}
+
+bool replica::stop_at_quota(waiting_item& item) {
+  byte_span rest = item.item.payload.span();
+  CAIRN_CHECK(proto::next_write(rest, write_), "a malformed append was admitted");
+  auto refusal = streams_->with_state([this](const stream_state& state, const auto&) {
+    return refuse_for_quota(state.tables(), write_);
+  });
+  if (!refusal) return false;
+  if (write_[0].identity || write_[0].durable) {
+    possible_retries_.push_back({std::move(item), *std::move(refusal)});
+  } else {
+    answer_unwritten(item, *std::move(refusal));
+  }
+  return true;
+}
+
+// They wait outside the queue, so that other prefixes go on. Call it after proposing.
+void replica::settle_possible_retries() {
+  std::erase_if(possible_retries_, [this](possible_retry& one) {
+    if (!one.last) one.last = core_.log().last();
+    const bool still_leads = leads() && fence_reason_.empty() && one.last->term == core_.term();
+    if (!still_leads || one.last->index > visible_) {
+      if (still_leads && one.waiting.item.deadline_ns >= now_.monotonic_ns) return false;
+      refuse(one.waiting, errc::outcome_unknown,
+             "a quota is used up, and the leader could not tell if an earlier attempt is stored");
+      return true;
+    }
+    byte_span rest = one.waiting.item.payload.span();
+    CAIRN_CHECK(proto::next_write(rest, write_), "a malformed append was admitted");
+    const auto known = streams_->with_state([this](const stream_state& state, const auto&) {
+      return outcome_despite_quota(state.tables(), write_);
+    });
+    answer_unwritten(one.waiting, known.value_or(one.refusal));
+    return true;
+  });
 }
 
 // Require at least the normal reserve: less would soon run out.

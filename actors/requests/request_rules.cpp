@@ -130,6 +130,8 @@ result<append_item> request_rules::prepare_write(std::span<proto::command> parts
 }
 
 status request_rules::check_read(const read_request& request) {
+  if (request.as<quotas_query>() != nullptr)
+    return require(proto::k_cluster_version_access, "a quota");
   if (!reads_whole_topic(request)) return {};
   return require(proto::k_cluster_version_whole_topics, "reading a whole topic");
 }

@@ -42,6 +42,7 @@ append_outcome apply_write(state_tables& state, const write_step& at) {
   if (const auto* call = c.as<op::patch_settings>()) return patch_settings(state, call->body, at);
   if (c.is<op::restore>()) return import_page(state, at);
   if (c.is<op::remove_topic>()) return remove_topic(state, c, at);
+  if (const auto* call = c.as<op::quota>()) return state.quotas.apply(call->body, at.position);
   if (c.is<op::set_defaults>()) return set_defaults(state, c);
   return manage_stream(state, c, at);
 }

@@ -39,6 +39,8 @@ public:
   [[nodiscard]] const compaction_table& compaction() const { return tables_.compaction; }
   [[nodiscard]] const removal_table& kept() const { return tables_.kept; }
   [[nodiscard]] const subscription_table& subscriptions() const { return tables_.subscriptions; }
+  [[nodiscard]] const usage_table& usage() const { return tables_.usage; }
+  [[nodiscard]] const quota_table& quotas() const { return tables_.quotas; }
   [[nodiscard]] const topic_table& topics() const { return tables_.streams.topics(); }
   [[nodiscard]] const floor_steps& steps() const { return tables_.streams.steps(); }
   [[nodiscard]] const set_values& set_settings() const { return tables_.settings.values(); }
@@ -118,7 +120,9 @@ public:
       std::span<const proto::command> write) const;
   [[nodiscard]] room_use use_of(const proto::command& c) const;
 
-  /// Only for what is not replicated: find_tasks(), watch_forgetting(), and the limits of tests.
+  /// Only for what is not replicated: find_tasks(), watch_forgetting(), usage, and limits in tests.
+  [[nodiscard]] usage_table& usage() { return tables_.usage; }
+  [[nodiscard]] quota_table& quotas() { return tables_.quotas; }
   [[nodiscard]] journal_table& journal() { return tables_.journal; }
   [[nodiscard]] transaction_table& transactions() { return tables_.transactions; }
   [[nodiscard]] retention_table& retention() { return tables_.retention; }

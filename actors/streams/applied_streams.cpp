@@ -349,6 +349,12 @@ void applied_streams::set_saved(const applied_point& saved) {
   saved_ = saved;
 }
 
+void applied_streams::edit_usage(
+    const std::function<void(const stream_state&, usage_table&, quota_table&)>& edit) {
+  const std::lock_guard lock(mutex_);
+  edit(*state_, state_->usage(), state_->quotas());
+}
+
 bool applied_streams::replace(std::unique_ptr<stream_state> state, run_files files) {
   const auto old = tables();  // freed without the lock, like the old state
   const std::lock_guard lock(mutex_);

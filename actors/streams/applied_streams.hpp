@@ -22,7 +22,9 @@
 
 namespace cairn::actors {
 
+class quota_table;
 class stream_state;
+class usage_table;
 struct applied_entry;
 struct pack_list;
 
@@ -205,6 +207,8 @@ public:
   /// Does nothing if the cap that it was measured for has changed meanwhile.
   void set_over_cap_below(record_offset position, std::uint64_t cap_bytes);
   void set_saved(const applied_point& saved);
+  /// Like with_state(), for the usage_meter. `edit` must change nothing that is replicated.
+  void edit_usage(const std::function<void(const stream_state&, usage_table&, quota_table&)>& edit);
   /// Replaces everything, unless this state is newer. `files` end where `state` does.
   [[nodiscard]] bool replace(std::unique_ptr<stream_state> state, run_files files);
 

@@ -79,6 +79,7 @@ stream_effects stream_store::work() {
     store_.fence_if(scrubber_.keep_second_copies());
   if (store_.writable && files_.is_committed()) release();
   packs_.follow();
+  if (store_.writable) usage_.step();
   if (store_.writable) eraser_.report(packs_.erased(), last.copying);
   if (store_.writable)
     compactor_.report(packs_.round(), last.copying, undo_room_.unwanted(is_blocked_by_removals()));
@@ -217,8 +218,8 @@ std::uint64_t stream_store::due_ns(const upkeep_facts& now) {
   const bool has_news = eraser_.durably_erased_to() != files_.content().all_erased.erased_to;
   if (has_news && !planner_.is_paused(now.now_ns)) wait_ns = 0;  // shown after the commit
   const copy_receiver* const copy = running_copy();
-  return std::min(
-      {now.now_ns + wait_ns, planner_.wake_ns(now), copy == nullptr ? k_never_ns : copy->due_ns()});
+  return std::min({now.now_ns + wait_ns, planner_.wake_ns(now), usage_.due_ns(),
+                   copy == nullptr ? k_never_ns : copy->due_ns()});
 }
 
 bool stream_store::is_idle() const {
@@ -232,7 +233,7 @@ bool stream_store::is_idle() const {
   if (copies_ns == 0 || (copies_ns != k_never_ns && !store_.space().is_short)) return false;
   return !files_.has_obsolete() && !store_.is_stale() &&
          store_.settings == store_.streams->settings() && compactor_.is_idle() &&
-         eraser_.is_idle() && cleaner_.is_idle();
+         eraser_.is_idle() && cleaner_.is_idle() && usage_.is_idle();
 }
 
 copy_receiver* stream_store::running_copy() {
@@ -249,6 +250,7 @@ void stream_store::drive_copy() {
 void stream_store::after_catch_up() {
   packs_.follow(true);
   checkpoints_.start_over(eraser_.after_copy());
+  usage_.start_over();
   for (const auto& table : files_.tables())
     meter_.forget(*table);  // the new state counts its deaths anew
 }

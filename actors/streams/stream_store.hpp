@@ -12,6 +12,7 @@
 #include "actors/streams/upkeep/eraser.hpp"
 #include "actors/streams/upkeep/planner.hpp"
 #include "actors/streams/upkeep/undo_room.hpp"
+#include "actors/streams/upkeep/usage_meter.hpp"
 
 namespace cairn::actors {
 
@@ -99,6 +100,7 @@ private:
   eraser eraser_{store_, scrubber_, meter_, checkpoints_, cleaner_};
   compactor compactor_{store_, scrubber_, checkpoints_, cleaner_};
   undo_room undo_room_{store_, meter_};
+  usage_meter usage_{store_};
   pack_follower packs_{store_};
   repair_copy repair_{store_, packs_, scrubber_};
   room_copy room_{store_, packs_};

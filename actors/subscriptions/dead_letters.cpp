@@ -118,7 +118,9 @@ private:
 
   void store(const v1::Grant& grant, const proto::record_view* record) {
     const proto::encoded_records letter = letter_for(of_.name, grant, record);
-    const std::string acks = acks_with(ack_of(grant, v1::Ack::DONE)).SerializeAsString();
+    v1::ConsumerCommand done = acks_with(ack_of(grant, v1::Ack::DONE));
+    done.mutable_acknowledge()->set_with_dead_letter(true);
+    const std::string acks = done.SerializeAsString();
     log_.write(
         {.stream = answer_.dead_letter(),
          .what = proto::op::append{letter.payload.span(), letter.record_count},

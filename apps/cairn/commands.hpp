@@ -26,6 +26,8 @@ void add_doctor_command(CLI::App& app, const global_options& global, int& code);
 void add_ready_command(CLI::App& app, const global_options& global, int& code);
 void add_cluster_command(CLI::App& app, const global_options& global, int& code);
 void add_settings_command(CLI::App& app, const global_options& global, int& code);
+void add_quotas_command(CLI::App& app, const global_options& global, int& code);
+void add_usage_command(CLI::App& app, const global_options& global, int& code);
 void add_history_command(CLI::App& app, const global_options& global, int& code);
 void add_transactions_command(CLI::App& app, const global_options& global, int& code);
 void add_console_command(CLI::App& app, const global_options& global, int& code);

@@ -191,6 +191,36 @@ bool told_better(const CLI::App& app, const CLI::ParseError& problem) {
   return false;
 }
 
+void add_all_commands(CLI::App& app, const global_options& global, int& code,
+                      std::vector<std::string> words) {
+  add_append_command(app, global, code);
+  add_read_command(app, global, code);
+  add_tail_command(app, global, code);
+  add_streams_command(app, global, code);
+  add_subscriptions_command(app, global, code);
+  add_work_command(app, global, code, std::move(words));
+  add_backup_commands(app, global, code);
+  add_undo_command(app, global, code);
+  add_log_level_command(app, global, code);
+  add_doctor_command(app, global, code);
+  add_ready_command(app, global, code);
+  add_cluster_command(app, global, code);
+  add_settings_command(app, global, code);
+  add_quotas_command(app, global, code);
+  add_usage_command(app, global, code);
+  add_history_command(app, global, code);
+  add_transactions_command(app, global, code);
+  add_console_command(app, global, code);
+  add_security_commands(app, global, code);
+  add_verify_command(app, global, code);
+  add_bench_command(app, global, code);
+  add_recorder_command(app, global, code);
+  add_replay_command(app, global, code);
+  add_sim_command(app, global, code);
+  add_completion_command(app, global, code);
+  add_first_release_commands(app, global, code);
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -209,30 +239,7 @@ int main(int argc, char** argv) {
              "  cairn read --from 0 --limit 10\n"
              "  cairn tail -f\n"
              "  cairn help COMMAND\n");
-  add_append_command(app, global, code);
-  add_read_command(app, global, code);
-  add_tail_command(app, global, code);
-  add_streams_command(app, global, code);
-  add_subscriptions_command(app, global, code);
-  add_work_command(app, global, code, {argv, argv + argc});
-  add_backup_commands(app, global, code);
-  add_undo_command(app, global, code);
-  add_log_level_command(app, global, code);
-  add_doctor_command(app, global, code);
-  add_ready_command(app, global, code);
-  add_cluster_command(app, global, code);
-  add_settings_command(app, global, code);
-  add_history_command(app, global, code);
-  add_transactions_command(app, global, code);
-  add_console_command(app, global, code);
-  add_security_commands(app, global, code);
-  add_verify_command(app, global, code);
-  add_bench_command(app, global, code);
-  add_recorder_command(app, global, code);
-  add_replay_command(app, global, code);
-  add_sim_command(app, global, code);
-  add_completion_command(app, global, code);
-  add_first_release_commands(app, global, code);
+  add_all_commands(app, global, code, {argv, argv + argc});
   // Called by shell completion. Not a CLI11 command, because any words may follow.
   if (argc > 1 && std::string_view(argv[1]) == "complete-words") {
     for (const std::string& word : completions(app, {argv + 2, argv + argc}))

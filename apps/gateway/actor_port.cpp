@@ -5,6 +5,7 @@
 #include "actors/type_ids.hpp"
 #include "apps/gateway/port_consumers.hpp"
 #include "apps/gateway/port_failure.hpp"
+#include "proto/cairn/v1/quota.pb.h"
 #include "storage/segment/frame.hpp"
 
 #include <algorithm>
@@ -171,6 +172,11 @@ void actor_port::receive_appends(append_outcomes& outcomes) {
       if (outcome.code == errc::expected_offset_missed) {
         failure.next_offset = outcome.offset;
         failure.stream_id = outcome.stream_id;
+      }
+      if (v1::Quota quota;
+          outcome.code == errc::quota_exceeded && quota.ParseFromString(outcome.answer)) {
+        failure.quota = quota_info{quota.prefix(), quota.bytes_max(), quota.bytes()};
+        failure.part = outcome.part;
       }
       const bool told = outcome.code == errc::sequence_gap ||
                         (outcome.code == errc::sequence_too_old && outcome.expected_seq > 0);

@@ -75,6 +75,21 @@ void collect_peers(const node_metric_sources& from, const v1::RaftState& raft,
     ahead(wrong.node(), static_cast<double>(wrong.ahead_ms()) / 1e3);
 }
 
+void collect_quotas(const node_metric_sources& from, metric_families& to) {
+  const std::vector<quota_info> all = from.streams->with_state(
+      [](const actors::stream_state& state, const auto&) { return state.quotas().list(); });
+  auto& limits =
+      add_family(to, "cairn_quota_bytes_max", "The quota of a prefix", MetricType::Gauge);
+  for (const quota_info& one : all)
+    add_sample(limits, {{"log", from.log}, {"prefix", one.prefix}}, one.bytes_max);
+  auto& sums = add_family(to, "cairn_quota_bytes",
+                          "Live bytes under a prefix with a quota; absent until they are measured",
+                          MetricType::Gauge);
+  for (const quota_info& one : all) {
+    if (one.bytes) add_sample(sums, {{"log", from.log}, {"prefix", one.prefix}}, *one.bytes);
+  }
+}
+
 void collect_streams(const node_metric_sources& from, singles& log) {
   const actors::streams_summary now = from.streams->summary();
   log.gauge("cairn_streams", "Streams that exist", now.streams);
@@ -202,6 +217,7 @@ void collect_log(const node_metric_sources& from, metric_families& to) {
   log.gauge("cairn_log_damaged_entries", "Damaged entries that are not repaired yet",
             admission.damaged_entries.load());
   collect_streams(from, log);
+  collect_quotas(from, to);
   collect_compaction(from, to);
   collect_history(from, log);
   collect_settings(from, to);

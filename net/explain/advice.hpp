@@ -10,7 +10,7 @@ inline constexpr const char* k_advice_journal =
 inline constexpr const char* k_advice_fenced =
     "Fix the cause, then restart it. If 'journalctl -k' shows I/O errors, replace the disk.";
 inline constexpr const char* k_advice_full =
-    "Free some space; no restart is needed. 'cairn streams list --largest' shows what takes it.";
+    "Free some space; no restart is needed. 'cairn usage' shows what takes it.";
 inline constexpr const char* k_advice_election =
     "If this lasts five seconds, run: cairn console -c raft -c 'events --kind election'";
 inline constexpr const char* k_advice_catching_up =

@@ -121,6 +121,7 @@ status_code code_of(errc code) {
     case overloaded:
       return status_code::resource_exhausted;
     case too_many_streams:
+    case quota_exceeded:
     case limit_reached:
     case subscription_pushes:
     case stream_closed:

@@ -77,6 +77,7 @@ int status_of(errc code) {
       return 404;
     case errc::already_exists:
     case errc::too_many_streams:
+    case errc::quota_exceeded:
     case errc::limit_reached:
     case errc::subscription_pushes:
     case errc::lease_lost:

@@ -22,6 +22,8 @@ error_code produce_code(errc code) {
       return error_code::invalid_transaction_state;
     case errc::transaction_unknown:
       return error_code::invalid_producer_mapping;
+    case errc::quota_exceeded:
+      return error_code::policy_violation;
     case errc::too_large:
       return error_code::message_too_large;
     case errc::not_found:

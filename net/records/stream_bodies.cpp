@@ -119,6 +119,22 @@ status parse_command_body(std::string_view body, proto::command& c, std::string&
   return {};
 }
 
+result<quota_change> parse_quota_change(std::string_view body) {
+  simdjson::dom::parser parser;
+  const auto fields = fields_of_body(parser, body, {"prefix", "bytes_max"}, 2);
+  if (!fields) return fields.error();
+  std::string_view prefix;
+  if (fields->front()->get_string().get(prefix) != simdjson::SUCCESS)
+    return at("prefix", "expected a string");
+  if (fields->back()->is_null()) return quota_change{std::string(prefix)};
+  std::uint64_t bytes_max = 0;
+  if (auto good = read_whole_number(*fields->back(), "bytes_max", bytes_max); !good)
+    return good.error();
+  if (bytes_max > k_setting_max)
+    return at("bytes_max", fmt::format("must be at most {}", k_setting_max));
+  return quota_change{std::string(prefix), bytes_max};
+}
+
 result<std::vector<std::string>> parse_string_fields(std::string_view body,
                                                      const std::vector<std::string_view>& names) {
   simdjson::dom::parser parser;

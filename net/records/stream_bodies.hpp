@@ -16,6 +16,13 @@ namespace cairn::net {
 [[nodiscard]] status parse_command_body(std::string_view body, proto::command& c,
                                         std::string& prefix);
 
+struct quota_change {
+  std::string prefix;
+  std::optional<std::uint64_t> bytes_max{};  ///< nothing: remove the quota
+};
+/// Does not check the prefix. invalid_argument names the field.
+[[nodiscard]] result<quota_change> parse_quota_change(std::string_view body);
+
 /// Parses an object of strings, and returns the values of `names` in order. Each field must occur
 /// exactly once, and no others are allowed. invalid_argument names the field.
 [[nodiscard]] result<std::vector<std::string>> parse_string_fields(

@@ -3,6 +3,7 @@
 
 #include "storage/base/errc.hpp"
 #include "storage/base/stream.hpp"
+#include "storage/base/usage.hpp"
 
 #include <cstdint>
 #include <optional>
@@ -45,7 +46,8 @@ struct failure {
   std::optional<record_offset> position{};  ///< where a cursor on the log is
   std::optional<denial> denied{};           ///< with errc::forbidden
   token_fault token = token_fault::none;
-  std::uint64_t stream_id = 0;  ///< the actual one, if expected_offset_missed; 0: none
+  std::uint64_t stream_id = 0;        ///< the actual one, if expected_offset_missed; 0: none
+  std::optional<quota_info> quota{};  ///< with quota_exceeded
 
   /// True if a write that fails like this, or an earlier attempt, may be stored. Otherwise nothing
   /// was stored and nothing will be.
@@ -71,6 +73,9 @@ struct failure {
     if (denied) tell("subject", denied->subject);
     if (denied) tell("action", denied->action);
     if (denied && denied->prefix) tell("prefix", *denied->prefix);
+    if (quota) tell("prefix", quota->prefix);
+    if (quota) tell("bytes", quota->bytes.value_or(0));
+    if (quota) tell("bytes_max", quota->bytes_max);
     if (!stream.empty()) tell("stream", stream);
     if (stream_id != 0) tell("stream_id", stream_id);
     if (bounds)

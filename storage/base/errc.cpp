@@ -23,6 +23,7 @@ std::string_view to_string(errc code) {
     case errc::subscription_pushes: return "subscription-pushes";
     case errc::lease_lost: return "lease-lost";
     case errc::too_many_streams: return "too-many-streams";
+    case errc::quota_exceeded: return "quota-exceeded";
     case errc::limit_reached: return "limit-reached";
     case errc::overloaded: return "overloaded";
     case errc::unavailable: return "unavailable";

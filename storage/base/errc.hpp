@@ -28,6 +28,7 @@ enum class errc : std::uint8_t {
   subscription_pushes = 71,     ///< it has a webhook, so nobody may pull
   lease_lost = 72,              ///< another worker may have the records: drop the results
   too_many_streams = 41,        ///< delete some, or raise the cluster's limit
+  quota_exceeded = 43,          ///< delete records under the prefix, or raise its quota
   limit_reached =
       42,            ///< too many cursors or defaults: delete some
                      // The environment's fault: try again, elsewhere or later. Nothing was stored.

@@ -6,6 +6,7 @@
 #include "storage/base/consumer_queries.hpp"
 #include "storage/base/stream.hpp"
 #include "storage/base/topic.hpp"
+#include "storage/base/usage.hpp"
 
 #include <algorithm>
 #include <chrono>
@@ -324,7 +325,7 @@ struct read_request {
                saved_streams_query, saved_runs_query, removed_query, set_query, subscriptions_query,
                pending_query, work_query, backlog_query, log_cursors_query, stream_cursors_query,
                topics_query, groups_query, pause_query, last_query, redrive_query, seek_query,
-               transactions_query, removals_query>
+               transactions_query, removals_query, quotas_query, usage_query>
       what{};
   bool linearizable = false;  ///< learn the end from the leader first
   unix_ms now_ms = 0;         ///< the log's time, for lags. The node sets it if wants_time()
@@ -350,9 +351,10 @@ struct read_request {
 };
 
 /// The reply to a read_request: the type that its query names.
-using read_reply = std::variant<empty_reply, records_reply, last_reply, set_reply, stream_reply,
-                                list_reply, cursors_reply, backup_reply, consumers_reply,
-                                topics_reply, groups_reply, transactions_reply, removals_reply>;
+using read_reply =
+    std::variant<empty_reply, records_reply, last_reply, set_reply, stream_reply, list_reply,
+                 cursors_reply, backup_reply, consumers_reply, topics_reply, groups_reply,
+                 transactions_reply, removals_reply, quotas_reply, usage_reply>;
 
 /// @pre `any` is the read_reply to a query that names `Reply`.
 template <class Reply, class Any>

@@ -148,6 +148,10 @@ struct stream_info {
   std::optional<std::uint64_t> live_bytes{};
 };
 
+[[nodiscard]] inline bool has_retention(const stream_settings& keep) {
+  return (keep.retention_ms | keep.retention_bytes | keep.retention_records) != 0;
+}
+
 struct cursor_info {
   std::string name;
   record_offset offset;

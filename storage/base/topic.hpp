@@ -49,6 +49,11 @@ inline constexpr char k_partition_mark = '~';
   return topic.empty() ? stream.starts_with(prefix) : first_partition_of(stream) == topic;
 }
 
+/// What all names that the prefix selects start with.
+[[nodiscard]] inline std::string_view stem_of_prefix(std::string_view prefix) {
+  return prefix.ends_with(k_partition_mark) ? topic_of_prefix(prefix) : prefix;
+}
+
 struct topic_info {
   std::string stream{};  ///< of partition 0
   std::uint64_t id = 0;  ///< of that stream

@@ -26,7 +26,7 @@ PATIENCE_S = 180
 ROUND = 15  # records of each protocol between two events
 KEYS = 5
 BATCH = 100  # records of one append, which is stored as several runs
-PAGES = ("/readyz?check=in-sync", "/metrics?node=NODE",
+PAGES = ("/readyz?check=in-sync", "/metrics?node=NODE", "/v1/quotas", "/v1/usage",
          "/metrics", "/v1/explain", "/v1/actors", "/v1/cluster", "/v1/streams", "/v1/subscriptions", "/v1/samples",
          "/v1/log/records?from=0&limit=20", "/v1/log/last", "/v1/log", "/v1/node", "/v1/settings", "/v1/removals")
 
@@ -211,6 +211,9 @@ class AllFeatures(Case):
         self.kafka.create("kafka", 2)
         self.kafka.create("table", 1, {"cleanup.policy": "compact", "max.compaction.lag.ms": "2000"})
         Streams(first).call("PATCH", path("table"), {"retention_records": KEYS}, 200)  # it must remove no key
+        for prefix, bytes_max in (("", 10 ** 12), ("frozen/", 0)):
+            Streams(first).call("PATCH", "/v1/quotas", {"prefix": prefix, "bytes_max": bytes_max}, 200)
+        Streams(first).append("frozen/a", 1, 409, Idempotency_Key="k")
         self.transactor.init_transactions(PATIENCE_S)
         members = [self.kafka.member("group", ["kafka"]) for _ in range(2)]
         wait_shared(members, 1)

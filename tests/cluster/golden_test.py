@@ -201,6 +201,8 @@ def write_and_restore(node, prefix, leases, topics):
     requests += more + restore_consumers(node, f"restored-{prefix}") + write_webhook(node, f"hook-{prefix}")
     requests += write_schedule(node, f"schedule-{prefix}") + write_transactions(node, f"paid-{prefix}")
     requests += write_count(node, f"counted-{prefix}")
+    Streams(node).call("PATCH", "/v1/quotas", {"prefix": f"limited-{prefix}/", "bytes_max": 0}, 200)
+    requests.append(("POST", path(f"limited-{prefix}/a", "/records"), 1, {}))
     with tempfile.TemporaryDirectory() as target:
         for words in (["backup", target], ["restore", target, "--as", f"copy/{prefix}"]):
             cairn("-s", "%s:%d" % node.http_address, *words, "--prefix", prefix, check=True)

@@ -200,6 +200,12 @@ class Metrics(Case):
         self.check_rules(inputs, 'count by (alertname, instance) (ALERTS{alertstate="firing",instance!=""})', "10m",
                          [f'{{alertname="CairnHistory{alert}",instance="bad"}}' for alert in ("Lags", "Trouble")])
 
+    def test_a_quota_alerts_at_nine_tenths(self):
+        inputs = {f'cairn_quota_{name}{{prefix="{used}"}}': f"{value}x5"
+                  for used in (89, 90) for name, value in (("bytes", used), ("bytes_max", 100))}
+        self.check_rules(inputs, 'count by (prefix) (ALERTS{alertname="CairnQuotaNearlyFull",alertstate="firing"})',
+                         "5m", ['{prefix="90"}'])
+
     def check_rules(self, inputs, query, time, expected):
         (self.dir / "test.yml").write_text(json.dumps({
             "rule_files": [str(REPOSITORY / "docs/alerts.yml")],

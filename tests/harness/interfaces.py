@@ -89,6 +89,8 @@ REQUESTS = [
     (200, "PUT /v1/defaults", '{"prefix":"a/","settings":{"retention_records":9}}', JSON), (200, "GET /v1/defaults"),
     (200, "PUT /v1/limits", '{"streams_max":999}', JSON),
     (200, "GET /v1/settings"), (200, "PATCH /v1/settings", '{"backup_keep":9}', JSON),
+    (200, "PATCH /v1/quotas", '{"prefix":"a/","bytes_max":1000000}', JSON), (200, "GET /v1/quotas"),
+    (200, "GET /v1/usage"),
     (201, "PUT /v1/stream/{path}", "", JSON), (204, "POST /v1/stream/{path}", "1", JSON),
     (200, "GET /v1/stream/{path}"), (204, "DELETE /v1/stream/{path}"),
     (200, "GET /v1/log"), (200, "GET /v1/log/raft"), (200, "POST /v1/log/leader", '{"node":"n1"}', JSON),

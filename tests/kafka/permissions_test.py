@@ -66,16 +66,17 @@ ROUTES = {
     "read manage": [(f"PATCH {SUB}", {}), f"DELETE {SUB}", (f"POST {SUB}/resume", {}),
                     (f"POST {SUB}/seek", {"from": "latest"}), (f"POST {SUB}/redrive", {})],
     "read append manage": [(f"PUT {SUB}", SETTINGS)],
+    "read|admin": [f"GET /v1/usage?prefix={prefix}" for prefix in (PREFIX, f"{STREAM}~", f"{STREAM}~1")],
     "group": [f"GET /v1/groups/{{id={GROUP}}}"],
     "read group": [(f"PUT {S}/cursors/{{name={GROUP}}}", {"offset": 0}), f"DELETE {S}/cursors/{{name={GROUP}}}",
                    (f"PUT /v1/streams/{{stream={STREAM}~1}}/cursors/{{name={GROUP}}}", {"offset": 0})],
     "observe": ["GET /v1/log", "GET /v1/log/raft", "GET /v1/settings", "GET /v1/actors", "GET /v1/actors/{id=1}",
                 "GET /v1/node", "GET /v1/log-levels", "GET /v1/recorder", "GET /v1/events", "GET /v1/explain",
-                "GET /v1/samples", "GET /metrics", "GET /v1/transactions", f"GET {LOG}/raft"],
+                "GET /v1/samples", "GET /metrics", "GET /v1/transactions", "GET /v1/quotas", f"GET {LOG}/raft"],
     "admin": ["PUT /v1/limits", "POST /v1/cluster/members", "DELETE /v1/cluster/members/{id}", "POST /v1/log/leader",
               "POST /v1/log/history/takeover", "POST /v1/log/history/discard", "PATCH /v1/settings",
               "PUT /v1/log-levels/{component}", "POST /v1/trace", "POST /v1/transactions/{id}/abort",
-              "GET /v1/removals", f"POST {LOG}/leader"],
+              "GET /v1/removals", "PATCH /v1/quotas", "GET /v1/usage", f"POST {LOG}/leader"],
     "admin all": ["GET /v1/backup/streams", "GET /v1/backup/records", "GET /v1/backup/removed", "POST /v1/restore"],
 }
 
@@ -198,7 +199,7 @@ class Everything(BrokerCase):
                 if verdict != expected(subject, needs):
                     wrong.append(f"{subject}, {sent}: {verdict}: {answer[:200]}")
                 may_see = expected(subject, VISIBLE if verdict == "allowed" else "read") == "allowed"
-                may_see |= verdict == "allowed" and what == "GET /v1/removals"  # an admin must see all
+                may_see |= verdict == "allowed" and what in ("GET /v1/removals", "GET /v1/usage")  # admins see all
                 if PREFIX in answer and PREFIX not in sent and not may_see:
                     wrong.append(f"{subject}, {sent}: learns a name: {answer[:200]}")
                 if verdict == "allowed" and (what in DELETING_CALLS or "delete" in str(what).lower()):

@@ -49,6 +49,7 @@ enum class row_subkind : std::uint8_t {
   removals = 34,
   removal = 35,
   retention = 36,
+  quota = 40,
 };
 inline constexpr unsigned k_row_subkind_bits = 8;
 

@@ -168,13 +168,21 @@ bool is_futile_write(const state_tables& state, std::span<const proto::command> 
   });
 }
 
+std::optional<append_outcome> judge_sender(const state_tables& state,
+                                           std::span<const proto::command> write) {
+  if (!write[0].transaction.empty()) {
+    if (auto refused = refuse_in_transaction(state.streams, state.transactions, write[0]))
+      return refused;
+  }
+  const auto known = judge_identity(state, write);
+  if (!known) return std::nullopt;
+  return first_release_receipt(state, write, *known).value_or(*known);
+}
+
 std::optional<append_outcome> receipt_of_retry(const state_tables& state,
                                                std::span<const proto::command> write) {
   if (!write[0].is<proto::op::append>() || write[0].durable) return std::nullopt;
-  if (!write[0].transaction.empty() &&
-      refuse_in_transaction(state.streams, state.transactions, write[0]))
-    return std::nullopt;
-  auto known = judge_identity(state, write);
+  auto known = judge_sender(state, write);
   return known && known->code == errc::none && known->replayed ? known : std::nullopt;
 }
 

@@ -18,6 +18,9 @@ void find_targets(const state_tables& state, const write_step& at);
 /// True if the write is a duplicate, or its expected offset has passed: its records are not needed.
 [[nodiscard]] bool is_futile_write(const state_tables& state,
                                    std::span<const proto::command> write);
+/// The outcome of apply_append(), if the write's transaction or identity alone decides it.
+[[nodiscard]] std::optional<append_outcome> judge_sender(const state_tables& state,
+                                                         std::span<const proto::command> write);
 /// The receipt, if this write is the retry of a stored append.
 [[nodiscard]] std::optional<append_outcome> receipt_of_retry(const state_tables& state,
                                                              std::span<const proto::command> write);

@@ -23,21 +23,20 @@ std::string difference_from(const stream_row& s, const proto::durable_write& wan
 
 // The three judges return nothing if the write is to be stored.
 
-std::optional<append_outcome> judge_creation(const state_tables& state, const write_step& at) {
-  const proto::command& c = at.write[0];
+std::optional<append_outcome> judge_creation(const state_tables& state, const stream_row* s,
+                                             const proto::command& c) {
   const auto taken = [&](std::string_view why) {
     return append_outcome{.code = errc::already_exists,
                           .detail = fmt::format("stream '{}' {}", c.stream, why)};
   };
-  if (const stream_row* const s = at.targets[0]) {
+  if (s != nullptr) {
     const std::string difference = difference_from(*s, *c.durable);
     return difference.empty() ? append_outcome{.replayed = true}
                               : taken("already exists " + difference);
   }
   if (state.streams.forks().is_held(c.stream))
     return taken("was deleted; delete its forks to use the name again");
-  if (auto refused = state.streams.refuse(at.subject(), 1, state.streams.name_count()))
-    return refused;
+  if (auto refused = state.streams.refuse(c.subject, 1, state.streams.name_count())) return refused;
   if (c.durable->fork.source_id == 0) return std::nullopt;
   const stream_row* const source = state.streams.find(c.durable->fork.source_id);
   if (source == nullptr)
@@ -49,9 +48,9 @@ std::optional<append_outcome> judge_creation(const state_tables& state, const wr
 
 // Unlike Cairn's own producers, these start at 0, and the number alone makes a duplicate.
 std::optional<append_outcome> judge_durable_producer(const state_tables& state, const stream_row& s,
-                                                     const write_step& at) {
-  const proto::append_identity& who = *at.write[0].identity;
-  const auto last = state.identities.last_of_producer(at.write[0], s.id);
+                                                     const proto::command& c) {
+  const proto::append_identity& who = *c.identity;
+  const auto last = state.identities.last_of_producer(c, s.id);
   if (last && who.epoch == last->epoch && who.seq <= last->seq)
     return append_outcome{.replayed = true};
   if (who.seq != 0 && (!last || who.epoch > last->epoch)) {
@@ -60,19 +59,17 @@ std::optional<append_outcome> judge_durable_producer(const state_tables& state, 
         .detail =
             fmt::format("Producer-Seq is {}, but a new producer or epoch starts at 0", who.seq)};
   }
-  return state.identities.judge(at.write, s.id);
+  return state.identities.judge({&c, 1}, s.id);
 }
 
 // Check for the node's own retry first, then in the protocol's order: closed, content type,
 // producer, Stream-Seq.
-std::optional<append_outcome> judge_durable_append(const state_tables& state,
-                                                   const write_step& at) {
-  const proto::command& c = at.write[0];
-  const stream_row* const s = at.targets[0];
+std::optional<append_outcome> judge_durable_append(const state_tables& state, const stream_row* s,
+                                                   const proto::command& c) {
   if (s == nullptr) return missing_durable(state, c.stream);
   const bool producer = c.identity && c.identity->producer;
   if (c.identity && !producer) {
-    if (auto known = state.identities.judge(at.write, s->id)) return known;
+    if (auto known = state.identities.judge({&c, 1}, s->id)) return known;
     // The first attempt went to an earlier stream of this name.
     if (state.identities.knows_key(c)) return missing_durable(state, c.stream);
   }
@@ -82,7 +79,7 @@ std::optional<append_outcome> judge_durable_append(const state_tables& state,
   }
   if (!s->durable || (c.body().count > 0 && !has_type(*s, c.durable->content_type)))
     return wrong_type(*s, c.durable->content_type);
-  if (auto known = producer ? judge_durable_producer(state, *s, at) : std::nullopt) return known;
+  if (auto known = producer ? judge_durable_producer(state, *s, c) : std::nullopt) return known;
   if (c.durable->seq.empty() || c.durable->seq > s->durable->last_seq) return std::nullopt;
   return append_outcome{
       .code = errc::stream_seq_conflict,
@@ -128,21 +125,8 @@ append_outcome store_durable(state_tables& state, const write_step& at) {
   return outcome;
 }
 
-}  // namespace
-
-append_outcome missing_durable(const state_tables& state, std::string_view name) {
-  if (!state.streams.forks().is_held(name)) return missing_stream(name);
-  return {.code = errc::stream_deleted,
-          .detail = fmt::format("stream '{}' was deleted, and still has forks", name)};
-}
-
-append_outcome write_durable(state_tables& state, const write_step& at) {
-  const proto::command& c = at.write[0];
-  if (auto missed = c.only_if.any() ? missed_on_stream(at.targets[0], c) : std::nullopt)
-    return *std::move(missed);
-  auto known = c.durable->creates ? judge_creation(state, at) : judge_durable_append(state, at);
-  append_outcome outcome = known ? *std::move(known) : store_durable(state, at);
-  const stream_row* const s = at.targets[0];
+append_outcome with_durable_facts(const state_tables& state, const stream_row* s,
+                                  const proto::command& c, append_outcome outcome) {
   if (s == nullptr || !s->durable) return outcome;
   durable_outcome& now = outcome.durable;
   now.end = outcome.count > 0 ? outcome.offset.value() + outcome.count : s->next_offset;
@@ -153,6 +137,28 @@ append_outcome write_durable(state_tables& state, const write_step& at) {
     now.seq = last->seq;
   }
   return outcome;
+}
+
+}  // namespace
+
+append_outcome missing_durable(const state_tables& state, std::string_view name) {
+  if (!state.streams.forks().is_held(name)) return missing_stream(name);
+  return {.code = errc::stream_deleted,
+          .detail = fmt::format("stream '{}' was deleted, and still has forks", name)};
+}
+
+std::optional<append_outcome> judge_durable(const state_tables& state, const stream_row* s,
+                                            const proto::command& c) {
+  if (auto missed = c.only_if.any() ? missed_on_stream(s, c) : std::nullopt) return missed;
+  auto known = c.durable->creates ? judge_creation(state, s, c) : judge_durable_append(state, s, c);
+  if (!known) return std::nullopt;
+  return with_durable_facts(state, s, c, *std::move(known));
+}
+
+append_outcome write_durable(state_tables& state, const write_step& at) {
+  if (auto known = judge_durable(state, at.targets[0], at.write[0])) return *std::move(known);
+  append_outcome outcome = store_durable(state, at);  // it may set the target
+  return with_durable_facts(state, at.targets[0], at.write[0], std::move(outcome));
 }
 
 }  // namespace cairn::actors

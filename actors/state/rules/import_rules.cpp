@@ -198,6 +198,7 @@ append_outcome import_runs(state_tables& state, const proto::backup_page& page,
     // A floor of 0 bytes keeps only runs that end above it, so a gap counts one.
     r.gap_span = r.removed_bytes = saved.is_gap() ? 1 : 0;
     r.bytes_before = s.total_bytes;
+    state.quotas.resize(s, s.total_bytes, r.end_bytes());
     s.total_bytes = r.end_bytes();
     r.time_ms = static_cast<std::uint64_t>(s.last_append_ms);
     if (saved.sparse)

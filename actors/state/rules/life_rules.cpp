@@ -82,6 +82,8 @@ void remove_stream(state_tables& state, const stream_row& s, const write_step& a
   state.producers.remove(id);
   state.compaction.remove(id);
   state.retention.remove(s);
+  state.quotas.resize(s, state.usage.of(s).bytes, 0);
+  state.usage.remove(s);
   state.streams.erase(s);
 }
 

@@ -106,6 +106,7 @@ void store_records(state_tables& state, stream_row& s, const proto::command& par
     at.wake(s.name);
   }
   state.subscriptions.stored(s.name, position, part.body().count, at.out.changed);
+  state.quotas.resize(s, s.total_bytes, last->end_bytes());
   state.streams.grow(s, part.body().count, last->end_bytes());
   cut_run(state, s, part.body().records, part.body().count, at);
   if (s.limited) at.out.may_expire = true;

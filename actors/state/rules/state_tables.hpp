@@ -7,6 +7,7 @@
 #include "actors/state/producers/recent_producers.hpp"
 #include "actors/state/streams/head_rows.hpp"
 #include "actors/state/streams/log_cursor_table.hpp"
+#include "actors/state/streams/quota_table.hpp"
 #include "actors/state/streams/settings_table.hpp"
 #include "actors/state/subscriptions/subscription_table.hpp"
 #include "actors/state/upkeep/removal_table.hpp"
@@ -28,6 +29,8 @@ struct state_tables {
   cursor_table cursors{all, streams};
   head_rows head{all, streams, cursors, defaults};
   log_cursor_table log_cursors{all};
+  usage_table usage;
+  quota_table quotas{all, streams, usage};
   identity_table identities;
   producer_times times{all};
   recent_producers producers{all};

@@ -49,6 +49,8 @@ public:
   [[nodiscard]] std::uint64_t last_id() const { return last_id_; }
   /// False: no stream has a `max_record_bytes`.
   [[nodiscard]] bool may_limit_records() const { return may_limit_records_; }
+  /// False: no stream has a retention of its own.
+  [[nodiscard]] bool may_have_retention() const { return may_have_retention_; }
   [[nodiscard]] append_outcome too_many_streams() const;
   /// Why `who` may not create `more` streams where `used` exist; nothing if it may.
   [[nodiscard]] std::optional<append_outcome> refuse(subject_id who, std::uint64_t more,
@@ -138,6 +140,7 @@ private:
   expiry_queue expiries_;
   settings_pool shared_settings_;
   bool may_limit_records_ = false;
+  bool may_have_retention_ = false;
 };
 
 }  // namespace cairn::actors

@@ -99,8 +99,12 @@ live_range liveness::above(const storage::run_floor& floor, const storage::run& 
 
 bool liveness::can_expire(const storage::run& r) const {
   const auto* const s = state_.find(r.stream);
-  const stream_settings keep = s == nullptr ? stream_settings{} : s->settings();
-  return (keep.retention_ms | keep.retention_bytes | keep.retention_records) != 0;
+  return s != nullptr && has_retention(s->settings());
+}
+
+bool liveness::may_lack(const stream_row& s, std::uint64_t local_from) const {
+  return s.next_offset != 0 && (local_from != 0 || state_.compaction().may_have_gaps(s.id) ||
+                                state_.floor_of(s) != storage::run_floor{});
 }
 
 std::uint64_t bytes_in(const storage::run& r, live_range range) {

@@ -21,6 +21,7 @@
 namespace cairn::actors {
 
 class stream_state;
+struct stream_row;
 
 /// Most runs or streams to examine while holding the state's lock.
 inline constexpr std::size_t k_look_rows = 1024;
@@ -80,6 +81,8 @@ public:
                                                      std::uint64_t offset = 0) const;
   /// True if the stream's retention may take the run without a rise of stream_state::deaths().
   [[nodiscard]] bool can_expire(const storage::run& r) const;
+  /// False: all that was ever appended to the stream is live, and not below this position.
+  [[nodiscard]] bool may_lack(const stream_row& s, std::uint64_t local_from) const;
 
 private:
   [[nodiscard]] std::uint64_t purged_below(std::uint64_t id) const;

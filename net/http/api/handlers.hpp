@@ -111,6 +111,12 @@ void run_remove_member(exchange& x, const request_head& head, std::string_view b
 
 void run_move_leader(exchange& x, const request_head& head, std::string_view body);
 
+// quotas.cpp
+void run_list_quotas(exchange& x, const request_head& head, std::string_view body);
+void run_patch_quota(exchange& x, const request_head& head, std::string_view body);
+[[nodiscard]] std::optional<problem> check_usage(exchange& x, check_input& in);
+void run_usage(exchange& x, const request_head& head, std::string_view body);
+
 // removals.cpp
 [[nodiscard]] std::optional<problem> check_list_removals(exchange& x, check_input& in);
 void run_list_removals(exchange& x, const request_head& head, std::string_view body);

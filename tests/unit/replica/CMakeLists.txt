@@ -8,6 +8,7 @@ cairn_test(replica_tests
     forward_test.cpp
     lease_expiry_test.cpp
     log_clock_test.cpp
+    quota_test.cpp
     read_test.cpp
     settings_test.cpp
     time_test.cpp

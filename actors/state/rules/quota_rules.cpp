@@ -1,0 +1,62 @@
+#include "actors/state/rules/quota_rules.hpp"
+
+#include "actors/state/rules/append_rules.hpp"
+#include "actors/state/rules/durable_rules.hpp"
+#include "proto/cairn/v1/quota.pb.h"
+#include "proto/record_codec.hpp"
+
+namespace cairn::actors {
+namespace {
+
+bool has_only_tombstones(byte_span records) {
+  proto::batch_reader reader(records);
+  for (proto::record_view record; reader.next(record);) {
+    if (!record.tombstone) return false;
+  }
+  return true;
+}
+
+append_outcome over_quota(const quota_info& quota, std::uint32_t part) {
+  v1::Quota facts;
+  facts.set_prefix(quota.prefix);
+  facts.set_bytes_max(quota.bytes_max);
+  facts.set_bytes(quota.bytes.value_or(0));
+  return {.code = errc::quota_exceeded,
+          .detail = fmt::format("the quota of the prefix '{}' is used up: {} of {} bytes; delete "
+                                "or trim its streams, or raise it with 'cairn quotas set'",
+                                quota.prefix, facts.bytes(), quota.bytes_max),
+          .part = part,
+          .answer = facts.SerializeAsString()};
+}
+
+}  // namespace
+
+std::optional<append_outcome> refuse_for_quota(const state_tables& state,
+                                               std::span<const proto::command> write) {
+  if (!write[0].is<proto::op::append>()) return std::nullopt;
+  for (std::uint32_t i = 0; i < write.size(); ++i) {
+    const proto::command& part = write[i];
+    if (part.body().count == 0 || part.stream.starts_with('_')) continue;
+    auto quota = state.quotas.reached_by(part.stream);
+    if (quota && has_only_tombstones(part.body().records))
+      quota = state.quotas.reached_by(part.stream, true);
+    if (!quota) continue;
+    if (parse_command<v1::ConsumerCommand>(write[0].acks).acknowledge().with_dead_letter()) break;
+    return over_quota(*quota, i);
+  }
+  return std::nullopt;
+}
+
+std::optional<append_outcome> outcome_despite_quota(const state_tables& state,
+                                                    std::span<const proto::command> write) {
+  auto known = write[0].durable
+                   ? judge_durable(state, state.streams.find(write[0].stream), write[0])
+                   : judge_sender(state, write);
+  // The quota has probably caused the gap, and clients would retry both errors.
+  if (!known || known->code == errc::sequence_gap || known->code == errc::overloaded)
+    return std::nullopt;
+  if (known->index == log_index{}) known->index = state.streams.applied().entry.index;
+  return known;
+}
+
+}  // namespace cairn::actors

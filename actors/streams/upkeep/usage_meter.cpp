@@ -1,0 +1,170 @@
+#include "actors/streams/upkeep/usage_meter.hpp"
+
+#include "actors/state/stream_state.hpp"
+
+namespace cairn::actors {
+
+usage_meter::facts usage_meter::look() const {
+  return store_.streams->with_state([this](const stream_state& state, const auto& tables) {
+    return facts{{state.deaths(), tables->local_from, store_.streams->files_round()},
+                 store_.files.changes().tables,
+                 state.applied(),
+                 state.last_stream_id(),
+                 state.tables().streams.may_have_retention(),
+                 !state.quotas().empty(),
+                 state.quotas().is_counting()};
+  });
+}
+
+std::optional<usage_meter::pass> usage_meter::next_pass(const facts& now) const {
+  pass next{.begun = now, .expires_from = now.applied.next_position.value()};
+  if (!last_ || last_->begun.lost != now.lost) return next;
+  const bool may_expire = now.has_retention && last_->begun.applied.entry != now.applied.entry;
+  if (last_->met_damage && (may_expire || last_->begun.table_changes != now.table_changes))
+    return next;
+  if (!may_expire) return std::nullopt;
+  next.is_full = false;
+  next.position = last_->expires_from;
+  return next;
+}
+
+bool usage_meter::is_idle() const {
+  const facts now = look();
+  return !running_ && !now.is_counting && !next_pass(now);
+}
+
+void usage_meter::start_over() {
+  running_.reset();
+  last_.reset();
+  due_ns_ = next_pass_ns_ = 0;
+}
+
+void usage_meter::step() {
+  constexpr int k_looks_at_once = 64;
+  const std::uint64_t begun_ns = store_.now_ns();
+  if (due_ns_ != k_never_ns && begun_ns < due_ns_) return;
+  const facts now = look();
+  if (!running_ && begun_ns >= next_pass_ns_) {
+    running_ = next_pass(now);
+    next_pass_ns_ = begun_ns;
+  }
+  const pace load = load_.pace_at(now.applied.entry.index.value(), begun_ns);
+  // Retention under load needs one pass after the other. Only a quota is worth much time for that.
+  const bool can_wait = running_ && !running_->is_full && !now.has_quotas && load != pace::none;
+  const bool measures = running_.has_value();
+  for (int i = 0; i < k_looks_at_once && running_; ++i) {
+    if (!advance(*running_)) last_ = std::exchange(running_, std::nullopt);
+  }
+  if (measures)
+    next_pass_ns_ += (can_wait ? 5 : 1) * rest_after(pace::search, store_.now_ns() - begun_ns);
+  bool is_counting = now.is_counting;
+  for (int i = 0; i < k_looks_at_once && is_counting; ++i) {
+    store_.streams->edit_usage([&](const stream_state&, usage_table&, quota_table& quotas) {
+      if (quotas.is_counting()) quotas.count_some();
+      is_counting = quotas.is_counting();
+    });
+  }
+  const std::uint64_t ended_ns = store_.now_ns();
+  due_ns_ = running_ || is_counting ? ended_ns + rest_after(load, ended_ns - begun_ns) : k_never_ns;
+}
+
+bool usage_meter::advance(pass& now) {
+  if (now.next_id <= now.begun.last_id) {
+    choose_some(now);
+  } else if (now.position < now.end) {
+    scan_some(now);
+  } else {
+    store_some(now);
+    if (!now.streams.empty()) return true;
+    now.streams.shrink_to_fit();
+    return false;
+  }
+  return true;
+}
+
+void usage_meter::choose_some(pass& now) const {
+  if (now.streams.capacity() < now.streams.size() + k_look_rows && !now.streams.empty())
+    now.streams.reserve(2 * now.streams.size() + k_look_rows);  // not under the lock
+  store_.streams->with_state([&](const stream_state& state, const auto& tables) {
+    // A stream that has just got a retention may have runs below this scan. A full pass follows.
+    if (!now.is_full && state.deaths() != now.begun.lost[0]) now.next_id = now.begun.last_id + 1;
+    for (std::size_t i = 0; i < k_look_rows && now.next_id <= now.begun.last_id; ++i) {
+      now.next_id = state.first_id_from(now.next_id);
+      const stream_row* const s = state.find(now.next_id++);
+      if (s == nullptr) continue;
+      const bool expires = has_retention(s->settings()) && s->next_offset != 0;
+      const bool is_wanted = now.is_full
+                                 ? expires || liveness(state).may_lack(*s, tables->local_from)
+                                 : expires && state.usage().of(*s).bytes != 0;
+      if (!is_wanted) continue;
+      now.streams.push_back({s->id,
+                             s->next_offset,
+                             {s->total_bytes, s->next_offset},
+                             expires,
+                             state.compaction().may_have_gaps(s->id)});
+      now.end = std::max(now.end, s->last_position + 1);
+    }
+  });
+}
+
+// Each step has a scan of its own, because that would keep a replaced file on the disk.
+void usage_meter::scan_some(pass& now) const {
+  live_scan scan = store_.scan(now.position, now.end);
+  scan.skip_kept();
+  if (!scan.next()) {  // the scrubber has the table mended; it must not hold up the others
+    const std::size_t i = store_.files.index_of(now.position);
+    now.position = i < store_.files.tables().size() ? store_.files.tables()[i]->info.end : now.end;
+    now.met_damage = true;
+    return;
+  }
+  for (const live_run& r : scan.runs()) {
+    if (!r.range || r.position < now.position) continue;
+    const auto s = std::ranges::lower_bound(now.streams, r.stream, {}, &candidate::id);
+    if (s == now.streams.end() || s->id != r.stream || r.offset >= s->end_offset) continue;
+    const std::uint64_t records =
+        s->may_be_thinned ? count_thinned(now, scan, r) : r.range.end - r.range.first;
+    s->absent.bytes -= std::min(s->absent.bytes, bytes_in(r, r.range));
+    s->absent.records -= std::min(s->absent.records, records);
+    if (s->has_retention) now.expires_from = std::min(now.expires_from, r.position);
+  }
+  now.position = scan.position();
+}
+
+// Only its bytes tell how many records compaction has left in a run. A pass reads few of them.
+std::uint64_t usage_meter::count_thinned(pass& now, const live_scan& scan, live_run r) const {
+  constexpr std::uint64_t k_read_bytes_max = 2 * k_mib_bytes;
+  const std::uint64_t offsets = r.range.end - r.range.first;
+  if (r.count > 1 && now.read_bytes < k_read_bytes_max) {
+    now.read_bytes += r.size + 4 * k_kib_bytes;
+    const std::array<storage::run, 1> wanted{r};
+    std::vector<shared_bytes> bytes;
+    if (scan.file() != nullptr ? scan.file()->read(wanted, false, bytes)
+                               : store_.log->read_runs(wanted, false, bytes)) {
+      cut_to(r.range, r, bytes[0]);
+      std::uint64_t records = 0;
+      proto::batch_reader reader(bytes[0].span());
+      for (proto::record_view record; reader.next(record);)
+        ++records;
+      return records;
+    }
+  }
+  const std::uint64_t appended_bytes = std::max<std::uint64_t>(r.size + r.removed_bytes, 1);
+  return std::max<std::uint64_t>((offsets * r.size + appended_bytes / 2) / appended_bytes, 1);
+}
+
+void usage_meter::store_some(pass& now) {
+  store_.streams->edit_usage(
+      [&](const stream_state& state, usage_table& usage, quota_table& quotas) {
+        for (std::size_t i = 0; i < k_look_rows / 2 && !now.streams.empty(); ++i) {
+          if (const stream_row* const s = state.find(now.streams.back().id)) {
+            const std::uint64_t before_bytes = usage.of(*s).bytes;
+            usage.set_absent(*s, now.streams.back().absent);
+            quotas.resize(*s, before_bytes, usage.of(*s).bytes);
+          }
+          now.streams.pop_back();
+        }
+        if (now.streams.empty()) usage.set_measured();
+      });
+}
+
+}  // namespace cairn::actors

@@ -1,0 +1,74 @@
+// Measures how much of each stream is absent from this node's disk, for the usage_table and the
+// quotas. It only reads. See docs/internals/adr/0102-quotas.md.
+//
+// A *pass* notes the ends of the streams that may lack records, scans their runs up to those ends,
+// and stores the differences. So appends during a pass do not disturb it.
+#pragma once
+
+#include "actors/state/streams/usage_table.hpp"
+#include "actors/streams/upkeep/store_context.hpp"
+
+namespace cairn::actors {
+
+class usage_meter {
+public:
+  explicit usage_meter(store_context& store) : store_(store) {}
+
+  /// Does a bounded amount of work, unless it rests. Call it at least once in k_look_again_ns.
+  void step();
+  /// When the work that it has begun should go on.
+  [[nodiscard]] std::uint64_t due_ns() const { return due_ns_; }
+  /// True if all figures are current.
+  [[nodiscard]] bool is_idle() const;
+  /// The state was replaced.
+  void start_over();
+
+private:
+  /// Changes when records may have gone for a reason other than their stream's retention.
+  using losses = std::array<std::uint64_t, 3>;
+  struct facts {
+    losses lost{};
+    std::uint64_t table_changes = 0;
+    applied_point applied{};
+    std::uint64_t last_id = 0;
+    bool has_retention = false;
+    bool has_quotas = false;
+    bool is_counting = false;
+  };
+  struct candidate {
+    std::uint64_t id = 0;
+    std::uint64_t end_offset = 0;
+    stream_usage absent{};  // all below `end_offset`, less the live runs so far
+    bool has_retention = false;
+    bool may_be_thinned = false;
+  };
+  struct pass {
+    facts begun{};
+    bool is_full = true;  // false: only of the streams with a retention
+    std::uint64_t next_id = 0;
+    std::vector<candidate> streams{};  // by id
+    std::uint64_t position = 0;
+    std::uint64_t end = 0;
+    std::uint64_t expires_from = 0;  // no stream with a retention has a live run below it
+    std::uint64_t read_bytes = 0;
+    bool met_damage = false;
+  };
+
+  [[nodiscard]] facts look() const;
+  [[nodiscard]] std::optional<pass> next_pass(const facts& now) const;
+  /// False: the pass has ended.
+  [[nodiscard]] bool advance(pass& now);
+  void choose_some(pass& now) const;
+  void scan_some(pass& now) const;
+  [[nodiscard]] std::uint64_t count_thinned(pass& now, const live_scan& scan, live_run r) const;
+  void store_some(pass& now);
+
+  store_context& store_;
+  std::optional<pass> running_;
+  std::optional<pass> last_;
+  load_gauge load_;
+  std::uint64_t due_ns_ = k_never_ns;
+  std::uint64_t next_pass_ns_ = 0;
+};
+
+}  // namespace cairn::actors
