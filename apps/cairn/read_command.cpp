@@ -7,6 +7,7 @@
 #include "apps/cairn/read_start.hpp"
 #include "apps/cairn/record_printer.hpp"
 #include "net/client/answers.hpp"
+#include "proto/record_filter.hpp"
 #include "storage/base/read.hpp"
 
 #include <algorithm>
@@ -20,6 +21,8 @@ namespace {
 constexpr std::uint64_t k_page_records = 10'000;
 constexpr std::uint64_t k_tail_records = 10;
 constexpr std::chrono::seconds k_long_poll{10};
+/// With a filter, a cursor moves past other records only when a wait ends.
+constexpr std::chrono::seconds k_filtered_poll{1};
 constexpr std::string_view k_from_last = "last";
 constexpr std::uint64_t k_no_limit = ~std::uint64_t{0};
 
@@ -27,6 +30,7 @@ struct read_options {
   std::string stream = "default";
   std::string from = "earliest";
   std::string from_time;
+  std::vector<std::string> where;
   bool all = false;
   std::optional<std::string> prefix;
   std::string cursor;
@@ -40,6 +44,7 @@ struct tail_options {
   std::string from;
   std::string from_time;
   std::optional<std::uint64_t> count;
+  std::vector<std::string> where;
   std::string cursor;
   bool follow = false;
   print_format format = print_format::ndjson;
@@ -55,12 +60,14 @@ public:
         printer_(format, out_),
         bar_(!global.quiet && ::isatty(STDOUT_FILENO) != 1) {}
 
-  int run(const std::string& stream, net::read_from start, std::uint64_t limit) {
+  int run(const std::string& stream, net::read_from start, std::uint64_t limit,
+          const std::vector<std::string>& where) {
     std::optional<std::uint64_t> end;
     while (count_ < limit && !(end && start.offset && *start.offset >= *end && count_ > 0)) {
       net::read_call call;
       call.stream = stream;
       call.from = start;
+      call.where = where;
       call.limit = std::min(limit - count_, k_page_records);
       call.linearizable = !end && !without_leader_;
       const auto page = client_.read(call, [&](const net::stored_record& record) {
@@ -168,6 +175,15 @@ result<log_place> print_last(net::log_client& client, const std::string& prefix,
   return log_place{{*position}, prefix};
 }
 
+// True if a filtered page that ends at `to` may have passed records, and not only empty positions.
+bool has_passed_records(net::log_client& client, const std::string& prefix,
+                        const net::read_call& call, std::uint64_t to) {
+  if (call.where.empty() || call.from.offset >= to) return false;
+  const auto first = client.read_log(prefix, {.from = call.from, .limit = 1},
+                                     [](const net::stored_record&) { return true; });
+  return !first || first->count > 0;
+}
+
 // With --cursor it prints a page and then moves the cursor, so a crash repeats at most one page.
 int read_whole_log(net::log_client& client, const read_options& options, const start_option& given,
                    const global_options& global) {
@@ -187,7 +203,7 @@ int read_whole_log(net::log_client& client, const read_options& options, const s
   auto saved = start.offset;
   // A reader that leaves after its N records must not end this before the cursor is saved.
   if (options.follow && (!saver || options.limit == k_no_limit)) end_without_reader();
-  net::read_call call{.from = start, .linearizable = true};
+  net::read_call call{.from = start, .linearizable = true, .where = options.where};
   std::optional<std::uint64_t> end;
   while (left > 0) {
     call.limit = std::min(left, k_page_records);
@@ -198,7 +214,8 @@ int read_whole_log(net::log_client& client, const read_options& options, const s
     out.flush();
     if (!page) return report_failure(client, page.error(), global);
     // A move takes a position itself, so an idle follower must not move after every wait.
-    if (saver && (page->count > 0 || page->expired_before != 0 || !options.follow)) {
+    if (saver && (page->count > 0 || page->expired_before != 0 || !options.follow ||
+                  has_passed_records(client, place->prefix, call, page->next_position))) {
       const net::log_cursor_change move{.position = page->next_position, .expected = saved};
       if (auto moved = saver->set_log_cursor(options.cursor, move); !moved)
         return report_failure(*saver, moved.error(), global);
@@ -210,7 +227,10 @@ int read_whole_log(net::log_client& client, const read_options& options, const s
     // A start time holds until a record has reached it.
     const bool too_early =
         call.from.time && page->count == 0 && page->next_position >= page->end_position;
-    call = {.from = too_early ? start : net::read_from{page->next_position}, .wait = k_long_poll};
+    call.from = too_early ? start : net::read_from{page->next_position};
+    call.linearizable = false;
+    if (options.follow || call.where.empty())
+      call.wait = saver && !call.where.empty() ? k_filtered_poll : k_long_poll;
   }
   printer.finish();
   return exit_ok;
@@ -245,6 +265,8 @@ void mention_unseen_records(net::log_client& client, const std::string& stream) 
 /// Empty: the options fit together.
 std::string read_conflict(const read_options& options) {
   const bool from_last = options.from == k_from_last;
+  if (from_last && !options.where.empty())
+    return "--from last and --where exclude each other; leave one of them out";
   if (options.all) {
     return from_last && !options.cursor.empty() ? "--from last and --cursor exclude each other; "
                                                   "leave one of them out"
@@ -258,7 +280,15 @@ std::string read_conflict(const read_options& options) {
              : "";
 }
 
+// Before any request, so that a mistake creates no cursor.
+bool check_where(const std::vector<std::string>& where) {
+  const auto filter = proto::record_filter::parse(where);
+  if (!filter) print_error("--" + filter.error().detail);
+  return filter.ok();
+}
+
 int run_read(const read_options& options, const global_options& global) {
+  if (!check_where(options.where)) return exit_usage;
   if (const std::string conflict = read_conflict(options); !conflict.empty()) {
     print_error(conflict);
     return exit_usage;
@@ -277,8 +307,8 @@ int run_read(const read_options& options, const global_options& global) {
   if (options.all) return read_whole_log(*client, options, *given, global);
   const auto start = start_in_stream(*client, options.stream, *given);
   if (!start) return report_failure(*client, start.error(), global);
-  const int code =
-      reading(*client, global, options.format).run(options.stream, *start, options.limit);
+  const int code = reading(*client, global, options.format)
+                       .run(options.stream, *start, options.limit, options.where);
   if (code == exit_ok && !global.quiet) mention_unseen_records(*client, options.stream);
   return code;
 }
@@ -297,11 +327,12 @@ int follow(net::log_client& client, const tail_options& options, const net::read
            const global_options& global) {
   output out;
   record_printer printer(options.format, out);
-  const auto ended = client.follow(options.stream, start, [&](const net::stored_record& record) {
+  const auto print = [&](const net::stored_record& record) {
     printer.print(record);
     out.flush();
     return true;
-  });
+  };
+  const auto ended = client.follow(options.stream, start, print, options.where);
   return interrupted().load() ? exit_interrupted
                               : report_tail_failure(client, ended.error(), options, global);
 }
@@ -339,7 +370,11 @@ int tail_cursor(net::log_client& client, const tail_options& options, const star
   if (!saver) return exit_usage;
   output out;
   record_printer printer(options.format, out);
-  net::read_call call{.stream = options.stream, .from = *opened, .linearizable = true};
+  net::read_call call{.stream = options.stream,
+                      .from = *opened,
+                      .linearizable = true,
+                      .where = options.where,
+                      .reports_progress = true};
   std::optional<std::uint64_t> end;
   for (auto left = options.count.value_or(k_no_limit); left > 0;) {
     std::optional<std::uint64_t> next;
@@ -357,15 +392,17 @@ int tail_cursor(net::log_client& client, const tail_options& options, const star
     if (!page) return report_failure(client, page.error(), global);
     left -= page->count;
     if (!end) end = page->end_offset;
-    if (!options.follow && (page->count == 0 || (end && next >= end))) break;
-    call = {.stream = options.stream, .from = page->next};
-    if (options.follow) call.wait = k_long_poll;
+    if (!options.follow && (!next || (end && next >= end))) break;
+    call.from = page->next;
+    call.linearizable = false;
+    if (options.follow) call.wait = call.where.empty() ? k_long_poll : k_filtered_poll;
   }
   printer.finish();
   return exit_ok;
 }
 
 int run_tail(const tail_options& options, const global_options& global) {
+  if (!check_where(options.where)) return exit_usage;
   const bool has_start = !options.from.empty() || !options.from_time.empty();
   auto given =
       parse_start_option(options.from.empty() ? "earliest" : options.from, options.from_time);
@@ -388,7 +425,8 @@ int run_tail(const tail_options& options, const global_options& global) {
   if (!start) return report_tail_failure(*client, start.error(), options, global);
   if (!global.quiet) mention_unseen_records(*client, options.stream);
   if (options.follow) return follow(*client, options, *start, global);
-  return reading(*client, global, options.format).run(options.stream, *start, k_no_limit);
+  return reading(*client, global, options.format)
+      .run(options.stream, *start, k_no_limit, options.where);
 }
 
 void warn_if_in_1970(const std::string& time) {
@@ -409,6 +447,16 @@ void add_start(CLI::App& command, std::string& from, std::string& from_time) {
                   "epoch milliseconds. Without a zone it is UTC")
       ->each(warn_if_in_1970)
       ->excludes(place);
+}
+
+void add_where(CLI::App& command, std::vector<std::string>& where) {
+  command
+      .add_option("--where", where,
+                  "Only records with key=TEXT, header.NAME=TEXT or value.PATH=TEXT; also != (is "
+                  "not) and ^= (starts with). Repeat it: all must hold, but of several = and ^= on "
+                  "one field, only one. A cursor moves past the other records too")
+      ->allow_extra_args(false)
+      ->option_text("CONDITION");
 }
 
 void add_format(CLI::App& command, print_format& format) {
@@ -460,11 +508,13 @@ void add_read_command(CLI::App& app, const global_options& global, int& code) {
                    "as 'cairn tail --cursor' does for one stream")
       ->option_text("NAME");
   command->add_flag("--follow,-f", options->follow, "Wait for new records; needs --all");
+  add_where(*command, options->where);
   add_format(*command, options->format);
   command->footer(
       "Examples:\n"
       "  cairn read --from 41 --limit 1\n"
       "  cairn read --from -10\n"
+      "  cairn read --stream orders --where value.customer.country=DE\n"
       "  cairn read --from-time 2026-11-22T21:00:00Z --format raw > values.ndjson\n"
       "  cairn read --all --prefix orders/ -f\n"
       "  cairn read --all --prefix orders/ --cursor totals\n"
@@ -500,12 +550,14 @@ void add_tail_command(CLI::App& app, const global_options& global, int& code) {
                    "use -n, not head. After a crash records may repeat. A new cursor starts at "
                    "the earliest record, or at --from")
       ->option_text("NAME");
+  add_where(*command, options->where);
   add_format(*command, options->format);
   command->footer(
       "After a lost connection the command tries for 20 s, or --retry SECONDS, to continue where\n"
       "it was. It fails if the stream is deleted.\n\n"
       "Examples:\n"
       "  cairn tail -f\n"
+      "  cairn tail -f --where header.type=paid\n"
       "  cairn tail -f --stream orders --cursor billing >> orders.ndjson\n"
       "  cairn tail --stream jobs --cursor worker -n 1\n"
       "  cairn tail -f --retry 60 --from latest --format raw\n");

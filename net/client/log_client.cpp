@@ -65,6 +65,13 @@ std::string records_from(std::string_view path, const read_from& from) {
   return fmt::format("{}/records?from={}", path, from.latest ? "latest" : "earliest");
 }
 
+std::string where_parameters(const std::vector<std::string>& conditions) {
+  std::string parameters;
+  for (const std::string& condition : conditions)
+    parameters += "&where=" + url_escaped(condition);
+  return parameters;
+}
+
 result<stream_summary> describe_at(cluster_link& link, std::string target) {
   const auto answer = ask(link, reader_of(link), std::move(target));
   if (!answer) return answer.error();
@@ -201,9 +208,10 @@ result<log_summary> log_client::read_log(std::string_view prefix, const read_cal
   read_mode mode{call.linearizable};
   cluster_call page{.request = {.silence = call.wait}, .to = reader_of(*link_)};
   page.prepare = [&] {
-    page.request.target = fmt::format(
-        "{}&prefix={}&limit={}&max_bytes={}&wait_ms={}{}", records_from("/v1/log", call.from),
-        url_escaped(prefix), call.limit, call.max_bytes, call.wait.count(), mode.parameters(0));
+    page.request.target = fmt::format("{}&prefix={}&limit={}&max_bytes={}&wait_ms={}{}",
+                                      records_from("/v1/log", call.from), url_escaped(prefix),
+                                      call.limit, call.max_bytes, call.wait.count(),
+                                      mode.parameters(0) + where_parameters(call.where));
   };
   const auto answer = run_read(*link_, page, mode);
   if (!answer) return answer.error();
@@ -260,6 +268,8 @@ result<read_summary> log_client::read(const read_call& call, const record_handle
   const auto from = pinned(*link_, call.stream, call.from, call.linearizable);
   if (!from) return from.error();
   read_summary got{0, std::nullopt, *from};
+  std::chrono::milliseconds wait = call.wait;
+  const auto waits_until = std::chrono::steady_clock::now() + wait;
   stored_record record;
   status parsed;
   read_mode mode{call.linearizable};
@@ -269,8 +279,8 @@ result<read_summary> log_client::read(const read_call& call, const record_handle
   page.prepare = [&] {
     page.request.target = fmt::format(
         "{}&limit={}&max_bytes={}&wait_ms={}{}", records_from(stream_path(call.stream), got.next),
-        call.limit - got.count, call.max_bytes, got.count == 0 ? call.wait.count() : 0,
-        mode.parameters(got.next.stream_id));
+        call.limit - got.count, call.max_bytes, got.count == 0 ? wait.count() : 0,
+        mode.parameters(got.next.stream_id) + where_parameters(call.where));
   };
   page.request.on_head = [&](const http_answer& head) {
     got.end_offset = head.next_offset;
@@ -296,18 +306,22 @@ result<read_summary> log_client::read(const read_call& call, const record_handle
     // A start time holds until a record has reached it.
     if (passed_gap || !got.next.time)
       got.next = {.offset = answer->resume_offset, .stream_id = got.next.stream_id};
-    if (got.count > 0 || !passed_gap) return got;
+    if (got.count > 0 || !passed_gap || call.reports_progress) return got;
+    const auto left = waits_until - std::chrono::steady_clock::now();
+    wait =
+        std::max(std::chrono::ceil<std::chrono::milliseconds>(left), std::chrono::milliseconds(0));
   }
 }
 
-status log_client::follow(std::string_view stream, read_from from, const record_handler& handler) {
+status log_client::follow(std::string_view stream, read_from from, const record_handler& handler,
+                          const std::vector<std::string>& where) {
   if (const auto known = learn_servers(); !known) return known.error();
   const auto start = pinned(*link_, stream, from, false);
   if (!start) return start.error();
   from = *start;
   stored_record record;
   status parsed;
-  // Event ids name the stream, and the first one the start.
+  // Event ids name the stream. One without data names the start, or what a filter has passed.
   std::string announced_id;
   std::string resume_id;
   bool delivered = false;
@@ -316,8 +330,8 @@ status log_client::follow(std::string_view stream, read_from from, const record_
       .request = {.silence = k_event_silence}, .to = reader_of(*link_), .endless = true};
   events.prepare = [&] {
     announced_id = resume_id;
-    events.request.target =
-        records_from(stream_path(stream), from) + mode.parameters(from.stream_id);
+    events.request.target = records_from(stream_path(stream), from) +
+                            mode.parameters(from.stream_id) + where_parameters(where);
     events.request.fields = {{"Accept", "text/event-stream"}};
     if (!resume_id.empty() && (delivered || !mode.for_old_node))
       events.request.fields.emplace_back("Last-Event-ID", resume_id);
@@ -328,7 +342,7 @@ status log_client::follow(std::string_view stream, read_from from, const record_
     if (line.starts_with(':')) events.progressed = true;
     if (line == ": no leader") return !link_->find_node_with_leader();
     if (line.starts_with("id: ")) announced_id = line.substr(4);
-    if (line.empty() && !delivered) resume_id = announced_id;
+    if (line.empty()) resume_id = announced_id;
     if (!line.starts_with("data: ")) return true;
     parsed = parse_record_object(line.substr(6), record);
     from = {record.offset + 1};

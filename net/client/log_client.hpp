@@ -69,6 +69,11 @@ struct read_call {
   std::uint64_t max_bytes = std::uint64_t{4} << 20U;
   std::chrono::milliseconds wait{0};  ///< for a first record; at most a minute
   bool linearizable = false;          ///< include all records acknowledged before the call
+  /// Only records that meet these conditions, such as "value.country=DE". The limits and the wait
+  /// then count matches. invalid_argument: one is malformed, or the node is too old.
+  std::vector<std::string> where{};
+  /// read() may return no record before the end, so that the caller sees how far a search has come.
+  bool reports_progress = false;
 };
 
 struct read_summary {
@@ -175,8 +180,9 @@ public:
                                   bool linearizable = true);
 
   /// Passes on each record once and in order, across failures of nodes, until `handler` returns
-  /// false. Fails if the stream is deleted, even if it is created again.
-  status follow(std::string_view stream, read_from from, const record_handler& handler);
+  /// false. Fails if the stream is deleted, even if it is created again. `where`: see read_call.
+  status follow(std::string_view stream, read_from from, const record_handler& handler,
+                const std::vector<std::string>& where = {});
 
   result<stream_summary> describe(std::string_view stream);
   /// One page, in name order.

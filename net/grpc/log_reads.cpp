@@ -39,12 +39,14 @@ struct log_page_reader {
   read_page wanted;  ///< the client's limits
   bool follows = false;
   bool first_page = true;
+  record_offset asked_at{};
 
   void operator()(call& c) {
     if (!c.check(c.who.recheck())) return;
     const auto wait = follows && !first_page ? c.service().limits.event_comment : wanted.wait;
     const auto bytes = std::min(wanted.max_bytes, follows ? k_read_step_bytes : c.room_bytes());
     c.waits = follows || wait.count() > 0;
+    asked_at = pages.next();
     pages.ask(wanted.max_records, bytes, wait, [this, &c](const outcome<records_reply>& got) {
       if (const auto* const reply = std::get_if<records_reply>(&got)) return on_reply(c, *reply);
       failure what = std::get<failure>(got);
@@ -58,7 +60,9 @@ struct log_page_reader {
     if (!c.check(put_records(out, reply, std::min(wanted.max_bytes, c.room_bytes())))) return;
     if (const auto expired = pages.take_expired())
       put_number(out, v1::ReadLogResponse::kExpiredBeforeFieldNumber, expired->value());
-    if (!std::exchange(first_page, false) && out.empty()) return;
+    const bool has_passed = pages.is_filtered() && pages.next() > asked_at;
+    if (!std::exchange(first_page, false) && !has_passed && out.empty()) return;
+    if (pages.is_filtered()) put_number(out, v1::ReadLogResponse::kFilteredFieldNumber, 1);
     put_number(out, v1::ReadLogResponse::kNextPositionFieldNumber, pages.next().value());
     put_number(out, v1::ReadLogResponse::kEndPositionFieldNumber, pages.end_position().value());
     c.send_encoded(std::move(out));
@@ -103,10 +107,13 @@ void start_reading_log(call& c, bool follows) {
   if (asked.has_time_ms()) query.page.start = start_at_time{asked.time_ms()};
   if (asked.latest()) query.page.start = start_before_end{};
   if (asked.has_cursor()) query.page.start = start_at_cursor{asked.cursor()};
+  const auto filter = filter_of({asked.where().begin(), asked.where().end()});
+  if (!filter) return c.fail({filter.code(), filter.error().detail});
   const auto question = std::make_shared<read_request>(read_request{query, asked.linearizable()});
-  const auto start = [&c, question, follows] {
-    c.next =
-        log_page_reader{.pages = {c, *question}, .wanted = *question->page(), .follows = follows};
+  const auto start = [&c, question, follows, where = *filter] {
+    const scan_reach reach = follows ? scan_reach::endless : scan_reach::page;
+    c.next = log_page_reader{
+        .pages = {c, *question, where, reach}, .wanted = *question->page(), .follows = follows};
     c.next(c);
   };
   if (!asked.has_cursor()) {

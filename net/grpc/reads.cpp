@@ -20,6 +20,7 @@ struct page_reader {
   bool follows = false;
   bool first_page = true;
   std::optional<record_offset> wait_at{};  ///< the stream's end, while it is below the start
+  record_offset asked_at{};
 
   void operator()(call& c) {
     if (!c.use_stream()) return;
@@ -33,6 +34,7 @@ struct page_reader {
                       if (const auto* failed = std::get_if<failure>(&got)) on_failure(c, *failed);
                     });
     }
+    asked_at = pages.next();
     pages.ask(wanted.max_records, bytes, wait, [this, &c](const outcome<records_reply>& got) {
       if (const auto* failed = std::get_if<failure>(&got)) return on_failure(c, *failed);
       on_reply(c, std::get<records_reply>(got));
@@ -52,12 +54,14 @@ struct page_reader {
   void on_reply(call& c, const records_reply& reply) {
     std::string out;
     if (!c.check(put_records(out, reply, std::min(wanted.max_bytes, c.room_bytes())))) return;
-    if (!proglog && (first_page || !out.empty())) {
+    const bool has_passed = pages.is_filtered() && pages.next() > asked_at;
+    if (!proglog && (first_page || has_passed || !out.empty())) {
       using page = v1::ReadResponse;
       put_number(out, page::kStreamIdFieldNumber, reply.stream_id);
       put_bytes(out, page::kStreamFieldNumber, c.stream);
       put_number(out, page::kNextOffsetFieldNumber, pages.next().value());
       put_number(out, page::kEndOffsetFieldNumber, pages.end().value());
+      if (pages.is_filtered()) put_number(out, page::kFilteredFieldNumber, 1);
       std::string prefix;
       put_prefix(prefix, out.size());
       out.insert(0, prefix);
@@ -145,15 +149,19 @@ void start_reading(call& c, bool follows) {
   if (asked.has_cursor() && !c.check(check_stream_name(asked.cursor(), "cursor"))) return;
   request.may_be_missing = asked.may_be_missing();
   request.stream_id = asked.stream_id();
-  c.next = page_reader{
-      .pages = {c, {request, asked.linearizable()}}, .wanted = request.page, .follows = follows};
+  const auto filter = filter_of({asked.where().begin(), asked.where().end()});
+  if (!filter) return c.fail({filter.code(), filter.error().detail});
+  const scan_reach reach = follows ? scan_reach::endless : scan_reach::page;
+  c.next = page_reader{.pages = {c, {request, asked.linearizable()}, *filter, reach},
+                       .wanted = request.page,
+                       .follows = follows};
   c.next(c);
 }
 
 }  // namespace
 
 bool take_amounts(call& c, read_amounts asked, bool follows, read_page& page) {
-  page.max_records = follows ? k_read_limit_max : k_read_limit_default;
+  page.max_records = static_cast<std::uint32_t>(follows ? k_read_limit_max : k_read_limit_default);
   if (asked.limit != 0) page.max_records = asked.limit;
   page.max_bytes = asked.max_bytes != 0 ? asked.max_bytes : k_read_bytes_default;
   page.wait = std::chrono::milliseconds(asked.wait_ms);

@@ -14,6 +14,7 @@
 #include "net/loop/unsent_output.hpp"
 #include "net/records/append_body.hpp"
 #include "net/records/record_cache.hpp"
+#include "net/service/filter_scan.hpp"
 
 #include <cstdint>
 #include <memory>
@@ -91,6 +92,7 @@ struct request_parameters {
   std::string item;  ///< the name of a cursor, a subscription, or a file of the browser console
   std::optional<record_offset> offset;
   read_request read;
+  filter_ptr filter;
   read_format format = read_format::json;
   bool to_the_end = false;  ///< limit=all
   /// It has `wait_ms`, which our clients always send. They read on until `end_position`.

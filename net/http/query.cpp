@@ -11,6 +11,7 @@ namespace cairn::net {
 std::optional<problem> query_reader::parse(std::string_view query) {
   count_ = 0;
   decoded_.clear();
+  conditions_.clear();
   // Views point into `decoded_`, so it must not reallocate. Decoding never makes text longer.
   if (query.find('%') != std::string_view::npos) decoded_.reserve(query.size());
   const auto decode = [&](std::string_view text) -> std::optional<std::string_view> {
@@ -26,7 +27,12 @@ std::optional<problem> query_reader::parse(std::string_view query) {
     if (pair.empty()) continue;
     const auto equals = std::min(pair.find('='), pair.size());
     const auto name = decode(pair.substr(0, equals));
-    const auto value = decode(pair.substr(std::min(equals + 1, pair.size())));
+    const std::string_view encoded = pair.substr(std::min(equals + 1, pair.size()));
+    if (name == "where") {
+      if (auto wrong = add_condition(std::string(encoded))) return wrong;
+      continue;
+    }
+    const auto value = decode(encoded);
     if (!name || !value) {
       return bad_argument(fmt::format("query parameter '{}': expected percent-encoded UTF-8",
                                       pair.substr(0, equals)));
@@ -42,6 +48,14 @@ std::optional<problem> query_reader::parse(std::string_view query) {
     parameters_[count_++] = {*name, *value, false};
   }
   return std::nullopt;
+}
+
+std::optional<problem> query_reader::add_condition(std::string encoded) {
+  std::ranges::replace(encoded, '+', ' ');
+  std::string& plain = conditions_.emplace_back();
+  if (percent_decode(encoded, plain) && is_utf8(plain)) return std::nullopt;
+  return bad_argument(
+      fmt::format("where[{}]: expected percent-encoded UTF-8", conditions_.size() - 1));
 }
 
 std::optional<std::string_view> query_reader::take(std::string_view name) {
@@ -67,6 +81,10 @@ std::optional<problem> query_reader::take_number(std::string_view name, std::uin
 }
 
 std::optional<problem> query_reader::refuse_unknown() const {
+  if (!conditions_.empty()) {
+    return bad_argument(
+        "query parameter 'where' is only for GET /v1/streams/{stream}/records and /v1/log/records");
+  }
   for (std::size_t i = 0; i < count_; ++i) {
     if (!parameters_[i].taken) {
       return bad_argument(

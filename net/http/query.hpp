@@ -1,5 +1,5 @@
 #pragma once
-// Parses the query of a request. Unknown and duplicate parameters are errors.
+// Parses the query of a request. Unknown and duplicate parameters are errors; `where` may repeat.
 
 #include "net/http/problem.hpp"
 #include "net/text/scan.hpp"
@@ -9,6 +9,8 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
+#include <vector>
 
 namespace cairn::net {
 
@@ -32,10 +34,18 @@ public:
   [[nodiscard]] std::optional<problem> take_number(std::string_view name, std::uint64_t low,
                                                    std::uint64_t high, std::uint64_t& out);
 
+  /// The values of `where`, in their order. Only in these does a plus mean a space, as URL builders
+  /// write it: names and times have real ones.
+  [[nodiscard]] std::vector<std::string> take_conditions() {
+    return std::exchange(conditions_, {});
+  }
+
   /// 400 if a parameter was not taken, naming it.
   [[nodiscard]] std::optional<problem> refuse_unknown() const;
 
 private:
+  [[nodiscard]] std::optional<problem> add_condition(std::string encoded);
+
   struct parameter {
     std::string_view name;
     std::string_view value;
@@ -44,6 +54,7 @@ private:
   std::array<parameter, k_parameters_max> parameters_;
   std::size_t count_ = 0;
   std::string decoded_;
+  std::vector<std::string> conditions_;
 };
 
 }  // namespace cairn::net

@@ -191,6 +191,8 @@ result<record_cache::text_ptr> record_cache::add(read_format format, const recor
   if (auto known = find(shared_id, format, reply.first_offset())) return known;
   auto made = std::make_shared<entry>();
   if (auto done = format_reply(*made, format, reply, records_max); !done) return done.error();
+  // The estimate counts offsets, of which a filter may have left few.
+  if (made->text.size() < made->text.capacity() / 4) made->text.shrink_to_fit();
   size_bytes_ += made->size_bytes();
   while (size_bytes_ > bytes_max_ && !by_age_.empty())
     evict(*by_age_.front());

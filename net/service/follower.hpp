@@ -2,6 +2,7 @@
 // Reads a stream, or the whole log, page by page. Between two pages it holds only its place, so a
 // reader that stalls costs no records in memory.
 
+#include "net/service/filter_scan.hpp"
 #include "net/service/request.hpp"
 
 #include <algorithm>
@@ -19,26 +20,17 @@ public:
     CAIRN_CHECK(question_.page() != nullptr, "only records can be followed");
     if (const auto* offset = std::get_if<record_offset>(&question_.page()->start)) next_ = *offset;
   }
+  /// With a filter, pages have only its matches, and may be empty before the end: see filter_scan.
+  follower(request& owner, read_request first, filter_ptr filter, scan_reach reach);
 
   /// Reads the page at next(), or the first one. The limits are hints, as in read_page. `done`
   /// gets the outcome, and then calls advance() for the records that it has used.
   template <class Done>
   void ask(std::uint64_t max_records, std::uint64_t max_bytes, std::chrono::milliseconds wait,
            Done done) {
-    read_page& page = *question_.page();
-    page.max_records = static_cast<std::uint32_t>(std::min(max_records, k_read_limit_max));
-    page.max_bytes = std::max<std::uint64_t>(max_bytes, 1);
-    page.wait = wait;
-    // Looks again at the moment at which the node counts as cut off.
-    const auto left = owner_->service().limits.cut_off - leaderless_for_;
-    if (leaderless_for_.count() > 0 && !is_cut_off()) page.wait = std::min(wait, left);
-    owner_->read_as<records_reply>(question_, [this, done](const outcome<records_reply>& got) {
-      if (const auto* reply = std::get_if<records_reply>(&got)) take(*reply);
-      if (!must_be_current_ || !is_cut_off()) return void(done(got));
-      done(
-          failure{errc::unavailable,
-                  "this node has no leader, so it may lack newer records; read from another node"});
-    });
+    if (!scan_) return ask_node(max_records, max_bytes, wait, std::move(done));
+    const auto records = static_cast<std::uint32_t>(std::min(max_records, k_read_limit_max));
+    ask_matches({{}, records, max_bytes, wait}, std::move(done));
   }
 
   void advance(record_offset to) { question_.page()->start = next_ = to; }
@@ -50,14 +42,19 @@ public:
   [[nodiscard]] const read_start& start() { return question_.page()->start; }
   /// The end of the committed records, as of the latest page. Never below next().
   [[nodiscard]] record_offset end() const { return std::max(end_, next_); }
+  /// end(), or where a filtered reader has used up its budget.
+  [[nodiscard]] record_offset page_end() const {
+    return scan_ ? std::min(end(), scan_->spent_at()) : end();
+  }
+  [[nodiscard]] bool is_filtered() const { return scan_ != nullptr; }
   /// The `end_position` of a page of the log. Readers page until they reach it, so it is end().
   /// But an empty page from `latest` is how clients learn the end of the log, for example to prove
   /// an erasure. That one does not stop at an open transaction.
   [[nodiscard]] record_offset end_position() const { return std::max(end(), log_end_); }
   /// 0: no page has come yet, the stream does not exist, or this is the whole log.
   [[nodiscard]] std::uint64_t stream_id() const { return stream_id_; }
-  /// Compaction may have removed the record at next(), so another reader's copy will not do.
-  [[nodiscard]] bool may_be_removed() const { return next_ < compact_to_; }
+  /// Compaction or the filter may remove the record at next(): another reader's copy will not do.
+  [[nodiscard]] bool may_be_removed() const { return is_filtered() || next_ < compact_to_; }
   /// The offset of the pending or failed read, unless that starts at a time, a cursor or an end.
   [[nodiscard]] std::optional<record_offset> asked_at() {
     const auto* const offset = std::get_if<record_offset>(&question_.page()->start);
@@ -73,6 +70,32 @@ public:
   }
 
 private:
+  using page_handler = std::function<void(const outcome<records_reply>&)>;
+  struct open_page;
+
+  void ask_matches(read_page wanted, page_handler done);
+  void scan_step(std::chrono::milliseconds wait, const std::shared_ptr<open_page>& page);
+  void hand_over(const open_page& page);
+
+  template <class Done>
+  void ask_node(std::uint64_t max_records, std::uint64_t max_bytes, std::chrono::milliseconds wait,
+                Done done) {
+    read_page& page = *question_.page();
+    page.max_records = static_cast<std::uint32_t>(std::min(max_records, k_read_limit_max));
+    page.max_bytes = std::max<std::uint64_t>(max_bytes, 1);
+    page.wait = wait;
+    // Looks again at the moment at which the node counts as cut off.
+    const auto left = owner_->service().limits.cut_off - leaderless_for_;
+    if (leaderless_for_.count() > 0 && !is_cut_off()) page.wait = std::min(wait, left);
+    owner_->read_as<records_reply>(question_, [this, done](outcome<records_reply>&& got) {
+      if (const auto* reply = std::get_if<records_reply>(&got)) take(*reply);
+      if (!must_be_current_ || !is_cut_off()) return void(done(std::move(got)));
+      done(
+          failure{errc::unavailable,
+                  "this node has no leader, so it may lack newer records; read from another node"});
+    });
+  }
+
   void take(const records_reply& reply) {
     question_.linearizable = false;
     leaderless_for_ = {};
@@ -101,6 +124,7 @@ private:
 
   request* owner_;
   read_request question_;
+  std::shared_ptr<filter_scan> scan_;  // null: no filter. Only one copy of a follower is used
   bool must_be_current_ = question_.linearizable;
   std::chrono::milliseconds leaderless_for_{0};
   record_offset next_;

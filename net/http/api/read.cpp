@@ -153,6 +153,9 @@ std::optional<problem> check_read_range(exchange& x, check_input& in) {
   x.parameters.format = type == k_json_type    ? read_format::json
                         : type == k_event_type ? read_format::events
                                                : read_format::ndjson;
+  auto filter = filter_of(in.query.take_conditions());
+  if (!filter) return bad_argument(filter.error().detail);
+  x.parameters.filter = *std::move(filter);
   if (auto wrong = take_start(x, in.query)) return wrong;
   if (auto wrong = take_consistency(x, in.query)) return wrong;
   if (records_query* const query = of_stream(x)) {

@@ -2,7 +2,9 @@
 
 #include "net/http/api/event_id.hpp"
 #include "net/http/api/handlers.hpp"
+#include "net/outbound/url.hpp"
 #include "net/text/json_out.hpp"
+#include "proto/record_filter.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
@@ -26,6 +28,11 @@ std::string name_in_url(std::string_view name) {
   return escaped;
 }
 
+scan_reach reach_of(const exchange& x, record_response::shape wanted) {
+  if (wanted == record_response::shape::events) return scan_reach::endless;
+  return x.parameters.to_the_end ? scan_reach::end : scan_reach::page;
+}
+
 }  // namespace
 
 void record_response::start(exchange& x, shape wanted, std::string_view content_type,
@@ -43,7 +50,7 @@ record_response::record_response(exchange& x, shape wanted, std::string_view con
       shape_(wanted),
       content_type_(content_type),
       link_prefix_(link_prefix),
-      pages_(x, x.parameters.read),
+      pages_(x, x.parameters.read, x.parameters.filter, reach_of(x, wanted)),
       left_(full_allowance()),
       measuring_(wanted == shape::page && !x.parameters.to_the_end) {}
 
@@ -78,6 +85,8 @@ void record_response::on_reply(const outcome<records_reply>& got, record_offset 
     text_ = *std::move(text);
   } else if (shape_ != shape::events && !page_end_) {
     left_.records = 0;
+  } else if (pages_.is_filtered() && x_.service().now - x_.started > filter_scan::k_budget_time) {
+    x_.waits = true;  // a long scan may write nothing, and must still end when its client leaves
   }
   if (shape_ == shape::events) {
     const std::string events = events_before(reply, expired.has_value());
@@ -98,12 +107,15 @@ std::string record_response::events_before(const records_reply& page, bool has_e
                        page.first_position.value());
   }
   // Without this id, a client that reconnects before its first record would start anew.
-  if (x_.status == 0 || has_expired) {
-    const auto stream_id = of_log() ? std::nullopt : std::optional(pages_.stream_id());
-    text += fmt::format("id: {}\n\n", event_id_of({pages_.start(), stream_id}));
-  }
+  if (x_.status == 0 || has_expired) text += announce_place();
   if (page.frames.empty()) text += pages_.is_cut_off() ? ": no leader\n\n" : k_event_comment;
   return text;
+}
+
+std::string record_response::announce_place() {
+  announced_ = pages_.next();
+  const auto stream_id = of_log() ? std::nullopt : std::optional(pages_.stream_id());
+  return fmt::format("id: {}\n\n", event_id_of({pages_.start(), stream_id}));
 }
 
 void record_response::on_failure(const failure& what) {
@@ -139,7 +151,7 @@ void record_response::send_measured(bool end_known) {
 
 bool record_response::complete() const {
   return left_.records == 0 ||
-         (shape_ == shape::page && pages_.next() >= page_end_.value_or(pages_.end()));
+         (shape_ == shape::page && pages_.next() >= page_end_.value_or(pages_.page_end()));
 }
 
 bool record_response::has_next() {
@@ -179,7 +191,11 @@ bool record_response::admit_record() {
 void record_response::pass_record() {
   left_.first = false;
   left_.records = left_.bytes == 0 ? 0 : left_.records - 1;
-  pages_.advance(text_->after(pages_.next()));
+  if (!pages_.is_filtered()) return pages_.advance(text_->after(pages_.next()));
+  announced_ = text_->exact(pages_.next()).next();
+  const record_offset next = text_->after(pages_.next());
+  if (measuring_) measured_to_ = next;
+  pages_.advance(page_end_ && next >= measured_to_ ? std::max(next, *page_end_) : next);
 }
 
 void record_response::fill(std::string& piece, std::size_t bytes_max) {
@@ -219,6 +235,10 @@ void record_response::resume(exchange&) {
     return x_.finish_stream();
   }
   if (x_.status == 0) begin_body();
+  // Otherwise a client that reconnects would have the same records examined again.
+  if (piece.empty() && shape_ == shape::events && pages_.is_filtered() && sent_bytes_ == 0 &&
+      pages_.next() > announced_)
+    piece = announce_place();
   if (!piece.empty()) return x_.put(piece);
   const bool evicted = text_ && text_->ends.empty();
   text_.reset();
@@ -251,6 +271,10 @@ std::string record_response::link_line() const {
   const allowance asked = full_allowance();
   if (asked.records != k_read_limit_default) target += fmt::format("&limit={}", asked.records);
   if (asked.bytes != k_read_bytes_default) target += fmt::format("&max_bytes={}", asked.bytes);
+  if (const filter_ptr& filter = x_.parameters.filter) {
+    for (const std::string& condition : filter->conditions())
+      target += "&where=" + outbound::percent_encoded(condition);
+  }
   return fmt::format("Link: <{}{}>; rel=\"next\"\r\n", link_prefix_, target);
 }
 
@@ -310,7 +334,8 @@ void record_response::fail(const failure& what) {
 void record_response::drain(exchange& x) {
   if (!x.waits) return;
   if (x.status == 0) return fail({.code = errc::unavailable, .detail = "the node is stopping"});
-  left_.records = 1;  // finish the record that has been started
+  if (shape_ != shape::events) return x.break_off();  // it must not look complete
+  left_.records = 1;                                  // finish the record that has been started
   if (sent_bytes_ > 0) return;
   x.cancel();
   x.finish_stream();

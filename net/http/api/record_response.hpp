@@ -48,6 +48,8 @@ private:
   void on_reply(const outcome<records_reply>& got, record_offset asked_at);
   /// What an event stream sends before the records of a page, or in place of them.
   [[nodiscard]] std::string events_before(const records_reply& page, bool has_expired);
+  /// An event without data, with which a client resumes at the current place.
+  [[nodiscard]] std::string announce_place();
   void on_failure(const failure& what);
   /// Passes over the records of `text_` without sending them, then asks for more or starts to send.
   void measure();
@@ -84,6 +86,8 @@ private:
   std::size_t sent_bytes_ = 0;  // of the next record
   bool measuring_;
   record_offset page_start_;
+  record_offset measured_to_{UINT64_MAX};  // from here to `page_end_`, measuring found no record
+  record_offset announced_;                // with a filter: where the latest event id resumes
   std::optional<record_offset> page_end_;  // once it is known
   std::optional<record_offset> expired_before_;
   bool linked_ = false;  // the head has a Link to `page_end_`

@@ -4,7 +4,7 @@ cairn_test(gateway_tests
     gateway_events_test.cpp gateway_flow_test.cpp gateway_identity_test.cpp
     gateway_inspect_test.cpp gateway_levels_test.cpp gateway_log_test.cpp gateway_packets_test.cpp
     gateway_memory_test.cpp gateway_stream_test.cpp gateway_web_test.cpp openapi_test.cpp
-    service_test.cpp
+    filter_scan_test.cpp service_test.cpp
   DEPS cairn::net cairn::fake_backend simdjson::simdjson SANITIZE address thread LABELS unit TIMEOUT 120)
 
 # What needs no socket.
