@@ -33,6 +33,10 @@ cairn_executable(bare_server
   SRCS bare_server.cpp
   DEPS cairn::net)  # only for the compiled part of Asio
 
+cairn_executable(find_field
+  SRCS find_field.cpp
+  DEPS fmt::fmt simdjson::simdjson)
+
 # The load generator of bench/compare/run.py.
 cairn_library(bench_wires
   SRCS compare/http_wire.cpp compare/nats_wire.cpp
@@ -58,6 +62,7 @@ cairn_bench_script(compare compare/run.py ${bin} --smoke)
 cairn_bench_script(append_file append_file.py ${bin} --smoke)
 cairn_bench_script(compression compression.py ${bin} --smoke)
 cairn_bench_script(reads_bench reads.py ${bin} --smoke)
+cairn_bench_script(filters_bench filters.py ${bin} --smoke)
 cairn_bench_script(bucket bucket.py ${bin} --smoke)
 cairn_bench_script(streams_bench streams.py ${bin} --smoke)
 cairn_bench_script(subscriptions_bench subscriptions.py ${bin} --smoke)
