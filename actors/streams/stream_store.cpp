@@ -282,7 +282,8 @@ status stream_store::receive(raft::node_id from, peer_kind kind, const shared_by
   if (request->state != log_index{}) checkpoints_.states_hold.asked(store_.now_ns());
   const served_copy served = serve_copy(store_, scrubber_, *request);
   if (served.unreadable) static_cast<void>(repair(*served.unreadable));
-  store_.out.messages.emplace_back(from, wire::encode_copy(served.answer));
+  for (const wire::copy_answer& answer : served.answers)
+    store_.out.messages.emplace_back(from, wire::encode_copy(answer));
   return {};
 }
 

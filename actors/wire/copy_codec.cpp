@@ -13,6 +13,7 @@ envelope_parts encode_copy(const copy_request& request) {
   head.set_from(request.from);
   head.set_end(request.end);
   head.set_sizes(request.sizes);
+  if (request.portions > 1) head.set_portions(request.portions);
   if (const auto& report = request.erasure) {
     v1::ErasureReport& to = *head.mutable_erasure();
     to.set_erased_to(report->erased_to.value());
@@ -48,6 +49,8 @@ envelope_parts encode_copy(const copy_answer& answer) {
   head.set_saved_bytes(answer.saved_bytes);
   head.set_local_from(answer.local_from);
   head.set_round(answer.round);
+  if (answer.from) head.set_from(*answer.from);
+  head.set_has_successor(answer.has_successor);
   return {peer_kind::copy_answer, peer_lane::bulk, head_bytes(head), answer.portion};
 }
 
@@ -55,6 +58,7 @@ result<copy_request> decode_copy_request(const shared_bytes& head, const shared_
   v1::CopyRequest from;
   if (auto parsed = parse_head(head, body, from); !parsed) return parsed.error();
   copy_request request{from.id(), log_index(from.state()), from.from(), from.end(), from.sizes()};
+  request.portions = std::max(from.portions(), 1U);
   if (const v1::RoundReport& round = from.compaction(); from.has_compaction())
     request.compaction =
         round_report{round.passed(), clean_text(round.activity()), round.works(),
@@ -87,7 +91,9 @@ result<copy_answer> decode_copy_answer(const shared_bytes& head, const shared_by
                      from.compressed(),
                      from.saved_bytes(),
                      from.local_from(),
-                     from.round()};
+                     from.round(),
+                     from.has_from() ? std::optional(from.from()) : std::nullopt,
+                     from.has_successor()};
 }
 
 }  // namespace cairn::wire

@@ -44,6 +44,7 @@ struct copy_request {
   bool sizes = false;  ///< asks only how large the runs are; cluster version 2 ignores it
   std::optional<erasure_report> erasure{};   ///< if set, nothing is asked for
   std::optional<round_report> compaction{};  ///< likewise
+  std::uint32_t portions = 1;  ///< it takes so many answers in a row; older programs send one
 };
 
 struct copy_answer {
@@ -63,6 +64,8 @@ struct copy_answer {
   std::uint64_t saved_bytes = 0;  ///< with `sizes`: how much less than `end` they take there
   std::uint64_t local_from = 0;   ///< runs below this position are in the bucket, and left out
   std::uint64_t round = 0;        ///< of compaction; the sender's files have passed it
+  std::optional<std::uint64_t> from{};  ///< where it begins; older programs do not say
+  bool has_successor = false;           ///< the next portion follows unasked, with the same id
 };
 
 [[nodiscard]] envelope_parts encode_copy(const copy_request& request);

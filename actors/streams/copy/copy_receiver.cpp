@@ -5,6 +5,10 @@
 namespace cairn::actors {
 namespace {
 
+constexpr std::uint64_t k_first_timeout_ns = 500'000'000;  // doubles with each attempt
+/// The sender reads all portions of a request before it sends the first.
+constexpr std::uint64_t k_window_timeout_ns = 2'000'000'000;
+
 /// Makes another member's runs count like those of `own`, which has the same positions. Blocks on
 /// the disk. unavailable: `own` lacks them. Errors of run_table::find().
 status count_bytes_like(const storage::run_table& own, std::span<live_run> runs) {
@@ -52,11 +56,11 @@ void copy_receiver::ask(std::uint64_t from, std::uint64_t at_ns) {
   request_.id = ++store_.last_request;
   request_.from = from;
   attempts_ = 0;
+  is_successor_ = false;
   again_ns_ = at_ns;
 }
 
 void copy_receiver::drive() {
-  constexpr std::uint64_t k_first_timeout_ns = 500'000'000;  // doubles with each attempt
   CAIRN_CHECK(is_running(), "no request is open");
   if (store_.now_ns() < again_ns_) return;
   if (attempts_ == attempts_max_) {
@@ -64,12 +68,27 @@ void copy_receiver::drive() {
     fail({errc::unavailable, "the member does not answer"});
     if (!is_running()) return;
   }
-  again_ns_ = store_.now_ns() + (k_first_timeout_ns << attempts_++);
+  const bool repeats = attempts_ > 0 || is_successor_;
+  if (repeats) {
+    window_.shrink();
+  } else {
+    window_.asked(store_.now_ns());
+  }
+  // A node that is short of room may have to stop after any portion.
+  request_.portions = repeats || store_.space().is_short ? 1 : window_.portions(request_.sizes);
+  again_ns_ = store_.now_ns() +
+              (request_.portions > 1 ? k_window_timeout_ns : k_first_timeout_ns << attempts_);
+  ++attempts_;
   store_.out.messages.emplace_back(sources_.back(), wire::encode_copy(request_));
 }
 
 void copy_receiver::receive(raft::node_id from, const wire::copy_answer& answer) {
   if (!asks(from) || answer.id != request_.id) return;
+  // The answers to a repeated request may be cut elsewhere, and any answer may be lost.
+  if (answer.from ? *answer.from != request_.from : is_successor_) return;
+  window_.answered(answer.portion.size(), !answer.has_successor, store_.now_ns());
+  const auto subject = [this] { return std::tuple(request_.state, request_.end, request_.sizes); };
+  const auto answered = subject();
   store_.counts.copied_bytes += answer.portion.size();
   const bool lacks_some = request_.state == log_index{} && request_.from < answer.local_from;
   if (lacks_some && packs_.must_keep_below(answer.local_from))
@@ -82,12 +101,18 @@ void copy_receiver::receive(raft::node_id from, const wire::copy_answer& answer)
   if (const status taken = store_.writable ? take(answer) : store_.writable; !taken)
     fail(taken.error());
   CAIRN_CHECK(!is_running() || request_.id != answer.id, "a copy has asked for nothing new");
+  if (answer.has_successor && asks(from) && subject() == answered && request_.from == answer.next) {
+    request_.id = answer.id;  // its answer is on the way
+    is_successor_ = true;
+    again_ns_ = store_.now_ns() + k_window_timeout_ns;
+  }
 }
 
 void copy_receiver::fail(const error& why) {
   CAIRN_CHECK(is_running(), "a copy has failed after its end");
   store_.fence_if(why);
   sources_.pop_back();
+  window_ = {};
   if (is_running()) return ask(request_.from);
   failed(why, was_silent_);
   stop();

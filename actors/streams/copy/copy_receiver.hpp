@@ -1,11 +1,12 @@
 // What the three kinds of copy share: catch_up_copy, repair_copy and room_copy. Each asks a member
-// for one portion at a time, and writes the runs in the answers to new cleaned segments.
+// for portions in their order, and writes the runs in the answers to new cleaned segments.
 //
 // Invariants: at most one copy runs, and meanwhile nothing else replaces a table. The edit that
 // adds a file also raises manifest::whole_at to the entry at which its runs were chosen.
 #pragma once
 
 #include "actors/streams/copy/copy_sender.hpp"
+#include "actors/streams/copy/copy_window.hpp"
 #include "actors/streams/live/rewriter.hpp"
 #include "actors/streams/upkeep/pack_follower.hpp"
 
@@ -67,6 +68,8 @@ private:
   std::uint32_t attempts_ = 0;
   std::uint64_t again_ns_ = 0;
   bool was_silent_ = false;
+  copy_window window_;
+  bool is_successor_ = false;  // the open request has the id of an earlier one
 };
 
 }  // namespace cairn::actors

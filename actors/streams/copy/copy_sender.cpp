@@ -1,12 +1,12 @@
 #include "actors/streams/copy/copy_sender.hpp"
 
+#include "actors/streams/copy/copy_window.hpp"
 #include "actors/streams/files/byte_origin.hpp"
 #include "actors/streams/upkeep/rewrite_choice.hpp"
 
 namespace cairn::actors {
 namespace {
 
-constexpr std::uint64_t k_portion_bytes = k_mib_bytes;
 constexpr int k_steps_per_answer = 64;
 /// Both members unpack them, which takes far more memory than small records do.
 constexpr std::size_t k_rows_per_answer = 16 * k_look_rows;
@@ -82,12 +82,11 @@ status serve_runs(live_scan& scan, wire::copy_answer& answer) {
   return {};
 }
 
-}  // namespace
-
-served_copy serve_copy(const store_context& store, scrubber& scrubs,
-                       const wire::copy_request& request) {
-  served_copy out{{request.id}};
-  wire::copy_answer& answer = out.answer;
+void serve_portion(const store_context& store, scrubber& scrubs, const wire::copy_request& request,
+                   served_copy& out) {
+  wire::copy_answer& answer = out.answers.emplace_back();
+  answer.id = request.id;
+  answer.from = request.from;
   status served = error{errc::unavailable, "another member is still catching up"};
   if (request.state != log_index{}) {
     served = serve_state(store.files, scrubs, request, answer);
@@ -104,7 +103,25 @@ served_copy serve_copy(const store_context& store, scrubber& scrubs,
   answer.origin = byte_origin(*store.streams);
   answer.local_from = store.files.content().local_from;
   answer.round = store.files.content().round;
-  return out;
+}
+
+}  // namespace
+
+served_copy serve_copy(const store_context& store, scrubber& scrubs,
+                       const wire::copy_request& request) {
+  const std::uint32_t most = std::min(request.portions, k_portions_max);
+  served_copy out;
+  std::uint64_t bytes = 0;  // a large append makes a large portion
+  for (wire::copy_request rest = request;;) {
+    serve_portion(store, scrubs, rest, out);
+    wire::copy_answer& last = out.answers.back();
+    bytes += last.portion.size();
+    const std::uint64_t end = request.state != log_index{} ? last.end : request.end;
+    last.has_successor = last.refusal.empty() && last.next < end && out.answers.size() < most &&
+                         bytes < most * k_portion_bytes;
+    if (!last.has_successor) return out;
+    rest.from = last.next;
+  }
 }
 
 result<std::vector<live_run>> runs_in(const wire::copy_request& request,

@@ -7,7 +7,7 @@
 namespace cairn::actors {
 
 struct served_copy {
-  wire::copy_answer answer;
+  std::vector<wire::copy_answer> answers;  ///< at least one; each begins where the last has ended
   std::optional<record_offset> unreadable{};  ///< this node should repair it
 };
 
