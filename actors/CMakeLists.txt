@@ -133,6 +133,7 @@ cairn_library(replica
     replica/commit_notices.cpp
     replica/disk_pace.cpp
     replica/entry_times.cpp
+    replica/lag_meter.cpp
     replica/log_clock.cpp
     replica/admission_control.cpp
     replica/log_repair.cpp
@@ -145,6 +146,7 @@ cairn_library(replica
     replica/replica_reads.cpp
     replica/replica_room.cpp
     replica/replica_time.cpp
+    replica/standby_batches.cpp
     requests/request_rules.cpp
     subscriptions/answer_watch.cpp
     subscriptions/dead_letters.cpp

@@ -209,6 +209,7 @@ inline constexpr std::uint64_t k_unknown = ~std::uint64_t{0};
 struct raft_peer_report : raft::peer_status {
   raft::node_id node;
   record_offset match_offset;  ///< everything below is on the peer's disk
+  std::uint64_t lag_ms = 0;    ///< see lag_meter
 };
 
 struct ask_raft {};

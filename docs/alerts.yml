@@ -31,12 +31,18 @@ groups:
           summary: "{{ $labels.instance }} has no link to {{ $labels.peer }}"
           what_to_do: "Run `cairn console -c 'events --kind link'`. If both nodes run, check the peer port in both directions, and their certificates."
       - alert: CairnPeerBehind
-        expr: cairn_raft_peer_lag_records > 10000
+        expr: cairn_raft_peer_lag_records > 10000 unless cairn_standby_lag_seconds
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.peer }} is {{ $value }} records behind"
           what_to_do: "Wait if LAG in `cairn cluster members` falls. If it grows, that node's disk or network is too slow."
+      - alert: CairnStandbyLags
+        expr: cairn_standby_lag_seconds > 60
+        labels: {severity: warning}
+        annotations:
+          summary: "The standby {{ $labels.peer }} lacks the writes of the last {{ $value | humanizeDuration }}"
+          what_to_do: "Check that it runs, its disk, and the link between the sites (docs/operate/standby.md)."
       - alert: CairnAppendsSlow
         expr: histogram_quantile(0.99, sum by (le) (rate(cairn_append_stage_seconds_bucket{stage="total"}[5m]))) > 0.25
         for: 5m

@@ -67,6 +67,8 @@ struct replica_info {
   std::optional<record_offset> match_offset;  ///< nullopt: only the leader knows
   std::optional<std::uint64_t> lag;           ///< in records; nullopt as above
   bool healthy = true;
+  bool standby = false;
+  std::optional<std::uint64_t> lag_ms{};  ///< age of the first committed entry that it lacks
 };
 
 struct erasure_description {

@@ -14,6 +14,7 @@ struct broker {
   bool votes = true;
   bool linked = true;    ///< this node reaches it, or is it
   bool is_gone = false;  ///< not linked, and marked as failed some seconds ago
+  bool is_standby = false;
 };
 
 /// What this node knows, without asking another.

@@ -19,6 +19,7 @@ void to_wire(const cluster_member& from, cairn::v1::ClusterMember& to) {
   to.set_http(from.http);
   to.set_grpc(from.grpc);
   to.set_zone(from.zone);
+  to.set_standby(from.standby);
   for (const auto& address : from.kafka)
     to.add_kafka(address);
   if (!from.flags) return;
@@ -54,7 +55,8 @@ cluster_member from_wire(const cairn::v1::ClusterMember& from) {
           .grpc = from.grpc(),
           .zone = from.zone(),
           .kafka = {from.kafka().begin(), from.kafka().end()},
-          .flags = flags};
+          .flags = flags,
+          .standby = from.standby()};
 }
 
 result<cluster_context> from_wire(const cairn::v1::ClusterContext& from) {

@@ -24,6 +24,7 @@ struct cluster_member {
   std::string zone;
   std::vector<std::string> kafka{};     ///< for clients, one for each listener
   std::optional<member_flags> flags{};  ///< nothing: an older program has left them out
+  bool standby = false;                 ///< asks to stay a learner
 
   bool operator==(const cluster_member&) const = default;
 };

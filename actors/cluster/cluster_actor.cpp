@@ -98,7 +98,7 @@ void cluster_state::keep_ticking() {
 bool cluster_state::settled() const {
   return requests_.open_count() == 0 && waiting_.empty() && !running_ && invitations_.empty() &&
          leaderless_since_ns_ == 0 && told_member_ && announced_ && !announcement_lost() &&
-         members_->learners.empty() && !members_->joint() && context_.version <= version_;
+         !awaits_promotion() && !members_->joint() && context_.version <= version_;
 }
 
 void cluster_state::tick() {
@@ -138,6 +138,7 @@ void cluster_state::raft_told(const raft_changed& told) {
       }
     }
     update_links();
+    warn_of_ignored_flag();
   }
   if (leadership_.leader != before) {
     if (leadership_.leader == raft::k_nobody) {
@@ -151,6 +152,16 @@ void cluster_state::raft_told(const raft_changed& told) {
   publish();
   if (leads() && !led) promote_learners();
   run_waiting();
+}
+
+void cluster_state::warn_of_ignored_flag() {
+  if (!config_.self.standby || !members_->is_voter(raft::node_id(config_.self.number)) ||
+      std::exchange(warned_of_flag_, true))
+    return;
+  log_warning(log_component::cluster)
+      .say(
+          "--standby is ignored, because this node is a voter. Drop the flag. To make the node a "
+          "standby, remove it from the cluster, and let it join with an empty data directory.");
 }
 
 // Links to all members of the configuration, including both halves of a joint one, and no others.
@@ -306,6 +317,12 @@ void cluster_state::take(const std::string& sender, const proto::cluster_request
                          fmt::format("this is node {}, a member of cluster {}",
                                      config_.self.node_id, config_.cluster_id),
                          true));
+  }
+  // It must not be forwarded: an older leader would overlook the flag.
+  if (const auto* ask = std::get_if<proto::announce_request>(&request.ask);
+      ask != nullptr && ask->node.standby && ask->node.number == 0) {
+    if (const status takes = check_takes_standbys(version_); !takes)
+      return reply(refusal(takes.code(), takes.error().detail, false));
   }
   operation op;
   std::visit(

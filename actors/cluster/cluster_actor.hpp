@@ -5,7 +5,7 @@
 // - Announces this node's addresses to the leader after a start. Repeats this if there is no leader
 //   for long, to find out whether the node was removed.
 // - On the leader, carries out requested changes one at a time, and promotes learners that have
-//   caught up. Other nodes forward requests to the leader.
+//   caught up, except standbys. Other nodes forward requests to the leader.
 // - On the leader, raises the cluster version once all members are linked and allow it.
 //
 // It never removes a member by itself, however long the member is silent.
@@ -100,6 +100,7 @@ private:
   [[nodiscard]] bool settled() const;
   void tick();
   void raft_told(const raft_changed& told);
+  void warn_of_ignored_flag();
   void update_links();
   void use_hints(bool use);
   void link(const link_changed& change);
@@ -138,6 +139,7 @@ private:
   void complete(proto::cluster_answer answer);
   void complete_ok(std::uint64_t number = 0);
   void promote_learners();
+  [[nodiscard]] bool awaits_promotion() const;
   void sweep_operations();
   [[nodiscard]] static proto::cluster_answer refusal(errc code, std::string detail, bool final);
   [[nodiscard]] static raft::node_id best_successor(const raft_report& group);
@@ -175,6 +177,7 @@ private:
 
   bool announced_ = false;
   bool told_member_ = false;
+  bool warned_of_flag_ = false;
   bool announcing_ = false;
   std::uint64_t next_announce_ns_ = 0;
   std::string last_asked_;  // while there is no leader

@@ -168,7 +168,9 @@ void cluster_state::admit_node(const raft_report& group, const proto::announce_r
   }
   const auto number = admitted->number;
   if (!admitted->needed) return complete_ok(number);
-  const auto what = admitted->known ? "has new addresses or flags" : "joins as a learner";
+  const auto what = admitted->known    ? "has new addresses or flags"
+                    : ask.node.standby ? "joins as a standby"
+                                       : "joins as a learner";
   propose(std::move(admitted->change), [this, number, what, node = ask.node] {
     log_info(log_component::cluster)
         .field("peer", node.node_id)
@@ -237,6 +239,12 @@ void cluster_state::move_leadership(const raft_report& group, const proto::trans
     done.number = target.value();  // means that nothing has changed
     return complete(std::move(done));
   }
+  if (raft::holds(standbys_of(*group.members), target)) {
+    return failed(errc::invalid_argument,
+                  fmt::format("node {} is a standby; only voters can become the leader. Restart it "
+                              "without --standby first",
+                              done.leader));
+  }
   if (!group.members->is_voter(target)) {
     return failed(
         errc::invalid_argument,
@@ -246,7 +254,9 @@ void cluster_state::move_leadership(const raft_report& group, const proto::trans
 }
 
 void cluster_state::promote(const raft_report& group, const promotion_request& ask) {
-  if (!raft::holds(group.members->learners, ask.number)) return complete_ok();
+  if (!raft::holds(group.members->learners, ask.number) ||
+      raft::holds(standbys_of(*group.members), ask.number))
+    return complete_ok();
   auto change = promotion(*group.members, ask.number);
   if (!change) return failed(change.code(), change.error().detail);
   propose(*std::move(change), [this, node = name_of(ask.number)] {
@@ -319,9 +329,12 @@ raft::node_id cluster_state::best_successor(const raft_report& group) {
   return best;
 }
 
+bool cluster_state::awaits_promotion() const {
+  return members_->learners != standbys_of(*members_);
+}
+
 void cluster_state::promote_learners() {
-  if (!leads() || running_ || !waiting_.empty() || members_->joint() ||
-      members_->learners.empty()) {
+  if (!leads() || running_ || !waiting_.empty() || members_->joint() || !awaits_promotion()) {
     return;
   }
   self_->request(config_.raft, caf::infinite, ask_raft{})
@@ -330,10 +343,11 @@ void cluster_state::promote_learners() {
             if (!leads() || group.lead.as != raft::role::leader || running_ || !waiting_.empty()) {
               return;
             }
+            const raft::node_set standbys = standbys_of(*group.members);
             for (const auto& peer : group.peers) {
               if (!raft::holds(group.members->learners, peer.node) ||
-                  !may_promote(peer, group.members_index, group.commit,
-                               config_.is_whole(peer.node)))
+                  !may_promote(peer, group.members_index, group.commit, config_.is_whole(peer.node),
+                               raft::holds(standbys, peer.node)))
                 continue;
               operation op{.what = promotion_request{peer.node}};
               op.deadline_ns = now_ns() + k_promotion_ns;

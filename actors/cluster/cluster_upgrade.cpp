@@ -28,6 +28,9 @@ bool cluster_state::announcement_lost() const {
   const auto* const known = context_.by_number(config_.self.number);
   if (known == nullptr) return false;
   if (version_ >= proto::k_cluster_version_kafka && known->kafka != config_.self.kafka) return true;
+  if (check_takes_standbys(version_) && known->standby != config_.self.standby &&
+      !members_->is_voter(raft::node_id(known->number)))
+    return true;
   const auto* const leader = context_.by_number(leadership_.leader.value());
   const std::uint32_t of_leader = leader != nullptr ? version_max_of(*leader) : 0;
   std::optional<member_flags> kept = config_.self.flags;

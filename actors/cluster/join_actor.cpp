@@ -1,5 +1,6 @@
 #include "actors/cluster/join_actor.hpp"
 
+#include "actors/cluster/roster.hpp"
 #include "actors/wire/envelope_parts.hpp"
 #include "storage/base/log_line.hpp"
 #include "storage/base/text.hpp"
@@ -39,7 +40,8 @@ caf::behavior join_state::make_behavior() {
       [this](const link_changed& link) {
         const auto busy = stats_.enter();
         if (link.up) {
-          if (linked_.insert(link.node).second) to_ask_.push_front(link.node);
+          if (linked_.insert_or_assign(link.node, link.cluster_version_max).second)
+            to_ask_.push_front(link.node);
         } else {
           linked_.erase(link.node);
           requests_.link_down(link.node);
@@ -71,10 +73,14 @@ void join_state::tick() {
   if (now_ns() < next_round_ns_) return;
   next_round_ns_ =
       now_ns() + static_cast<std::uint64_t>(std::chrono::nanoseconds(config_.pause).count());
-  to_ask_.assign(linked_.begin(), linked_.end());
+  for (const auto& [node, version_max] : linked_)
+    to_ask_.push_back(node);
 }
 
 void join_state::announce(const std::string& node) {
+  // An older program would overlook the flag. A newer one checks the cluster's version itself.
+  if (const status takes = check_takes_standbys(linked_.at(node)); config_.self.standby && !takes)
+    return progress(takes.error().detail);
   asking_ = true;
   progress(fmt::format("asking node {} to let this node join", node));
   requests_.ask(node,
@@ -121,7 +127,7 @@ void join_state::asked(const peer_envelope& envelope) {
       const auto sender = clean_text(envelope.sender);
       log_info(log_component::cluster).field("peer", sender).say("invited by node {}", sender);
       to_ask_.push_front(envelope.sender);
-      linked_.insert(envelope.sender);
+      linked_.emplace(envelope.sender, proto::k_cluster_version_first);
     }
   }
   requests_.answer(envelope.sender, std::move(answer));

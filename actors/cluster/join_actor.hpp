@@ -11,7 +11,7 @@
 #include <caf/stateful_actor.hpp>
 #include <deque>
 #include <functional>
-#include <set>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -64,8 +64,8 @@ private:
   join_actor_config config_;
   actor_stats stats_;
   peer_requests requests_;
-  std::set<std::string> linked_;
-  std::deque<std::string> to_ask_;  // in this round
+  std::map<std::string, std::uint32_t> linked_;  // node -> highest cluster version that it allows
+  std::deque<std::string> to_ask_;               // in this round
   bool asking_ = false;
   std::uint64_t next_round_ns_ = 0;
   std::string progress_;

@@ -90,7 +90,7 @@ std::optional<error> check_newcomer(const raft::configuration& config,
 
 bool same_announcement(const cluster_member& a, const cluster_member& b) {
   return a.peer == b.peer && a.http == b.http && a.grpc == b.grpc && a.zone == b.zone &&
-         a.kafka == b.kafka && a.flags == b.flags;
+         a.kafka == b.kafka && a.flags == b.flags && a.standby == b.standby;
 }
 
 }  // namespace
@@ -98,6 +98,7 @@ bool same_announcement(const cluster_member& a, const cluster_member& b) {
 raft::configuration bootstrap_configuration(std::string_view cluster_id, cluster_member first,
                                             std::uint32_t version) {
   first.number = 1;
+  first.standby = false;
   raft::configuration config;
   config.voters = {raft::node_id(1)};
   config.context = proto::encode(cluster_context{.cluster_id = std::string(cluster_id),
@@ -115,6 +116,15 @@ status check_version(std::string_view node_id, std::uint32_t version_max, std::u
                              version, node_id, version_max));
 }
 
+status check_takes_standbys(std::uint32_t version) {
+  if (version >= proto::k_cluster_version_access) return {};
+  return refused(
+      errc::unavailable,
+      fmt::format("a standby needs cluster version {}, but the cluster has at most version {}; "
+                  "finish its upgrade: see 'cairn cluster version'",
+                  proto::k_cluster_version_access, version));
+}
+
 raft::configuration recovery_configuration(cluster_context old, std::string_view cluster_id,
                                            cluster_member survivor) {
   raft::configuration config;
@@ -122,6 +132,7 @@ raft::configuration recovery_configuration(cluster_context old, std::string_view
   old.cluster_id = cluster_id;
   // A learner may not have received the entry that added it.
   old.next_number = std::max(old.next_number, survivor.number + 1);
+  survivor.standby = false;
   old.members = {std::move(survivor)};
   config.context = proto::encode(old);
   return config;
@@ -157,6 +168,8 @@ result<admission> admit(const raft::configuration& config, const cluster_member&
   if (!context) return context.error();
   if (auto wrong = check_claim(config, *context, node, cluster_id)) return *wrong;
   admission out;
+  auto updated = node;
+  const status takes_standbys = check_takes_standbys(context->version);
   for (const auto& member : context->members) {
     if (member.data_id != node.data_id) continue;
     if (member.node_id != node.node_id) {
@@ -168,10 +181,12 @@ result<admission> admit(const raft::configuration& config, const cluster_member&
     if (!has(config, member)) return removed_for_good(node);
     out.known = true;
     out.number = member.number;
-    out.needed = !same_announcement(member, node);
+    if (!takes_standbys || config.is_voter(raft::node_id(member.number))) updated.standby = false;
+    out.needed = !same_announcement(member, updated);
   }
   if (!out.known) {
     if (auto wrong = check_newcomer(config, *context, node)) return *wrong;
+    if (node.standby && !takes_standbys) return takes_standbys.error();
     out.number = context->next_number;
     out.needed = true;
     out.change.changes = {
@@ -181,7 +196,6 @@ result<admission> admit(const raft::configuration& config, const cluster_member&
   auto& next = out.change.context;
   // During a joint configuration no change is possible, and no name may be dropped.
   next = config.joint() ? *context : pruned(config, *std::move(context));
-  auto updated = node;
   updated.number = out.number;
   if (out.known) {
     *std::find_if(next.members.begin(), next.members.end(), [&](const auto& member) {

@@ -36,6 +36,9 @@ struct admission {
 [[nodiscard]] status check_version(std::string_view node_id, std::uint32_t version_max,
                                    std::uint32_t version);
 
+/// unavailable: a cluster of `version` may have a leader that would promote a standby.
+[[nodiscard]] status check_takes_standbys(std::uint32_t version);
+
 /// The configuration with which `survivor` continues the log of `old` alone, as cluster
 /// `cluster_id`. The numbers of the old members stay used, because the log still names them.
 [[nodiscard]] raft::configuration recovery_configuration(proto::cluster_context old,
@@ -51,7 +54,7 @@ struct admission {
 
 /// Decides about `node`, which claims to belong to `cluster_id` (empty: none yet, and node.number
 /// is 0). A returning member keeps its number and role and may have new addresses. A new one gets a
-/// new number and starts as a learner.
+/// new number and starts as a learner. A voter never becomes a standby.
 ///
 /// Permanent refusals: invalid_argument (invalid description), already_exists (member of another
 /// cluster, id in use with another data directory, or copied data), not_found (removed), too_large

@@ -39,6 +39,7 @@ void fill_members(const cluster_report& cluster, const membership_report& gossip
     one.set_number(member.number);
     one.set_role(clean_text(member.role));
     one.set_linked(member.linked);
+    one.set_standby(member.standby);
     one.set_max_cluster_version(member.version_max);
     one.set_state(member.linked ? "alive" : "failed");
     if (const auto* heard = gossip.find(member.node_id); heard != nullptr) {

@@ -2,6 +2,7 @@
 
 #include "actors/log/raft_actor.hpp"
 #include "actors/recorder/describe.hpp"
+#include "actors/replica/promotion.hpp"
 #include "storage/base/log_line.hpp"
 #include "storage/base/text.hpp"
 
@@ -56,7 +57,8 @@ raft_report raft_state::report() const {
   for (const auto& [node, peer] : status.peers) {
     // For a peer that is far behind, only a bound of its offset is known.
     const auto offset = log.offset_after(peer.match).value_or(log.start_offset());
-    report.peers.push_back({peer, node, peer.match < log.start().index ? record_offset{} : offset});
+    report.peers.push_back({peer, node, peer.match < log.start().index ? record_offset{} : offset,
+                            replica_.lag_ms(node, peer.match)});
   }
   const auto shown = std::make_shared<v1::RaftState>();
   chronicle_.fill(report, status.vote, *shown);
@@ -72,6 +74,8 @@ void raft_state::show(const raft_report& report, v1::RaftState& out) const {
   out.set_number(report.self.value());
   out.set_role(std::string(learns ? "learner" : name_of(report.lead.as)));
   out.set_voter(raft::holds(members_->voters, report.self));
+  const raft::node_set standbys = standbys_of(*members_);
+  out.set_standby(raft::holds(standbys, report.self));
   out.set_joint(members_->joint());
   out.set_term(report.lead.term.value());
   out.set_first_index(replica_.core().log().start().index.next().value());
@@ -101,6 +105,7 @@ void raft_state::show(const raft_report& report, v1::RaftState& out) const {
     one.set_ahead_ms(clock.ms);
   }
   for (v1::RaftPeer& one : *out.mutable_peers()) {
+    one.set_standby(raft::holds(standbys, raft::node_id(one.number())));
     if (config_.hub != nullptr) one.set_stuck_ms(config_.hub->flow(one.node()).stuck_ms);
     const auto peer =
         std::ranges::find(report.peers, raft::node_id(one.number()), &raft_peer_report::node);
@@ -113,6 +118,7 @@ void raft_state::show(const raft_report& report, v1::RaftState& out) const {
     one.set_in_flight_bytes(peer->window_bytes);
     one.set_in_flight_messages(peer->window_messages);
     one.set_active(peer->active);
+    one.set_lag_ms(peer->lag_ms);
   }
 }
 

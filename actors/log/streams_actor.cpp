@@ -1,6 +1,7 @@
 #include "actors/log/streams_actor.hpp"
 
 #include "actors/log/repair_actor.hpp"
+#include "actors/replica/promotion.hpp"
 
 namespace cairn::actors {
 
@@ -22,7 +23,7 @@ caf::behavior streams_actor_state::make_behavior() {
       [this](const raft_changed& changed) {
         peers_.update(*changed.members);
         std::vector<raft::node_id> others = changed.members->members();
-        store_->set_members(config_.self, others);
+        store_->set_members(config_.self, others, standbys_of(*changed.members));
         std::erase(others, config_.self);
         leader_ = changed.lead.leader;
         if (leader_ == config_.self && others.empty()) store_->continue_alone();

@@ -1,16 +1,29 @@
 #include "actors/replica/promotion.hpp"
 
+#include "proto/cluster_context.hpp"
 #include "storage/base/planted_bug.hpp"
 
 #include <algorithm>
 
 namespace cairn::actors {
 
+raft::node_set standbys_of(const raft::configuration& members) {
+  raft::node_set found;
+  if (members.learners.empty()) return found;
+  const auto context = proto::decode_cluster_context(members.context.span());
+  for (const raft::node_id node : members.learners) {
+    const auto* const member = context ? context->by_number(node.value()) : nullptr;
+    if (member != nullptr && member->standby) found.push_back(node);
+  }
+  return found;
+}
+
 // The learner must have all that was written before it joined. A small lag is not enough: it may be
 // stuck at an entry that the leader cannot read.
 bool may_promote(const raft::peer_status& learner, log_index members_index, log_index commit,
-                 bool is_whole) {
+                 bool is_whole, bool is_standby) {
   constexpr std::uint64_t k_lag_entries_max = 512;
+  if (is_standby) return false;
   return learner.active && learner.replicating() && learner.match >= members_index &&
          learner.match.value() + k_lag_entries_max >= commit.value() && (is_whole || planted(96));
 }

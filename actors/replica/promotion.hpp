@@ -9,10 +9,13 @@
 
 namespace cairn::actors {
 
+/// The learners that stay learners. The entry that adds one says so, and thus every leader knows.
+[[nodiscard]] raft::node_set standbys_of(const raft::configuration& members);
+
 /// True if the leader should propose the learner as a voter. The Raft core may still refuse.
 /// `members_index`: the entry of the newest configuration.
 [[nodiscard]] bool may_promote(const raft::peer_status& learner, log_index members_index,
-                               log_index commit, bool is_whole);
+                               log_index commit, bool is_whole, bool is_standby = false);
 
 /// False if `gone` is a voter, and no other voter is whole: they may need its files.
 [[nodiscard]] bool may_remove(const raft::configuration& members, raft::node_id gone,

@@ -1,5 +1,6 @@
 #include "actors/replica/replica.hpp"
 
+#include "actors/replica/promotion.hpp"
 #include "proto/cluster_context.hpp"
 
 #include <algorithm>
@@ -94,7 +95,9 @@ replica_effects replica::take() {
   gather_outcomes();
   wake_waiting();
   commit_notices_.filter(out_.messages, now_.monotonic_ns);
-  out_.take_at_ns = commit_notices_.due_ns();
+  standby_batches_.filter(out_.messages, now_.monotonic_ns);
+  out_.take_at_ns = standby_batches_.due_ns(commit_notices_.due_ns());
+  lags_.committed(core_.commit_index(), now_.monotonic_ns);
   out_.range = range();
   return std::exchange(out_, {});
 }
@@ -127,6 +130,7 @@ bool replica::take_ready() {
   if (changed || members_version_ == 0) {
     const auto context = proto::decode_cluster_context(members().context.span());
     members_version_ = context ? context->version : config_.version_assumed;
+    standby_batches_.set_standbys(standbys_of(members()));
   }
   apply_visible();
   take_proposals(ready.proposals);
@@ -142,6 +146,7 @@ bool replica::take_ready() {
 void replica::take_leadership(const raft::leadership& lead) {
   out_.lead = lead;
   pace_ = {};
+  if (leads()) lags_.leads_from(core_.log().last_index());
   ask_again_ = true;
   forward_paused_ = false;
   // The old leader still answers forwarded appends, unless it is down.
@@ -227,7 +232,15 @@ void replica::fence(const std::string& reason) {
   refuse_waiting(errc::unavailable, fence_reason_);
 }
 
+void replica::sends_old(raft::node_id node, log_index index, unix_ms timestamp_ms) {
+  if (timestamp_ms <= 0) return;
+  const auto age_ms = static_cast<std::uint64_t>(std::max<unix_ms>(log_time() - timestamp_ms, 0));
+  lags_.sends_old(node, index, age_ms, now_.monotonic_ns);
+}
+
 void replica::loaded(raft::node_id peer, std::uint64_t request, std::vector<raft::entry> entries) {
+  const auto first = std::ranges::find(entries, raft::entry_kind::data, &raft::entry::kind);
+  if (first != entries.end()) sends_old(peer, first->index, first->timestamp_ms);
   core_.step(raft::entries_loaded{peer, request, std::move(entries)});
 }
 
@@ -246,12 +259,17 @@ void replica::receive(raft::node_id from, raft::message m) {
   }
   if (m.clock_ms > 0) clock_.heard(from, m.clock_ms);
   had_room_ns_[from] = m.short_of_room ? std::nullopt : std::optional(now_.monotonic_ns);
-  if (std::holds_alternative<raft::read_index_request>(m.body))
-    commit_notices_.awaited_by(from, now_.monotonic_ns);
+  if (std::holds_alternative<raft::read_index_request>(m.body)) awaited_by(from);
   if (!defers_snapshot(m)) core_.step(std::move(m));
 }
 
+void replica::awaited_by(raft::node_id node) {
+  commit_notices_.awaited_by(node, now_.monotonic_ns);
+  standby_batches_.awaited_by(node, now_.monotonic_ns);
+}
+
 void replica::link_changed(raft::node_id node, bool up) {
+  lags_.link_changed(node, up);
   if (!up) had_room_ns_.erase(node);
   core_.step(raft::link_changed{node, up});
   if (up) {

@@ -28,8 +28,10 @@
 #include "actors/replica/commit_notices.hpp"
 #include "actors/replica/disk_pace.hpp"
 #include "actors/replica/entry_times.hpp"
+#include "actors/replica/lag_meter.hpp"
 #include "actors/replica/log_clock.hpp"
 #include "actors/replica/messages.hpp"
+#include "actors/replica/standby_batches.hpp"
 #include "actors/state/streams/outage_log.hpp"
 #include "actors/streams/applied_streams.hpp"
 #include "actors/streams/stream_messages.hpp"
@@ -231,6 +233,10 @@ public:
   [[nodiscard]] bool disk_full() const { return room_missed_bytes_ != 0; }
   /// Why an append would be refused now; empty if it would be accepted.
   [[nodiscard]] std::string why_refused() const;
+  /// See lag_meter::lag_ms().
+  [[nodiscard]] std::uint64_t lag_ms(raft::node_id node, log_index match) const {
+    return lags_.lag_ms(node, match, now_.monotonic_ns);
+  }
   /// The last entry that readers see.
   [[nodiscard]] log_index visible_index() const { return visible_; }
   /// Appends that wait to be proposed or sent, and those in flight.
@@ -320,6 +326,8 @@ private:
   void publish_visible();
   void retry_persist();
   void judge_disk();
+  void awaited_by(raft::node_id node);
+  void sends_old(raft::node_id node, log_index index, unix_ms timestamp_ms);
   void fence(const std::string& reason);
   [[nodiscard]] std::string why_not() const;
   [[nodiscard]] std::uint64_t hold_ns() const;
@@ -475,6 +483,8 @@ private:
   std::uint64_t remote_items_ = 0;
   std::uint64_t remote_bytes_ = 0;
   commit_notices commit_notices_;
+  standby_batches standby_batches_;
+  lag_meter lags_;
 
   // Forwarding.
   std::map<std::uint64_t, forward> forwards_;

@@ -76,6 +76,7 @@ void replica::give_snapshots(const std::vector<raft::snapshot_needed>& wanted) {
     const applied_point saved = streams_->summary().saved;
     if (saved.entry.index > visible_ || !core_.log().contains(saved.entry))
       return;  // the core asks again
+    sends_old(want.peer, saved.entry.index, saved.timestamp_ms);
     core_.step(raft::snapshot_available{want.peer,
                                         want.request,
                                         {.last = saved.entry,

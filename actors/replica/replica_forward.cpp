@@ -127,7 +127,7 @@ void replica::sweep_forwards() {
 // --- receiving from other nodes ------------------------------------------------------------------
 
 void replica::receive(raft::node_id from, wire::forwarded_appends appends) {
-  commit_notices_.awaited_by(from, now_.monotonic_ns);
+  awaited_by(from);
   std::uint64_t position = 0;
   for (wire::forwarded_append& forwarded : appends.items) {
     waiting_item item{{0, from, appends.incarnation, appends.batch}, {}, 0};

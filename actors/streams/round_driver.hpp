@@ -22,7 +22,7 @@ class stream_state;
 struct round_progress {
   std::uint64_t passed = 0;   ///< by all members, with the packs that they read
   std::uint64_t settled = 0;  ///< no member is working on this round: each has passed it, or cannot
-  std::map<raft::node_id, std::uint64_t> passed_by{};  ///< at least; it has all members
+  std::map<raft::node_id, std::uint64_t> passed_by{};  ///< at least; without standbys
   /// All members have this round in their logs. Packs lose no record to a later one: a recovery
   /// from such a member would have neither that record nor the one that replaces it.
   std::uint64_t begun = 0;

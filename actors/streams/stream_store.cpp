@@ -61,6 +61,13 @@ status stream_store::pass_round() {
   return {};
 }
 
+// Copies begin with the last one, and a standby is far away.
+void stream_store::set_peers(std::vector<raft::node_id> peers) {
+  std::ranges::stable_partition(peers,
+                                [this](auto node) { return compactor_.ledger.is_standby(node); });
+  store_.peers = std::move(peers);
+}
+
 stream_effects stream_store::work() {
   if (const cluster_settings now = store_.streams->settings(); now != store_.settings) {
     store_.settings = now;
@@ -81,8 +88,12 @@ stream_effects stream_store::work() {
   packs_.follow();
   if (store_.writable) usage_.step();
   if (store_.writable) eraser_.report(packs_.erased(), last.copying);
-  if (store_.writable)
-    compactor_.report(packs_.round(), last.copying, undo_room_.unwanted(is_blocked_by_removals()));
+  if (store_.writable) {
+    const log_index unwanted = compactor_.ledger.is_standby()
+                                   ? log_index{}
+                                   : undo_room_.unwanted(is_blocked_by_removals());
+    compactor_.report(packs_.round(), last.copying, unwanted);
+  }
 
   stream_effects out = std::exchange(store_.out, {});
   CAIRN_CHECK(

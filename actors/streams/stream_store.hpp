@@ -43,11 +43,12 @@ public:
   /// rests or has failed is still due. Scrubbing never ends, so it does not count.
   [[nodiscard]] bool is_idle() const;
 
-  /// The other members.
-  void set_peers(std::vector<raft::node_id> peers) { store_.peers = std::move(peers); }
+  /// The other members. Call it after set_members().
+  void set_peers(std::vector<raft::node_id> peers);
   /// See erasure_ledger and round_ledger.
-  void set_members(raft::node_id self, std::vector<raft::node_id> members) {
-    compactor_.ledger.set_members(self, members);
+  void set_members(raft::node_id self, std::vector<raft::node_id> members,
+                   const std::vector<raft::node_id>& standbys = {}) {
+    compactor_.ledger.set_members(self, members, standbys);
     eraser_.ledger.set_members(self, std::move(members));
   }
   /// Starts a copy. Replaces an earlier request, but keeps the records already copied. If the copy

@@ -34,6 +34,11 @@ std::string number(const json::object& object, json::string_view name) {
   return found ? count_text(*found) : "-";
 }
 
+std::string role_in(const json::object& replica) {
+  const auto* const standby = replica.if_contains("standby");
+  return standby != nullptr && *standby == true ? "standby" : text_in(replica, "role");
+}
+
 void print_members(const json::object& cluster, const json::object& log) {
   std::map<std::string, json::object> replicas;
   for (const auto& one : objects_in(log, "replicas"))
@@ -48,9 +53,9 @@ void print_members(const json::object& cluster, const json::object& log) {
   for (const auto& one : objects_in(cluster, "members")) {
     const auto& replica = replicas[text_in(one, "id")];
     const bool leads = text_in(replica, "state") == "leader";
-    rows.add({text_in(one, "id"), text_in(one, "state"),
-              leads ? "leader" : text_in(replica, "role"), number(replica, "lag"),
-              text_in(one, "http"), text_in(one, "peer"), text_in(one, "zone")});
+    rows.add({text_in(one, "id"), text_in(one, "state"), leads ? "leader" : role_in(replica),
+              number(replica, "lag"), text_in(one, "http"), text_in(one, "peer"),
+              text_in(one, "zone")});
   }
   print_visibly(stdout, rows.text({}));
 }
@@ -115,9 +120,8 @@ void print_log(const json::object& log) {
   fmt::print("bytes           {} ({} live)\n", number(log, "bytes"), number(log, "live_bytes"));
   fmt::print("replicas\n");
   for (const auto& one : objects_in(log, "replicas")) {
-    fmt::print("  {:<12} {:<8} {:<10} position {} lag {}\n", text_in(one, "node"),
-               text_in(one, "role"), text_in(one, "state"), number(one, "match_position"),
-               number(one, "lag"));
+    fmt::print("  {:<12} {:<8} {:<10} position {} lag {}\n", text_in(one, "node"), role_in(one),
+               text_in(one, "state"), number(one, "match_position"), number(one, "lag"));
   }
   fmt::print("segments\n");
   for (const auto& one : objects_in(log, "segments")) {
@@ -201,10 +205,10 @@ int run_leave(cluster_options options, const global_options& global) {
 
 int run_add(const cluster_options& options, const global_options& global) {
   const json::object body{{"id", options.node}, {"peer", options.peer}};
-  return run_change(
-      options, global, "POST", "/v1/cluster/members", json::serialize(body),
-      fmt::format("{} is now a member: a learner until it has caught up, then a voter.",
-                  options.node));
+  return run_change(options, global, "POST", "/v1/cluster/members", json::serialize(body),
+                    fmt::format("{} is now a member: a learner until it has caught up, then a "
+                                "voter, unless it has --standby.",
+                                options.node));
 }
 
 int run_transfer(const cluster_options& options, const global_options& global) {

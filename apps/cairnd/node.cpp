@@ -152,7 +152,9 @@ void depart_from_cluster(const node_config& config, node_actors& actors) {
   const auto report = actors.cluster_view()->get();
   if (!actors.cluster() || report->members.size() < 2) return;
   const bool leads = report->leader == config.node_id;
-  if (!config.leave && !leads) return;
+  const bool has_successor =
+      std::ranges::count(report->members, false, &proto::cluster_member::standby) > 1;
+  if (!config.leave && !(leads && has_successor)) return;
   actors::change_cluster wish;
   wish.what = config.leave ? actors::change_cluster::action::remove_member
                            : actors::change_cluster::action::move_leader;
@@ -534,9 +536,9 @@ int run_node(const node_config& wanted, const client_protocols& protocols) {
   node.security = *std::move(security);
 
   const bool joins = !config.join.empty() || config.wait_to_be_added;
-  const auto how = config.bootstrap ? first_start::bootstrap
-                   : joins          ? first_start::join
-                                    : first_start::alone;
+  const auto how = config.bootstrap          ? first_start::bootstrap
+                   : joins || config.standby ? first_start::join
+                                             : first_start::alone;
   auto data = data_directory::open(*node.env, config.data_dir, config.node_id, how,
                                    config.max_cluster_version);
   if (!data) return failed("cannot use the data directory", data.error());

@@ -17,7 +17,8 @@ proto::cluster_member member_of(const node_config& config, const data_directory&
       .http = http.port == 0 ? "" : advertised(config, http),  // announced later: serves_clients
       .grpc = advertised(config, config.grpc),
       .zone = config.zone,
-      .kafka = advertised_kafka(config)};
+      .kafka = advertised_kafka(config),
+      .standby = config.standby};
 }
 
 net::gateway_config gateway_of(const node_config& config,
@@ -42,6 +43,7 @@ v1::MemberState member_state_of(const proto::cluster_member& self) {
   out.mutable_kafka()->Assign(self.kafka.begin(), self.kafka.end());
   out.set_version(std::string(k_version));
   out.set_zone(self.zone);
+  out.set_standby(self.standby);
   return out;
 }
 

@@ -71,7 +71,8 @@ void print_risks(const at_risk& risks) {
       "- These compacted streams may lack keys: {}\n"
       "  A key is LOST if a lost write has replaced it, and the bucket was compacted since. That\n"
       "  can happen if this node was removed, if this is an older copy of its directory, or under\n"
-      "  a leader older than 0.11.0. A backup or 'cairn restore --history' may have those keys.\n",
+      "  a leader older than 0.11.0. A backup or 'cairn restore --history' may have those keys.\n"
+      "  It can also happen to a standby that was away for so long that compaction went on.\n",
       first_names(risks.compacted_streams));
 }
 
@@ -219,7 +220,10 @@ void print_remains(const node_identity& node, const remains& found) {
   fmt::print("node           {}\ncluster        {}\n", node.node_id, node.cluster_id);
   for (const auto& member : actors::current_members(found.members, found.context)) {
     const bool votes = found.members.is_voter(raft::node_id(member.number));
-    fmt::print("member         {}, {} at {}\n", member.node_id, votes ? "voter" : "learner",
+    fmt::print("member         {}, {} at {}\n", member.node_id,
+               votes            ? "voter"
+               : member.standby ? "standby"
+                                : "learner",
                member.peer);
   }
   fmt::print(

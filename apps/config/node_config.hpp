@@ -60,6 +60,7 @@ struct node_config {
   std::string advertise_host;  ///< name or IP address; empty: each listener's own
   std::string zone;
   bool bootstrap = false;
+  bool standby = false;
   std::vector<listen_address> join;  ///< peer addresses of members; empty: do not join
   bool wait_to_be_added = false;     ///< --join none
   bool leave = false;                ///< leave the cluster on SIGTERM or SIGINT

@@ -124,6 +124,9 @@ std::vector<node_option> cluster_options() {
        "join the cluster of these nodes, given by their --peer addresses. 'none': wait for 'cairn "
        "cluster add'. A member uses it only to find nodes whose addresses have changed",
        set_join},
+      {"standby", "", "false", "keep a full copy for a second site, but never vote",
+       parsed(
+           parse_bool, [](node_config & c) -> auto& { return c.standby; })},
       {"leave", "", "false",
        "leave the cluster on SIGTERM or SIGINT; for nodes that will not return",
        parsed(

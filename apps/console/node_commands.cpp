@@ -1,5 +1,6 @@
 // nodes, members.
 #include "apps/console/commands.hpp"
+#include "net/explain/explain.hpp"
 #include "net/explain/human.hpp"
 
 #include <algorithm>
@@ -115,7 +116,7 @@ std::string print_members(const document& learned, const arguments& /*given*/, c
               {one.state(), state_tint(one.state())},
               leads                ? "leader"
               : one.role().empty() ? std::string("-")
-                                   : one.role(),
+                                   : role_text(one),
               std::to_string(one.incarnation()),
               age_text(one.since_ms(), learned.now_ms),
               one.by().empty() ? std::string("-") : one.by(),

@@ -62,10 +62,11 @@ std::string peers_text(const reply& leader, const screen& on) {
         peer.last_contact_ms() == k_no_contact_ms ||
         (raft.election_timeout_ms() > 0 && peer.last_contact_ms() > raft.election_timeout_ms());
     list.add({peer.node(),
-              peer.role(),
+              role_text(peer),
               peer.state().empty() ? "-" : peer.state(),
               known ? count_text(peer.match_index()) : std::string("?"),
-              known ? count_text(behind) : std::string("?"),
+              (known ? count_text(behind) : "?") +
+                  (peer.standby() ? fmt::format(" ({})", duration_text(peer.lag_ms())) : ""),
               peer.in_flight_messages() == 0
                   ? std::string("-")
                   : fmt::format("{} in {}", bytes_text(peer.in_flight_bytes()),
@@ -128,7 +129,7 @@ std::string print_raft(const document& learned, const arguments& /*given*/, cons
     }
     const auto& raft = one.answer.raft();
     list.add({one.node,
-              {raft.role(), tint_of_role(raft.role())},
+              {role_text(raft), tint_of_role(raft.role())},
               role_age_text(raft, learned.now_ms),
               std::to_string(raft.term()),
               raft.voted_for().empty() ? "-" : raft.voted_for(),

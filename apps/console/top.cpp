@@ -1,6 +1,7 @@
 #include "apps/console/top.hpp"
 
 #include "net/explain/actor_types.hpp"
+#include "net/explain/explain.hpp"
 #include "net/explain/human.hpp"
 
 #include <algorithm>
@@ -123,7 +124,7 @@ std::string top_view::text(const screen& on) const {
     const auto& raft = row.now.raft;
     const bool leads = raft.role() == "leader";
     nodes.add({row.node,
-               {raft.role().empty() ? "-" : raft.role(), leads ? tint::green : tint::plain},
+               {raft.role().empty() ? "-" : role_text(raft), leads ? tint::green : tint::plain},
                std::to_string(raft.term()),
                number_text(row.records_per_s(), ""),
                count_text(raft.commit_index()),

@@ -74,7 +74,7 @@ net::broker_list actor_backend::brokers() const {
   net::broker_list all{.cluster_id = cluster->cluster_id, .members = {}, .self = cluster->number};
   for (const auto& one : cluster->members) {
     all.members.push_back({one.number, one.kafka, one.zone, one.role == "voter", one.linked,
-                           !one.linked && has_failed_long_ago(actors_, one.node_id)});
+                           !one.linked && has_failed_long_ago(actors_, one.node_id), one.standby});
     if (one.number == leader && one.linked) all.leader = leader;
   }
   all.coordinator = actors::coordinator_of(*cluster, all.leader);

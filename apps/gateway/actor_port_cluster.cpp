@@ -20,32 +20,34 @@ std::vector<net::replica_info> replicas_of(const actors::raft_report& group,
                                            const std::string& self) {
   const bool leads = group.lead.as == raft::role::leader;
   std::vector<net::replica_info> replicas;
-  const auto add = [&](const std::string& node, raft::node_id number, bool linked) {
+  const auto add = [&](const std::string& node, raft::node_id number, bool linked, bool standby) {
     auto& one = replicas.emplace_back();
     one.node = node;
     // A node that has just joined may be in `cluster` before it is in `group`.
     one.role = group.members->is_voter(number) ? "voter" : "learner";
     one.state = number == group.lead.leader ? "leader" : "follower";
     one.healthy = linked;
+    one.standby = standby;
     if (number == group.self) {
       const bool campaigns =
           group.lead.as == raft::role::candidate || group.lead.as == raft::role::pre_candidate;
       if (campaigns) one.state = "candidate";
       one.match_offset = group.next_offset;
-      if (leads) one.lag = 0;
+      if (leads) one.lag = one.lag_ms = 0;
       one.healthy = !group.fenced;
     }
     for (const auto& peer : group.peers) {
       if (peer.node != number) continue;
       one.healthy = linked && peer.active;
+      one.lag_ms = peer.lag_ms;
       if (peer.match.value() == 0) continue;  // no response in this term yet
       one.match_offset = std::min(peer.match_offset, group.next_offset);
       one.lag = group.next_offset.since(*one.match_offset);
     }
   };
   for (const auto& member : cluster.members)
-    add(member.node_id, raft::node_id(member.number), member.linked);
-  if (cluster.members.empty()) add(self, group.self, true);
+    add(member.node_id, raft::node_id(member.number), member.linked, member.standby);
+  if (cluster.members.empty()) add(self, group.self, true, false);
   return replicas;
 }
 

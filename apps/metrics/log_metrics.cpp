@@ -62,6 +62,11 @@ void collect_peers(const node_metric_sources& from, const v1::RaftState& raft,
        led, flows);
   each("cairn_raft_peer_active", "1 if the peer answered within the election timeout", led,
        &v1::RaftPeer::active);
+  each(
+      "cairn_standby_lag_seconds",
+      "Age of the first committed entry that the standby lacks; reported by the leader",
+      [&](peer p) { return led(p) && p.standby(); },
+      [](peer p) { return static_cast<double>(p.lag_ms()) / 1e3; });
   // Followers have contacts too: the leader, and candidates that ask for votes.
   each(
       "cairn_raft_peer_last_contact_seconds",

@@ -177,6 +177,7 @@ void cluster_link::take_members(const result<http_answer>& answer) {
     one.id.clear();
     one.serves = false;
   }
+  bool asks_standby = false;
   for (const auto& item : members) {
     const auto* member = item.if_object();
     if (member == nullptr || text_of(*member, "state") == "left") continue;
@@ -196,10 +197,17 @@ void cluster_link::take_members(const result<http_answer>& answer) {
                                   : &nodes_.emplace_back(address, latest_->http.alias(), *this);
     }
     one->id = id;
-    one->serves = text_of(*member, "state") == "alive" && text_of(*member, "role") != "learner";
+    const auto* const standby = member->if_contains("standby");
+    const bool is_named_standby = one->named && standby != nullptr && *standby == true;
+    asks_standby |= is_named_standby && one == latest_;
+    one->serves = text_of(*member, "state") == "alive" &&
+                  (is_named_standby || text_of(*member, "role") != "learner");
     // Clients that read only once must not all choose the same follower.
     one->read_turn = random_();
   }
+  // A client that turns to a standby is in its site, and far from the other members.
+  for (auto& one : nodes_)
+    one.serves &= one.named || !asks_standby;
   nodes_.remove_if(
       [&](const node& one) { return one.id.empty() && !one.named && &one != latest_; });
 }

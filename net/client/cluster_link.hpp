@@ -85,7 +85,7 @@ private:
     http_client http;
     std::string id;       // empty if not known
     bool named = false;   // in the options, or stands in for one; others follow the member list
-    bool serves = false;  // alive, and not a learner
+    bool serves = false;  // reads are spread over these
     clock::time_point failed_at;
     std::chrono::seconds avoided_for{0};  // zero after a success
     std::uint64_t read_turn = 0;

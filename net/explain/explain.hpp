@@ -37,6 +37,14 @@ inline constexpr auto k_no_contact_ms = std::numeric_limits<std::uint64_t>::max(
 /// Older events are not reported.
 inline constexpr std::int64_t k_recent_ms = 600'000;
 
+/// As in docs/alerts.yml.
+inline constexpr std::uint64_t k_standby_lag_ms_max = 60'000;
+
+/// The role that operators see, of a MemberState, RaftPeer or RaftState.
+[[nodiscard]] std::string role_text(const auto& member) {
+  return member.standby() ? "standby" : member.role();
+}
+
 /// False: the leader does not know the peer's log yet, so match_index is 0.
 [[nodiscard]] inline bool match_is_known(const v1::RaftPeer& peer) {
   return peer.match_index() > 0 || peer.state() == "replicate";

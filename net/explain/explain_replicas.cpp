@@ -84,11 +84,26 @@ std::string why_behind(const situation& seen, const node_view& leader, const v1:
     return fmt::format("{} {}: {} is searching for the last entry that both logs share.", who, lag,
                        leader.node);
   }
-  if (behind > k_near_entries) {
+  // Over a distance, many entries are in flight.
+  if (peer.standby() ? peer.lag_ms() > k_standby_lag_ms_max : behind > k_near_entries) {
     return fmt::format("{} {} and catching up: {} in flight{}.", who, lag,
                        bytes_text(peer.in_flight_bytes()), left_text(leader, view));
   }
   return {};
+}
+
+finding explain_standby(const v1::RaftPeer& peer) {
+  if (peer.lag_ms() <= k_standby_lag_ms_max) {
+    return {k_topic_replicas, weight::good,
+            fmt::format("{} is a standby, {}. It does not vote.", peer.node(),
+                        peer.lag_ms() == 0 ? "with all committed entries"
+                                           : duration_text(peer.lag_ms()) + " behind")};
+  }
+  return {k_topic_replicas, weight::bad,
+          fmt::format(
+              "The standby {} lags by {}: a recovery from it would lose the writes of that time.",
+              peer.node(), duration_text(peer.lag_ms())),
+          "Check that it runs, its disk, and the link between the sites."};
 }
 
 /// Finds connections that lose large messages but not small ones.
@@ -185,7 +200,9 @@ void explain_replicas(const situation& seen, std::vector<finding>& into) {
     } else {
       into.push_back({k_topic_replicas, weight::bad, std::move(why), advice});
     }
-    if (peer.role() == "learner") {
+    if (peer.standby()) {
+      into.push_back(explain_standby(peer));
+    } else if (peer.role() == "learner") {
       into.push_back(
           {k_topic_replicas, weight::note,
            fmt::format("{} is a learner: it becomes a voter once it has caught up.", peer.node()),

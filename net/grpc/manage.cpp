@@ -33,6 +33,8 @@ void get_servers(call& c) {
     proglog::v1::GetServersResponse out;
     for (const v1::MemberState& member : list.members()) {
       if (member.state() == "left" || member.grpc().empty()) continue;
+      // Clients spread their reads over this list.
+      if (member.standby() && member.id() != c.service().node.node_id()) continue;
       auto& one = *out.add_servers();
       one.set_id(member.id());
       one.set_rpc_addr(member.grpc());
@@ -60,6 +62,7 @@ void get_cluster(call& c) {
       one.set_peer(member.peer());
       one.set_version(member.version());
       one.set_zone(member.zone());
+      one.set_standby(member.standby());
     }
     c.answer(out);
   });

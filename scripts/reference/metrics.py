@@ -16,7 +16,7 @@ LABELS = {
     "append_stage": "log, stage",
     "build_info": "version, node",
     "caf_actor": "name",
-    "compaction_overdue|raft_peer|wrong_clock": "log, peer",
+    "compaction_overdue|raft_peer|standby|wrong_clock": "log, peer",
     "events": "kind, severity",
     "grpc_calls": "method, code",
     "http_bytes": "direction",

@@ -137,7 +137,10 @@ int main(int count, char** words) {
     perror("nfqdelay: netfilter queue");
     return 1;
   }
-  nfq_set_mode(queue, NFQNL_COPY_PACKET, 65535);
+  // A burst must not overflow the socket, or packets are lost that were only to be delayed.
+  nfq_set_mode(queue, duplicates_pct > 0 ? NFQNL_COPY_PACKET : NFQNL_COPY_META, 65535);
+  const int socket_bytes = 32 << 20;
+  setsockopt(nfq_fd(handle), SOL_SOCKET, SO_RCVBUFFORCE, &socket_bytes, sizeof socket_bytes);
   nfq_set_queue_maxlen(queue, max_held);
   nfq_set_queue_flags(queue, NFQA_CFG_F_GSO, NFQA_CFG_F_GSO);
   puts("ready");

@@ -12,11 +12,17 @@ constexpr std::uint64_t k_pressing_round_overdue_ms = 10'000;
 
 }  // namespace
 
-void round_ledger::set_members(raft::node_id self, std::span<const raft::node_id> members) {
+void round_ledger::set_members(raft::node_id self, std::span<const raft::node_id> members,
+                               std::span<const raft::node_id> standbys) {
+  standbys_.assign(standbys.begin(), standbys.end());
   self_ = self;
   auto before = std::exchange(members_, {});
   for (const raft::node_id node : members)
     members_[node] = std::move(before[node]);
+}
+
+bool round_ledger::is_standby(raft::node_id node) const {
+  return std::ranges::find(standbys_, node) != standbys_.end();
 }
 
 void round_ledger::hear(raft::node_id from, wire::round_report report, std::uint64_t now_ns) {
@@ -58,6 +64,9 @@ round_ledger::messages round_ledger::update(const own_facts& own, std::uint64_t 
   if (status_.finished == status_.round || status_.finished != own.finished)
     waits_since_ns_ = now_ns;
   status_ = {own.round, own.finished, (now_ns - waits_since_ns_) / 1'000'000};
+  // Tombstones, and the retention of a stream with many keys, wait for the end of a round too.
+  const bool skips_standbys = (own.is_pressing && now_ns - waits_since_ns_ > k_round_silence_ns) ||
+                              (progress_.needs_room && status_.delay_ms > k_round_overdue_ms);
   progress_ = {0, own.finished};
   rests_ = own.finished == own.round || !members_.contains(self_);
   if (!members_.contains(self_)) return {};
@@ -66,16 +75,18 @@ round_ledger::messages round_ledger::update(const own_facts& own, std::uint64_t 
   progress_ = {
       .passed = own.round, .settled = own.round, .begun = own.round, .has_passed = own.has_passed};
   for (const auto& [node, last] : members_) {
-    if (now_ns - last.at_ns <= k_round_silence_ns) {
+    const bool stands_by = node != self_ && is_standby(node);
+    if (stands_by && skips_standbys) continue;
+    if (!stands_by && now_ns - last.at_ns <= k_round_silence_ns) {
       progress_.needs_room |= last.report.needs_room;
       progress_.ends_through = std::max(progress_.ends_through, last.report.ends_through);
     }
-    progress_.passed_by[node] = last.report.passed;
+    if (!stands_by) progress_.passed_by[node] = last.report.passed;
     progress_.passed = std::min(progress_.passed, last.report.passed);
     if (std::max(last.report.passed, own.finished) >= own.round) continue;
     progress_.begun = std::min(progress_.begun, last.report.begun);
     const bool is_silent = now_ns - std::max(last.at_ns, waits_since_ns_) > k_round_silence_ns;
-    if (last.report.works && !is_silent) progress_.settled = own.finished;
+    if (last.report.works && !is_silent && !stands_by) progress_.settled = own.finished;
     if (last.report.passed > own.finished) continue;  // it holds up only a later round
     rests_ |= is_silent;
     const std::string& said = last.report.activity;

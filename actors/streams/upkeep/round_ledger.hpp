@@ -1,6 +1,9 @@
 // Knows which round of compaction each member has passed. Members tell each other directly while a
 // round is unfinished, so a new leader can finish it, and every node can say what it waits for.
 // A member that has not told enough is asked, with a request that older programs answer too.
+//
+// A standby delays no new round, and its lack of room counts for nothing. The end of a round waits
+// for it, so that its files stay fit for a recovery, but not once that would stop writes.
 #pragma once
 
 #include "actors/streams/round_driver.hpp"
@@ -28,7 +31,10 @@ public:
   };
 
   /// All members, with learners. Until they include `self`, no round counts as passed.
-  void set_members(raft::node_id self, std::span<const raft::node_id> members);
+  void set_members(raft::node_id self, std::span<const raft::node_id> members,
+                   std::span<const raft::node_id> standbys = {});
+  [[nodiscard]] bool is_standby(raft::node_id node) const;
+  [[nodiscard]] bool is_standby() const { return is_standby(self_); }
   /// Ignores nodes that are not members.
   void hear(raft::node_id from, wire::round_report report, std::uint64_t now_ns);
   void hear_answer(raft::node_id from, std::uint64_t files_round);
@@ -53,6 +59,7 @@ private:
 
   raft::node_id self_;
   std::map<raft::node_id, heard> members_;
+  std::vector<raft::node_id> standbys_;
   std::uint64_t tell_at_ns_ = 0;
   std::uint64_t waits_since_ns_ = 0;  // a round is unfinished since then, and none has finished
   std::optional<std::uint64_t> obstacle_since_ns_;

@@ -17,6 +17,7 @@ resources:
   limits: { memory: 2Gi }
 
 # More flags of cairnd, such as --election-ms=1000.
+# With --standby, the pods create no cluster, and wait for "cairn cluster add" (docs/operate/standby.md).
 args: []
 # More variables, volumes and mounts, written as in a pod. README.md has examples for backups.
 env: []
@@ -92,7 +93,7 @@ updateStrategy: RollingUpdate
 startupProbe: { failureThreshold: 300 }
 livenessProbe: { failureThreshold: 6 }
 readinessProbe: # Kubernetes' default is 3
-  # in-sync: the pod votes, reaches a leader and has caught up; its disk may be full.
+  # in-sync: the pod votes or is a standby, reaches a leader and has caught up; its disk may be full.
   # local: the plain /readyz, which needs no majority and fails on a full disk.
   check: in-sync
 

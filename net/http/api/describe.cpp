@@ -102,7 +102,10 @@ void append_log(std::string& out, const log_description& log) {
         out, replica.match_offset ? std::optional(replica.match_offset->value()) : std::nullopt);
     append_json_key(out, "lag");
     append_or_null(out, replica.lag);
+    append_json_key(out, "lag_ms");
+    append_or_null(out, replica.lag_ms);
     member(out, "healthy", replica.healthy);
+    member(out, "standby", replica.standby);
     out += '}';
   });
   out += '}';

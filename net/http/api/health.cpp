@@ -25,14 +25,14 @@ void answer_readiness(exchange& x, const std::vector<std::string>& reasons) {
   x.fail(unready);
 }
 
-/// 200 means: this node votes, and has stored and applied all that was committed before the
-/// request. `reasons` are those of the plain check.
+/// 200 means: this node votes or is a standby, and has stored and applied all that was committed
+/// before the request. `reasons` are those of the plain check.
 void answer_in_sync(exchange& x, std::vector<std::string> reasons) {
   // Clients must reach a full node, to read and to free space.
   const bool full = std::erase(reasons, proto::k_unready_disk_full) > 0;
   const broker_list cluster = x.service().node.brokers();
   const auto self = std::ranges::find(cluster.members, cluster.self, &broker::number);
-  if (reasons.empty() && (self == cluster.members.end() || !self->votes))
+  if (reasons.empty() && (self == cluster.members.end() || !(self->votes || self->is_standby)))
     reasons.emplace_back("this node is not a voter yet");
   // A full leader may lack room for the first entry of its term, which a linearizable read waits
   // for. It has all committed entries, and steps down without a majority.

@@ -45,7 +45,7 @@ void append_members(std::string& out, const v1::InspectAnswer& answer) {
   members(out, cluster, "leader? cluster_version?");
   objects(out, "members", cluster.members(),
           "id state http grpc kafka peer version max_cluster_version? incarnation zone role "
-          "linked since@ by");
+          "standby linked since@ by");
 }
 
 void append_actors(std::string& out, const v1::InspectAnswer& answer) {
@@ -84,10 +84,10 @@ void append_raft(std::string& out, const v1::InspectAnswer& answer) {
           "number role voter term voted_for? leader? since@ leader_since@ first_index commit_index "
           "applied_index last_index durable_index next_offset applied_offset joint last_contact_ms "
           "election_timeout_ms heartbeat_ms fenced fence_reason? disk_full disk_full_reason? "
-          "refuses? waiting_appends open_appends queued_bytes queued_bytes_max");
+          "refuses? waiting_appends open_appends queued_bytes queued_bytes_max standby");
   objects(out, "peers", raft.peers(),
           "node number role state? match_index next_index match_offset in_flight_bytes "
-          "in_flight_messages last_contact_ms active linked stuck_ms");
+          "in_flight_messages last_contact_ms active linked stuck_ms standby lag_ms");
   objects(out, "elections", raft.elections(),
           "term time@ cause leader? previous? silence_ms detail");
   objects(out, "wrong_clocks", raft.wrong_clocks(), "node ahead_ms");

@@ -136,6 +136,7 @@ cluster_facts::cluster_facts(const exchange& x) {
   why_no_transactions = all.no_transactions;
   for (const broker& member : all.members) {
     const auto id = static_cast<std::int32_t>(member.number);
+    if (member.is_standby && member.number != all.self) continue;  // clients may not reach its site
     if (member.votes) replicas.push_back(id);
     if (member.votes) (member.linked ? in_sync : offline).push_back(id);
     // Java's admin client waits a minute for a listed broker that is down, and Flink with it.

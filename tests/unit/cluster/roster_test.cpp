@@ -1,6 +1,7 @@
 // Rules for joining, member identities, and membership changes.
 #include "actors/cluster/roster.hpp"
 
+#include "actors/replica/promotion.hpp"
 #include "tests/support/mentions.hpp"
 
 #include <doctest/doctest.h>
@@ -66,6 +67,23 @@ TEST_CASE("roster: a new cluster has one voter, number 1") {
   CHECK(context->cluster_id == k_cluster);
   CHECK(context->next_number == 2);
   CHECK(context->by_number(1)->node_id == "n1");
+}
+
+TEST_CASE("roster: the entry that adds a standby says so, and no voter is one") {
+  auto first = node("n1");
+  auto far = node("n2");
+  first.standby = far.standby = true;
+  CHECK(admit(of_three(), far, "")->needed == false);
+  CHECK(admit(bootstrap_configuration(k_cluster, first), far, "").code() == errc::unavailable);
+  const auto config =
+      joined(bootstrap_configuration(k_cluster, first, proto::k_cluster_version_access), far);
+  CHECK(standbys_of(config) == node_set{node_id(2)});
+  CHECK_FALSE(admit(config, first, "")->needed);
+  CHECK_FALSE(admit(config, far, "")->needed);
+  CHECK(standbys_of(joined(config, node("n2"))).empty());
+  far.number = 2;
+  CHECK_FALSE(
+      context_of(recovery_configuration(*context_of(config), "new", far))->members[0].standby);
 }
 
 TEST_CASE("roster: a newcomer becomes a learner with the next number, then a voter") {

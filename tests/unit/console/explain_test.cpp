@@ -246,6 +246,17 @@ TEST_CASE_FIXTURE(explained, "explain: a learner is not a voter yet") {
   show("leader");
 }
 
+TEST_CASE_FIXTURE(explained, "explain: a standby is a problem only above a minute of lag") {
+  auto& peer = peer_of_leader(seen, "n3");
+  peer.set_role("learner");
+  peer.set_standby(true);
+  peer.set_match_index(1);
+  peer.set_lag_ms(60'000);
+  CHECK(!anything_bad(seen));
+  peer.set_lag_ms(60'001);
+  CHECK(anything_bad(seen));
+}
+
 TEST_CASE_FIXTURE(explained, "explain: without a leader the state of each log is listed") {
   for (auto& one : seen.nodes) {
     one.raft.set_role("follower");

@@ -194,14 +194,15 @@ TEST_CASE("gateway: what the node says about itself comes as JSON") {
         "\"bytes\":4096,\"live_bytes\":4096,\"sealed\":false,\"compressed\":false}],"
         "\"replicas\":[{\"node\":\"n1\","
         "\"role\":\"voter\",\"state\":\"leader\",\"match_position\":1,\"lag\":0,"
-        "\"healthy\":true}]}\n");
-  CHECK(f.get("/v1/cluster").body ==
-        "{\"cluster_id\":\"c1\",\"node\":\"n1\",\"leader\":\"n1\",\"cluster_version\":null,"
-        "\"members\":[{\"id\":\"n1\",\"state\":\"alive\","
-        "\"http\":\"127.0.0.1:8080\",\"grpc\":\"\",\"kafka\":[],\"peer\":\"127.0.0.1:7080\","
-        "\"version\":\"0.1.0\",\"max_cluster_version\":null,"
-        "\"incarnation\":1,\"zone\":\"z1\",\"role\":\"voter\","
-        "\"linked\":true,\"since\":\"2023-11-14T22:13:20.000Z\",\"by\":\"\"}]}\n");
+        "\"lag_ms\":null,\"healthy\":true,\"standby\":false}]}\n");
+  CHECK(
+      f.get("/v1/cluster").body ==
+      "{\"cluster_id\":\"c1\",\"node\":\"n1\",\"leader\":\"n1\",\"cluster_version\":null,"
+      "\"members\":[{\"id\":\"n1\",\"state\":\"alive\","
+      "\"http\":\"127.0.0.1:8080\",\"grpc\":\"\",\"kafka\":[],\"peer\":\"127.0.0.1:7080\","
+      "\"version\":\"0.1.0\",\"max_cluster_version\":null,"
+      "\"incarnation\":1,\"zone\":\"z1\",\"role\":\"voter\","
+      "\"standby\":false,\"linked\":true,\"since\":\"2023-11-14T22:13:20.000Z\",\"by\":\"\"}]}\n");
   CHECK(f.get("/v1/actors").body ==
         "{\"node\":\"n1\",\"actors\":[{\"id\":7,\"kind\":\"log\",\"name\":\"default\",\"parent\":1,"
         "\"state\":\"idle\",\"mailbox\":0,\"processed\":12,\"restarts\":0,\"busy_us\":5,"

@@ -6,6 +6,7 @@ cairn_test(replica_tests
     disk_pace_test.cpp
     entry_times_test.cpp
     forward_test.cpp
+    standby_test.cpp
     lease_expiry_test.cpp
     log_clock_test.cpp
     quota_test.cpp

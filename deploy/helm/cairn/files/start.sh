@@ -63,7 +63,9 @@ cluster_is_new() {
 
 grep -q "^$CAIRN_NODE_ID\." /etc/cairn/pods ||
   echo "warning: the chart does not list $CAIRN_NODE_ID: set the value replicas with helm upgrade" >&2
-if [ "$ordinal" = 0 ] && cluster_is_new; then
+# Standbys belong to a cluster in another site.
+case " $* " in *' --standby '* | *' --standby=true '*) founder=none ;; *) founder=0 ;; esac
+if [ "$ordinal" = "$founder" ] && cluster_is_new; then
   exec cairnd --bootstrap "$@"
 fi
 # Members need the names too, to find each other when all have new addresses.

@@ -1,0 +1,51 @@
+#include "actors/replica/standby_batches.hpp"
+
+#include "actors/replica/commit_notices.hpp"
+
+#include <algorithm>
+
+namespace cairn::actors {
+
+void standby_batches::set_standbys(const raft::node_set& nodes) {
+  for (const raft::node_id node : nodes)
+    batches_.try_emplace(node);
+  for (auto& [node, one] : batches_)
+    one.is_last = !raft::holds(nodes, node);
+}
+
+void standby_batches::filter(std::vector<raft::message>& messages, std::uint64_t now_ns) {
+  for (auto& [node, one] : batches_) {
+    bool is_due = one.is_last || now_ns >= one.due_ns || now_ns < one.awaited_until_ns;
+    for (const raft::message& m : messages) {
+      if (m.to != node) continue;
+      one.held.push_back(m);
+      if (const auto* const append = std::get_if<raft::append_request>(&m.body)) {
+        for (const raft::entry& e : append->entries)
+          one.bytes += e.size_bytes();
+      } else if (!std::holds_alternative<raft::commit_notice>(m.body)) {
+        is_due = true;
+      }
+    }
+    std::erase_if(messages, [to = node](const raft::message& m) { return m.to == to; });
+    if (one.held.empty() || (!is_due && one.bytes < k_full_bytes)) continue;
+    std::ranges::move(one.held, std::back_inserter(messages));
+    one.held.clear();
+    one.bytes = 0;
+    one.due_ns = now_ns + k_pause_ns;
+  }
+  std::erase_if(batches_, [](const auto& one) { return one.second.is_last; });
+}
+
+void standby_batches::awaited_by(raft::node_id node, std::uint64_t now_ns) {
+  if (const auto found = batches_.find(node); found != batches_.end())
+    found->second.awaited_until_ns = now_ns + commit_notices::k_awaited_ns;
+}
+
+std::optional<std::uint64_t> standby_batches::due_ns(std::optional<std::uint64_t> other_ns) const {
+  for (const auto& [node, one] : batches_) {
+    if (!one.held.empty()) other_ns = std::min(other_ns.value_or(UINT64_MAX), one.due_ns);
+  }
+  return other_ns;
+}
+
+}  // namespace cairn::actors
