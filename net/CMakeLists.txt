@@ -52,7 +52,8 @@ cairn_library(net
   SRCS service/client_limit.cpp service/cursors.cpp service/groups.cpp service/names.cpp
     service/filter_scan.cpp service/follower.cpp
     service/request.cpp service/subscriptions.cpp service/writes.cpp
-    loop/client_connection.cpp loop/event_loop.cpp loop/gateway.cpp loop/listener.cpp
+    loop/client_connection.cpp loop/client_table.cpp
+    loop/event_loop.cpp loop/gateway.cpp loop/listener.cpp
     http/conditions.cpp http/dispatch.cpp http/exchange.cpp http/http_metrics.cpp http/request_log.cpp
     http/session.cpp http/session_read.cpp http/session_write.cpp http/worker.cpp
     http/durable/fields.cpp http/durable/fork.cpp http/durable/reader.cpp http/durable/writer.cpp

@@ -218,6 +218,8 @@ struct running_node {
       std::make_shared<cairn::actors::node_events>(*env, env->random_u64());
   std::shared_ptr<node_registry> registry = std::make_shared<node_registry>();
   std::shared_ptr<node_sampler> sampler = std::make_shared<node_sampler>();
+  std::shared_ptr<latest<std::vector<net::client_activity>>> clients =
+      std::make_shared<latest<std::vector<net::client_activity>>>();
   subscription_watch subscriptions;
   node_lifecycle lifecycle{events, config.node_id, std::string(k_version)};
   node_security security;
@@ -252,6 +254,7 @@ actors::inspect_actor_config inspect_of(const running_node& node,
        .peer = node.hub->address(),
        .grpc = to_text(node.config.grpc),
        .http = node.http,
+       .clients = node.clients,
        .started_ms = node.started_ms,
        .subscriptions = node.subscriptions.health,
        .transactions = node.subscriptions.transactions,
@@ -491,6 +494,7 @@ int serve(running_node& node, data_directory& data) {
   };
   for (push(); node.end.wait_for_wake(k_look_ms); push()) {
     node.subscriptions.tick();
+    node.clients->set(node.gateway->clients());
     node.lifecycle.check_settings(actors.streams()->report_settings());
     node.lifecycle.check_readiness(node.backend->unready_reasons());
     node.lifecycle.check_connections(node.gateway->connections(),

@@ -46,7 +46,8 @@ int run_pipe(shell& run) {
   return signals().interrupted.load() ? static_cast<int>(cli::exit_interrupted) : code;
 }
 
-int run_interactive(shell& run, asker& ask, inspector& through, terminal_io& io) {
+int run_interactive(shell& run, asker& ask, inspector& through, terminal_io& io,
+                    const std::string& subject) {
   known_words known(make_asker(through, known_words::k_timeout));
   line_editor editor(io, {history_path(), [&](word_kind kind) { return known.of(kind); },
                           [&] {
@@ -58,8 +59,9 @@ int run_interactive(shell& run, asker& ask, inspector& through, terminal_io& io)
                             return text;
                           },
                           [&] { return run.prompt(); }});
-  io.out(fmt::format(
-      "Connected to {}. Try 'explain' for an overview, or 'help' for all commands.\n", ask.via()));
+  io.out(
+      fmt::format("Connected to {}{}. Try 'explain' for an overview, or 'help' for all commands.\n",
+                  ask.via(), subject.empty() ? "" : " as " + printable(subject, io.on().utf8)));
   std::string line;
   while (!run.done()) {
     const auto how = editor.read(line);
@@ -95,7 +97,7 @@ int run_console(inspector& through, const console_options& options) {
   shell run(ask, io, {options.json, interactive});
   run.print_notices();
   if (!options.commands.empty()) return run_commands(run, options.commands);
-  return interactive ? run_interactive(run, ask, through, io) : run_pipe(run);
+  return interactive ? run_interactive(run, ask, through, io, options.subject) : run_pipe(run);
 }
 
 }  // namespace cairn::console

@@ -11,6 +11,7 @@ namespace cairn::console {
 
 struct console_options {
   std::vector<std::string> commands;  ///< from -c; empty: read stdin
+  std::string subject;                ///< of the certificate; empty without TLS
   bool json = false;
   std::chrono::milliseconds timeout{5'000};
 };

@@ -81,6 +81,7 @@ int run(const console_flags& flags, const global_options& global) {
   }
   console::console_options options;
   options.commands = flags.commands;
+  if (*tls) options.subject = (*tls)->current()->own.subject;
   options.json = flags.output == "json";
   options.timeout = std::chrono::milliseconds(static_cast<std::int64_t>(flags.timeout_s * 1000));
   auto link = console::observer::start(std::move(config));

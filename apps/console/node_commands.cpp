@@ -1,4 +1,4 @@
-// nodes, members.
+// nodes, clients, members.
 #include "apps/console/commands.hpp"
 #include "net/explain/explain.hpp"
 #include "net/explain/human.hpp"
@@ -87,6 +87,31 @@ std::string print_nodes(const document& learned, const arguments& given, const s
          on.paint(tint::dim, "* connected to this node") + "\n";
 }
 
+result<document> ask_clients(asker& ask, const arguments& given) {
+  return ask.from_all("clients", given.word(0), asking(&inspect_request::mutable_node_facts));
+}
+
+std::string print_clients(const document& learned, const arguments& /*given*/, const screen& on) {
+  const auto shown = [&](const std::string& bytes) {
+    return bytes.empty() ? std::string("-") : printable(bytes, on.utf8);
+  };
+  table list({{"NODE"},
+              {"SUBJECT", align::left, true},
+              {"ADDRESS"},
+              {"PROTOCOL"},
+              {"CONNECTIONS", align::right},
+              {"REQUESTS/S", align::right}});
+  for (const auto& from : learned.replies) {
+    for (const auto& one : from.answer.node_facts().clients()) {
+      list.add({from.node, shown(one.subject()),
+                one.protocol().empty() ? std::string("all others") : shown(one.address()),
+                shown(one.protocol()), std::to_string(one.connections()),
+                std::to_string(one.requests_per_second())});
+    }
+  }
+  return list.text(on) + silent_nodes_text(learned, on);
+}
+
 result<document> ask_members(asker& ask, const arguments& given) {
   return ask.from_one("members", given.word(0), asking(&inspect_request::mutable_members));
 }
@@ -145,6 +170,16 @@ void add_node_commands(std::vector<command>& to) {
        {},
        ask_nodes,
        print_nodes});
+  to.push_back(
+      {"clients",
+       "who is connected, and how many requests they send",
+       "Shows the 100 busiest clients of each node, or of NODE, in about the last second. A line "
+       "stands for the connections of one subject from one address. SUBJECT is - without "
+       "authentication. A batch or a stream of records counts as one request.",
+       {{"NODE", word_kind::node}},
+       {},
+       ask_clients,
+       print_clients});
   to.push_back(
       {"members",
        "the members of the cluster and whether they are alive",

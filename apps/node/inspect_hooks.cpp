@@ -30,6 +30,15 @@ std::function<void(v1::NodeFacts&)> process_facts_hook(process_sources sources) 
     facts.set_open_files(static_cast<std::uint32_t>(process_open_files()));
     for (const auto& [name, value] : from.flags())
       (*facts.mutable_flags())[name] = value;
+    const auto clients = from.clients->get();
+    for (const net::client_activity& one : *clients) {
+      v1::ClientActivity& row = *facts.add_clients();
+      row.set_subject(one.name.subject);
+      row.set_address(one.name.address);
+      row.set_protocol(std::string(one.name.protocol));
+      row.set_connections(one.connections);
+      row.set_requests_per_second(one.requests_per_second);
+    }
     if (const auto now = from.transactions ? from.transactions->get() : nullptr;
         now && now->open() > 0)
       *facts.mutable_transactions() = *now;

@@ -2,6 +2,7 @@
 // Facts about the process for the InspectActor.
 
 #include "actors/inspect/inspect_actor.hpp"
+#include "net/loop/client_table.hpp"
 #include "storage/base/latest.hpp"
 #include "storage/files/env.hpp"
 
@@ -19,6 +20,7 @@ struct process_sources {
   std::string grpc{};
   std::shared_ptr<const latest<std::string>>
       http;  ///< where clients reach it; empty until the gateway listens
+  std::shared_ptr<const latest<std::vector<net::client_activity>>> clients;
   unix_ms started_ms = 0;
   std::shared_ptr<const latest<v1::SubscriptionHealth>> subscriptions{};  ///< may be null
   std::shared_ptr<const latest<v1::TransactionHealth>> transactions{};    ///< likewise

@@ -159,6 +159,7 @@ void call::admit() {
       return fail(*refused);
     }
   }
+  owner_.count_request("grpc", who);
   const auto needs = method_->needs;
   accepted_ = !needs || is_about_streams(*needs) || check(who.require(*needs));
   // What arrived during a wait for the key has counted for nobody.

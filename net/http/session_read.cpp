@@ -160,6 +160,7 @@ std::optional<problem> session::check(exchange& x) {
   if (auto wrong = check_source(x, head_)) return wrong;
   if (auto wrong = parse_target(head_.target, target_)) return wrong;
   if (auto wrong = check_request(x, head_, target_, identity("http"))) return wrong;
+  count_request("http", x.who);
   if (x.who.id() != k_no_subject) held_for = x.who.id();
   if (overflow_ && !has_trait(x.route, k_vital)) {
     home_.metrics.count_refused(refusal::too_many_connections);

@@ -198,6 +198,7 @@ void connection::take_request(std::string_view frame) {
 void connection::start_request(std::string_view frame) {
   std::unique_ptr<exchange> x = take_header(frame);
   if (!x || !authenticate(*x)) return;
+  count_request("kafka", x->who);
   const api& called = *x->called;
   // The body of a newer ApiVersions request cannot be known.
   const bool is_offered = called.offered.has(x->version);

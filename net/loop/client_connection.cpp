@@ -106,6 +106,20 @@ std::optional<failure> client_connection::claim_for(const caller& who) {
   return refused;
 }
 
+void client_connection::count_request(const char* door, const caller& who) {
+  if (closed()) return;
+  if (counted_in_ == nullptr || who.id() != counted_as_) {
+    leave_client_table();
+    counted_as_ = who.id();
+    counted_in_ = &loop_.clients_.connect({std::string(who.subject()), address(), door});
+  }
+  ++counted_in_->requests;
+}
+
+void client_connection::leave_client_table() {
+  if (counted_in_ != nullptr) --std::exchange(counted_in_, nullptr)->connections;
+}
+
 void client_connection::wake() {
   if (!std::exchange(is_due_, true)) loop_.due_.emplace_back(this);
 }

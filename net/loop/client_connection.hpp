@@ -7,6 +7,7 @@
 
 #include "net/auth/gatekeeper.hpp"
 #include "net/backend.hpp"
+#include "net/loop/client_table.hpp"
 #include "net/service/client_limit.hpp"
 #include "net/tls/tls_stream.hpp"
 
@@ -45,6 +46,8 @@ public:
   /// for nobody is a *stranger*, and a new one replaces it when the node has no other place.
   [[nodiscard]] std::optional<failure> claim_for(const caller& who);
   [[nodiscard]] bool is_stranger() const { return stranger_place_.has_value(); }
+  /// Counts a request for the list of clients. `door`: a literal, the same in each call.
+  void count_request(const char* door, const caller& who);
 
 protected:
   /// `http2`: the TLS handshake agrees to "h2".
@@ -107,6 +110,7 @@ private:
   void continue_handshake();
   void check_deadlines();
   void on_ready();
+  void leave_client_table();
   void receive_tls(std::span<char> into, tls_state wanted);
   void finish_receive(tls_step step);
 
@@ -120,6 +124,8 @@ private:
   std::size_t place_ = 0;  // in the loop's list
   std::optional<std::list<client_connection*>::iterator> stranger_place_;
   client_limit::claim claim_;
+  client_table::counts* counted_in_ = nullptr;  // null before the first request, and once closed
+  subject_id counted_as_ = k_no_subject;
   phase phase_ = phase::handshake;
   const bool http2_;
   bool is_due_ = false;

@@ -106,7 +106,9 @@ void event_loop::adopt(int descriptor, std::size_t protocol_number, arrival how)
     connections_.push_back(one);
     one->start(descriptor);
     if (service_.draining) drain_one(*one);
-    if (!ticking_) arm_tick();
+    if (ticking_) return;
+    clients_since_ = service_.now;
+    arm_tick();
   });
 }
 
@@ -116,6 +118,7 @@ void event_loop::forget(client_connection& closed) {
               "unknown connection {}", place);
   remove_stranger(closed);
   closed.claim_.release();
+  closed.leave_client_table();
   connections_.back()->place_ = place;
   connections_[place].swap(connections_.back());
   connections_.pop_back();
@@ -153,8 +156,16 @@ void event_loop::arm_tick() {
     each_connection([](client_connection& one) { one.check_deadlines(); });
     for (const auto& one : protocols_)
       one->tick();
-    if (!connections_.empty()) arm_tick();
+    report_clients();
+    if (!connections_.empty() || !clients_.empty()) arm_tick();
   });
+}
+
+void event_loop::report_clients() {
+  const auto period = std::chrono::floor<std::chrono::milliseconds>(service_.now - clients_since_);
+  if (period < std::chrono::seconds(1)) return;
+  clients_since_ = service_.now;
+  reported_clients_.set(clients_.report(period));
 }
 
 void event_loop::drain_one(client_connection& one) {

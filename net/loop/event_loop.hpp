@@ -60,6 +60,10 @@ public:
   [[nodiscard]] bool takes_more() const {
     return arriving_.load(std::memory_order_relaxed) < k_arriving_max;
   }
+  /// Its clients in about the last second.
+  [[nodiscard]] std::shared_ptr<const std::vector<client_activity>> clients() const {
+    return reported_clients_.get();
+  }
   /// Stops accepting requests. Calls `idle` on this loop's thread when no connection is busy.
   void drain(std::function<void()> idle);
   /// Closes all connections and ends run().
@@ -84,6 +88,7 @@ private:
   void begin_round();
   void pump_due();
   void arm_tick();
+  void report_clients();
   void forget(client_connection& closed);
   /// `first`: it is the next to be replaced.
   void add_stranger(client_connection& one, bool first);
@@ -103,6 +108,9 @@ private:
   std::atomic<bool> stopped_{false};
   client_service service_;
   unsent_output unsent_;
+  client_table clients_;
+  steady_time clients_since_;  // the start of the table's period
+  latest<std::vector<client_activity>> reported_clients_;
   std::vector<std::unique_ptr<protocol>> protocols_;
   std::vector<connection_ptr> connections_;     // all that are not closed; each stores its index
   std::list<client_connection*> strangers_;     // the next to be replaced first

@@ -58,6 +58,16 @@ std::size_t gateway::connections() const {
   return impl_->usage.connections.load(std::memory_order_relaxed);
 }
 
+std::vector<client_activity> gateway::clients() const {
+  constexpr std::size_t k_named_max = 100;
+  std::vector<client_activity> all;
+  for (const auto& loop : impl_->loops) {
+    const auto its = loop->clients();
+    all.insert(all.end(), its->begin(), its->end());
+  }
+  return busiest_clients(all, k_named_max);
+}
+
 void gateway::stop(std::chrono::milliseconds deadline) {
   if (impl_->threads.empty()) return;
   for (const auto& one : impl_->listeners)

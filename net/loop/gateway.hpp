@@ -2,6 +2,7 @@
 // The ports on which a node serves clients: a few threads, each with its own event loop and its
 // share of the connections of every protocol. All share one budget for connections and memory.
 
+#include "net/loop/client_table.hpp"
 #include "net/service/request.hpp"
 #include "storage/base/result.hpp"
 
@@ -75,6 +76,8 @@ public:
   [[nodiscard]] std::uint16_t port() const;
   /// The number of open connections. Thread-safe.
   [[nodiscard]] std::size_t connections() const;
+  /// The 100 busiest clients of about the last second, and then all others as one. Thread-safe.
+  [[nodiscard]] std::vector<client_activity> clients() const;
 
   /// Shuts down gracefully: stops accepting, closes idle connections, ends event streams and
   /// waiting reads, and gives running requests up to `deadline` to finish. Then closes all

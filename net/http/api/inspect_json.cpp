@@ -75,6 +75,8 @@ void append_node_facts(std::string& out, const v1::InspectAnswer& answer) {
   members(out, facts, "threads open_files flags");
   objects(out, "links", facts.links(), "node up address since@");
   member(out, "observers", facts.observers());
+  objects(out, "clients", facts.clients(),
+          "subject? address? protocol? connections requests_per_second");
 }
 
 void append_raft(std::string& out, const v1::InspectAnswer& answer) {

@@ -1,6 +1,6 @@
 cairn_test(gateway_tests
   SRCS gateway_bad_input_test.cpp gateway_basic_test.cpp gateway_change_test.cpp gateway_crowd_test.cpp
-    gateway_clients_test.cpp gateway_compressed_test.cpp
+    client_table_test.cpp gateway_clients_test.cpp gateway_compressed_test.cpp
     gateway_events_test.cpp gateway_flow_test.cpp gateway_identity_test.cpp
     gateway_inspect_test.cpp gateway_levels_test.cpp gateway_log_test.cpp gateway_packets_test.cpp
     gateway_memory_test.cpp gateway_stream_test.cpp gateway_web_test.cpp openapi_test.cpp
