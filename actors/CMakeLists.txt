@@ -23,6 +23,7 @@ set(state_sources
   state/rules/room_rules.cpp
   state/rules/topic_rules.cpp
   state/rules/upkeep_rules.cpp
+  state/streams/access_table.cpp
   state/streams/cursor_table.cpp
   state/streams/defaults_table.cpp
   state/streams/expiry_queue.cpp

@@ -36,7 +36,7 @@ function(cairn_protos target)
   target_link_libraries(cairn_${target} PUBLIC protobuf::libprotobuf)
 endfunction()
 
-cairn_protos(proto_generated proto/cairn/v1/compaction
+cairn_protos(proto_generated proto/cairn/v1/access proto/cairn/v1/compaction
   proto/cairn/v1/cluster proto/cairn/v1/consumer proto/cairn/v1/history proto/cairn/v1/journal
   proto/cairn/v1/inspect proto/cairn/v1/kafka proto/cairn/v1/kafka_backup proto/cairn/v1/peer
   proto/cairn/v1/record proto/cairn/v1/removal proto/cairn/v1/state proto/cairn/v1/subscription

@@ -122,6 +122,10 @@ constexpr std::array k_command_kinds{
                                            .is_upkeep = true,
                                            .version = k_cluster_version_access,
                                            .feature = "a quota"}),
+    kind_row<op::access, &op::access::body>({.needs_time = false,
+                                             .is_upkeep = true,
+                                             .version = k_cluster_version_access,
+                                             .feature = "keeping rules and tokens in the cluster"}),
 };
 
 constexpr bool has_each_kind_in_order() {

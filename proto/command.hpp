@@ -121,6 +121,10 @@ struct transaction {
 struct quota {
   std::string_view body{};  ///< cairn.v1.Quota
 };
+/// Changes the cluster's rules or tokens. From k_cluster_version_access.
+struct access {
+  std::string_view body{};  ///< cairn.v1.AccessCommand
+};
 }  // namespace op
 
 /// The index is the kind's number on disk. Each kind has a row in the table in command.cpp.
@@ -128,7 +132,7 @@ using operation =
     std::variant<op::append, op::create, op::configure, op::remove, op::expire, op::trim,
                  op::set_cursor, op::remove_cursor, op::set_defaults, op::set_streams_max,
                  op::renew, op::restore, op::consumer, op::kafka, op::remove_topic, op::history,
-                 op::patch_settings, op::compaction, op::transaction, op::quota>;
+                 op::patch_settings, op::compaction, op::transaction, op::quota, op::access>;
 
 /// How a node treats all commands of one kind.
 struct command_traits {

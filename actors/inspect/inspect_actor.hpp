@@ -134,6 +134,7 @@ private:
   void members(std::uint64_t ticket);
   void raft(std::uint64_t ticket);
   void log_state(std::uint64_t ticket);
+  void catch_up(std::uint64_t ticket);
   void streams(std::uint64_t ticket);
   void events(std::uint64_t ticket, open_question& question);
   void wake_events();

@@ -23,6 +23,8 @@ void inspect_state::answer_here(std::uint64_t ticket) {
       return raft(ticket);
     case v1::InspectRequest::kLogState:
       return log_state(ticket);
+    case v1::InspectRequest::kCatchUp:
+      return catch_up(ticket);
     case v1::InspectRequest::kStreams:
       return streams(ticket);
     case v1::InspectRequest::kEvents:
@@ -206,6 +208,15 @@ void inspect_state::log_state(std::uint64_t ticket) {
         if (config_.admission)
           state.set_freed_bytes(config_.admission->stream_counts.get()->freed_bytes);
         return what;
+      });
+}
+
+void inspect_state::catch_up(std::uint64_t ticket) {
+  if (needs_log(ticket)) return;
+  ask_actor<barrier_answer>(
+      ticket, config_.raft, "the leader", read_barrier{open_.at(ticket).give_up_ns},
+      [](const barrier_answer& got) {
+        return got.code == errc::none ? answer() : refused_answer(got.code, got.detail);
       });
 }
 

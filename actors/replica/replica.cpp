@@ -42,6 +42,8 @@ replica::replica(const replica_config& config, const raft::boot_state& boot,
     clock_.keep_doubting(streams_->summary().doubted_ms);
   }
   follow_flags();
+  access_at_ = last_unapplied_access();
+  follow_access();
   elect_sole_voter();
 }
 

@@ -380,6 +380,8 @@ private:
   // replica_apply.cpp
   void follow_write(const raft::persist_batch& batch);
   void follow_flags();
+  [[nodiscard]] raft::log_position last_unapplied_access();
+  void follow_access();
   void apply_visible();
   void release_early();
   void give_snapshots(const std::vector<raft::snapshot_needed>& wanted);
@@ -440,18 +442,19 @@ private:
 
   // Streams.
   const std::shared_ptr<applied_streams> streams_;
-  std::deque<raft::entry> unapplied_;           // given to storage
-  std::vector<append_outcome> applied_;         // of the last entry
-  std::optional<raft::message> snapshot_;       // waits for copied()
-  record_offset first_position_;                // as applied
-  std::optional<log_index> flags_at_;           // the configuration whose flags streams_ has
-  trim_wanted trim_wanted_;                     // of a leader
-  record_offset trim_proposed_;                 // likewise
-  log_index patch_proposed_;                    // likewise: the last entry that changes settings
-  bool control_wanted_ = false;                 // likewise
-  bool control_may_reserve_ = false;            // once per tick, on a full disk
-  log_index control_proposed_;                  // likewise
-  std::optional<std::uint64_t> removals_seen_;  // settings_changes() at this tick's look at them
+  std::deque<raft::entry> unapplied_;            // given to storage
+  std::vector<append_outcome> applied_;          // of the last entry
+  std::optional<raft::message> snapshot_;        // waits for copied()
+  record_offset first_position_;                 // as applied
+  std::optional<log_index> flags_at_;            // the configuration whose flags streams_ has
+  std::optional<raft::log_position> access_at_;  // see follow_access(); nothing: it is trusted
+  trim_wanted trim_wanted_;                      // of a leader
+  record_offset trim_proposed_;                  // likewise
+  log_index patch_proposed_;                     // likewise: the last entry that changes settings
+  bool control_wanted_ = false;                  // likewise
+  bool control_may_reserve_ = false;             // once per tick, on a full disk
+  log_index control_proposed_;                   // likewise
+  std::optional<std::uint64_t> removals_seen_;   // settings_changes() at this tick's look at them
 
   // Storage.
   std::shared_ptr<const raft::persist_batch> writing_;  // issued, not finished

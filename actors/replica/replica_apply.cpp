@@ -26,6 +26,33 @@ void replica::follow_flags() {
   streams_->set_members(announced_flags(shown->config), shown->config.contains(config_.core.self));
 }
 
+raft::log_position replica::last_unapplied_access() {
+  raft::log_position last{};
+  for (const raft::entry& e : unapplied_) {
+    byte_span rest = e.kind == raft::entry_kind::data ? e.payload.span() : byte_span();
+    while (!rest.empty() && proto::next_write(rest, write_)) {
+      if (write_[0].is<proto::op::access>()) last = e.position();
+    }
+  }
+  return last;
+}
+
+// A revoked token must not come back. But a new member passes through all earlier states, and after
+// a power cut a node may not know that the changes in its log were committed.
+void replica::follow_access() {
+  if (!access_at_) return;
+  const raft::log_position applied = streams_->summary().applied.entry;
+  // Once a later term is applied, the entry can no longer be committed.
+  if (applied.index < access_at_->index && applied.term <= access_at_->term) return;
+  const auto has_joined = [&](const raft::config_history::item& one) {
+    return one.index <= std::max(applied.index, log_index(1)) &&  // nothing precedes a founder
+           one.config.contains(config_.core.self);
+  };
+  if (std::ranges::none_of(core_.configs().items(), has_joined)) return;
+  access_at_.reset();
+  streams_->trust_access();
+}
+
 void replica::apply_visible() {
   const std::uint64_t settings_changes = streams_->settings_changes();
   const std::uint64_t round_changes = streams_->round_changes();
@@ -57,6 +84,7 @@ void replica::apply_visible() {
       }
     }
   }
+  follow_access();
   if (!was_due && streams_->checkpoint_due()) out_.checkpoint_due = true;
   if (settings_changes != streams_->settings_changes()) out_.checkpoint_due = true;
   if (round_changes != streams_->round_changes()) out_.checkpoint_due = true;

@@ -55,7 +55,9 @@ status applied_streams::apply(const raft::entry& e, std::vector<append_outcome>&
   if (e.index <= before.entry.index) return {};
   CAIRN_CHECK(e.base_offset == before.next_position, "entry {} does not follow entry {}",
               e.index.value(), before.entry.index.value());
+  const std::uint64_t access_changes = state_->tables().access.changes();
   if (auto done = state_->apply(e, *last_); !done) return done;
+  if (access_changes != state_->tables().access.changes()) tell_access();
   if (!may_limit_records_ && state_->may_limit_records()) may_limit_records_ = true;
   if (state_->set_settings() != settings_.set) renew_settings();
   round_changes_.store(state_->compaction().round() + state_->compaction().finished_round() +
@@ -168,6 +170,26 @@ void applied_streams::set_members(flags_by_member members, bool has_this_node) {
   const std::lock_guard lock(mutex_);
   settings_.members = std::move(members);
   renew_settings();
+}
+
+void applied_streams::watch_access(std::function<void()> changed) {
+  const std::lock_guard lock(mutex_);
+  access_changed_ = std::move(changed);
+}
+
+void applied_streams::trust_access() {
+  const std::lock_guard lock(mutex_);
+  trusts_access_ = true;
+  tell_access();
+}
+
+bool applied_streams::awaits_access() const {
+  const std::lock_guard lock(mutex_);
+  return access_changed_ && !trusts_access_;
+}
+
+void applied_streams::tell_access() const {
+  if (access_changed_ && trusts_access_) access_changed_();
 }
 
 void applied_streams::set_over_cap_below(record_offset position, std::uint64_t cap_bytes) {
@@ -360,6 +382,7 @@ bool applied_streams::replace(std::unique_ptr<stream_state> state, run_files fil
   const std::lock_guard lock(mutex_);
   if (state->applied().entry.index < state_->applied().entry.index) return false;
   state_.swap(state);
+  tell_access();
   renew_settings();
   may_limit_records_ = state_->may_limit_records();
   changes_.clear();

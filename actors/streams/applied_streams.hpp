@@ -140,6 +140,17 @@ public:
   void set_log_recycles(bool recycles) { log_recycles_ = recycles; }
   [[nodiscard]] bool log_recycles() const { return log_recycles_; }
 
+  // --- rules and tokens --------------------------------------------------------------------------
+
+  /// `changed` is called by trust_access(), and from then on whenever the rules may have changed or
+  /// a token has gone. It runs under the lock, so before any reader sees a later record. It must be
+  /// quick. @pre no replica runs yet.
+  void watch_access(std::function<void()> changed);
+  /// For the replica: the access_table is recent enough to decide requests.
+  void trust_access();
+  /// True between these two calls.
+  [[nodiscard]] bool awaits_access() const;
+
   // --- for readers -------------------------------------------------------------------------------
 
   /// Calls `look(state, tables)` while applying is blocked. `look` must be quick.
@@ -217,6 +228,7 @@ public:
 private:
   void start_table(run_tables tables);
   void renew_settings();
+  void tell_access() const;
 
   const std::uint64_t checkpoint_bytes_;
   const member_flags own_flags_;
@@ -238,6 +250,8 @@ private:
   const std::unique_ptr<applied_entry> last_;
   settings_report settings_{.values = own_flags_.values};  // `set` is that of state_
   removal_driver removals_;
+  std::function<void()> access_changed_;  // may be empty
+  bool trusts_access_ = false;
   // As of the last entry that release_early() has seen.
   record_offset early_begin_;
   log_index early_removal_;  // no later entry has a row; 0: none has

@@ -73,6 +73,7 @@ std::pair<net::action, std::string_view> permission_for(const v1::InspectRequest
     case ask::kLogState:
     case ask::kEvents:
     case ask::kMetrics:
+    case ask::kCatchUp:
     case ask::kRecorder:
       return {net::action::observe, "inspect"};
     case ask::kStreams:

@@ -49,6 +49,9 @@ enum class row_subkind : std::uint8_t {
   removals = 34,
   removal = 35,
   retention = 36,
+  access = 37,
+  access_rule = 38,
+  access_token = 39,
   quota = 40,
 };
 inline constexpr unsigned k_row_subkind_bits = 8;

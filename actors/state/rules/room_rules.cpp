@@ -77,6 +77,8 @@ room_use room_use_of(const state_tables& state, const proto::command& c) {
   if (const auto* const kafka = c.as<op::kafka>()) return use_of_kafka(state, kafka->body);
   if (const auto* const call = c.as<op::transaction>())
     return use_of_transaction(state.transactions, call->body);
+  if (const auto* const call = c.as<op::access>())
+    return state.access.use_of(call->body, state.streams.applied().next_position.value());
   if (!c.is_upkeep()) return room_use::ordinary;
   if (const auto* const patch = c.as<op::patch_settings>())
     return state.settings.use_of(patch->body);

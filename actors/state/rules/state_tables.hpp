@@ -5,6 +5,7 @@
 #include "actors/state/producers/identity_table.hpp"
 #include "actors/state/producers/producer_times.hpp"
 #include "actors/state/producers/recent_producers.hpp"
+#include "actors/state/streams/access_table.hpp"
 #include "actors/state/streams/head_rows.hpp"
 #include "actors/state/streams/log_cursor_table.hpp"
 #include "actors/state/streams/quota_table.hpp"
@@ -23,6 +24,7 @@ struct state_tables {
   [[nodiscard]] std::uint64_t rules() const { return streams.rules(); }
 
   table_list all;
+  access_table access{all};
   settings_table settings{all};
   defaults_table defaults{all};
   stream_table streams{all};
