@@ -57,6 +57,7 @@ cairn_library(net
     http/conditions.cpp http/dispatch.cpp http/exchange.cpp http/http_metrics.cpp http/request_log.cpp
     http/session.cpp http/session_read.cpp http/session_write.cpp http/worker.cpp
     http/durable/fields.cpp http/durable/fork.cpp http/durable/reader.cpp http/durable/writer.cpp
+    http/api/access.cpp http/api/member_wait.cpp
     http/api/append.cpp http/api/append_identity.cpp http/api/backup.cpp http/api/change.cpp
     http/api/describe.cpp http/api/events.cpp http/api/explain.cpp http/api/health.cpp
     http/api/consumers.cpp http/api/first_release_routes.cpp http/api/groups.cpp

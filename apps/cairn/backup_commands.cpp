@@ -95,6 +95,11 @@ public:
       warn(
           "the offsets of groups may be older than their transactions; finish the upgrade, and "
           "take another backup");
+    if (const auto kinds = link_.unsaved_kinds(); !kinds.empty())
+      warn(fmt::format(
+          "the cluster has {}. Backups have no rules, tokens or quotas: save the output of 'cairn "
+          "auth list' and 'cairn quotas', and issue new tokens after a restore",
+          fmt::join(kinds, " and ")));
     warn_if_ahead(*made);
     if (flags_.target != "-") print_json(json_of_backup(*made));
     return {};

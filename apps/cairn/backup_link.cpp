@@ -87,6 +87,25 @@ result<bool> backup_link::keeps_history_in(const std::string& place, const std::
          (!owner.empty() && own->trouble.find(owner) != std::string::npos);
 }
 
+// Older nodes have neither these routes nor what they show.
+std::vector<std::string_view> backup_link::unsaved_kinds() {
+  std::vector<std::string_view> kinds;
+  const auto who = ask({{.target = "/v1/whoami"}, net::node_choice::leader});
+  if (!who) return kinds;
+  const auto facts = net::answer_object(who->body);
+  for (const char* const kind : {"rules", "tokens"}) {
+    if (net::number_of(net::object_of(facts, "cluster"), kind).value_or(0) > 0)
+      kinds.emplace_back(kind);
+  }
+  // A refusal would be in the audit log after each backup.
+  if (std::ranges::count(net::array_of(facts, "actions"), boost::json::value("observe")) == 0)
+    return kinds;
+  const auto quotas = ask({{.target = "/v1/quotas"}, net::node_choice::leader});
+  if (quotas && !net::array_of(net::answer_object(quotas->body), "quotas").empty())
+    kinds.emplace_back("quotas");
+  return kinds;
+}
+
 status backup_link::write(std::string_view page) {
   using clock = std::chrono::steady_clock;
   const auto patience = std::max(2 * link_->options().request_timeout, link_->options().retry_for);

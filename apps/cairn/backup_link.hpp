@@ -21,6 +21,9 @@ public:
   /// True if the leader's --history-target is this place, which has the history of the cluster
   /// `owner`. @pre connect() has succeeded.
   result<bool> keeps_history_in(const std::string& place, const std::string& owner);
+  /// Which of rules, tokens and quotas the cluster has, as far as it tells. No backup has those.
+  /// @pre connect() has succeeded.
+  std::vector<std::string_view> unsaved_kinds();
 
 private:
   struct history_view {

@@ -15,6 +15,7 @@
 #include "apps/cairnd/service_manager.hpp"
 #include "apps/config/version.hpp"
 #include "apps/gateway/actor_backend.hpp"
+#include "apps/gateway/applied_access.hpp"
 #include "apps/logging/log_level_hook.hpp"
 #include "apps/logging/node_log.hpp"
 #include "apps/metrics/node_log_metrics.hpp"
@@ -367,7 +368,10 @@ void start_actors(running_node& node, const data_directory& data) {
     (void)start_gateway(node, data);  // an error is reported when the log is open
     return node.end.wait_for_wake(static_cast<int>(time.count()));
   };
+  const auto keeper = node.security.keeper;
+  if (keeper) parts.on_access = [keeper] { keeper->store_changed(); };
   node.actors.emplace(node.system, *node.env, std::move(parts));
+  if (keeper) keeper->use_store(applied_access_of(*node.actors));
   node.backend.emplace(*node.actors,
                        append_rules{node.config.max_record_bytes, node.config.auto_create});
 }

@@ -39,6 +39,8 @@ std::vector<std::string> actor_backend::unready_reasons() const {
   auto reasons = actors_.admission()->unready_reasons(actors_.env().monotonic_ns());
   if (auto why = *actors_.cluster_view()->unready.get(); !why.empty())
     reasons.push_back(std::move(why));
+  if (actors_.streams()->awaits_access())
+    reasons.emplace_back("this node waits for a leader to bring its rules and tokens up to date");
   return reasons;
 }
 

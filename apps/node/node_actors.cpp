@@ -148,6 +148,7 @@ status node_actors::open_and_spawn(storage::recovery_report& report,
   }
   reader_ = (*store)->reader();
   streams_ = (*store)->streams();
+  streams_->watch_access(config_.on_access);
   spawn(std::move(*store), *std::move(boot), *std::move(streams));
   return {};
 }

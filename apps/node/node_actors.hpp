@@ -76,6 +76,8 @@ struct node_actors_config {
   std::function<void(const std::string& reason)> on_fatal;
   /// Called once, from any thread, when the log is no longer empty; must not block. May be empty.
   std::function<void()> on_member;
+  /// See applied_streams::watch_access(). streams() is set by then. May be empty.
+  std::function<void()> on_access;
   std::shared_ptr<actors::log_observer> observer;  ///< may be null
   /// For the InspectActor. Set `events`, `self`, `log_limits` and `hooks`; the rest is filled in.
   actors::inspect_actor_config inspect;

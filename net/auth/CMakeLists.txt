@@ -1,5 +1,5 @@
 cairn_library(net_auth
-  SRCS gatekeeper.cpp key_fetcher.cpp token.cpp
+  SRCS gatekeeper.cpp issued_token.cpp key_fetcher.cpp policy_change.cpp standings.cpp token.cpp
     audit.cpp look_alikes.cpp policy.cpp policy_index.cpp policy_rows.cpp policy_rule.cpp
   DEPS cairn::base cairn::net_outbound cairn::net_text cairn::net_tls fmt::fmt simdjson::simdjson
-    Threads::Threads)
+    cairn::proto_generated Threads::Threads)

@@ -1,51 +1,26 @@
 #include "net/auth/gatekeeper.hpp"
 
+#include "net/auth/access_store.hpp"
+#include "net/auth/issued_token.hpp"
 #include "net/auth/key_fetcher.hpp"
-#include "net/auth/token.hpp"
+#include "net/auth/standings.hpp"
 #include "net/tls/pem.hpp"
 #include "net/tls/watched_files.hpp"
-#include "storage/base/bytes.hpp"
-#include "storage/base/log_line.hpp"
 #include "storage/base/text.hpp"
 #include "storage/base/topic.hpp"
 
 #include <algorithm>
-#include <atomic>
-#include <chrono>
-#include <ctime>
-#include <mutex>
-#include <unordered_map>
-#include <variant>
+#include <fmt/format.h>
 
 namespace cairn::net {
 
 namespace {
 
-constexpr std::size_t k_remembered_max = 4096;  // tokens and certificates; also addresses
-constexpr std::size_t k_remembered_bytes_max = 32 << 20;
 constexpr long k_waiting_requests_max = 1024;  // for one fetch of the keys
 constexpr std::int64_t k_issuer_ahead_s = 60;
-constexpr unsigned k_forgeries_max = 50;  // per address and window
-constexpr std::chrono::milliseconds k_forgery_window{5'000};
 
-failure unauthenticated(std::string detail, bool has_token) {
-  return {.code = errc::unauthenticated,
-          .detail = std::move(detail),
-          .token = has_token ? token_fault::invalid : token_fault::none};
-}
-
-/// Tokens are looked up by their hash, so the timing of a comparison reveals nothing about them.
-std::string hash_of(std::string_view token) {
-  static const EVP_MD* const sha256 = EVP_MD_fetch(nullptr, "SHA256", nullptr);
-  std::string hash(32, '\0');
-  CAIRN_CHECK(
-      EVP_Digest(token.data(), token.size(), writable_octets(hash), nullptr, sha256, nullptr) == 1,
-      "SHA-256 is not available");
-  return hash;
-}
-
-subject_id id_of_subject(std::string_view name) {
-  return load_le<subject_id>(as_byte_span(hash_of(name)).data());
+unix_ms time_of_day_ms() {
+  return std::chrono::system_clock::now().time_since_epoch() / std::chrono::milliseconds(1);
 }
 
 /// Empty if it is not "Bearer TOKEN".
@@ -54,146 +29,28 @@ std::string_view bearer_token_of(std::string_view authorization) {
   return iequals(scheme, "Bearer") ? trimmed(authorization.substr(scheme.size())) : "";
 }
 
-/// Google issues tokens under both spellings.
-std::string_view canonical_issuer(std::string_view issuer) {
-  return issuer == "accounts.google.com" ? "https://accounts.google.com" : issuer;
-}
-
 }  // namespace
 
 struct gatekeeper::impl {
-  /// What one version of the files says about a token or certificate.
-  struct standing {
-    std::uint64_t version = 0;
-    std::string token;  // empty for a certificate
-    token_claims claims;
-    subject_id id = k_no_subject;
-    std::string objection;
-    std::shared_ptr<const policy> rules;  // `rights` points into it
-    subject_rights rights;
-  };
-  using found = std::variant<std::shared_ptr<const standing>, failure>;
-
   explicit impl(auth_config settings) : config(std::move(settings)) {}
 
-  found look_up(std::string_view token, std::string_view name, const std::string& address);
-  [[nodiscard]] std::string objection_to(const token_claims& claims, const policy& by) const;
-
   template <class T>
-  result<bool> reload(watched_files& file, const std::string& path, std::shared_ptr<const T>& to) {
+  result<bool> reload(watched_files& file, const std::string& path) {
     return file.poll([&](const std::vector<std::string>& contents) -> status {
       auto parsed = T::parse(contents[0]);
       if (!parsed) return error{errc::invalid_argument, path + ": " + parsed.error().detail};
-      replace(to, *std::move(parsed));
+      known.set(*std::move(parsed));
       return {};
     });
-  }
-
-  template <class T>
-  void replace(std::shared_ptr<const T>& to, T value) {
-    if constexpr (std::is_same_v<T, token_keys>) {
-      for (const std::string& why : value.skipped())
-        log_warning(log_component::node)
-            .say("--auth-jwks: skipping {}. Its tokens are refused; replace or remove it.", why);
-    }
-    auto next = std::make_shared<const T>(std::move(value));
-    const std::lock_guard lock(mutex);
-    to.swap(next);
-    ++version;
   }
 
   const auth_config config;
   watched_files policy_file{{config.policy_file}};
   watched_files jwks_file{{config.jwks_file}};
-  std::atomic<std::uint64_t> version{0};
   std::atomic<std::uint64_t> refusals{0};
-
-  std::mutex mutex;  // guards the rest
-  std::shared_ptr<const policy> rules;
-  std::shared_ptr<const token_keys> keys = std::make_shared<token_keys>();
-  std::uint64_t remembered_version = 0;
-  /// Null: it was valid with an earlier version of the files.
-  std::unordered_map<std::string, std::shared_ptr<const standing>> remembered;
-  std::size_t remembered_bytes = 0;                     // at least those of the tokens in it
-  std::unordered_map<std::string, unsigned> forgeries;  // by address
-  std::chrono::steady_clock::time_point window_end;
-
+  standings known{config};
   std::optional<key_fetcher> fetcher;  // thread-safe. Last, because its thread uses the others
 };
-
-std::string gatekeeper::impl::objection_to(const token_claims& claims, const policy& by) const {
-  // The signature is good, so these are the provider's words.
-  if (canonical_issuer(claims.issuer) != canonical_issuer(config.issuer)) {
-    return fmt::format("the token's 'iss' does not match --auth-issuer: it is '{}'",
-                       clean_text(claims.issuer, 200));
-  }
-  if (std::ranges::count(claims.audiences, config.audience) == 0) {
-    return fmt::format("the token's 'aud' does not match --auth-audience: it is '{}'",
-                       clean_text(fmt::format("{}", fmt::join(claims.audiences, "', '")), 200));
-  }
-  return by.is_revoked(claims.id) ? "the token has been revoked" : "";
-}
-
-gatekeeper::impl::found gatekeeper::impl::look_up(std::string_view token, std::string_view name,
-                                                  const std::string& address) {
-  const std::string key = token.empty() ? 'c' + std::string(name) : 't' + hash_of(token);
-  std::unique_lock lock(mutex);
-  if (std::exchange(remembered_version, version) != version) {
-    for (auto& entry : remembered)
-      entry.second = nullptr;
-  }
-  const auto known = remembered.find(key);
-  if (known != remembered.end() && known->second) return known->second;
-  if (const auto now = std::chrono::steady_clock::now(); now >= window_end) {
-    forgeries.clear();
-    window_end = now + k_forgery_window;
-  }
-  // Known tokens pass, so a forger does not lock out others behind the same address.
-  const auto forged = forgeries.find(address);
-  if (!token.empty() && known == remembered.end() && forged != forgeries.end() &&
-      forged->second >= k_forgeries_max) {
-    failure many{.code = errc::overloaded, .detail = "too many invalid tokens from this address"};
-    many.retry_after_ms = k_forgery_window.count();
-    return many;
-  }
-  auto made = std::make_shared<standing>();
-  made->version = version;
-  made->rules = rules;
-  const auto trusted = keys;
-  lock.unlock();
-
-  made->claims.subject = name;
-  if (!token.empty()) {
-    const auto payload = trusted->verify(token);
-    if (!payload && fetcher) fetcher->fetch_soon();
-    // Its key may be new or just removed. That is no forgery, and has cost no signature check.
-    const bool unknown_key = !payload && fetcher && trusted->lacks_key_for(token);
-    if (unknown_key && trusted->empty()) {
-      return failure{errc::unavailable, "this node has not yet fetched the keys from --auth-jwks"};
-    }
-    auto claims = payload ? parse_claims(*payload) : payload.error();
-    if (!claims) {
-      lock.lock();
-      remembered.erase(key);
-      if (!unknown_key && (forgeries.size() < k_remembered_max || forgeries.contains(address)))
-        ++forgeries[address];
-      return unauthenticated(claims.error().detail, true);
-    }
-    made->token = token;
-    made->claims = *std::move(claims);
-    made->objection = objection_to(made->claims, *made->rules);
-  }
-  made->id = id_of_subject(made->claims.subject);
-  made->rights = made->rules->rights_of(made->claims.subject);
-  lock.lock();
-  if (remembered.size() >= k_remembered_max || remembered_bytes >= k_remembered_bytes_max) {
-    remembered.clear();
-    remembered_bytes = 0;
-  }
-  remembered_bytes += token.size();
-  if (made->version == version) remembered[key] = made;
-  return made;
-}
 
 struct caller::state {
   gatekeeper::impl* keeper = nullptr;
@@ -201,11 +58,12 @@ struct caller::state {
   std::string address;
   std::string request;
   std::int64_t certificate_expires_s = 0;
-  std::shared_ptr<const gatekeeper::impl::standing> standing;  // null: refused
+  std::shared_ptr<const net::standing> standing;  // null: refused
   // The latest requirement.
   std::optional<action> what;
   std::string stream;
   bool is_prefix = false;
+  bool needs_owner = false;      // for all requirements from then on
   const char* called = nullptr;  // null: the client has sent `stream`
 
   std::shared_ptr<const audit_facts> audited;
@@ -215,8 +73,17 @@ struct caller::state {
     return (is_prefix ? rights.decide_all(wanted, stream) : rights.decide(wanted, stream)).allowed;
   }
 
-  [[nodiscard]] std::int64_t expires_s() const {
-    return standing->token.empty() ? certificate_expires_s : standing->claims.expires_s;
+  [[nodiscard]] bool has_expired(unix_ms now_ms) const {
+    return standing->token.empty() ? now_ms / 1000 >= certificate_expires_s
+                                   : now_ms >= standing->expires_ms;
+  }
+
+  /// Without the cluster's rules, the file still lets an operator find out what is wrong. `admin`
+  /// can then change only this node's log levels, until the log is open.
+  [[nodiscard]] bool can_decide(action wanted) const {
+    if (!standing) return false;
+    if (!standing->is_partial || wanted == action::observe) return true;
+    return wanted == action::admin && !needs_owner && !keeper->known.current().store->has_log();
   }
 
   [[nodiscard]] audit_facts facts() const {
@@ -243,19 +110,23 @@ struct caller::state {
   }
 
   std::optional<failure> identify(std::string_view token, std::string_view name) {
-    auto found = keeper->look_up(token, name, address);
+    auto found = keeper->known.look_up({.token = token,
+                                        .name = name,
+                                        .address = address,
+                                        .earlier = standing ? standing->jwt : nullptr,
+                                        .fetcher = keeper->fetcher ? &*keeper->fetcher : nullptr});
     if (auto* const why = std::get_if<failure>(&found)) return refuse(std::move(*why));
     standing = std::get<0>(std::move(found));
     return check_validity();
   }
 
   std::optional<failure> check_validity() {
-    const std::int64_t now = std::time(nullptr);
+    const unix_ms now_ms = time_of_day_ms();
     const bool has_token = !standing->token.empty();
     std::string why = standing->objection;
-    if (now >= expires_s()) {
+    if (has_expired(now_ms)) {
       why = has_token ? "the token has expired" : "the certificate has expired";
-    } else if (now + k_issuer_ahead_s < standing->claims.not_before_s) {
+    } else if (now_ms / 1000 + k_issuer_ahead_s < standing->claims.not_before_s) {
       why = "the token is not valid yet";
     }
     if (why.empty()) return std::nullopt;
@@ -264,12 +135,29 @@ struct caller::state {
 
   std::optional<failure> refresh() {
     if (!standing) return unauthenticated("the token or certificate is not valid", false);
-    if (standing->version == keeper->version) return check_validity();
+    if (standing->version == keeper->known.version()) return check_validity();
     return identify(standing->token, standing->claims.subject);
+  }
+
+  [[nodiscard]] failure why_no_owner() const {
+    denial lacking{standing->claims.subject, to_string(action::admin)};
+    for (const action one : k_all_actions) {
+      if (is_about_streams(one) && !standing->rights.decide_all(one, {}).allowed)
+        lacking = {standing->claims.subject, to_string(one), ""};
+      if (!is_about_streams(one) && !standing->rights.decide(one, {}).allowed)
+        lacking = {standing->claims.subject, to_string(one)};
+    }
+    return {.code = errc::forbidden,
+            .detail = fmt::format("'{}' lacks the permission '{}' on **; rules and tokens need an "
+                                  "owner, who has all five",
+                                  lacking.subject, lacking.action),
+            .denied = lacking};
   }
 
   std::optional<failure> check_requirement() {
     if (auto refused = refresh(); refused || !what) return refused;
+    if (!can_decide(*what)) return state_not_loaded();
+    if (needs_owner && !standing->rights.is_owner()) return refuse(why_no_owner());
     if (allows(*what)) return std::nullopt;
     const bool hides = called != nullptr && !allows(action::read);
     failure why{.code = errc::forbidden,
@@ -332,6 +220,16 @@ std::optional<failure> caller::require_some(action what) {
   return refused;
 }
 
+std::optional<failure> caller::require_owner() {
+  if (state_) state_->needs_owner = true;
+  return require(action::admin);
+}
+
+std::optional<failure> caller::require_state() const {
+  if (state_ && state_->standing && state_->standing->is_partial) return state_not_loaded();
+  return std::nullopt;
+}
+
 void caller::audit(std::string_view text) const {
   if (state_) state_->audit(text);
 }
@@ -346,21 +244,36 @@ std::optional<failure> caller::recheck() {
 
 std::uint64_t caller::revision() const {
   if (!state_) return 0;
-  const bool has_ended = !state_->standing || std::time(nullptr) >= state_->expires_s();
-  return has_ended ? UINT64_MAX : state_->keeper->version.load();
+  const bool has_ended = !state_->standing || state_->has_expired(time_of_day_ms());
+  return has_ended ? UINT64_MAX : state_->keeper->known.version();
 }
 
 bool caller::may(action what, std::string_view stream) const {
-  return !state_ || (state_->standing && state_->standing->rights.decide(what, stream).allowed);
+  return !state_ ||
+         (state_->can_decide(what) && state_->standing->rights.decide(what, stream).allowed);
 }
 
 bool caller::may_all(action what, std::string_view prefix) const {
-  return !state_ || (state_->standing && state_->standing->rights.decide_all(what, prefix).allowed);
+  return !state_ ||
+         (state_->can_decide(what) && state_->standing->rights.decide_all(what, prefix).allowed);
 }
 
-std::optional<std::int64_t> caller::token_expires_s() const {
+bool caller::is_outdated() const {
+  return state_ &&
+         (!state_->standing || state_->standing->version != state_->keeper->known.version());
+}
+
+bool caller::is_owner() const {
+  return state_ && state_->can_decide(action::read) && state_->standing->rights.is_owner();
+}
+
+std::string_view caller::token_id() const {
+  return state_ && state_->standing ? state_->standing->claims.id : std::string_view();
+}
+
+std::optional<unix_ms> caller::token_expires_ms() const {
   if (!state_ || !state_->standing || state_->standing->token.empty()) return std::nullopt;
-  return state_->standing->claims.expires_s;
+  return state_->standing->expires_ms;
 }
 
 caller caller::snapshot() const {
@@ -370,11 +283,12 @@ caller caller::snapshot() const {
 }
 
 bool caller::may_some(action what, std::string_view prefix) const {
-  return !state_ || (state_->standing && state_->standing->rights.allows_some(what, prefix));
+  return !state_ ||
+         (state_->can_decide(what) && state_->standing->rights.allows_some(what, prefix));
 }
 
 std::string caller::private_hash(std::string_view text) const {
-  return hash_of(fmt::format("{}\n{}", subject(), text));
+  return sha256_of(fmt::format("{}\n{}", subject(), text));
 }
 
 std::string_view caller::subject() const {
@@ -394,25 +308,33 @@ result<std::shared_ptr<gatekeeper>> gatekeeper::open(auth_config config) {
   if (impl& self = *made->impl_; self.config.fetches_keys()) {
     if (auto usable = check_ca_file(self.config.jwks_ca_file); !usable) return usable.error();
     self.fetcher.emplace(self.config.jwks_file, self.config.jwks_ca_file,
-                         [&self](const token_keys& keys) { self.replace(self.keys, keys); });
+                         [&self](const token_keys& keys) { self.known.set(keys); });
   }
   if (auto loaded = made->reload_keys(); !loaded) return loaded.error();
   return made;
 }
 
-std::map<subject_id, caller> gatekeeper::find_subjects(const std::set<subject_id>& ids) const {
-  std::unique_lock lock(impl_->mutex);
-  const auto rules = impl_->rules;
-  lock.unlock();
-  std::map<subject_id, caller> found;
-  for (const std::string_view name : rules->names()) {
-    const subject_id id = id_of_subject(name);
-    if (!ids.contains(id)) continue;
-    const auto state = found[id].state_ = std::make_shared<caller::state>();
-    state->keeper = impl_.get();
-    state->standing = std::get<0>(impl_->look_up({}, name, {}));  // only tokens can fail
-  }
-  return found;
+std::optional<policy> gatekeeper::whole_policy() const {
+  const auto all = impl_->known.all_rules(impl_->known.current());
+  return all ? std::optional(*all) : std::nullopt;
+}
+
+policy gatekeeper::file_policy() const {
+  return *impl_->known.current().file;
+}
+
+void gatekeeper::use_store(std::shared_ptr<const access_store> store) {
+  impl_->known.set(std::move(store));
+}
+
+void gatekeeper::store_changed() {
+  impl_->known.store_changed();
+}
+
+const access_store& gatekeeper::store() const {
+  const access_store* const store = impl_->known.current().store.get();
+  CAIRN_CHECK(store != nullptr, "the gatekeeper has no store");
+  return *store;
 }
 
 void gatekeeper::start_fetching(std::string cache_path) {
@@ -420,21 +342,18 @@ void gatekeeper::start_fetching(std::string cache_path) {
 }
 
 result<bool> gatekeeper::reload_policy() {
-  return impl_->reload(impl_->policy_file, impl_->config.policy_file, impl_->rules);
+  return impl_->reload<policy>(impl_->policy_file, impl_->config.policy_file);
 }
 
 result<bool> gatekeeper::reload_keys() {
   if (impl_->config.jwks_file.empty()) return false;
   if (impl_->fetcher) return impl_->fetcher->poll();
-  return impl_->reload(impl_->jwks_file, impl_->config.jwks_file, impl_->keys);
+  return impl_->reload<token_keys>(impl_->jwks_file, impl_->config.jwks_file);
 }
 
 gatekeeper::file_hashes gatekeeper::fingerprints() const {
-  std::unique_lock lock(impl_->mutex);
-  const auto rules = impl_->rules;
-  const auto keys = impl_->keys;
-  lock.unlock();
-  return {rules->fingerprint(), keys->fingerprints()};
+  const standings::sources now = impl_->known.current();
+  return {now.file->fingerprint(), now.keys->fingerprints()};
 }
 
 std::uint64_t gatekeeper::refusals() const {
@@ -471,11 +390,9 @@ bool key_wait::holds(const gatekeeper* keeper, std::string_view authorization) {
   if (!fetch_) {
     const auto token = bearer_token_of(authorization);
     const auto header = std::hash<std::string_view>{}(token.substr(0, token.find('.')));
-    if (token.empty() || header == known_header_) return false;
-    std::unique_lock lock(keeper->impl_->mutex);
-    const auto keys = keeper->impl_->keys;
-    lock.unlock();
-    if (!keys->lacks_key_for(token)) {
+    if (token.empty() || token.starts_with(k_issued_token_start) || header == known_header_)
+      return false;
+    if (!keeper->impl_->known.current().keys->lacks_key_for(token)) {
       known_header_ = header;
       return false;
     }

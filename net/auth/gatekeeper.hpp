@@ -1,5 +1,5 @@
 #pragma once
-// Authentication and authorization for HTTP, gRPC and the console.
+// Authentication and authorization for HTTP, gRPC, Kafka and the console.
 //
 //   caller who;  // may do everything while authentication is off
 //   if (keeper) {
@@ -9,8 +9,8 @@
 //
 // Ask before looking the stream up, so that a refusal does not reveal whether it exists. Refusals
 // are unauthenticated, forbidden, overloaded (too many forged tokens), too_large (the token) or
-// unavailable (the provider's keys have never been fetched). They go to the audit log, and so does
-// each `manage` and `admin` that is allowed.
+// unavailable (the provider's keys have never been fetched, or the state is not loaded). They go to
+// the audit log, and so does each `manage` and `admin` that is allowed.
 
 #include "net/auth/audit.hpp"
 #include "net/auth/policy.hpp"
@@ -49,6 +49,10 @@ struct presented_identity {
   std::int64_t certificate_expires_s = std::numeric_limits<std::int64_t>::max();
 };
 
+/// The same on all nodes.
+[[nodiscard]] subject_id id_of_subject(std::string_view name);
+
+class access_store;
 class gatekeeper;
 struct key_fetch;
 
@@ -79,11 +83,18 @@ public:
                                                       bool is_prefix, const char* called);
   /// Refuses a subject that has `what` for no stream. Ask before a large body is held in memory.
   [[nodiscard]] std::optional<failure> require_some(action what);
+  /// Requires all five actions on all streams. The audit log has it as `admin`.
+  [[nodiscard]] std::optional<failure> require_owner();
+  /// unavailable: the node lacked the cluster's rules at the latest check, so may...() is false for
+  /// every stream.
+  [[nodiscard]] std::optional<failure> require_state() const;
   /// Repeats the latest check. Endless responses call it about once a second, so that they stop
   /// when a token expires or the policy changes. Cheap if neither has happened.
   [[nodiscard]] std::optional<failure> recheck();
   /// While this number stays the same, checks that have passed would pass again.
   [[nodiscard]] std::uint64_t revision() const;
+  /// True if rules, keys or tokens have changed since the latest check. Takes no lock.
+  [[nodiscard]] bool is_outdated() const;
 
   /// Adds to the audit log what an allowed request is about, if its path does not say.
   void audit(std::string_view text) const;
@@ -101,8 +112,12 @@ public:
   [[nodiscard]] std::string private_hash(std::string_view text) const;
   /// Empty while authentication is off.
   [[nodiscard]] std::string_view subject() const;
-  /// When its token expires, in seconds since the epoch. Nothing: it has no token.
-  [[nodiscard]] std::optional<std::int64_t> token_expires_s() const;
+  /// False while authentication is off.
+  [[nodiscard]] bool is_owner() const;
+  /// Empty: it has no token, or one without an id.
+  [[nodiscard]] std::string_view token_id() const;
+  /// Nothing: it has no token.
+  [[nodiscard]] std::optional<unix_ms> token_expires_ms() const;
   /// The same on all nodes. k_no_subject if subject() is empty.
   [[nodiscard]] subject_id id() const;
 
@@ -123,9 +138,18 @@ public:
   [[nodiscard]] std::optional<failure> authenticate(const presented_identity& from,
                                                     caller& who) const;
 
-  /// Those of `ids` that the policy names; the others have no permissions. Use only subject() and
-  /// may...() of the result. Hashes every name in the policy.
-  [[nodiscard]] std::map<subject_id, caller> find_subjects(const std::set<subject_id>& ids) const;
+  /// From now on the cluster's rules and tokens count too. Until the first store_changed(), issued
+  /// tokens and all requests about streams are unavailable. Call it once.
+  void use_store(std::shared_ptr<const access_store> store);
+  /// Call it when the store is loaded, its rules change or a token goes, and before a later record
+  /// can be read. Quick, and does not ask the store.
+  void store_changed();
+  /// @pre use_store() has been called.
+  [[nodiscard]] const access_store& store() const;
+
+  [[nodiscard]] policy file_policy() const;
+  /// With the cluster's rules. Nothing: they are not loaded.
+  [[nodiscard]] std::optional<policy> whole_policy() const;
 
   /// If the keys come from a URL: takes the last good ones from the file `cache_path`, and starts
   /// a thread that fetches them and keeps that file. Call it once.

@@ -76,7 +76,7 @@ void session::tick() {
   for (std::size_t i = 0; i < exchanges_.size(); ++i) {
     exchange& x = *exchanges_[i];
     if (now() >= x.deadline) x.expire();
-    if (x.done || !(x.waits || x.body)) continue;
+    if (x.done || !(x.waits || (x.body && !x.has_written()))) continue;
     // A long response must end when its permission expires or is revoked.
     if (const auto refused = x.who.recheck()) {
       if (x.status != 0) return close();

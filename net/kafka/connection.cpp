@@ -179,6 +179,11 @@ bool connection::authenticate(exchange& x) {
             : refused->detail);
     return false;
   }
+  // Lists would be empty, and clients take a missing permission as final.
+  if (const auto early = x.who.require_state()) {
+    end(early->detail);
+    return false;
+  }
   held_for = x.who.id();
   is_known_ = true;
   return true;
@@ -324,7 +329,7 @@ void connection::tick() {
     end("a request took too long to arrive");
   if (is_stranger() && now > opened_at_ + limits.header)
     end("the client did not log in before the timeout");
-  if (expires_s && std::time(nullptr) >= *expires_s) end("the client's token has expired");
+  if (const auto refused = login.recheck()) end(refused->detail);
   if (open_.empty() && now > busy_at_ + k_idle_time) end({});
   if (open_.empty() && stall.is_suspect() && now > busy_at_ + stall_watch::k_patience)
     end("its producer may be waiting for a former coordinator, and will now look for the new one");

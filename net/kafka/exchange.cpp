@@ -29,6 +29,8 @@ public:
   steady_time write_until{};
 
 private:
+  // One request has many topics. A fetch checks each of them when all reads are done.
+  [[nodiscard]] std::optional<failure> recheck_read() override { return std::nullopt; }
   [[nodiscard]] steady_time write_deadline() const override { return write_until; }
 
   exchange& of_;

@@ -48,8 +48,7 @@ public:
   login_step expects = login_step::handshake;
   std::string mechanism;
   std::string authorization;  ///< "Bearer TOKEN" after a login
-  std::string subject;        ///< likewise
-  std::optional<std::int64_t> expires_s;
+  caller login;               ///< without a subject before one
   producer_order producers;
   stall_watch stall;
   bool is_java = false;  ///< as its ApiVersions request says

@@ -1,6 +1,7 @@
 #include "net/records/stream_bodies.hpp"
 
 #include "net/records/field_error.hpp"
+#include "proto/cairn/v1/access.pb.h"
 
 #include <algorithm>
 #include <fmt/format.h>
@@ -81,6 +82,29 @@ status read_settings(simdjson::dom::element value, std::string_view path, settin
   return {};
 }
 
+bool is_given(const body_field& field) {
+  return field && !field->is_null();
+}
+
+status read_text_field(simdjson::dom::element value, std::string_view name, std::string& to) {
+  if (!value.is_string()) return at(name, "expected a string");
+  to = value.get_string().value_unsafe();
+  return {};
+}
+
+status read_rule_list(const body_field& field, std::string_view name,
+                      google::protobuf::RepeatedPtrField<std::string>& to) {
+  if (!is_given(field)) return {};
+  simdjson::dom::array lines;
+  if (field->get_array().get(lines) != simdjson::SUCCESS)
+    return at(name, "expected an array of rules");
+  for (const simdjson::dom::element line : lines) {
+    const std::string path = fmt::format("{}[{}]", name, to.size());
+    if (auto good = read_text_field(line, path, *to.Add()); !good) return good;
+  }
+  return {};
+}
+
 }  // namespace
 
 status parse_command_body(std::string_view body, proto::command& c, std::string& prefix) {
@@ -133,6 +157,33 @@ result<quota_change> parse_quota_change(std::string_view body) {
   if (bytes_max > k_setting_max)
     return at("bytes_max", fmt::format("must be at most {}", k_setting_max));
   return quota_change{std::string(prefix), bytes_max};
+}
+
+status parse_policy_patch(std::string_view body, v1::PolicyPatch& to) {
+  simdjson::dom::parser parser;
+  const auto fields = fields_of_body(parser, body, {"add", "remove", "expected"}, 0);
+  if (!fields) return fields.error();
+  std::optional<std::uint64_t> expected;
+  if (auto good = read_condition((*fields)[2], "expected", expected); !good) return good;
+  if (expected) to.set_expected(*expected);
+  if (auto good = read_rule_list((*fields)[0], "add", *to.mutable_add()); !good) return good;
+  return read_rule_list((*fields)[1], "remove", *to.mutable_remove());
+}
+
+status parse_token_issue(std::string_view body, v1::TokenIssue& to) {
+  constexpr std::uint64_t k_usual_lifetime_ms = std::uint64_t{90} * 86'400'000;
+  simdjson::dom::parser parser;
+  const auto fields = fields_of_body(parser, body, {"subject", "note", "expires_ms"}, 1);
+  if (!fields) return fields.error();
+  v1::IssuedToken& token = *to.mutable_token();
+  status good = read_text_field(*(*fields)[0], "subject", *token.mutable_subject());
+  if (good && is_given((*fields)[1]))
+    good = read_text_field(*(*fields)[1], "note", *token.mutable_note());
+  std::uint64_t lifetime_ms = k_usual_lifetime_ms;
+  // null could mean "never".
+  if (good && (*fields)[2]) good = read_whole_number(*(*fields)[2], "expires_ms", lifetime_ms);
+  to.set_lifetime_ms(lifetime_ms);
+  return good;
 }
 
 result<std::vector<std::string>> parse_string_fields(std::string_view body,

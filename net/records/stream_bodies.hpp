@@ -9,6 +9,11 @@
 #include <string_view>
 #include <vector>
 
+namespace cairn::v1 {
+class PolicyPatch;
+class TokenIssue;
+}  // namespace cairn::v1
+
 namespace cairn::net {
 
 /// Fills in `c` from the body, according to its kind. For set_defaults, `c.stream` points into
@@ -22,6 +27,10 @@ struct quota_change {
 };
 /// Does not check the prefix. invalid_argument names the field.
 [[nodiscard]] result<quota_change> parse_quota_change(std::string_view body);
+
+/// Both check only the types of the fields. invalid_argument names the field.
+[[nodiscard]] status parse_policy_patch(std::string_view body, v1::PolicyPatch& to);
+[[nodiscard]] status parse_token_issue(std::string_view body, v1::TokenIssue& to);
 
 /// Parses an object of strings, and returns the values of `names` in order. Each field must occur
 /// exactly once, and no others are allowed. invalid_argument names the field.

@@ -137,7 +137,19 @@ void request::await(request_id id, steady_time until, bool writes) {
   CAIRN_CHECK(pending_ == 0, "a request has two pending calls: {} and {}", pending_, id);
   pending_ = id;
   pending_writes_ = writes;
+  has_written_ = has_written_ || writes;
   deadline = until;
+}
+
+std::optional<failure> request::refuse_answer(bool is_read) {
+  if (pending_writes_) return std::nullopt;
+  if (waiting_.amount() > 0) return recheck();
+  return is_read && !has_written_ ? recheck_read() : std::nullopt;
+}
+
+std::optional<failure> request::recheck_read() {
+  if (auto early = who.require_state()) return early;
+  return who.is_outdated() ? who.recheck() : std::nullopt;
 }
 
 void request::settle(failure* failed) {

@@ -158,6 +158,8 @@ public:
   audited_change& begin_change(change_text what);
 
   [[nodiscard]] bool pending() const { return pending_ != 0; }
+  /// True once it has passed a write to the node. No later refusal may then hide its outcome.
+  [[nodiscard]] bool has_written() const { return has_written_; }
   /// Forgets the pending call and the deadline. A write still runs, so `outcome` becomes unknown.
   void cancel();
   /// Cancels the pending call, and tells the client.
@@ -198,6 +200,8 @@ protected:
 
   /// Until when the node may try a write that starts now.
   [[nodiscard]] virtual steady_time write_deadline() const = 0;
+  /// Asked when a read that has not waited is answered: the answer may be newer than a revocation.
+  [[nodiscard]] virtual std::optional<failure> recheck_read();
   /// The node has answered; `done` runs next.
   virtual void on_answer() {}
 
@@ -205,8 +209,8 @@ private:
   template <class T, class Wanted = T, class Done>
   completion<T> settling(Done done) {
     return [this, done = std::move(done)](net::outcome<T> got) mutable {
-      const bool may_drop = !pending_writes_ && !std::is_same_v<T, leases>;
-      if (auto refused = may_drop && waiting_.amount() > 0 ? recheck() : std::nullopt)
+      if (auto refused = std::is_same_v<T, leases> ? std::nullopt
+                                                   : refuse_answer(std::is_same_v<T, read_reply>))
         got = *std::move(refused);
       auto* const failed = std::get_if<failure>(&got);
       settle(failed);
@@ -230,12 +234,14 @@ private:
   /// False: it has called fail().
   [[nodiscard]] bool may_wait();
   void await(request_id id, steady_time until, bool writes = false);
+  [[nodiscard]] std::optional<failure> refuse_answer(bool is_read);
   void settle(failure* failed);
 
   client_service* service_;
   const char* door_;
   request_id pending_ = 0;
   bool pending_writes_ = false;
+  bool has_written_ = false;
   client_limit::claim waiting_;
   std::unique_ptr<audited_change> change_;  // the latest; it may have ended
   std::string parent_;

@@ -9,7 +9,7 @@ from unittest import mock
 from harness import rpc  # first: it changes to the Python that has Protobuf
 from harness.case import REPOSITORY, Case, main
 from harness.http import Http
-from harness.interfaces import NDJSON, node_facts, optional_facts
+from harness.interfaces import NDJSON, access_facts, node_facts, optional_facts
 from harness.kafka import wire
 from harness.kafka.batch import Record
 from harness.kafka.transactions import Transactor
@@ -75,6 +75,7 @@ class Answers(Case):
         with mock.patch.object(Http, "request", checked_request):
             list(node_facts(self.dir))
             list(optional_facts(self.dir))
+            list(access_facts(self.dir))
             with node_with_rare_streams(self.dir) as node:
                 ask_the_rest(Streams(node))
         faults.update(f"{route}: no request has succeeded; add one to harness/interfaces.py" for route in unseen)

@@ -18,6 +18,7 @@ from .kafka.member import Member
 from .library_interfaces import library_facts
 from .node import Node, address_of, cairn, clean_environment
 from .receiver import Receiver
+from .secure import Certs, SecureNode
 from .streams import Streams
 from .subscriptions import NEVER_MS, Subscription
 
@@ -371,6 +372,18 @@ def optional_facts(directory):
             yield from command_facts(node, line)
 
 
+def access_facts(directory):
+    """Starts a node with a policy, and uses its rules and tokens."""
+    with SecureNode(Certs(directory / "certs"), "secure") as node, node.start().client() as client:
+        wait_until(lambda: client.get("/v1/policy").status == 200, 60, "the cluster version")
+        words = {"id": Streams(node).call("POST", "/v1/tokens", {"subject": "a"}, 201)["id"]}
+        for request in ((200, "PATCH /v1/policy", '{"add":["r, a"]}', JSON), (200, "GET /v1/policy"),
+                        (412, "PATCH /v1/policy", '{"expected":0}', JSON), (200, "GET /v1/whoami"),
+                        (201, "POST /v1/tokens", '{"subject":"a"}', JSON), (200, "GET /v1/tokens?limit=1"),
+                        (200, "DELETE /v1/tokens/{id}")):
+            yield from request_facts(client, words, *request)
+
+
 def survey(source, directory):
     """All facts about the programs in bin_dir(), which were built from `source`. `directory` is for data."""
     directory.mkdir()
@@ -378,4 +391,6 @@ def survey(source, directory):
              *node_facts(directory)}
     if ("command cairnd", "--history-target") in facts:
         facts.update(optional_facts(directory))
+    if ("route GET /v1/policy", "exists") in facts:
+        facts.update(access_facts(directory))
     return facts

@@ -117,6 +117,18 @@ void run_patch_quota(exchange& x, const request_head& head, std::string_view bod
 [[nodiscard]] std::optional<problem> check_usage(exchange& x, check_input& in);
 void run_usage(exchange& x, const request_head& head, std::string_view body);
 
+// access.cpp
+[[nodiscard]] std::optional<problem> check_describe_policy(exchange& x, check_input& in);
+[[nodiscard]] std::optional<problem> check_change_access(exchange& x, check_input& in);
+[[nodiscard]] std::optional<problem> check_list_tokens(exchange& x, check_input& in);
+[[nodiscard]] std::optional<problem> check_revoke_token(exchange& x, check_input& in);
+void run_describe_policy(exchange& x, const request_head& head, std::string_view body);
+void run_patch_policy(exchange& x, const request_head& head, std::string_view body);
+void run_issue_token(exchange& x, const request_head& head, std::string_view body);
+void run_list_tokens(exchange& x, const request_head& head, std::string_view body);
+void run_revoke_token(exchange& x, const request_head& head, std::string_view body);
+void run_whoami(exchange& x, const request_head& head, std::string_view body);
+
 // removals.cpp
 [[nodiscard]] std::optional<problem> check_list_removals(exchange& x, check_input& in);
 void run_list_removals(exchange& x, const request_head& head, std::string_view body);

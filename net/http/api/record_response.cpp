@@ -166,7 +166,8 @@ bool record_response::has_next() {
     }
   }
   if (text_ && text_->has(pages_.next())) return true;
-  if (pages_.may_be_removed()) return false;
+  // What others have read may be newer than a revocation. A read of its own checks that.
+  if (pages_.may_be_removed() || x_.who.is_outdated()) return false;
   auto found = x_.context().records.find(pages_.stream_id(), x_.parameters.format, pages_.next());
   if (!found) return false;
   text_ = std::move(found);

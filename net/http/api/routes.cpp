@@ -85,6 +85,14 @@ constexpr auto k_routes = std::to_array<route>({
     {get, "/v1/transactions", observe, check_consumers, run_list_transactions},
     {post, "/v1/transactions/{id}/abort", admin, check_abort_transaction, run_abort_transaction},
 
+    {get, "/v1/whoami", subject, check_json_only, run_whoami},
+    // Their checks require an owner.
+    {get, "/v1/policy", subject, check_describe_policy, run_describe_policy},
+    {patch, "/v1/policy", subject, check_change_access, run_patch_policy},
+    {get, "/v1/tokens", subject, check_list_tokens, run_list_tokens},
+    {post, "/v1/tokens", subject, check_change_access, run_issue_token},
+    {del, "/v1/tokens/{id}", subject, check_revoke_token, run_revoke_token},
+
     // Every client needs the members to find the cluster.
     {get, "/v1/cluster", subject, check_inspection, run_describe_cluster},
     {post, "/v1/cluster/members", admin, check_change_with_body, run_add_member},

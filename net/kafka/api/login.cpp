@@ -132,7 +132,7 @@ private:
     given.request = this->called->name;
     given.authorization = token;
     auto refused = keeper->authenticate(given, this->who);
-    if (!refused && !from.subject.empty() && from.subject != this->who.subject())
+    if (!refused && !from.authorization.empty() && from.login.subject() != this->who.subject())
       return {error_code::login_failed, "a new login must be for the same subject"};
     if (!refused) refused = from.claim_for(this->who);
     if (refused) {
@@ -141,8 +141,7 @@ private:
       return {error_code::login_failed, refused->detail};
     }
     from.authorization = token;
-    from.subject = this->who.subject();
-    from.expires_s = this->who.token_expires_s();
+    from.login = this->who.snapshot();
     return {};
   }
 
@@ -169,10 +168,11 @@ private:
   void answer(const refusal& refused) override {
     constexpr std::int64_t k_lifetime_s_max = std::int64_t{20} * 86'400;  // fits 31 bits in ms
     reply.refused = refused;
-    if (refused || !client.expires_s) return;
+    const auto expires_ms = client.login.token_expires_ms();
+    if (refused || !expires_ms) return;
     // The clock counts whole seconds, so up to one more has passed.
     const std::int64_t left_s =
-        std::min(*client.expires_s - std::time(nullptr) - 1, k_lifetime_s_max);
+        std::min(*expires_ms / 1000 - std::time(nullptr) - 1, k_lifetime_s_max);
     reply.lifetime_ms = std::max<std::int64_t>(left_s * 1000, 1);
   }
 };
