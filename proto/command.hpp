@@ -206,6 +206,9 @@ struct command {
   /// The name of its subject, for the list of removals. Only if may_remove(), and from
   /// k_cluster_version_undo.
   std::string_view sender{};
+  /// The epoch of the rules and tokens that have allowed it; 0: it needs none. Not stored: the
+  /// leader checks it. Only in the first command of a write.
+  std::uint64_t access_epoch = 0;
 
   template <class Op>
   [[nodiscard]] bool is() const {

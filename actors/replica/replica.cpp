@@ -68,6 +68,7 @@ std::uint64_t replica::hold_ns() const {
 void replica::tick(bool behind) {
   core_.step(raft::tick{behind});
   watch_clocks();
+  access_fence_.advance(streams_->access_epoch(), now_.monotonic_ns);
   sweep_waiting();  // reads forward_paused_ to see if the leader was reachable
   forward_paused_ = false;
   ask_again_ = true;
@@ -275,6 +276,7 @@ void replica::link_changed(raft::node_id node, bool up) {
   if (!up) had_room_ns_.erase(node);
   core_.step(raft::link_changed{node, up});
   if (up) {
+    access_fence_.close(streams_->access_epoch());
     forward_paused_ = false;
   } else {
     lose_forwards(node, "the link to the leader was lost before it reported the append's outcome");

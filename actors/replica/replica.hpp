@@ -25,6 +25,7 @@
 // not end it. Deletions and some other writes may then use a reserve (room_use).
 
 #include "actors/recorder/recorded_core.hpp"
+#include "actors/replica/access_fence.hpp"
 #include "actors/replica/commit_notices.hpp"
 #include "actors/replica/disk_pace.hpp"
 #include "actors/replica/entry_times.hpp"
@@ -448,13 +449,14 @@ private:
   record_offset first_position_;                 // as applied
   std::optional<log_index> flags_at_;            // the configuration whose flags streams_ has
   std::optional<raft::log_position> access_at_;  // see follow_access(); nothing: it is trusted
-  trim_wanted trim_wanted_;                      // of a leader
-  record_offset trim_proposed_;                  // likewise
-  log_index patch_proposed_;                     // likewise: the last entry that changes settings
-  bool control_wanted_ = false;                  // likewise
-  bool control_may_reserve_ = false;             // once per tick, on a full disk
-  log_index control_proposed_;                   // likewise
-  std::optional<std::uint64_t> removals_seen_;   // settings_changes() at this tick's look at them
+  access_fence access_fence_;
+  trim_wanted trim_wanted_;                     // of a leader
+  record_offset trim_proposed_;                 // likewise
+  log_index patch_proposed_;                    // likewise: the last entry that changes settings
+  bool control_wanted_ = false;                 // likewise
+  bool control_may_reserve_ = false;            // once per tick, on a full disk
+  log_index control_proposed_;                  // likewise
+  std::optional<std::uint64_t> removals_seen_;  // settings_changes() at this tick's look at them
 
   // Storage.
   std::shared_ptr<const raft::persist_batch> writing_;  // issued, not finished

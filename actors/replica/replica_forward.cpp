@@ -50,7 +50,8 @@ void replica::send_forward(raft::node_id to, std::vector<waiting_item> items) {
     out.appends.items.push_back({.payload = item.item.payload,
                                  .record_count = item.item.record_count,
                                  .remaining_ms = static_cast<std::uint32_t>(
-                                     std::min<std::uint64_t>(left_ms, wire::k_remaining_ms_max))});
+                                     std::min<std::uint64_t>(left_ms, wire::k_remaining_ms_max)),
+                                 .access_epoch = item.item.access_epoch});
     sent.items.emplace_back(std::move(item));
   }
   forwards_.emplace(batch, std::move(sent));
@@ -87,6 +88,8 @@ void replica::receive(raft::node_id from, const wire::forwarded_outcomes& answer
     }
     open_item out{item.from, outcome, item.item.payload.size(), item.item.deadline_ns};
     out.outcome.id = item.item.id;
+    // From the access_fence. Only a retry by the client is checked by the new rules.
+    if (outcome.code == errc::unauthenticated) out.outcome.code = errc::unavailable;
     if (outcome.code == errc::none) out_.forward.add(now_.monotonic_ns - sent.sent_ns);
     answer_when_visible(std::move(out), facts);
   }
@@ -141,6 +144,9 @@ void replica::receive(raft::node_id from, wire::forwarded_appends appends) {
     remote_bytes_ += size_bytes;
     if (!leads()) {
       refuse(item, errc::unavailable, "this node is not the leader");
+    } else if (!access_fence_.admits(forwarded.access_epoch)) {
+      refuse(item, errc::unauthenticated,
+             "this node had missed a change of rules or tokens; try again, or use another node");
     } else if (remote_items_ > config_.forwarded_items_max ||
                (remote_bytes_ > config_.forwarded_bytes_max && remote_bytes_ > size_bytes)) {
       refuse(item, errc::overloaded,

@@ -150,6 +150,7 @@ public:
   void trust_access();
   /// True between these two calls.
   [[nodiscard]] bool awaits_access() const;
+  [[nodiscard]] std::uint64_t access_epoch() const;
 
   // --- for readers -------------------------------------------------------------------------------
 

@@ -22,6 +22,7 @@ struct forwarded_append {
   shared_bytes payload;  ///< one write (proto/command.hpp); opaque here
   std::uint32_t record_count = 0;
   std::uint32_t remaining_ms = 0;  ///< of its deadline, when it was sent
+  std::uint64_t access_epoch = 0;  ///< see proto::command
 };
 
 struct forwarded_appends {

@@ -132,6 +132,7 @@ request_id actor_port::submit(std::span<proto::command> parts, net::steady_time 
   item.id = id;
   item.deadline_ns = left_ns > 0 ? now_ns + static_cast<std::uint64_t>(left_ns) : 0;
   item.received_ns = now_ns;
+  item.access_epoch = parts[0].access_epoch;
   gathered_bytes_ += item.payload.size();
   gathered_.items.push_back(std::move(item));
   appends_.emplace(id, open_append{std::move(done), now_ns});

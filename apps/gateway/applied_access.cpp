@@ -37,7 +37,8 @@ public:
 
   [[nodiscard]] net::access_counts counts() const override {
     return with_table([](const table& all) {
-      return net::access_counts{all.revision(), all.rules().size(), all.tokens().size()};
+      return net::access_counts{all.revision(), all.rules().size(), all.tokens().size(),
+                                all.epoch()};
     });
   }
 

@@ -20,6 +20,7 @@ struct access_counts {
   std::uint64_t revision = 0;  ///< of the rules
   std::size_t rules = 0;
   std::size_t tokens = 0;
+  std::uint64_t epoch = 0;  ///< see proto::command::access_epoch
 };
 
 /// Thread-safe. No function waits for the disk, but each may wait for an entry to be applied.

@@ -267,6 +267,10 @@ bool caller::is_owner() const {
   return state_ && state_->can_decide(action::read) && state_->standing->rights.is_owner();
 }
 
+std::uint64_t caller::access_epoch() const {
+  return state_ && state_->standing ? state_->standing->access_epoch : 0;
+}
+
 std::string_view caller::token_id() const {
   return state_ && state_->standing ? state_->standing->claims.id : std::string_view();
 }

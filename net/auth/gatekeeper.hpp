@@ -114,6 +114,8 @@ public:
   [[nodiscard]] std::string_view subject() const;
   /// False while authentication is off.
   [[nodiscard]] bool is_owner() const;
+  /// See proto::command. As of the latest check.
+  [[nodiscard]] std::uint64_t access_epoch() const;
   /// Empty: it has no token, or one without an id.
   [[nodiscard]] std::string_view token_id() const;
   /// Nothing: it has no token.

@@ -144,6 +144,7 @@ standings::found standings::look_up(question asked) {
   const sources from = sources_;
   lock.unlock();
 
+  if (from.is_loaded) made->access_epoch = from.store->counts().epoch;
   made->token = asked.token;
   made->claims.subject = asked.name;
   std::optional<failure> refused;

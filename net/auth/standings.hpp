@@ -22,8 +22,9 @@ struct verified_jwt {
 
 /// What the policy, the keys and the cluster say about a token or certificate. Immutable.
 struct standing {
-  std::uint64_t version = 0;  ///< it holds while standings::version() has this value
-  std::string token;          ///< empty for a certificate
+  std::uint64_t version = 0;       ///< it holds while standings::version() has this value
+  std::uint64_t access_epoch = 0;  ///< of the store; 0: there is none
+  std::string token;               ///< empty for a certificate
   token_claims claims;
   unix_ms expires_ms = INT64_MAX;  ///< of a token
   subject_id id = k_no_subject;

@@ -28,6 +28,7 @@ struct append_item {
   std::uint32_t record_count = 0;  ///< the positions that it takes in the log
   std::uint64_t deadline_ns = 0;   ///< env::monotonic_ns(); refused if not started by then
   std::uint64_t received_ns = 0;   ///< env::monotonic_ns() on arrival; 0: unknown
+  std::uint64_t access_epoch = 0;  ///< see proto::command
 };
 
 /// The outcome of one append, by `code`. none: durable on a quorum, at the place in the other

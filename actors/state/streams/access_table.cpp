@@ -93,7 +93,7 @@ append_outcome access_table::patch(const v1::PolicyPatch& wanted) {
   rules_bytes_ = change->bytes_after;
   if (!change->added.empty() || !change->removed.empty()) {
     head_.edit(0).set_revision(revision() + 1);
-    ++changes_;
+    head_.edit(0).set_changes(head().changes() + 1);
   }
   v1::AccessAnswer answer;
   answer.set_revision(revision());
@@ -130,7 +130,7 @@ bool access_table::drop_token(const std::string& id) {
   const auto gone = tokens_.erase(id);
   if (!gone) return false;
   by_expiry_.erase({gone->saved.expires_ms(), id});
-  ++changes_;
+  head_.edit(0).set_changes(head().changes() + 1);
   return true;
 }
 
