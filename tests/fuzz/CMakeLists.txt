@@ -32,6 +32,7 @@ function(cairn_fuzzer name)
     SANITIZE TIER quick LABELS unit fuzz TIMEOUT 300)
 endfunction()
 
+cairn_fuzzer(access DEPS cairn::net_auth cairn::net_records cairn::streams)
 cairn_fuzzer(append_body DEPS cairn::net_records)
 cairn_fuzzer(aws_profile DEPS cairn::s3)
 cairn_fuzzer(backup_archive DEPS cairn::backup cairn::sim_env)

@@ -11,6 +11,7 @@ cairn_test(replica_tests
     log_clock_test.cpp
     quota_test.cpp
     read_test.cpp
+    access_test.cpp
     settings_test.cpp
     time_test.cpp
   DEPS cairn::actors LABELS unit)

@@ -34,6 +34,9 @@ namespace cairn::testing {
 struct replica_host {
   replica_host(std::uint64_t number, std::uint64_t count, const member_flags& flags = {})
       : random(number), it(config_of(number, flags), boot_of(count), random) {}
+  replica_host(const actors::replica_config& config, const raft::boot_state& boot,
+               std::vector<raft::entry> unapplied)
+      : random(1), it(config, boot, random, std::move(unapplied)) {}
 
   static actors::replica_config config_of(std::uint64_t number, const member_flags& flags = {}) {
     actors::replica_config config;

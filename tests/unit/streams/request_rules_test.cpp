@@ -88,6 +88,7 @@ TEST_CASE("request rules: a feature is refused by name until the cluster has its
        "restoring gaps"},
       {{.what = proto::op::transaction{}}, 9, "a transaction"},
       {{.what = proto::op::quota{}}, 13, "a quota"},
+      {{.what = proto::op::access{}}, 13, "rules and tokens"},
       {{.identity = proto::append_identity{.producer = true, .batch = true}, .transaction = "x"},
        9,
        "a transaction"},

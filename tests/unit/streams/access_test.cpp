@@ -1,0 +1,136 @@
+// The rules and tokens that the state keeps.
+#include "tests/unit/streams/checked_state.hpp"
+
+namespace cairn::testing::access_cases {
+namespace {
+
+using lines = std::vector<std::string>;
+
+v1::AccessCommand patch(const lines& add, const lines& remove = {}) {
+  v1::AccessCommand c;
+  c.mutable_patch()->mutable_add()->Assign(add.begin(), add.end());
+  c.mutable_patch()->mutable_remove()->Assign(remove.begin(), remove.end());
+  return c;
+}
+
+v1::AccessCommand issue(const std::string& id, std::uint64_t lifetime_ms, unix_ms clock_ms) {
+  v1::AccessCommand c;
+  c.mutable_issue()->set_lifetime_ms(lifetime_ms);
+  v1::IssuedToken& token = *c.mutable_issue()->mutable_token();
+  token.set_id(id);
+  token.set_hash(std::string(proto::k_token_hash_bytes, 'h'));
+  token.set_subject("ci");
+  token.set_created_ms(clock_ms);
+  return c;
+}
+
+v1::AccessCommand revocation(const std::string& id) {
+  v1::AccessCommand c;
+  c.set_revoke(id);
+  return c;
+}
+
+struct access_state : checked_state {
+  access_state() {
+    apply({log_index(1),
+           term,
+           raft::entry_kind::control,
+           0,
+           0,
+           {},
+           now_ms,
+           actors::encode_control({{}, 0, proto::k_cluster_version_access})});
+  }
+
+  errc send(const v1::AccessCommand& c) {
+    const std::string body = c.SerializeAsString();
+    const append_outcome got = write({{.what = proto::op::access{body}}});
+    REQUIRE(answer.ParseFromString(got.answer));
+    return got.code;
+  }
+  [[nodiscard]] actors::room_use use_of(const v1::AccessCommand& c) const {
+    return loaded->use_of({.what = proto::op::access{c.SerializeAsString()}});
+  }
+  [[nodiscard]] const actors::access_table& table() const { return loaded->tables().access; }
+
+  v1::AccessAnswer answer;
+};
+
+TEST_CASE("access: a patch is atomic, and only a change raises the revision") {
+  access_state s;
+  REQUIRE(s.send(patch({"r, b", "r, a", "r, b"}, {"r, c"})) == errc::none);
+  CHECK(s.answer.added() == 2);
+  CHECK(s.answer.removed() == 0);
+  REQUIRE(s.send(patch({"r, a", "r, b"}, {"r, a"})) == errc::none);
+  CHECK(s.answer.revision() == 1);
+  auto guarded = patch({"r, c"}, {"r, a", "r, a"});
+  guarded.mutable_patch()->set_expected(0);
+  CHECK(s.send(guarded) == errc::expected_offset_missed);
+  CHECK(s.table().rules().begin()->first == "r, a");
+  guarded.mutable_patch()->set_expected(1);
+  REQUIRE(s.send(guarded) == errc::none);
+  CHECK(s.answer.revision() == 2);
+  CHECK(s.answer.removed() == 1);
+  CHECK(s.table().rules().begin()->first == "r, b");
+  CHECK(s.send({}) == errc::invalid_argument);
+  // The limit counts the loaded rules too.
+  CHECK(s.send(patch({std::string(proto::k_rules_bytes_max - 7, 'x')})) == errc::limit_reached);
+}
+
+TEST_CASE("access: issuing drops expired tokens, but not by one wrong clock") {
+  access_state s;
+  const unix_ms start_ms = s.now_ms;
+  REQUIRE(s.send(issue("a", 10, start_ms)) == errc::none);
+  CHECK(s.send(issue("a", 10, start_ms)) == errc::already_exists);
+  CHECK(s.send(issue("x", 0, start_ms)) == errc::invalid_argument);
+  REQUIRE(s.send(issue("b", 11, start_ms + 500)) == errc::none);
+  CHECK(s.answer.expires_ms() == start_ms + 11);
+  s.now_ms += 500;
+  REQUIRE(s.send(issue("c", 99, start_ms + 9)) == errc::none);
+  CHECK(s.table().tokens().size() == 3);
+  CHECK(s.table().epoch() == 1);  // no request has to be checked again
+  REQUIRE(s.send(issue("d", 99, start_ms + 10)) == errc::none);
+  CHECK(s.send(revocation("a")) == errc::not_found);
+  CHECK(s.send(revocation("b")) == errc::none);
+  CHECK(s.table().tokens().size() == 2);
+  CHECK(s.table().epoch() == 3);
+  CHECK(s.table().revision() == 0);
+}
+
+TEST_CASE("access: at their limits, rules and tokens can still be replaced") {
+  actors::table_list all;
+  actors::access_table table(all);
+  const auto send = [&table](const v1::AccessCommand& c) {
+    return table.apply(c.SerializeAsString(), 100, 0).code;
+  };
+  for (std::size_t i = 0; i < proto::k_rules_max; ++i) {
+    send(patch({std::to_string(i)}));
+    send(issue(std::to_string(i), i + 1, 0));
+  }
+  CHECK(send(patch({"a", "b"}, {"0"})) == errc::limit_reached);
+  CHECK(send(patch({"a"}, {"0"})) == errc::none);
+  CHECK(table.rules().size() == proto::k_rules_max);
+  CHECK(send(issue("a", 9, 0)) == errc::limit_reached);
+  CHECK(send(issue("a", 9, 1)) == errc::none);
+  CHECK(table.tokens().size() == proto::k_issued_tokens_max);
+}
+
+TEST_CASE("access: a streak of changes leaves the last reserve to restrictions") {
+  using enum actors::room_use;
+  access_state s;
+  const auto grant = patch({"p, b, s, read"});
+  REQUIRE(s.send(issue("a", 10, s.now_ms)) == errc::none);
+  CHECK(s.use_of(grant) == frees);
+  REQUIRE(s.send(patch({"p, a, s, read", "r, x", std::string(20'000, 'x')})) == errc::none);
+  for (const auto& c :
+       {grant, issue("b", 1, 1), revocation("b"), patch({"r, x"}), patch({}, {"r, x"})})
+    CHECK(s.use_of(c) == minor);
+  for (const auto& c :
+       {revocation("a"), patch({"r, y", "p, a, s, read, deny"}), patch({}, {"p, a, s, read"})})
+    CHECK(s.use_of(c) == frees);
+  s(append_of("a write that has found room"));
+  CHECK(s.use_of(grant) == frees);
+}
+
+}  // namespace
+}  // namespace cairn::testing::access_cases
