@@ -39,7 +39,11 @@ std::string removal_driver::control(const stream_state& state, const settings_re
   const removal_table& kept = state.kept();
   const cluster_settings& values = settings.values;
   v1::RemovalControl c;
-  if (values.undo_ms != kept.head().undo_ms()) c.set_undo_ms(values.undo_ms);
+  std::uint64_t undo_ms = values.undo_ms;
+  // An outdated 0 would make the next removals final. A needless row ends a moment later.
+  if (undo_ms == 0 && !now.knows_settings)
+    undo_ms = state.rules() < proto::k_cluster_version_undo ? 1 : kept.head().undo_ms();
+  if (undo_ms != kept.head().undo_ms()) c.set_undo_ms(undo_ms);
   if (!now.knows_settings) return c.SerializeAsString();
 
   // A member without flags suspends the retention for a moment. Its return is no removal.

@@ -144,6 +144,19 @@ TEST_CASE(
   CHECK(s.fates() == "k...kkk");
 }
 
+TEST_CASE("removals: a leader whose settings may be outdated does not turn them off") {
+  undoing s;
+  s.settings.values.undo_ms = 0;
+  const auto told = [&s](const actors::stream_state& state, bool knows_settings) {
+    v1::RemovalControl c;
+    REQUIRE(c.ParseFromString(s.driver.control(state, s.settings, {{}, knows_settings}, {})));
+    return c.has_undo_ms() ? c.undo_ms() : state.kept().head().undo_ms();
+  };
+  CHECK(told(s.plain, false) != 0);
+  CHECK(told(actors::stream_state(), false) != 0);  // it is about to raise the cluster version
+  CHECK(told(s.plain, true) == 0);
+}
+
 TEST_CASE("removals: a full follower releases nothing that an unwritten entry keeps") {
   stored_streams s(actors::history_config{});
   s.write({.what = op::patch_settings{patch_of("undo_ms", k_hour_ms)}});
