@@ -2,6 +2,7 @@
 
 #include "actors/state/kafka/transaction_table.hpp"
 #include "actors/state/upkeep/compaction_table.hpp"
+#include "actors/state/upkeep/removal_table.hpp"
 #include "actors/state/upkeep/retention_table.hpp"
 
 namespace cairn::sim {
@@ -47,6 +48,19 @@ bool needs_count(const model::stream& s) {
   if (s.settings.retention_records == 0) return false;
   return s.settings.compact != 0 ||
          held_in(s, s.lowest, s.records.size(), false) < s.records.size() - s.lowest;
+}
+
+/// One entry may begin a round and then delete a stream, whose kept records still pass that round.
+void follow_deleted(const actors::removal_table& kept, const raft::entry& e, model& streams) {
+  for (auto row = kept.all().rbegin();
+       row != kept.all().rend() && row->second->index() == e.index.value(); ++row) {
+    for (const v1::KeptStream& s : row->second->streams()) {
+      stream_fates& fates = streams.fates_of(s.id());
+      stream_fates::offsets to = fates.reached();
+      if (std::exchange(to.compact_to, s.compact_to()) < s.compact_to())
+        fates.advance(to, e.next_offset().value());
+    }
+  }
 }
 
 }  // namespace
@@ -107,6 +121,7 @@ std::string gap_checker::apply(const raft::entry& e) {
     if (const std::string wrong = check_stream(id, e); !wrong.empty())
       return fmt::format("entry {}: stream {} {}", e.index.value(), name, wrong);
   }
+  follow_deleted(state_.kept(), e, model_);
   return {};
 }
 
