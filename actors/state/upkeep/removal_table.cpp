@@ -67,19 +67,6 @@ removal_table::by_number::const_iterator removal_table::first_from(std::uint64_t
   return all().lower_bound(low);
 }
 
-removal_table::row_ptr removal_table::find(std::uint64_t position, std::string_view stream) const {
-  row_ptr of_cluster;
-  for (auto it = first_from(position); it != all().end() && it->second->position() == position;
-       ++it) {
-    const row_ptr& row = it->second;
-    if (row->streams().empty() && !of_cluster) of_cluster = row;
-    const auto has_name = [&](const v1::KeptStream& s) { return s.name() == stream; };
-    if (row->kind() != v1::RemovalRow::GONE && std::ranges::any_of(row->streams(), has_name))
-      return row;
-  }
-  return of_cluster;
-}
-
 std::vector<removal_table::row_ptr> removal_table::newest_below(std::uint64_t position,
                                                                 std::size_t count) const {
   std::vector<row_ptr> found;

@@ -34,8 +34,6 @@ public:
   [[nodiscard]] const v1::RemovalsRow& head() const { return head_; }
   [[nodiscard]] const by_number& all() const { return rows_.all(); }
   [[nodiscard]] std::uint64_t listed_count() const { return rows_.size() - gone_count_; }
-  /// The listed row at this position that has the stream, else the cluster's there, else null.
-  [[nodiscard]] row_ptr find(std::uint64_t position, std::string_view stream) const;
   /// About `count` rows below the position, the newest first. It has all or none of one position.
   [[nodiscard]] std::vector<row_ptr> newest_below(std::uint64_t position, std::size_t count) const;
   /// 0: there is no row.
