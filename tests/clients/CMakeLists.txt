@@ -6,6 +6,7 @@ cairn_script_test(python_frameworks_test.py TIMEOUT 600 TIER long)
 cairn_script_test(python_process_test.py TIMEOUT 600)
 cairn_script_test(python_gaps_test.py TIMEOUT 400)
 cairn_script_test(python_kafka_test.py TIMEOUT 400)
+cairn_script_test(python_where_test.py TIMEOUT 400)
 cairn_script_test(python_test.py TIMEOUT 400)
 cairn_script_test(python_work_test.py TIMEOUT 400)
 

@@ -9,7 +9,7 @@ from collections import defaultdict
 
 import cairn
 from harness.case import Case, main, wait_until
-from harness.cluster import Cluster
+from harness.cluster import Cluster, Member
 
 STREAMS = 5
 
@@ -102,6 +102,17 @@ class Failover(Case):
         hung.pause()
         with cairn.Client([hung.http, *servers], timeout=1, retry_for=LIMIT_S) as other:
             self.assertEqual(other.append("after", 1).offset, 0)
+
+    def test_a_standby_serves_reads_and_stale_ones_without_the_first_site(self):
+        east = self.enterContext(Member(self.dir / "east", "east")).start()
+        west = self.enterContext(Member(self.dir / "west", "west", join=[east.peer], args=["--standby"])).start()
+        client = self.enterContext(cairn.Client(west.url))
+        client.append("s", 1)
+        self.assertEqual(values(client.read("s")), [1])
+        east.kill()
+        for read in (client.read, client.read_log, client.follow, client.follow_log):
+            self.assertEqual(values(read("s", limit=1, stale=True)), [1])
+        self.assertEqual(values(client.read("s", 1, stale=True)), [])
 
 
 if __name__ == "__main__":

@@ -3,6 +3,7 @@
 from python_support import LIMIT_S, Background, NodeCase, environment, values, within_limit
 
 import asyncio
+import json
 import signal
 import subprocess
 import sys
@@ -293,6 +294,27 @@ class Work(NodeCase):
                 finally:
                     process.kill()
             self.assertEqual((values(self.client.read(self.out)), self.rows("leased")), (handled, []))
+
+    def test_a_full_quota_is_not_retried_and_costs_no_attempt(self):
+        self.subscribe([0, 1], max_attempts=1)
+        self.client.append(self.out, "first")
+        http = self.enterContext(self.node.client())
+
+        def limit(bytes_max):
+            body = json.dumps({"prefix": self.out, "bytes_max": bytes_max}).encode()
+            answer = http.request("PATCH", "/v1/quotas", {"Content-Type": "application/json"}, body)
+            self.assertEqual(answer.status, 200)
+
+        limit(1)
+        wait_until(lambda: http.get("/v1/quotas").json()["quotas"][0]["bytes"], LIMIT_S, "a measurement")
+        with self.assertRaises(cairn.QuotaExceeded) as raised:
+            self.client.append(self.out, 1)
+        self.assertEqual((raised.exception.outcome, raised.exception.facts["prefix"]), ("rejected", self.out))
+        worker = Background(self.work, lambda job: Append(self.out, job.value), batch=2)
+        wait_until(lambda: self.rows("delayed"), LIMIT_S, "the delay")
+        limit(None)
+        worker.result()
+        self.assertEqual(values(self.client.read(self.out)), ["first", 0, 1])
 
 
 if __name__ == "__main__":

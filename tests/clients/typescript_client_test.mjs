@@ -439,3 +439,61 @@ test("a slow upload goes on while its node answers, and no longer", async (t) =>
   assert(upload.aborted);
   await failed;
 });
+
+test("reads and follows with conditions get only matches, also after empty pages", async () => {
+  const stream = cairn.stream("where");
+  const key = "a b+c&é=%";
+  for (let i = 0; i < 4; i++) await stream.appendBatch(batch(Array(10).fill("x".repeat(500_000))));
+  await stream.appendBatch(range(6).map((n) => ({ value: { n }, key: n % 2 ? key : "other" })));
+  const sources = [stream, cairn.log("where")];
+  for (const source of sources) {
+    assert.deepEqual(await values(source.read({ where: `key=${key}`, limit: 2 })), [{ n: 1 }, { n: 3 }]);
+    assert.deepEqual(await values(source.read({ where: [`key=${key}`, "value.n!=3"] })), [{ n: 1 }, { n: 5 }]);
+    await assert.rejects(values(source.read({ where: { key } })), TypeError);
+    await assert.rejects(values(source.read({ where: ["key=a", "n=1"] })), /where\[1\]/);
+  }
+  const followed = sources.map((source) => values(source.follow({ where: "value.n=7", limit: 1 })));
+  for (const n of [6, 7]) await stream.append({ n });
+  assert.deepEqual(await Promise.all(followed), [[{ n: 7 }], [{ n: 7 }]]);
+});
+
+test("a node that is too old for conditions is skipped, or named", async () => {
+  const read = (servers) => values(new Cairn(servers).stream("default").read({ where: "key!=a", limit: 1 }));
+  for (const detail of ["unknown query parameter 'where': see /openapi.json", "duplicate query parameter 'where'"]) {
+    const problem = JSON.stringify({ code: "invalid-argument", detail });
+    await withServer(
+      (_, response) => response.writeHead(400, { "Cairn-Node": "old" }).end(problem),
+      async (old) => {
+        assert.deepEqual(await read([old, node.url]), ["ready"]);
+        await assert.rejects(read([old]), { code: "node-too-old", message: new RegExp(old) });
+      },
+    );
+  }
+});
+
+test("a full quota is not retried, and costs a worker's record no attempt", async () => {
+  await cairn.stream("full/a").append("first");
+  await node.ask("/v1/quotas", "PATCH", '{"prefix":"full/","bytes_max":1}');
+  await until(async () => (await node.ask("/v1/quotas")).quotas[0].bytes);
+  const strict = through(fetch, { onRetry: assert.fail }).stream("full/a");
+  const { code, outcome, facts } = await strict.append(1).catch((error) => error);
+  assert.deepEqual([code, outcome, facts.prefix, facts.bytesMax], ["quota-exceeded", "rejected", "full/", 1]);
+
+  const jobs = cairn.subscription("full");
+  await jobs.create({ stream: "full/a", maxAttempts: 1 });
+  const stop = new AbortController();
+  const handler = () => (stop.abort(), { appends: [{ stream: "full/b", records: batch([1]) }] });
+  await jobs.work(handler, { signal: stop.signal, onError() {} });
+  const { parked, lagRecords } = await jobs.describe();
+  assert.deepEqual([parked, lagRecords], [0, 1]);
+});
+
+test("a standby serves reads, and stale ones without the first site", async () => {
+  const east = await startNode("east");
+  await new Cairn(east.url).stream("s").append(1);
+  const west = await startNode("west", "--standby", "--join", east.peer);
+  const stream = new Cairn(west.url).stream("s");
+  assert.deepEqual(await values(stream.read()), [1]);
+  east.kill();
+  assert.deepEqual(await values(stream.read({ stale: true })), [1]);
+});

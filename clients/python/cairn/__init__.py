@@ -4,7 +4,7 @@ from ._blocking import Client, Producer
 from ._client import AsyncClient
 from ._errors import (
     ConditionFailed, Conflict, Error, Forbidden, InvalidRequest, LeaseLost, NotFound, OffsetNotWritten, OffsetTrimmed,
-    OutcomeUnknown, ProducerFailed, StreamDeleted, TooLarge, Unauthenticated, Unavailable,
+    OutcomeUnknown, ProducerFailed, QuotaExceeded, StreamDeleted, TooLarge, Unauthenticated, Unavailable,
 )
 from ._info import (
     LogCursor, OldestRecord, PendingRow, Redriven, Stream, StreamSettings, Subscription, SubscriptionSettings,
@@ -17,6 +17,6 @@ __all__ = [
     "Ack", "Append", "AsyncClient", "AsyncProducer", "Client", "ConditionFailed", "Conflict", "Delay", "Error",
     "Forbidden", "GiveUp", "InvalidRequest", "Job", "LastRecords", "Lease", "LeaseLost", "LogCursor", "LogRecord",
     "Message", "NotFound", "OffsetNotWritten", "OffsetTrimmed", "OldestRecord", "OutcomeUnknown", "PendingRow",
-    "Producer", "ProducerFailed", "Receipt", "Record", "Redriven", "Retry", "Stream", "StreamDeleted", "StreamSettings",
-    "Subscription", "SubscriptionSettings", "Tombstone", "TooLarge", "Unauthenticated", "Unavailable",
+    "Producer", "ProducerFailed", "QuotaExceeded", "Receipt", "Record", "Redriven", "Retry", "Stream", "StreamDeleted",
+    "StreamSettings", "Subscription", "SubscriptionSettings", "Tombstone", "TooLarge", "Unauthenticated", "Unavailable",
 ]

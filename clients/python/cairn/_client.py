@@ -15,7 +15,9 @@ from ._info import LogCursor, PendingRow, Redriven, Stream, Subscription, build
 from ._json import is_model, rfc3339
 from ._link import Link, change, get
 from ._producer import AsyncProducer
-from ._reading import Listing, LogReader, Start, StreamReader, log_cursor_path, move_cursor, read_last, stream_path
+from ._reading import (
+    Listing, LogReader, Start, StreamReader, Where, log_cursor_path, move_cursor, read_last, stream_path,
+)
 from ._records import Ack, Append, Headers, Job, LastRecords, Lease, LogRecord, Message, Receipt, Record
 from ._worker import Result, Worker
 
@@ -97,32 +99,37 @@ class AsyncClient:
     # Reading
 
     def read(self, stream: str, start: Start = "earliest", *, limit: int | None = None, cursor: str | None = None,
-             stream_id: int | None = None) -> AsyncIterator[Record]:
+             stream_id: int | None = None, where: Where = None, stale: bool = False) -> AsyncIterator[Record]:
         """The records from `start` to the end that the stream has when the iteration begins.
 
         `start` is an offset, a time, or -N for the last N offsets. With `cursor`, the read begins at that cursor if it
         exists, and saves it each time the loop has finished a page, and at the end. After a crash or a `break`, up to
         1,000 records come again. With `stream_id`, another stream of this name raises StreamDeleted.
+
+        With `where`, the node sends only records that meet its conditions, such as "key=ada", "header.type^=order." or
+        "value.country!=DE". With `stale`, it does not ask the leader first, and so may miss the latest writes.
         """
-        return StreamReader(self._link, stream, start, limit, cursor, stream_id, follows=False)
+        return StreamReader(self._link, stream, start, limit, cursor, stream_id, where, stale, follows=False)
 
     def follow(self, stream: str, start: Start = "earliest", *, limit: int | None = None, cursor: str | None = None,
-               stream_id: int | None = None) -> AsyncIterator[Record]:
+               stream_id: int | None = None, where: Where = None, stale: bool = False) -> AsyncIterator[Record]:
         """Like `read`, but waits for new records, and for the stream to exist. Once begun, it outlasts any outage."""
-        return StreamReader(self._link, stream, start, limit, cursor, stream_id, follows=True)
+        return StreamReader(self._link, stream, start, limit, cursor, stream_id, where, stale, follows=True)
 
     def read_log(self, prefix: str | None = None, start: Start = "earliest", *, limit: int | None = None,
-                 cursor: str | None = None, events: bool = False) -> AsyncIterator[LogRecord]:
+                 cursor: str | None = None, events: bool = False, where: Where = None,
+                 stale: bool = False) -> AsyncIterator[LogRecord]:
         """Like `read`, for all streams with `prefix`, in commit order. A number in `start` is a position.
 
         With `events`, deletions and trims are included.
         """
-        return LogReader(self._link, prefix, start, limit, cursor, events, follows=False)
+        return LogReader(self._link, prefix, start, limit, cursor, events, where, stale, follows=False)
 
     def follow_log(self, prefix: str | None = None, start: Start = "earliest", *, limit: int | None = None,
-                   cursor: str | None = None, events: bool = False) -> AsyncIterator[LogRecord]:
+                   cursor: str | None = None, events: bool = False, where: Where = None,
+                   stale: bool = False) -> AsyncIterator[LogRecord]:
         """Like `read_log`, but waits for new records. Once begun, it outlasts any outage."""
-        return LogReader(self._link, prefix, start, limit, cursor, events, follows=True)
+        return LogReader(self._link, prefix, start, limit, cursor, events, where, stale, follows=True)
 
     async def last(self, prefix: str | None = None) -> LastRecords:
         """The last record of each stream with `prefix`, in the order of their names, as of one position.

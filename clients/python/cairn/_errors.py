@@ -64,6 +64,10 @@ class LeaseLost(Conflict):
     """The lease has ended, so the appends of its ack were not stored."""
 
 
+class QuotaExceeded(Conflict):
+    """A prefix has used up its quota. `facts` has `prefix`, `bytes` and `bytes_max`. The call is not repeated."""
+
+
 class Unavailable(Error):
     """No node served the call in time. A write was not stored."""
 
@@ -84,7 +88,7 @@ class ProducerFailed(Error):
 
 _BY_CODE: dict[str, type[Error]] = {
     "offset-not-written": OffsetNotWritten, "offset-trimmed": OffsetTrimmed, "stream-deleted": StreamDeleted,
-    "lease-lost": LeaseLost,
+    "lease-lost": LeaseLost, "quota-exceeded": QuotaExceeded,
 }
 _BY_STATUS: dict[int, type[Error]] = {
     400: InvalidRequest, 401: Unauthenticated, 403: Forbidden, 404: NotFound, 409: Conflict, 412: ConditionFailed,

@@ -77,7 +77,7 @@ class Answer:
 
 
 class _Unusable(Unavailable):
-    """This address will not work by itself: its certificate is refused, or it is not a node of our cluster."""
+    """This address will not work by itself: its certificate is refused, it is too old, or it is not in our cluster."""
 
 
 def _describe(error: BaseException) -> tuple[str, bool]:
@@ -174,6 +174,8 @@ class Link:
             raise Error(f"{url} answered {status} without JSON: {response.text[:200]!r}") from None
         if status < 300:
             return Answer(status, response.headers, document)
+        if status == 400 and re.match("(unknown|duplicate) query parameter 'where'", document.get("detail", "")):
+            raise _Unusable("this node is too old for `where`: upgrade it", document)
         outcome = document.get("outcome", "unknown" if status >= 500 else "rejected")
         call.in_doubt |= call.kind != "read" and outcome == "unknown"
         raise error_of({"detail": f"HTTP {status}", **document, "status": status})
@@ -230,7 +232,7 @@ class Link:
         headers = {"Accept": "application/json", "Content-Type": call.body and "application/json",
                    "Authorization": self._access.token and f"Bearer {self._access.token}",
                    "Cairn-Cluster": self._cluster, "Idempotency-Key": call.idempotency_key, **call.headers}
-        target = url + call.path + ("?" + urlencode(call.query, quote_via=quote) if call.query else "")
+        target = url + call.path + ("?" + urlencode(call.query, doseq=True, quote_via=quote) if call.query else "")
         request = asyncio.create_task(send(
             self._pools[-1], call.method, target, {name: str(value) for name, value in headers.items() if value},
             call.body, call.timeout or self.timeout, call.wait_s))

@@ -3,12 +3,13 @@
 import math
 from abc import ABC, abstractmethod
 from collections import deque
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Iterable, Mapping
+from contextlib import suppress
 from datetime import datetime
 from typing import Any, Literal, TypeVar
 
 from ._background import warn
-from ._errors import NotFound, OutcomeUnknown
+from ._errors import NotFound, OffsetNotWritten, OutcomeUnknown
 from ._info import build
 from ._json import given
 from ._link import Call, Link, change, get, segment
@@ -17,6 +18,7 @@ from ._records import LastRecords, LogRecord, Record, content_of, kafka_fields_o
 T = TypeVar("T")
 R = TypeVar("R", Record, LogRecord)
 Start = int | datetime | Literal["earliest", "latest"]
+Where = str | Iterable[str] | None
 
 _PAGE_ITEMS = 1000
 _WAIT_S = 10
@@ -38,6 +40,13 @@ async def move_cursor(link: Link, call: Call, unit: str, place: int) -> None:
     except OutcomeUnknown as error:
         if error.status != 412 or error.facts.get(unit) != place:  # else an earlier attempt has moved it
             raise
+
+
+def _conditions_of(where: Where) -> list[str]:
+    conditions = [] if where is None else [where] if isinstance(where, str) else list(where)
+    if isinstance(where, Mapping) or not all(isinstance(one, str) for one in conditions):
+        raise TypeError("where: expected a string such as 'value.country=DE', or a list of them")
+    return conditions
 
 
 def _log_record(record: dict[str, Any]) -> LogRecord:
@@ -94,8 +103,10 @@ class _Reader(Paged[R]):
 
     _unit: str
 
-    def __init__(self, link: Link, start: Start, limit: int | None, cursor_path: str | None, follows: bool) -> None:
+    def __init__(self, link: Link, start: Start, limit: int | None, cursor_path: str | None, where: Where, stale: bool,
+                 follows: bool) -> None:
         super().__init__(link)
+        self._where, self._stale = _conditions_of(where), stale
         self._start, self._cursor_path, self._follows = start, cursor_path, follows
         self._left = math.inf if limit is None else limit
         self._next: int | None = None  # the first page settles it, so that "latest" means one place on all nodes
@@ -126,7 +137,7 @@ class _Reader(Paged[R]):
                 await self._save_cursor(self._next)
         if self._left <= 0 or (self._next is not None and self._next >= self._end):
             return False
-        page = (await self._link.run(self._next_request())).json
+        page = await self._next_page()
         records = self._take_page(page)
         if self._cursor_path and self._saved is None and self._cursor_fields() is not None:
             # Create it before the caller gets a record, so that every later move has a condition.
@@ -138,15 +149,28 @@ class _Reader(Paged[R]):
         self.ready.extend(record for record in records if getattr(record, self._unit) < self._end
                           and (since is None or record.timestamp.timestamp() >= since.timestamp()))
         self._left -= len(self.ready)
-        passed_gap = "expired_before" in page or (self._unit == "offset" and self._next != self._saved)
+        saves_progress = self._unit == "offset" or (bool(self._where) and not self._follows)
+        passed_gap = "expired_before" in page or (saves_progress and self._next != self._saved)
         self._unsaved = bool(page["records"]) or passed_gap
         return True
 
+    async def _next_page(self) -> Any:
+        if self._stale:
+            call = self._next_request()
+            del call.query["consistency"]
+            # After a failover, a node may lack what another has shown. Asking the leader makes it wait.
+            with suppress(OffsetNotWritten):
+                page = (await self._link.run(call)).json
+                if self._follows or page[f"next_{self._unit}"] != self._next:
+                    return page
+        return (await self._link.run(self._next_request())).json
+
     def _next_request(self) -> Call:
         start = self._start if self._next is None else self._next
-        where = given(from_time=int(start.timestamp() * 1000)) if isinstance(start, datetime) else {"from": start}
+        place = given(from_time=int(start.timestamp() * 1000)) if isinstance(start, datetime) else {"from": start}
         waits = self._follows and self._next is not None
-        call = self._request(limit=min(self._left, _PAGE_ITEMS), wait_ms=_WAIT_S * 1000 if waits else 0, **where)
+        call = self._request(limit=min(self._left, _PAGE_ITEMS), wait_ms=_WAIT_S * 1000 if waits else 0,
+                             where=self._where or None, **place)
         if waits:
             call.wait_s, call.retry_for = _WAIT_S, math.inf
         return call
@@ -175,8 +199,9 @@ class StreamReader(_Reader[Record]):
     _unit = "offset"
 
     def __init__(self, link: Link, stream: str, start: Start, limit: int | None, cursor: str | None,
-                 stream_id: int | None, follows: bool) -> None:
-        super().__init__(link, start, limit, None if cursor is None else stream_path(stream, cursor), follows)
+                 stream_id: int | None, where: Where, stale: bool, follows: bool) -> None:
+        super().__init__(link, start, limit, None if cursor is None else stream_path(stream, cursor), where, stale,
+                         follows)
         self._stream, self._path, self._stream_id = stream, stream_path(stream) + "/records", stream_id
 
     def _request(self, **query: object) -> Call:
@@ -199,8 +224,8 @@ class LogReader(_Reader[LogRecord]):
     _unit = "position"
 
     def __init__(self, link: Link, prefix: str | None, start: Start, limit: int | None, cursor: str | None,
-                 events: bool, follows: bool) -> None:
-        super().__init__(link, start, limit, None if cursor is None else log_cursor_path(cursor), follows)
+                 events: bool, where: Where, stale: bool, follows: bool) -> None:
+        super().__init__(link, start, limit, None if cursor is None else log_cursor_path(cursor), where, stale, follows)
         self._prefix, self._events = prefix, events
         self._expired_before = 0
 

@@ -11,7 +11,7 @@ from typing import Any
 
 from . import _calls
 from ._background import warn
-from ._errors import Error, LeaseLost, Unavailable
+from ._errors import Error, LeaseLost, QuotaExceeded, Unavailable
 from ._handlers import TimeLimit
 from ._info import PendingRow
 from ._link import Link, get
@@ -24,6 +24,7 @@ Result = Append | Iterable[Append] | None
 _PULL_WAIT_MS = 1000
 _IDLE_WAIT_MS = 100
 _TICK_S = 0.25
+_QUOTA_DELAY_MS = 5000
 _CONCURRENCY_MAX = 1000  # the leases of one pull, and the acks of one request
 _APPENDS_BYTES_MAX = 4 << 20
 _DELAY_MS_MAX = 30 * 86_400_000  # nodes refuse an ack with a longer delay
@@ -250,6 +251,9 @@ class Worker:
                 return True
         except LeaseLost:
             return False
+        except QuotaExceeded as error:  # not the record's fault, so it must not use up its attempts
+            warn("%s from offset %d is delayed: %s", ack.lease.stream, min(results), error)
+            ack = Ack(ack.lease, "delay", min(results), delay_ms=_QUOTA_DELAY_MS)
         except (Error, ValueError, TypeError) as error:
             if isinstance(error, Error) and (error.outcome == "unknown" or isinstance(error, Unavailable)):
                 raise

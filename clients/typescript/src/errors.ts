@@ -13,6 +13,7 @@ export type ErrorCode =
   | "offset-not-written"
   | "offset-removed"
   | "offset-trimmed"
+  | "quota-exceeded"
   | "stream-deleted"
   | "subscription-not-found"
   | "too-large"
@@ -23,6 +24,7 @@ export type ErrorCode =
   | "bad-answer"
   | "handler-timeout"
   | "handlers-stuck"
+  | "node-too-old"
   | "producer-stopped"
   | "unreachable"
   | (string & {});
@@ -36,6 +38,10 @@ export interface Facts {
   nextOffset?: number;
   resumeOffset?: number;
   position?: number;
+  /** These three describe the quota of `quota-exceeded`. */
+  prefix?: string;
+  bytes?: number;
+  bytesMax?: number;
   retryAfterMs?: number;
   requestId?: string;
   [name: string]: unknown;

@@ -8,7 +8,7 @@ import { type CallOptions, type ClientOptions, type QueryOptions, serversOf, tok
 import { onAbort, sleep } from "./waiting.js";
 import { Watchdog } from "./watchdog.js";
 
-export type Query = Record<string, string | number | undefined>;
+export type Query = Record<string, string | number | string[] | undefined>;
 
 export interface Call extends CallOptions {
   method: string;
@@ -76,6 +76,10 @@ function refusal(status: number, problem: Record<string, unknown> | undefined, t
   if (typeof problem?.code !== "string") {
     const message = `status ${status}, but not an answer of Cairn: ${JSON.stringify(text.slice(0, 200))}`;
     return { code: "bad-answer", message, status, mayBeStored: status < 400 || status >= 500, mayPass };
+  }
+  if (status === 400 && /^(unknown|duplicate) query parameter 'where'/.test(String(problem.detail))) {
+    const message = "this node is too old for `where`: upgrade it";
+    return { code: "node-too-old", message, status, mayBeStored: false, mayPass };
   }
   const common = ["type", "title", "status", "detail", "code", "outcome"];
   const facts = fromApi<Facts>(Object.fromEntries(Object.entries(problem).filter(([name]) => !common.includes(name))));
@@ -162,7 +166,7 @@ export class Link {
       const error = toError(failure, call.write && (doubtSince === undefined ? "rejected" : "unknown"));
       const hasUntried = count < this.#servers.length;
       // An address that is wrong must not end the call while another one may only be down.
-      if (!failure.mayPass && ["unreachable", "wrong-port"].includes(failure.code)) {
+      if (!failure.mayPass && ["unreachable", "wrong-port", "node-too-old"].includes(failure.code)) {
         if (wrong.add(node).size === this.#servers.length) throw error;
       } else if (!failure.mayPass && !(failure.code === "bad-answer" && hasUntried)) throw error;
       // Calls that fail together move on by one node, not by one each.
@@ -214,8 +218,9 @@ export class Link {
 
   /** Throws only before it has sent anything. */
   async #attempt<T>(server: string, call: Call): Promise<Omit<Answer<T>, "repeated"> | Failure> {
-    const given = Object.entries(call.query ?? {}).filter(([, value]) => value !== undefined);
-    const query = given.map(([name, value]) => `${name}=${encodeURIComponent(value!)}`).join("&");
+    const query = Object.entries(call.query ?? {})
+      .flatMap(([name, given = []]) => [given].flat().map((value) => `${name}=${encodeURIComponent(value)}`))
+      .join("&");
     const headers = await this.#headers(call);
     call.signal?.throwIfAborted();
 

@@ -18,10 +18,12 @@ export interface ReadOptions extends QueryOptions {
   cursor?: string;
   /** End after this many records. */
   limit?: number;
+  /** The node sends only records that meet these conditions: `key=ada`, `header.type^=order.`, `value.country!=DE`. */
+  where?: string | readonly string[] | undefined;
 }
 
 /** @internal */
-export const READ_OPTIONS = ["signal", "stale", "from", "cursor", "limit"];
+export const READ_OPTIONS = ["signal", "stale", "from", "cursor", "limit", "where"];
 
 /** @internal */
 export interface Item extends ApiRecord {
@@ -53,6 +55,9 @@ export async function* readPages<T>(
 ): AsyncGenerator<T, void> {
   const { from, signal } = options;
   if (options.limit !== undefined) checkRange("limit", options.limit, 0, Number.MAX_SAFE_INTEGER);
+  const where = [options.where ?? []].flat();
+  if (where.some((one) => typeof one !== "string"))
+    throw new TypeError('where: expected a string such as "value.country=DE", or an array of them');
   let left = options.limit ?? Infinity;
   const since = isDate(from) ? from : undefined;
   let query: Query = { ...source.query, ...(isDate(from) ? { from_time: from.toISOString() } : { from }) };
@@ -63,7 +68,7 @@ export async function* readPages<T>(
     // The first request does not wait: asking for `latest` again after a failure would skip records.
     const waits = source.follows && !first;
     const waitMs = waits ? WAIT_MS : 0;
-    const asked = { ...query, limit: Math.min(left, PAGE_RECORDS), wait_ms: waitMs };
+    const asked = { ...query, where, limit: Math.min(left, PAGE_RECORDS), wait_ms: waitMs };
     const ask = (stale: boolean | undefined): Promise<Answer<Page>> =>
       link.get<Page>(source.path, asked, { signal, stale }, waits ? { waitMs, retryForMs: Infinity } : {});
     // After a failover, a stale node may lack what another has shown. Asking the leader makes it wait.

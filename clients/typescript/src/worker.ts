@@ -94,6 +94,7 @@ interface Held {
 const PULL_WAIT_MS = 1000;
 /** A tenth of the shortest lease. */
 const RENEW_CHECK_MS = 100;
+const QUOTA_DELAY_MS = 5000;
 
 let processName: string | undefined;
 
@@ -287,6 +288,9 @@ export class Worker<T> {
         if (error instanceof Delay)
           return settle({ action: "delay", nextOffset: record.offset, delayMs: error.delayMs });
         this.#report(error, record);
+        // Not the record's fault, so it must not use up its attempts.
+        if (held.acking && hasCode(error, "quota-exceeded"))
+          return settle({ action: "delay", nextOffset: record.offset, delayMs: QUOTA_DELAY_MS });
         const action = error instanceof GiveUp ? "dead" : "retry";
         const delayMs = error instanceof RetryLater ? error.delayMs : undefined;
         return settle({ action, nextOffset: record.offset, delayMs, error: textOf(error) });
