@@ -84,6 +84,8 @@ test("the console shows tombstones, headers, partitions and groups", () =>
     await sees(page, "h1", "orders~1");
     await page.getByPlaceholder("Search all partitions").fill('"n":1');
     await sees(page, ".progress", "Searched 6 of 6 records in 2 partitions, 2 found.");
+    await page.getByPlaceholder("Search all partitions").fill("value.n=1");
+    await sees(page, ".progress", /Searched 6 of 6 records in 2 partitions, 2 found.*Conditions/);
     await audit(page, "topic-search");
     await page.getByRole("link", { name: "orders at 1" }).click();
     await sees(page, "#record-1[aria-selected=true]");
@@ -128,4 +130,7 @@ test("the console turns compaction on, and reads back through a long gap", () =>
     await page.reload();
     await sees(page, ".records .row", "first");
     assert.equal(await page.locator(".records .row[id]").count(), 3);
+    await sees(page, ".facts", /^3 records/);
+    await page.goto(`${node.url}/ui/#/streams`);
+    await sees(page, "tr:has-text('prices') td:nth-child(2)", /^3$/);
   }));

@@ -64,6 +64,19 @@ const steps = {
     await until(async () => (await page.title()).includes("n1 leads"));
   },
 
+  async "a standby shows its lag through any node, and is not offered the leadership"(page) {
+    const west = await startNode("west", ...PATIENT, "--standby", "--join", n1.peer);
+    await page.goto(`${west.url}/ui/#/nodes`);
+    await sees(page, "tr", "weststandby, up to date");
+    assert.equal(await page.getByRole("link", { name: "Make leader" }).count(), 0);
+    await page.goto(`${n1.url}/ui/`);
+    west.kill();
+    await n1.append("missed", "1");
+    await sees(page, "td .warn", /standby, unreachable, [\d.]+ .*behind/);
+    await audit(page, "standby");
+    await page.goto(`${n1.url}/ui/#/streams/default`);
+  },
+
   async "a node of another cluster at the same address counts as no answer"(page) {
     const stranger = await startNode("b1");
     await until(async () => (await stranger.append("default", '"foreign"')).status === 201);

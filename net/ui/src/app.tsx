@@ -8,6 +8,7 @@ import { SubscriptionPage } from "./consumers/subscription";
 import { Header, Notice } from "./header";
 import { useCalm, useField } from "./hooks";
 import { explanation, mayObserve, refusal, signIn, start } from "./live";
+import { Access } from "./pages/access";
 import { ActorPage, Actors } from "./pages/actors";
 import { Events } from "./pages/events";
 import { LogPage } from "./pages/log";
@@ -74,6 +75,7 @@ function Page({ path }: { path: string }) {
   if (subscription) return <SubscriptionPage name={subscription[1]} />;
   if (group) return <GroupPage cursor={group[1]} />;
   if (path === "/consumers") return <Consumers />;
+  if (path === "/access") return <Access />;
   if (path === "/streams" || (path === "/" && !mayObserve.value)) return <Streams />;
   if (!mayObserve.value)
     return (

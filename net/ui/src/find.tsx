@@ -1,6 +1,6 @@
 // The field in the header: finds streams, and takes commands after ">".
 import { useRef, useState } from "preact/hooks";
-import { about, counted } from "./format";
+import { counted, roughly } from "./format";
 import { useField, useKeys, useLoad } from "./hooks";
 import { nodes } from "./live";
 import { entriesOf, listPath } from "./pages/streams";
@@ -15,7 +15,7 @@ export const showKeys = () => document.querySelector("dialog")!.showModal();
 
 const commands = (): Choice[] => [
   ...nodes.value
-    .filter((one) => one.stone === "follows")
+    .filter((one) => one.stone === "follows" && one.role === "voter")
     .map(({ id }) => ({ name: `move leadership to ${id}`, run: () => go(`/nodes?panel=lead&node=${id}`) })),
   { name: "trace an append", run: startTrace },
   { name: "create a stream", run: () => go("/streams?panel=create") },
@@ -41,7 +41,7 @@ function useChoices(text: string) {
       stream
         ? {
             name,
-            note: about(stream) + counted(stream.next_offset - stream.lowest_offset, "record"),
+            note: roughly(stream) + counted(stream.next_offset - stream.lowest_offset, "record"),
             run: () => go(`/streams/${name}`),
           }
         : { name, note: "folder" },

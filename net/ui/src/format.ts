@@ -6,7 +6,13 @@ export const counted = (n: number, noun: string) => `${count(n)} ${noun}${n === 
 export const rate = (n: number) => (n > 0 && n < 10 ? n.toFixed(1) : count(n));
 /** Goes before a number that comes from the lowest_offset or bytes of these streams. */
 export const about = (...streams: { estimated?: boolean }[]) => (streams.some((one) => one.estimated) ? "about " : "");
+/** The same for a count of offsets or bytes, which includes what compaction has removed. */
+export const roughly = (...streams: { estimated?: boolean; compacted_offset?: number }[]) =>
+  streams.some((one) => one.compacted_offset) ? "at most " : about(...streams);
 export const listed = (names: string[]) => names.join(", ").replace(/, ([^,]*)$/, " and $1");
+/** Spells out the characters of a name or note that are invisible, or would reorder the text around them. */
+export const literal = (text: string) =>
+  text.replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, (one) => `\\u{${one.codePointAt(0)!.toString(16)}}`);
 const threeDigits = (n: number) => n.toFixed(n < 9.995 ? 2 : n < 99.95 ? 1 : 0);
 
 export type Units = Record<string, number>;

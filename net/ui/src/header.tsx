@@ -1,12 +1,13 @@
 // What stands above every page.
 import { useEffect } from "preact/hooks";
-import { abandoned, base, lost, reconnect, through, nodeScheme } from "./api";
+import { abandoned, base, lost, reconnect, through, nodeScheme, unauthenticated } from "./api";
 import { Find, showKeys } from "./find";
-import { age, listed, zone } from "./format";
-import { useKeys } from "./hooks";
+import { age, listed, literal, zone } from "./format";
+import { useKeys, useLoad } from "./hooks";
 import { explanation, mayObserve, nodes, now, pageVersion, signIn } from "./live";
 import { go, route, withQuery } from "./route";
 import { letterKeys, token, utc } from "./settings";
+import type { Identity } from "./types";
 
 const PAGES = Object.entries({
   Overview: "/",
@@ -15,10 +16,12 @@ const PAGES = Object.entries({
   Log: "/log",
   Nodes: "/nodes",
   Actors: "/actors",
+  Access: "/access",
 });
+const letterOf = (page: string) => (page === "Access" ? "r" : page[0].toLowerCase());
 const KEYS = {
   "/": "find a stream",
-  "g, then o s c l n a": "go to a page",
+  "g, then o s c l n a r": "go to a page",
   "j k": "next and previous record",
   "Enter Esc": "open and close",
   t: "go to an offset or a time",
@@ -80,13 +83,26 @@ const KeyList = () => (
   </dialog>
 );
 
+function Subject() {
+  const subject = literal(useLoad<Identity>("/v1/whoami").data?.subject ?? "");
+  if (!subject) return null;
+  return (
+    <>
+      {" · "}
+      <a id="subject" href="#/access" title={`Signed in as ${subject}`}>
+        {subject}
+      </a>
+    </>
+  );
+}
+
 export function Header() {
   const here = `/${route.value.path.split("/")[1]}`.replace(/^\/groups$/, "/consumers");
   const switchZone = () => (utc.value = !utc.value);
   useKeys({
     u: switchZone,
     "?": showKeys,
-    ...Object.fromEntries(PAGES.map(([name, path]) => [`g ${name[0].toLowerCase()}`, () => go(path)])),
+    ...Object.fromEntries(PAGES.map(([name, path]) => [`g ${letterOf(name)}`, () => go(path)])),
   });
   return (
     <header>
@@ -102,10 +118,11 @@ export function Header() {
       </nav>
       <Find />
       <span class="mute">
-        <span class="wide-only">{through.value && `connected to ${through.value} · `}</span>
+        <span class="through">{through.value && `connected to ${through.value} · `}</span>
         <button class="plain" title="Switch between UTC and local time" onClick={switchZone}>
           {zone()}
         </button>
+        {!unauthenticated.value && <Subject key={token.value} />}
         {token.value && [
           " · ",
           <button class="plain" onClick={() => signIn("")}>

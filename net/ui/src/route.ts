@@ -1,7 +1,7 @@
 // Every view has a URL: /ui/#/path?query.
 import { signal } from "@preact/signals";
 
-type Query = Record<string, string | number | undefined>;
+export type Query = Record<string, string | string[] | number | undefined>;
 
 function parse() {
   const [path, query] = location.hash.slice(1).split("?");
@@ -16,6 +16,7 @@ addEventListener("hashchange", () => (route.value = parse()));
 
 export function withQuery(path: string, query: Query) {
   const parts = Object.entries(query)
+    .flatMap(([name, given]) => [given].flat().map((value) => [name, value]))
     .filter(([, value]) => value !== undefined && value !== "")
     .map(([name, value]) => `${name}=${encodeURIComponent(value!).replaceAll("%2F", "/")}`);
   return parts.length ? `${path}?${parts.join("&")}` : path;

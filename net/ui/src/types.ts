@@ -1,6 +1,8 @@
 // What the page uses of the answers in net/openapi.json.
 
-export type Member = Record<"id" | "state" | "role" | "http" | "peer" | "version" | "zone", string>;
+export type Member = Record<"id" | "state" | "role" | "http" | "peer" | "version" | "zone", string> & {
+  standby?: boolean;
+};
 export type Cluster = {
   cluster_id: string | null;
   node: string;
@@ -8,6 +10,8 @@ export type Cluster = {
   cluster_version?: number | null;
   members: Member[];
 };
+/** `subject` is null without authentication. */
+export type Identity = { subject: string | null; owner: boolean; expires: string | null; actions: string[] };
 export type Finding = { topic: string; severity: "good" | "note" | "bad"; text: string; advice: string };
 export type Explanation = {
   headline: string;

@@ -103,7 +103,7 @@ function Segments({ log }: { log: Log }) {
     <>
       <p class="lead">
         {logSentence(log)} Each bar is a segment file on {through.value}, oldest first. Its width shows its size.{" "}
-        <a href="#/streams">Streams</a> shows the size of each stream.
+        <a href="#/streams?order=size">Streams</a> shows the size of each stream.
       </p>
       <Bucket log={log} />
       <Strata log={log} marked={log.segments[at]} />

@@ -6,10 +6,12 @@ import { Change, Command, Headline, Panel, Pending, Stone, Table } from "../part
 import { change, route } from "../route";
 import type { Election, OfAll } from "../types";
 import { Backups } from "./backups";
+import { Clients, type Client } from "./clients";
 import { ClusterSettings, SettingsWithout } from "./cluster_settings";
+import { StandbyStatus } from "./standby";
 
 type Node = (typeof nodes.value)[number];
-type Facts = { started: string; now: string; links: { node: string; up: boolean }[] };
+type Facts = { started: string; now: string; links: { node: string; up: boolean }[]; clients: Client[] };
 
 const close = () => change({ panel: undefined, node: undefined });
 const done = () => {
@@ -17,7 +19,8 @@ const done = () => {
   refresh();
 };
 
-export function statusOf({ stone, role, sample }: Node) {
+export function statusOf({ id, stone, role, sample, standby }: Node) {
+  if (standby) return <StandbyStatus id={id} away={stone === "away"} />;
   if (stone === "away" || stone === "behind")
     return <span class="warn">{stone === "away" ? "unreachable" : "lagging"}</span>;
   if (stone === "leads") return sample && sample.leader === sample.node ? `leader, term ${sample.term}` : "leader";
@@ -38,7 +41,7 @@ export function JoinCommand() {
     <>
       <p>
         Run this on {local ? "the same machine" : "the new machine, with its address as HOST"}. The node copies the log,
-        and then becomes a voter.
+        and then becomes a voter. With <code>--standby</code> it never votes, and no append waits for it.
       </p>
       <Command text={`cairnd --node-id n${n} --data-dir data/n${n} ${ports.join(" ")} --join ${peers}${security}`} />
       {security === " --insecure" && (
@@ -95,8 +98,7 @@ function NodePanel() {
   );
 }
 
-function Members() {
-  const { data } = useLoad<OfAll<Facts>>("/v1/node?cluster=true", 3000);
+function Members({ data }: { data?: OfAll<Facts> }) {
   const rows = nodes.value.map((node) => {
     const { id } = node;
     const facts = data?.nodes.find((one) => one.node === id);
@@ -112,7 +114,7 @@ function Members() {
             Remove
           </a>
         )}
-        {node.stone === "follows" && (
+        {node.stone === "follows" && node.role === "voter" && (
           <a href={`#/nodes?panel=lead&node=${id}`} aria-label={`Make leader: ${id}`}>
             Make leader
           </a>
@@ -162,6 +164,7 @@ function Elections() {
 
 export function Nodes() {
   const { headline = "Nodes", findings = [] } = explanation.value ?? {};
+  const facts = useLoad<OfAll<Facts>>("/v1/node?cluster=true", 3000).data;
   const election = findings.filter((one) => one.topic === "election").slice(0, 2);
   return (
     <>
@@ -170,7 +173,7 @@ export function Nodes() {
         <button onClick={() => change({ panel: "add" })}>Add a node</button>
       </div>
       <p class="lead">{told(election.map((one) => one.text).join(" "))}</p>
-      <Members />
+      <Members data={facts} />
       <div class="slim">
         <NodePanel />
       </div>
@@ -200,6 +203,7 @@ export function Nodes() {
           </ul>
         </section>
       </div>
+      <Clients of={facts} />
     </>
   );
 }

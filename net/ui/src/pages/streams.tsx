@@ -8,7 +8,8 @@ import { Value } from "../stream/list";
 import { Removals } from "../stream/removals";
 import { topicOf } from "../stream/topic";
 import type { Log, StreamList } from "../types";
-import { totalsOf, useDetails, type Details, type Entry } from "./stream_details";
+import { totalsOf, useDetails, type Details, type Entry, type Totals } from "./stream_details";
+import { Largest, useUsage, type Used } from "./usage";
 
 const PAGE_NAMES = 50;
 
@@ -61,15 +62,31 @@ const KINDS = ["stream", "topic", "partition", "folder"];
 const kindOf = ({ name, stream }: Entry) =>
   !stream ? "folder" : stream.partitions ? "topic" : topicOf(name) ? "partition" : "stream";
 
-function noteOf({ name, stream }: Entry, { totals, partial }: Details) {
-  if (!stream) return `folder${totals ? ` of ${partial ? "over " : ""}${counted(totals.streams, "stream")}` : ""}`;
+function noteOf({ name, stream }: Entry, { totals, partial }: Details, used?: Used) {
+  const streams = (used ?? totals)?.streams;
+  if (!stream) return `folder${streams ? ` of ${partial && !used ? "over " : ""}${counted(streams, "stream")}` : ""}`;
   if (stream.partitions) return `topic with ${counted(stream.partitions, "partition")}`;
   return topicOf(name) && `partition ${name.split("~")[1]} of a topic`;
+}
+
+/** Offsets count the bucket too, so they come first, unless they have gaps or only some streams were listed. */
+function recordsCell(totals: Totals, partial = false, used?: Used) {
+  if ((partial || totals.compacted) && used?.records !== undefined) return <Num n={used.records} />;
+  if (partial) return "not counted";
+  return [totals.compacted ? "at most " : about(totals), <Num n={totals.records} />];
+}
+
+function sizeCell(totals: Totals, partial = false, used?: Used) {
+  // A few streams say nothing about the size of a folder.
+  if (partial) return used ? size(used.bytes) : "not counted";
+  if (totals.estimated) return `about ${size(totals.bytes)}${used ? `, ${size(used.bytes)} on disk` : ""}`;
+  return size((used ?? totals).bytes);
 }
 
 function cellsOf(entry: Entry, details: Details, before: StreamList | undefined, seconds: number) {
   const { name, stream } = entry;
   const { last, partial } = details;
+  const used = details.used === "refused" ? undefined : details.used;
   const single = stream?.partitions ? undefined : stream;
   const totals = single ? totalsOf([single]) : details.totals;
   const title = (
@@ -80,21 +97,16 @@ function cellsOf(entry: Entry, details: Details, before: StreamList | undefined,
       >
         {name}
       </a>{" "}
-      <span class="mute">{noteOf(entry, details)}</span>
+      <span class="mute">{noteOf(entry, details, used)}</span>
     </>
   );
-  if (!totals) return [title];
-  const roughly = partial ? "at least " : about(totals);
+  if (!totals) return [title, "", used && size(used.bytes)];
   const old = before?.streams.find((one) => one.stream === name && one.created === single?.created);
   const time = totals.newest?.last_append;
   return [
     title,
-    <>
-      {roughly}
-      <Num n={totals.records} />
-    </>,
-    // A few streams say nothing about the size of a folder.
-    partial ? "not counted" : roughly + size(totals.bytes),
+    recordsCell(totals, partial, used),
+    sizeCell(totals, partial, used),
     last === "large" ? <span class="mute">too large to show here</span> : last && <Value row={last} shown={[]} />,
     single && old ? rate(Math.max(0, single.next_offset - old.next_offset) / seconds) : "–",
     partial ? "–" : time ? <When time={time} /> : "never",
@@ -102,15 +114,25 @@ function cellsOf(entry: Entry, details: Details, before: StreamList | undefined,
 }
 
 export function Streams() {
-  const { prefix = "", after, panel } = route.value.query;
+  const { prefix = "", after, panel, order } = route.value.query;
+  const bySize = order === "size";
+  const usage = useUsage(prefix);
+  const parts = new Map(usage.problem ? [] : usage.data?.parts.map((one) => [one.name, one]));
   const { data, last, before, seconds, problem } = useLoad<StreamList>(listPath(prefix, PAGE_NAMES, after), 2000);
   const log = useLoad<Log>(explanation.value && "/v1/log", 10_000).data;
   // The row of a topic stands for its partitions.
   const isFolded = (name: string) => last?.streams.some((one) => one.partitions && one.stream === topicOf(name));
   const entries = entriesOf(last).filter((one) => !isFolded(one.name));
   const next = data?.next && isFolded(data.next) ? `${topicOf(data.next)}~~` : data?.next;
-  const details = useDetails(data && listPath(prefix, PAGE_NAMES, after), entries);
-  const rows = entries.map((one) => cellsOf(one, details.get(one.name) ?? {}, before, seconds));
+  const details = useDetails(
+    data && listPath(prefix, PAGE_NAMES, after),
+    bySize ? [] : entries,
+    (name) => !!(usage.data ?? usage.problem) && !parts.has(name),
+  );
+  const rows = entries.map((one) => {
+    const own = details.get(one.name);
+    return cellsOf(one, { ...own, used: parts.get(one.name) ?? own?.used }, before, seconds);
+  });
   const kinds = KINDS.flatMap((kind) => {
     const { length } = entries.filter((one) => kindOf(one) === kind);
     return length ? [counted(length, kind)] : [];
@@ -141,14 +163,23 @@ export function Streams() {
           value={prefix}
           onInput={(event) => change({ prefix: event.currentTarget.value, after: undefined })}
         />
-        {rows.length > 0 && (
+        {rows.length > 0 && !bySize && (
           <span class="mute">
             On this page: {listed(kinds)}
             {after && ` after ${after}`}
           </span>
         )}
+        <button onClick={() => change({ order: bySize ? undefined : "size", after: undefined })}>
+          {bySize ? "Sort by name" : "Largest first"}
+        </button>
       </div>
-      {last ? (
+      {bySize ? (
+        usage.data && !usage.problem ? (
+          <Largest usage={usage.data} />
+        ) : (
+          <Pending problem={usage.problem} />
+        )
+      ) : last ? (
         <div class="even names">
           <Wrong problem={problem} />
           <Table
@@ -160,10 +191,11 @@ export function Streams() {
       ) : (
         <Pending problem={problem} />
       )}
-      {entries.some((one) => details.get(one.name)?.partial) && (
-        <p class="mute">
-          For the size of large folders, run <code>cairn streams list --largest --delimiter /</code>.
-        </p>
+      {entries.some((one) => details.get(one.name)?.used === "refused" && !one.stream) && (
+        <p class="mute">You may not read all names in some folders. Their figures leave those out.</p>
+      )}
+      {log?.history && (
+        <p class="mute">Sizes leave out the bucket. So do the counts of compacted streams and of large folders.</p>
       )}
       <p class="actions">
         {data &&
@@ -171,7 +203,7 @@ export function Streams() {
           !data.next &&
           (prefix ? `No stream starts with ${prefix}.` : "There is no stream that you may read.")}
         {after && <a href={withQuery("#/streams", { prefix })}>First page</a>}
-        {next && (
+        {next && !bySize && (
           <a href={withQuery("#/streams", { prefix, after: next })} onClick={() => scrollTo(0, 0)}>
             Next page
           </a>

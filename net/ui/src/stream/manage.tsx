@@ -1,7 +1,19 @@
 // The forms that trim, change and delete a stream.
 import { useLayoutEffect, useState } from "preact/hooks";
 import { durablePath, streamPath, withJson } from "../api";
-import { about, amount, counted, duration, moment, parseAmount, size, SIZES, TIMES, type Units } from "../format";
+import {
+  about,
+  amount,
+  counted,
+  duration,
+  moment,
+  parseAmount,
+  roughly,
+  size,
+  SIZES,
+  TIMES,
+  type Units,
+} from "../format";
 import { useAction, useField, useLoad } from "../hooks";
 import { Change, Num, Pending, Table, Wrong } from "../parts";
 import { change, go, withQuery } from "../route";
@@ -51,7 +63,7 @@ function TrimEffects({ stream, keep }: { stream: Stream; keep: number }) {
     <>
       <p>
         <b>
-          {about(stream) + counted(keep - lowest, "record")} will be deleted, about{" "}
+          {roughly(stream) + counted(keep - lowest, "record")} will be deleted, about{" "}
           {size((stream.bytes * (keep - lowest)) / (next - lowest))}.
         </b>{" "}
         Offsets {about(stream)}
@@ -208,7 +220,7 @@ export function Delete({ stream }: { stream: Stream }) {
   const all = [stream, ...(others.data?.streams ?? [])];
   const total = (of: (one: Stream) => number) => all.reduce((sum, one) => sum + of(one), 0);
   const records =
-    about(...all) +
+    roughly(...all) +
     counted(
       total((one) => one.next_offset - one.lowest_offset),
       "record",
@@ -225,7 +237,7 @@ export function Delete({ stream }: { stream: Stream }) {
       <p>
         This deletes the {partitions ? `Kafka topic with all ${partitions}` : "stream"}, its settings, its cursors and{" "}
         <b>
-          {records}, {about(...all) + size(total((one) => one.bytes))}
+          {records}, {roughly(...all) + size(total((one) => one.bytes))}
         </b>
         .
       </p>

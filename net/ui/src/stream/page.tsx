@@ -1,9 +1,10 @@
 // The page of one stream.
 import { useLayoutEffect, useMemo, useRef } from "preact/hooks";
 import { send, streamPath } from "../api";
-import { about, count, counted, duration, rate, size } from "../format";
+import { about, count, counted, duration, rate, roughly, size } from "../format";
 import { useAction, useField, useKeys, useLoad } from "../hooks";
 import { listPath } from "../pages/streams";
+import { useUsage } from "../pages/usage";
 import { Headline, Num, Panel, Pending, Wrong } from "../parts";
 import { change, route, withQuery } from "../route";
 import type { Stream, StreamList } from "../types";
@@ -13,6 +14,7 @@ import { Close, Delete, expiryOf, Settings, Trim } from "./manage";
 import { RecordView } from "./record";
 import { locate, RATE_MAX, Records, ROWS_MAX } from "./records";
 import { Removals } from "./removals";
+import { SearchBar, SearchHint } from "./searched";
 import { PartitionChoice, topicOf, TopicSearch, useTopic, type Topic } from "./topic";
 
 type Props = { stream: Stream; records: Records };
@@ -32,9 +34,13 @@ function actionsOf({ stream: name, closed, content_type }: Stream) {
 function Facts({ stream, growth }: { stream: Stream; growth: number }) {
   const { lowest_offset: lowest, next_offset: next, settings } = stream;
   const topic = topicOf(stream.stream);
+  const usage = useUsage(stream.compacted_offset ? `${topic ?? stream.stream}~` : undefined);
+  const left = usage.problem ? undefined : usage.data?.parts.find((one) => one.name === stream.stream);
+  const bound = left ? "" : roughly(stream);
   return (
     <p class="facts">
-      <b>{about(stream) + counted(next - lowest, "record")}</b>, <b>{about(stream) + size(stream.bytes)}</b>.
+      <b>{bound + counted(left?.records ?? next - lowest, "record")}</b>, <b>{bound + size((left ?? stream).bytes)}</b>
+      {left && " on this node's disk"}.
       {next > lowest && (
         <>
           {" "}
@@ -60,8 +66,7 @@ function Facts({ stream, growth }: { stream: Stream; growth: number }) {
         ", where its settings are changed.",
       ]}
       {settings.compact && " Only the latest record of each key is kept."}
-      {!!stream.compacted_offset &&
-        ` It is compacted below offset ${count(stream.compacted_offset)}; the count and size include removed records.`}
+      {!!stream.compacted_offset && ` It is compacted below offset ${count(stream.compacted_offset)}.`}
       {stream.stable_offset !== undefined &&
         ` A transaction is open, so records from offset ${count(stream.stable_offset)} on are not shown yet.`}
       {settings.retention_ms > 0 && ` Records are kept for ${duration(settings.retention_ms)}.`}
@@ -105,7 +110,8 @@ function Tools({ stream, records, topic }: Props & { topic?: Topic }) {
         <input
           type="search"
           aria-label="Show only records that contain"
-          placeholder={topic ? "Search all partitions" : "Show only records that contain"}
+          placeholder={`Search ${topic ? "all partitions " : ""}for text, or key=… header.NAME=… value.FIELD=…`}
+          autocapitalize="off"
           value={route.value.query.filter ?? ""}
           onInput={(event) => change({ filter: event.currentTarget.value })}
         />
@@ -143,7 +149,10 @@ function Progress({ stream, records }: Props) {
   if (route.value.query.filter)
     return (
       <>
-        Searched {count(to - from)} of {about(stream) + counted(next - lowest, "record")}, {count(rows.length)} found.{" "}
+        <SearchBar done={to - from} total={(following.value ? to : next) - lowest} />
+        Searched {count(to - from)} of{" "}
+        {about(stream) + counted(next - lowest, stream.compacted_offset ? "offset" : "record")}, {count(rows.length)}{" "}
+        found.{" "}
         {(from > lowest || (!following.value && to < next)) &&
           (rows.length >= ROWS_MAX / 2 && !stopped.value ? (
             "Scroll for more."
@@ -152,6 +161,7 @@ function Progress({ stream, records }: Props) {
               {stopped.value ? "Continue search" : "Stop"}
             </button>
           ))}
+        <SearchHint text={route.value.query.filter} total={next - lowest} />
       </>
     );
   if (!following.value) return <>Paused.</>;

@@ -3,9 +3,10 @@ import { signal } from "@preact/signals";
 import { pause, problemOf, send, streamPath, type Problem } from "../api";
 import { parseTime, size } from "../format";
 import { visible } from "../live";
-import { withQuery } from "../route";
+import { withQuery, type Query } from "../route";
 import type { Stream } from "../types";
 import { bare, fields, members } from "./json";
+import { Backwards, searchOf } from "./search";
 
 export const ROWS_MAX = 5000;
 export const RATE_MAX = 500;
@@ -56,11 +57,13 @@ function rowOf(line: string): Row {
 
 export const readableEnd = (stream: Stream) => stream.stable_offset ?? stream.next_offset;
 
-export const recordsPath = (name: string, query: Record<string, number | undefined>) =>
-  withQuery(`${streamPath(name)}/records`, query);
+export const recordsPath = (name: string, query: Query) => withQuery(`${streamPath(name)}/records`, query);
 
 export async function readRows(path: string, stop?: AbortSignal, needle = "") {
-  const answer = await send({ path, headers: { Accept: "application/x-ndjson" } }, stop);
+  const answer = await send({ path, headers: { Accept: "application/x-ndjson" } }, stop).catch((problem) => {
+    if (!/^(unknown|duplicate) query parameter 'where'/.test(problem.detail)) throw problem;
+    throw { ...problem, detail: "This node is too old to search by conditions. Search for text instead." };
+  });
   const lines = (await answer.text()).split("\n").slice(0, -1);
   const last = lines.at(-1);
   return {
@@ -101,9 +104,8 @@ export class Records {
   rate = 0;
   /** The next offset of the stream. Reads learn it sooner than update(). */
   end = 0;
-  private needle = "";
-  /** How many pages one step back takes. It grows in a gap. */
-  private stride = 1;
+  private text = "";
+  private backwards = new Backwards(searchOf(""));
   private reads = new AbortController();
 
   constructor(private stream: Stream) {
@@ -117,12 +119,13 @@ export class Records {
       while (running) {
         const { signal } = this.reads;
         await pause(
-          !visible.peek()
-            ? 500
+          // A bad condition stays bad until jump().
+          !visible.peek() || this.problem.peek()?.status === 400
+            ? 200
             : await step().catch((error) => {
                 // update() learns of a trim or deletion within a second.
                 if (!signal.aborted && error.status !== 410) this.problem.value = problemOf(error);
-                return signal.aborted ? 0 : 1000;
+                return signal.aborted || error.status === 400 ? 0 : 1000;
               }),
         );
       }
@@ -146,8 +149,8 @@ export class Records {
 
   /** Searches outwards from the end of what is loaded. */
   filter(text: string) {
-    if (text.toLowerCase() === this.needle) return;
-    this.needle = text.toLowerCase();
+    if (text === this.text) return;
+    this.text = text;
     this.jump(this.view.peek().to);
   }
 
@@ -172,22 +175,25 @@ export class Records {
     this.reads = new AbortController();
     this.near = { top: true, bottom: true };
     this.stopped.value = false;
+    this.problem.value = undefined;
+    this.backwards = new Backwards(searchOf(this.text));
     this.view.value = { rows: [], from: offset, to: offset };
   }
 
   private get pageRecords() {
     const { bytes, next_offset, lowest_offset } = this.stream;
     const fit = Math.ceil((PAGE_BYTES * (next_offset - lowest_offset + 1)) / (bytes + 1));
-    return Math.min(fit, this.needle ? ROWS_MAX / 2 : 200);
+    return Math.min(fit, this.text ? ROWS_MAX / 2 : 200);
   }
 
   private async read(from: number, limit: number, wait_ms = 0) {
     const { signal } = this.reads;
     const { stream, stream_id } = this.stream;
+    const { where, needle } = searchOf(this.text);
     const page = await readRows(
-      recordsPath(stream, { from, limit, wait_ms, max_bytes: PAGE_BYTES, stream_id }),
+      recordsPath(stream, { from, limit, wait_ms, max_bytes: PAGE_BYTES, stream_id, where }),
       signal,
-      this.needle,
+      needle,
     );
     signal.throwIfAborted();
     this.end = Math.max(this.end, page.end, page.next);
@@ -199,24 +205,14 @@ export class Records {
 
   private async loadEarlier() {
     const { from: end, rows: had } = this.view.peek();
-    const from = Math.max(this.stream.lowest_offset, end - this.stride * this.pageRecords);
-    const searching = this.needle && had.length < ROWS_MAX / 2;
-    if (from >= end || this.stopped.peek() || !(searching || this.near.top)) return 50;
-    const found: Row[] = [];
-    for (let at = from; at < end;) {
-      const page = await this.read(at, Math.min(end - at, this.pageRecords));
-      if (page.next <= at) return 500; // this node is behind
-      found.push(...page.rows.filter((one) => one.offset < end));
-      // A long step that has met many records is taken again, shorter.
-      if (this.stride > 1 && page.next < end) {
-        this.stride /= 2;
-        return 0;
-      }
-      if (!found.length && (page.next > end || !this.needle)) this.stride *= 2;
-      at = page.next;
-    }
+    const lowest = this.stream.lowest_offset;
+    const searching = this.text && had.length < ROWS_MAX / 2;
+    if (lowest >= end || this.stopped.peek() || !(searching || this.near.top)) return 50;
+    const found = await this.backwards.step(lowest, end, this.pageRecords, (at, limit) => this.read(at, limit));
+    if (!found) return 500;
+    const { from } = found;
     const now = this.view.peek();
-    const rows = [...found, ...now.rows];
+    const rows = [...found.rows, ...now.rows];
     if (now.from === end)
       this.view.value = { rows: rows.slice(0, ROWS_MAX), from, to: rows[ROWS_MAX]?.offset ?? now.to };
     return 0;
@@ -227,7 +223,7 @@ export class Records {
     const { to } = this.view.peek();
     const following = this.following.peek();
     if (!following && (!this.near.bottom || this.stopped.peek())) return 50;
-    if (following && !this.needle && (this.rate > RATE_MAX || this.end - to > ROWS_MAX)) {
+    if (following && !this.text && (this.rate > RATE_MAX || this.end - to > ROWS_MAX)) {
       const { rows, next } = await this.read(-this.pageRecords, this.pageRecords);
       if (next && this.following.peek()) this.view.value = { rows, from: rows[0]?.offset ?? next, to: next };
       return 1000;

@@ -9,6 +9,8 @@ import { go, withQuery } from "../route";
 import type { Stream, StreamList } from "../types";
 import { Value } from "./list";
 import { readableEnd, readRows, recordsPath, type Row } from "./records";
+import { Backwards, searchOf, type Search } from "./search";
+import { SearchBar, SearchHint } from "./searched";
 
 const HITS_MAX = 200;
 const STEP_RECORDS = 2500;
@@ -41,25 +43,24 @@ export const PartitionChoice = ({ topic, shown }: { topic: Topic; shown: string 
   </select>
 );
 
-/** Searches the partitions in turn, each from its end backwards, and yields the result of each read. */
-async function* search(partitions: Stream[], needle: string, stop: AbortSignal) {
-  const turns = partitions.map((one) => ({ ...one, end: readableEnd(one) }));
+/** Searches the partitions in turn, each from its end backwards, and yields the result of each step. */
+async function* search(partitions: Stream[], wanted: Search, stop: AbortSignal) {
+  const turns = partitions.map((one) => ({ ...one, end: readableEnd(one), backwards: new Backwards(wanted) }));
   while (turns.length) {
     const turn = turns.shift()!;
     const { stream, stream_id, end } = turn;
-    turn.end = Math.max(turn.lowest_offset, end - STEP_RECORDS);
-    for (let from = turn.end; from < end;) {
-      const path = recordsPath(stream, { from, limit: end - from, stream_id });
-      const page = await readRows(path, stop, needle).catch((problem: { lowest_offset?: number }) => {
+    const found = await turn.backwards.step(turn.lowest_offset, end, STEP_RECORDS, (from, limit) => {
+      const path = recordsPath(stream, { from, limit, stream_id, where: wanted.where });
+      return readRows(path, stop, wanted.needle).catch((problem: { lowest_offset?: number }) => {
         if (!(problem.lowest_offset && problem.lowest_offset > from)) throw problem;
         turn.lowest_offset = problem.lowest_offset; // retention has moved on
         return { rows: [], next: problem.lowest_offset };
       });
-      const read = Math.max(0, Math.min(end, page.next) - from);
-      if (!read) await pause(500); // this node is behind
-      from += read;
-      yield { read, hits: page.rows.filter((row) => row.offset < end).map((row): Hit => ({ ...row, stream })) };
-    }
+    });
+    if (found) {
+      turn.end = found.from;
+      yield { read: end - found.from, hits: found.rows.map((row): Hit => ({ ...row, stream })) };
+    } else await pause(500);
     if (turn.end > turn.lowest_offset) turns.push(turn);
   }
 }
@@ -70,9 +71,9 @@ export function TopicSearch({ topic, text }: { topic: Topic; text: string }) {
   const { problem } = useLoad(streamPath(topic.name), 0, async (path, stop) => {
     await pause(TYPING_MS);
     const partitions = await partitionsOf(await get<Stream>(path, stop), stop);
-    const total = partitions.reduce((sum, one) => sum + one.next_offset - one.lowest_offset, 0);
+    const total = partitions.reduce((sum, one) => sum + readableEnd(one) - one.lowest_offset, 0);
     let now = { hits: [] as Hit[], read: 0, total };
-    for await (const step of search(partitions, text.toLowerCase(), stop)) {
+    for await (const step of search(partitions, searchOf(text), stop)) {
       const hits = [...now.hits, ...step.hits].sort((a, b) => Date.parse(a.time) - Date.parse(b.time));
       setFound((now = { hits: hits.slice(-HITS_MAX), read: now.read + step.read, total }));
       if (hits.length >= HITS_MAX) return;
@@ -87,8 +88,10 @@ export function TopicSearch({ topic, text }: { topic: Topic; text: string }) {
   return (
     <div class="list even hits">
       <p class="progress">
+        <SearchBar done={found.read} total={found.total} />
         Searched {count(found.read)} of {counted(found.total, "record")} in {counted(topic.partitions, "partition")},{" "}
         {count(rows.length)} found.{rows.length === HITS_MAX && " It stops there: type more to narrow the search."}
+        <SearchHint text={text} total={found.total} />
       </p>
       <Wrong problem={problem} />
       {rows.length > 0 && <Table heads={["Record", "Value", "Key", ">Time"]} narrow={2} rows={rows} />}

@@ -1,0 +1,28 @@
+// Parts of the line that tells how far a search is.
+import { change } from "../route";
+import { conditionLike, searchOf } from "./search";
+
+/** Up to here, the browser's own search is quick. */
+const FEW_RECORDS = 10_000;
+
+export const SearchBar = ({ done, total }: { done: number; total: number }) =>
+  done < total ? <progress aria-label="Searched" value={done} max={total} /> : null;
+
+export function SearchHint({ text, total }: { text: string; total: number }) {
+  if (searchOf(text).where.length) return <> Conditions compare exactly, also the case.</>;
+  if (total <= FEW_RECORDS) return null;
+  const filter = conditionLike(text);
+  return (
+    <>
+      {" "}
+      The node searches faster:{" "}
+      {filter ? (
+        <button class="link condition" onClick={() => change({ filter })}>
+          {filter}
+        </button>
+      ) : (
+        "type key=…, header.NAME=… or value.FIELD=…"
+      )}
+    </>
+  );
+}
