@@ -1,5 +1,6 @@
 #include "net/auth/audit.hpp"
 
+#include "net/auth/issued_token.hpp"
 #include "storage/base/log_line.hpp"
 
 #include <utility>
@@ -24,9 +25,9 @@ log_line with_facts(log_line&& line, std::string_view result, const audit_facts&
       .field("subject", facts.subject)
       .field("token_id", facts.token_id)
       .field("action", facts.action)
-      .field(facts.is_prefix ? "prefix" : "stream", facts.stream)
+      .field(facts.is_prefix ? "prefix" : "stream", hide_secrets(facts.stream))
       .field("protocol", facts.door)
-      .field("request", facts.request)
+      .field("request", hide_secrets(facts.request))
       .field("client", facts.address);
 }
 
@@ -50,23 +51,25 @@ std::vector<std::string_view> pieces_of_change(std::string_view text) {
 }  // namespace
 
 void audit_allowed(const audit_facts& facts, std::string_view text) {
-  with_facts(audit_line(), "allowed", facts).say("{}", text);
+  with_facts(audit_line(), "allowed", facts).say("{}", hide_secrets(text));
 }
 
 void audit_refused(const audit_facts& facts, std::string_view why) {
   const auto source = facts.subject.empty() ? 0 : 1 + std::hash<std::string>{}(facts.subject) % 64;
-  with_facts(audit_line().sparsely(source), "refused", facts).say("a request was refused: {}", why);
+  with_facts(audit_line().sparsely(source), "refused", facts)
+      .say("a request was refused: {}", hide_secrets(why));
 }
 
 void audited_change::end(std::string_view outcome, std::string_view text, std::string_view why) {
   if (std::exchange(has_ended_, true)) return;
+  change_ = hide_secrets(change_);
   const auto pieces = pieces_of_change(change_);
   const std::size_t lines = std::min(pieces.size(), k_change_lines_max);
   for (std::size_t i = 1; i <= lines; ++i) {
     with_facts(audit_line(), outcome, facts_)
         .field("change", pieces[i - 1])
         .field("part", lines == 1 ? "" : fmt::format("{}/{}", i, pieces.size()))
-        .say("{}{}{}", text, why,
+        .say("{}{}{}", text, hide_secrets(why),
              i == lines && i < pieces.size() ? "; its further parts are left out" : "");
   }
 }

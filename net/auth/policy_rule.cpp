@@ -1,5 +1,6 @@
 #include "net/auth/policy_rule.hpp"
 
+#include "net/auth/issued_token.hpp"
 #include "net/auth/policy_rows.hpp"
 #include "net/auth/token.hpp"
 #include "net/text/scan.hpp"
@@ -32,7 +33,7 @@ bool has_rule_shape(std::string_view kind, std::size_t cells) {
 
 error bad_field(std::string_view field, std::string_view expected) {
   return {errc::invalid_argument,
-          fmt::format("'{}': expected {}", clean_text(field, 80), expected)};
+          fmt::format("'{}': expected {}", clean_text(hide_secrets(field), 80), expected)};
 }
 
 /// Quotes none of the token, which is a secret.
@@ -106,16 +107,14 @@ result<policy_rule> parse_revocation(std::string_view id) {
   // A note or a pasted space would become part of the id, and nothing would be revoked.
   if (std::ranges::any_of(id, [](unsigned char c) { return c <= ' ' || c > '~' || c == '#'; }))
     return bad_field(id, "a token's id in ASCII, without spaces or '#'");
-  return policy_rule{rule_kind::revocation, std::string(without_padding(id))};
+  id = without_padding(id);
+  const std::string_view of_token = id_of_issued_token(id);
+  return policy_rule{rule_kind::revocation, std::string(of_token.empty() ? id : of_token)};
 }
 
 result<policy_rule> parse_lone_rule(std::string_view line) {
   const auto cells = read_policy_cells(line);
   if (!cells) return cells.error();
-  // A file stays on its machine, but these rules go into the log.
-  for (const std::string& cell : *cells) {
-    if (const auto claims = unverified_claims(cell)) return whole_token(cells->front(), *claims);
-  }
   auto rule = parse_rule(*cells);
   if (!rule || rule->kind == rule_kind::revocation) return rule;
   // What these semicolons mean would depend on the other rules.
@@ -180,6 +179,9 @@ result<policy_rule> parse_rule(std::span<const std::string> cells) {
 result<std::string> spell_rule(std::string_view line) {
   if (line.size() > k_rule_bytes_max)
     return invalid("a rule can have at most {} bytes", k_rule_bytes_max);
+  // A file stays on its machine, but these rules go into the log.
+  if (has_secret(line))
+    return invalid("this has a whole token; write its subject, or its id after 'r'");
   const auto rule = parse_lone_rule(line);
   if (!rule) return rule.error();
   // `g,a,#b` is a rule, but `g, a, #b` is not.

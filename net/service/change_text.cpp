@@ -1,10 +1,12 @@
 #include "net/service/change_text.hpp"
 
 #include "net/text/json_out.hpp"
+#include "proto/cairn/v1/access.pb.h"
 #include "proto/cairn/v1/consumer.pb.h"
 #include "proto/cairn/v1/history.pb.h"
 #include "proto/cairn/v1/inspect.pb.h"
 #include "proto/cairn/v1/kafka.pb.h"
+#include "proto/cairn/v1/quota.pb.h"
 #include "proto/cairn/v1/transaction.pb.h"
 #include "proto/settings_codec.hpp"
 #include "proto/topics.hpp"
@@ -123,6 +125,27 @@ std::string of_settings(std::string_view body) {
   return out;
 }
 
+std::string of_access(const v1::AccessCommand& c) {
+  if (c.has_revoke()) return "revoke" + named("token", c.revoke());
+  if (c.has_issue()) {
+    const v1::IssuedToken& token = c.issue().token();
+    return fmt::format("issue{}{} expires_ms={}{}", named("token", token.id()),
+                       named("subject", token.subject()), c.issue().lifetime_ms(),
+                       named("note", token.note()));
+  }
+  std::string out = "policy";
+  for (const std::string& rule : c.patch().add())
+    out += named("add", rule);
+  for (const std::string& rule : c.patch().remove())
+    out += named("remove", rule);
+  return out;
+}
+
+std::string of_quota(const v1::Quota& quota) {
+  return fmt::format("quota{} bytes_max={}", named("prefix", quota.prefix()),
+                     quota.has_bytes_max() ? std::to_string(quota.bytes_max()) : "null");
+}
+
 std::string of_command(const proto::command& c) {
   if (c.is<op::create>()) return "create" + values_of(c.settings());
   if (c.is<op::configure>()) return "configure" + values_of(c.settings());
@@ -137,6 +160,9 @@ std::string of_command(const proto::command& c) {
   if (const auto* patch = c.as<op::patch_settings>()) return of_settings(patch->body);
   if (const auto* consumer = c.as<op::consumer>())
     return of_consumer(decoded<v1::ConsumerCommand>(consumer->body));
+  if (const auto* access = c.as<op::access>())
+    return of_access(decoded<v1::AccessCommand>(access->body));
+  if (const auto* quota = c.as<op::quota>()) return of_quota(decoded<v1::Quota>(quota->body));
   if (const auto* history = c.as<op::history>())
     return "history" + values_of(decoded<v1::HistoryCommand>(history->body));
   if (const auto* transaction = c.as<op::transaction>()) {
