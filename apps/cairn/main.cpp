@@ -120,13 +120,11 @@ void say_missing_subcommand(const CLI::App& group, const std::string& word) {
   std::string text = fmt::format("'cairn {}' needs one of: {}", name, command_names(group));
   const bool takes_back = word == "revoke" || word == "delete" || word == "remove";
   if (takes_back && name == "tokens") {
-    text =
-        "to revoke a token, add the line 'r, ID' to the policy file of every node. 'cairn tokens "
-        "show FILE' prints the id as 'jti'";
+    text += "; did you mean 'cairn tokens revoke'?";
   } else if (takes_back && name == "certs") {
     text =
-        "a certificate cannot be revoked: remove its name from the policy file of every node, and "
-        "issue the next one under another name";
+        "a certificate cannot be revoked: deny its name all actions with 'cairn auth deny', remove "
+        "it from the policy file of every node, and issue the next one under another name";
   } else if (const std::string meant = similar_command(group, word); !meant.empty()) {
     text += fmt::format("; did you mean 'cairn {} {}'?", name, meant);
   }

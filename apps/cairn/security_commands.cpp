@@ -1,8 +1,10 @@
-// `cairn certs`, `cairn tokens` and `cairn auth`. They work on files and need no node.
+// `cairn certs`, and the commands of `cairn tokens` and `cairn auth` that work on files.
+#include "apps/cairn/access_commands.hpp"
 #include "apps/cairn/choice.hpp"
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/numbers.hpp"
 #include "apps/cairn/visible_text.hpp"
+#include "net/auth/issued_token.hpp"
 #include "net/auth/policy.hpp"
 #include "net/auth/policy_rows.hpp"
 #include "net/auth/saved_token.hpp"
@@ -10,7 +12,6 @@
 #include "net/text/scan.hpp"
 #include "net/tls/certificate.hpp"
 #include "net/tls/watched_files.hpp"
-#include "storage/base/amount.hpp"
 #include "storage/base/text.hpp"
 #include "storage/base/topic.hpp"
 #include "storage/files/write_all.hpp"
@@ -54,6 +55,7 @@ struct security_flags {
   std::string action;
   std::string stream;
   bool prefix = false;
+  bool with_cluster = false;
   std::string output = "text";
 
   [[nodiscard]] std::string path(const std::string& file) const { return dir + "/" + file; }
@@ -61,14 +63,6 @@ struct security_flags {
 
 void print_object(const boost::json::object& object) {
   print_visibly(stdout, boost::json::serialize(object) + '\n');
-}
-
-/// Parses a lifetime such as "90d"; 0 if it is not a time between a second and 100 years.
-std::chrono::seconds lifetime_of(std::string_view text) {
-  if (count_from_text(text)) return {};  // a number without a unit is ambiguous
-  constexpr std::uint64_t k_seconds_max = std::chrono::seconds(std::chrono::years(100)).count();
-  const std::uint64_t seconds = milliseconds_from_text(text).value_or(0) / 1000;
-  return std::chrono::seconds(seconds <= k_seconds_max ? seconds : 0);
 }
 
 /// Replaces the file atomically, because running nodes reload it. Only the owner can read a key.
@@ -171,6 +165,10 @@ result<int> run_tokens_show(const security_flags& flags) {
   // Notes may follow the token, such as what 'tokens create' prints to standard error.
   if (!token && file->starts_with("ey")) token = file->substr(0, file->find_first_of(" \r\n"));
   if (!token) return error{errc::corruption, flags.name + ": " + token.error().detail};
+  if (const auto id = net::id_of_issued_token(*token); !id.empty()) {
+    print_object({{"id", id}});
+    return exit_ok;
+  }
   const auto jwks = read_from_init(flags, "jwks.json");
   const auto keys = jwks ? net::token_keys::parse(*jwks) : jwks.error();
   if (!keys) return keys.error();
@@ -208,7 +206,33 @@ result<int> run_tokens_create(const security_flags& flags) {
   return exit_ok;
 }
 
-result<int> run_auth_can(const security_flags& flags) {
+/// `text` is the policy file at `path`.
+int print_verdict(const security_flags& flags, net::action what, const net::policy& policy,
+                  const std::string& path, std::string_view text) {
+  const auto rights = policy.rights_of(flags.name);
+  const auto [allowed, rule] = flags.prefix && net::is_about_streams(what)
+                                   ? rights.decide_all(what, flags.stream)
+                                   : rights.decide(what, flags.stream);
+  const char* const word = allowed ? "yes" : "no";
+  if (flags.output == "json") {
+    boost::json::object all{
+        {"allowed", allowed}, {"policy", path}, {"line", rule != nullptr ? rule->line : 0}};
+    if (rule != nullptr && !rule->in_file()) all["cluster_rule"] = rule->text();
+    print_object(all);
+  } else if (rule == nullptr) {
+    fmt::print("no: {} has no matching rule{}\n", path,
+               flags.with_cluster ? ", nor has the cluster" : "");
+  } else if (rule->in_file()) {
+    const auto rows = net::read_policy_rows(text);
+    const auto row = std::ranges::find(*rows, rule->line, &net::policy_row::line);
+    fmt::print("{}: {}:{}: {}\n", word, path, rule->line, row->text);
+  } else {
+    print_visibly(stdout, fmt::format("{}: cluster: {}\n", word, rule->text()));
+  }
+  return allowed ? exit_ok : exit_failed;
+}
+
+result<int> run_auth_can(const security_flags& flags, const global_options& global) {
   const auto what = net::parse_action(flags.action);
   if (!what) return what.error();
   if (net::is_about_streams(*what) && !flags.prefix &&
@@ -218,34 +242,26 @@ result<int> run_auth_can(const security_flags& flags) {
                                       : fmt::format("'{}': expected a stream name", flags.stream)};
   }
   const std::string path = flags.policy.empty() ? flags.path("policy.csv") : flags.policy;
-  const auto text = net::read_small_file(path);
+  auto text = net::read_small_file(path);
+  if (flags.with_cluster && flags.policy.empty() && ::access(path.c_str(), F_OK) != 0) {
+    print_error(fmt::format("warning: there is no {}; the nodes' file may decide otherwise", path));
+    text = std::string();
+  }
   if (!text) return text.error();
   const auto policy = net::policy::parse(*text);
   if (!policy) return error{errc::invalid_argument, path + ": " + policy.error().detail};
-  const auto rights = policy->rights_of(flags.name);
-  const auto verdict = flags.prefix && net::is_about_streams(*what)
-                           ? rights.decide_all(*what, flags.stream)
-                           : rights.decide(*what, flags.stream);
-  const std::size_t line = verdict.rule != nullptr ? verdict.rule->line : 0;
-  if (flags.output == "json") {
-    print_object({{"allowed", verdict.allowed}, {"policy", path}, {"line", line}});
-    return verdict.allowed ? exit_ok : exit_failed;
-  }
-  if (line == 0) {
-    fmt::print("no: {} has no matching rule\n", path);
-    return exit_failed;
-  }
-  const auto rows = net::read_policy_rows(*text);
-  const auto row = std::ranges::find(*rows, line, &net::policy_row::line);
-  fmt::print("{}: {}:{}: {}\n", verdict.allowed ? "yes" : "no", path, line, row->text);
-  return verdict.allowed ? exit_ok : exit_failed;
+  if (!flags.with_cluster) return print_verdict(flags, *what, *policy, path, *text);
+  return with_cluster_rules(global, [&](net::log_client&, const cluster_rules& now) -> int {
+    const auto both = policy->with_cluster(now.rules);
+    if (!both) print_error(both.error().detail);
+    return both ? print_verdict(flags, *what, *both, path, *text) : exit_usage;
+  });
 }
 
 /// Adds a command with --dir, and with --expires if that has a default. The command owns the flags.
-std::pair<CLI::App*, security_flags*> add_file_command(CLI::App& parent, const char* name,
-                                                       const char* about, const char* expires,
-                                                       result<int> (*run)(const security_flags&),
-                                                       int& code) {
+std::pair<CLI::App*, security_flags*> add_file_command(
+    CLI::App& parent, const char* name, const char* about, const char* expires,
+    const std::function<result<int>(const security_flags&)>& run, int& code) {
   auto* const command = parent.add_subcommand(name, about);
   const auto flags = std::make_shared<security_flags>();
   command->add_option("--dir", flags->dir, "Directory with certificates, keys and the policy")
@@ -298,14 +314,16 @@ void add_certs_commands(CLI::App& app, int& code) {
 
 }  // namespace
 
-void add_security_commands(CLI::App& app, const global_options&, int& code) {
+void add_security_commands(CLI::App& app, const global_options& global, int& code) {
   add_certs_commands(app, code);
 
-  auto* const tokens = app.add_subcommand("tokens", "Create and show bearer tokens");
+  auto* const tokens = app.add_subcommand("tokens", "Issue, list and revoke bearer tokens");
   tokens->require_subcommand(1)->footer(
-      "Example:\n  cairn tokens create --subject ci --expires 90d > ci.token\n");
-  const auto [create, of_create] = add_file_command(*tokens, "create", "Sign a token and print it",
-                                                    "30d", run_tokens_create, code);
+      "Example:\n  cairn tokens issue --subject ci --expires 90d > ci.token\n");
+  add_issued_token_commands(*tokens, global, code);
+  const auto [create, of_create] = add_file_command(
+      *tokens, "create", "Sign a JWT with token.key, and print it", "30d", run_tokens_create, code);
+  create->footer("Example:\n  cairn tokens create --subject ci --expires 90d > ci.token\n");
   create->add_option("--subject", of_create->name, "Its subject in the policy")->required();
   create->add_option("--issuer", of_create->issuer, "The nodes' --auth-issuer")
       ->capture_default_str();
@@ -313,20 +331,24 @@ void add_security_commands(CLI::App& app, const global_options&, int& code) {
       ->capture_default_str();
 
   const auto [show, of_show] = add_file_command(
-      *tokens, "show", "Check a token's signature and print its claims; 'jti' is its id", nullptr,
-      run_tokens_show, code);
+      *tokens, "show", "Print an issued token's id, or a JWT's checked claims; 'jti' is its id",
+      nullptr, run_tokens_show, code);
   show->add_option("FILE", of_show->name, "File with the token")->required();
   show->footer("Example:\n  cairn tokens show ci.token | jq -r .jti\n");
 
-  auto* const auth = app.add_subcommand("auth", "Check a policy file");
-  auth->require_subcommand(1)->footer("Example:\n  cairn auth can ci append builds/main\n");
-  const auto [can, of_can] =
-      add_file_command(*auth, "can", "Check a permission, and print the rule that decides it",
-                       nullptr, run_auth_can, code);
+  auto* const auth = app.add_subcommand("auth", "Grant, revoke and check permissions");
+  auth->require_subcommand(1)->footer(
+      "Examples:\n  cairn auth grant ci append 'builds/**'\n  cairn auth can --cluster ci append "
+      "builds/main\n");
+  add_rule_commands(*auth, global, code);
+  const auto [can, of_can] = add_file_command(
+      *auth, "can", "Check a permission, and print the rule that decides it", nullptr,
+      [&global](const security_flags& flags) { return run_auth_can(flags, global); }, code);
   can->add_option("SUBJECT", of_can->name, "Name in a certificate or token")->required();
   can->add_option("ACTION", of_can->action, "append, read, manage, observe or admin")->required();
   can->add_option("STREAM", of_can->stream, "Not needed for observe and admin");
   can->add_flag("--prefix", of_can->prefix, "Ask about all streams that begin with STREAM");
+  can->add_flag("--cluster", of_can->with_cluster, "Add the cluster's rules to the file's");
   can->add_option("--policy", of_can->policy, "Policy file (default: policy.csv in --dir)")
       ->envname("CAIRN_AUTH_POLICY");
   can->footer(

@@ -26,9 +26,9 @@ class Commands(Case):
 class WithoutANode(Commands):
     def test_a_wrong_word_gets_the_nearest(self):
         for line, advice in (("streams create t --retention 7d", "--retention-ms"), ("read -all", "'--all'"),
-                             ("streams create t --retention-days 7", "--retention-ms"), ("tokens revoke x", "'r, ID'"),
+                             ("streams create t --retention-days 7", "--retention-ms"),
                              ("subscriptions set s --attempts 3", "--max-attempts"), ("streams lst", "streams list'"),
-                             ("certs revoke x", "under another name"),
+                             ("certs revoke x", "under another name"), ("tokens delete x", "tokens revoke"),
                              ("streams list --format json", "--output"), ("--json streams list", "after the command")):
             self.assertIn(advice, self.said(line, 2))
 

@@ -1,0 +1,278 @@
+// `cairn auth grant`, `deny`, `revoke`, `list` and `apply`.
+#include "apps/cairn/access_commands.hpp"
+#include "apps/cairn/choice.hpp"
+#include "apps/cairn/json_fields.hpp"
+#include "apps/cairn/removal.hpp"
+#include "apps/cairn/visible_text.hpp"
+#include "net/auth/policy.hpp"
+#include "net/text/scan.hpp"
+#include "storage/base/invalid.hpp"
+#include "storage/base/text.hpp"
+
+#include <boost/json/serialize.hpp>
+#include <fstream>
+#include <iostream>
+
+namespace cairn::cli {
+namespace {
+
+using rule_list = std::vector<std::string>;
+
+struct rule_options {
+  std::string subject;
+  std::string actions;
+  std::optional<std::string> streams;
+  std::string file;
+  std::string output = "text";
+  bool confirmed = false;
+};
+
+struct rule_patch {
+  rule_list add{};
+  rule_list remove{};
+  std::optional<std::uint64_t> expected{};
+};
+
+int refuse_usage(const error& why) {
+  print_error(why.detail);
+  return exit_usage;
+}
+
+rule_list strings_in(const boost::json::object& object, std::string_view name) {
+  rule_list all;
+  for (const boost::json::value& one : net::array_of(object, name)) {
+    if (const auto* const text = one.if_string()) all.emplace_back(*text);
+  }
+  return all;
+}
+
+std::string difference_text(const rule_patch& patch) {
+  constexpr std::size_t k_shown_max = 20;
+  std::string text;
+  for (const auto& [sign, rules] : {std::pair('-', &patch.remove), std::pair('+', &patch.add)}) {
+    for (const std::string& rule : std::span(*rules).first(std::min(rules->size(), k_shown_max)))
+      text += fmt::format("{} {}\n", sign, rule);
+    if (rules->size() > k_shown_max)
+      text += fmt::format("{} and {} more\n", sign, rules->size() - k_shown_max);
+  }
+  return text;
+}
+
+/// `shown` is printed if something has changed.
+int send_patch(net::log_client& client, const rule_patch& patch, std::string_view shown,
+               const rule_options& options, const global_options& global) {
+  boost::json::object body;
+  body["add"] = boost::json::array(patch.add.begin(), patch.add.end());
+  body["remove"] = boost::json::array(patch.remove.begin(), patch.remove.end());
+  if (patch.expected) body["expected"] = *patch.expected;
+  const auto sent = client.change("PATCH", "/v1/policy", boost::json::serialize(body));
+  if (!sent) return report_failure(client, sent.error(), global);
+  const auto answer = net::answer_object(*sent);
+  const auto number = [&](const char* name) { return net::number_of(answer, name).value_or(0); };
+  if (options.output == "json") {
+    print_visibly(stdout, *sent);
+  } else if (!global.quiet) {
+    print_visibly(stdout, fmt::format("{}Revision {}: {} added, {} removed.\n",
+                                      number("added") + number("removed") > 0 ? shown : "",
+                                      number("revision"), number("added"), number("removed")));
+  }
+  warn_of_members_behind(answer);
+  return exit_ok;
+}
+
+/// One for each action. Without STREAMS, the pattern is `**`.
+result<std::vector<net::policy_rule>> rules_named_by(const rule_options& options, bool deny) {
+  std::vector<net::policy_rule> rules;
+  std::string_view words = options.actions;
+  do {
+    // As cells first, so that a comma in an argument cannot become a further field.
+    const auto rule = net::parse_rule(
+        rule_list{"p", options.subject, options.streams.value_or("**"),
+                  std::string(trimmed(net::take_until(words, ","))), deny ? "deny" : "allow"});
+    const auto text = rule ? net::spell_rule(rule->text()) : rule.error();
+    if (!text) return text.error();
+    if (std::ranges::count(rules, rule->what, &net::policy_rule::what) == 0) rules.push_back(*rule);
+  } while (!words.empty());
+  return rules;
+}
+
+int add_rules(const rule_options& options, const global_options& global, bool deny) {
+  const auto rules = rules_named_by(options, deny);
+  if (!rules) return refuse_usage(rules.error());
+  rule_patch patch;
+  for (const net::policy_rule& rule : *rules) {
+    if (!options.streams && net::is_about_streams(rule.what)) {
+      return refuse_usage(
+          invalid("the action '{}' needs STREAMS, such as 'orders/**', or '**' for all",
+                  to_string(rule.what)));
+    }
+    patch.add.push_back(rule.text());
+  }
+  const auto client = open_client(global);
+  return client ? send_patch(*client, patch, difference_text(patch), options, global) : exit_usage;
+}
+
+/// Without a pattern it spares denies: nobody should gain access without being named for it.
+rule_list rules_to_revoke(const rule_list& all, const net::policy_rule& named, bool has_pattern) {
+  rule_list found;
+  for (const std::string& text : all) {
+    const auto rule = net::read_spelled_rule(text);
+    if (rule && rule->kind == named.kind && rule->name == named.name && rule->what == named.what &&
+        (has_pattern ? rule->object == named.object : !rule->deny))
+      found.push_back(text);
+  }
+  return found;
+}
+
+int revoke_rules(const rule_options& options, const global_options& global) {
+  const auto rules = rules_named_by(options, false);
+  if (!rules) return refuse_usage(rules.error());
+  return with_cluster_rules(global, [&](net::log_client& client, const cluster_rules& now) -> int {
+    rule_patch patch;
+    for (const net::policy_rule& rule : *rules) {
+      const rule_list found =
+          rules_to_revoke(now.rules, rule, options.streams || !net::is_about_streams(rule.what));
+      patch.remove.insert(patch.remove.end(), found.begin(), found.end());
+      if (!found.empty()) continue;
+      print_error(fmt::format(
+          "the cluster has no rule about '{}' for '{}'{}. Look for wider rules and groups in "
+          "'cairn auth list', and in the nodes' policy file",
+          to_string(rule.what), rule.name, options.streams ? " on '" + rule.object + "'" : ""));
+    }
+    if (patch.remove.empty()) return exit_failed;
+    return send_patch(client, patch, difference_text(patch), options, global);
+  });
+}
+
+int list_rules(const rule_options& options, const global_options& global) {
+  const auto client = open_client(global);
+  if (!client) return exit_usage;
+  const auto body = get_latest(*client, "/v1/policy?");
+  if (!body) return report_failure(*client, body.error(), global);
+  const auto answer = parse_response(*body);
+  if (!answer) return exit_failed;
+  std::string text;
+  for (const std::string& rule : strings_in(*answer, "rules"))
+    text += rule + '\n';
+  print_visibly(stdout, options.output == "json" ? *body : text);
+  return exit_ok;
+}
+
+/// Sorted, and each once. `path` may be a pipe, or `-`.
+result<rule_list> read_rule_file(const std::string& path) {
+  constexpr std::streamsize k_file_bytes_max = 4 << 20;
+  std::ifstream file;
+  if (path != "-") file.open(path, std::ios::binary);
+  std::istream& in = path == "-" ? std::cin : file;
+  std::string text(k_file_bytes_max + 1, '\0');
+  if (in.read(text.data(), std::ssize(text))) return invalid("it has more than 4 MiB");
+  if (!in.eof() || std::ferror(stdin) != 0)
+    return invalid("cannot read it: {}", std::generic_category().message(errno));
+  text.resize(static_cast<std::size_t>(in.gcount()));
+  const auto policy = net::policy::parse(text);
+  if (!policy) return policy.error();
+  for (const std::string& rule : policy->file_rules()) {
+    const auto spelled = net::spell_rule(rule);
+    if (!spelled) return spelled.error();
+    if (*spelled != rule) return invalid("the cluster cannot keep '{}'", clean_text(rule));
+  }
+  return policy->file_rules();
+}
+
+int apply_rules(const rule_options& options, const global_options& global) {
+  const auto wanted = read_rule_file(options.file);
+  if (!wanted) return refuse_usage(invalid("{}: {}", options.file, wanted.error().detail));
+  if (interrupted()) return exit_interrupted;  // a pipe may have been cut short
+  return with_cluster_rules(global, [&](net::log_client& client, const cluster_rules& now) -> int {
+    rule_patch patch{.expected = now.revision};
+    std::ranges::set_difference(*wanted, now.rules, std::back_inserter(patch.add));
+    std::ranges::set_difference(now.rules, *wanted, std::back_inserter(patch.remove));
+    std::string shown = difference_text(patch);
+    const auto revived =
+        std::ranges::count_if(patch.remove, [](const auto& rule) { return rule.starts_with('r'); });
+    if (revived > 0) {
+      print_error(fmt::format(
+          "warning: {} lacks {} of the cluster's 'r' rules, so those tokens become valid again",
+          options.file, revived));
+    }
+    if (!shown.empty() && !options.confirmed && can_ask_user()) {
+      const int agreed = confirm(std::exchange(shown, {}) + "This replaces the cluster's rules.");
+      if (agreed != exit_ok) return agreed;
+    }
+    return send_patch(client, patch, shown, options, global);
+  });
+}
+
+}  // namespace
+
+result<std::string> get_latest(net::log_client& client, const std::string& target) {
+  auto body = client.get(target + "consistency=linearizable");
+  if (body || !client.failure().refused || client.failure().refused->status != 503) return body;
+  body = client.get(target.substr(0, target.size() - 1));
+  if (body) print_error("warning: no leader answers, so this list may be out of date");
+  return body;
+}
+
+int with_cluster_rules(const global_options& global,
+                       const std::function<int(net::log_client&, const cluster_rules&)>& use) {
+  const auto take = [&](net::log_client& client, const std::string& body) -> int {
+    const auto answer = parse_response(body);
+    if (!answer) return exit_failed;
+    return use(client,
+               {net::number_of(*answer, "revision").value_or(0), strings_in(*answer, "rules")});
+  };
+  return with_response(global, "/v1/policy?consistency=linearizable", take);
+}
+
+void warn_of_members_behind(const boost::json::object& answer) {
+  const auto behind = strings_in(answer, "behind");
+  if (behind.empty()) return;
+  print_error(
+      fmt::format("warning: the change has not reached {} yet. A node that is behind keeps its "
+                  "older rules and tokens until it catches up",
+                  fmt::join(behind, ", ")));
+}
+
+void add_rule_commands(CLI::App& auth, const global_options& global, int& code) {
+  const auto options = std::make_shared<rule_options>();
+  auto* const grant = auth.add_subcommand("grant", "Allow actions, on all nodes");
+  auto* const deny = auth.add_subcommand("deny", "Forbid actions, whatever other rules allow");
+  auto* const revoke = auth.add_subcommand("revoke", "Take back a grant or a deny");
+  auto* const list = auth.add_subcommand("list", "Print the cluster's rules as a policy file");
+  auto* const apply = auth.add_subcommand("apply", "Replace the cluster's rules with a file's");
+  for (CLI::App* const one : {grant, deny, revoke}) {
+    one->add_option("SUBJECT", options->subject, "A subject, a group, or '*' for all")->required();
+    one->add_option("ACTION", options->actions,
+                    "append, read, manage, observe or admin; several with commas")
+        ->required();
+    // CLI11 would turn an empty argument, as from an unset variable, into none.
+    one->add_option_function<std::string>(
+        "STREAMS", [options](const std::string& text) { options->streams = text; },
+        "A pattern, in quotes. Not needed for observe and admin");
+  }
+  for (CLI::App* const one : {grant, deny, revoke, list, apply})
+    add_output_option(*one, options->output);
+  apply->add_option("FILE", options->file, "A policy file, or - for standard input")->required();
+  apply->add_flag("--yes,-y", options->confirmed, "Do not ask first");
+  grant->footer(
+      "* matches anything except /, ** also /, and {subject} the name of who asks.\n\nExamples:\n"
+      "  cairn auth grant ci append,read 'builds/**'\n"
+      "  cairn auth grant '*' read 'users/{subject}/**'\n");
+  deny->footer("Example:\n  cairn auth deny ci read 'builds/secret/**'\n");
+  revoke->footer(
+      "Removes the rules with exactly this pattern; without one, all grants of the action\n"
+      "to SUBJECT. Fails if there is none. Groups and the policy file still apply.\n\n"
+      "Example:\n  cairn auth revoke ci append 'builds/**'\n");
+  list->footer(
+      "The nodes' policy files are not listed.\n\nExample:\n  cairn auth list > rules.csv\n");
+  apply->footer(
+      "Rules that FILE lacks are removed, revocations of tokens too.\n\n"
+      "Example:\n  cairn auth apply rules.csv\n");
+  grant->callback([options, &global, &code] { code = add_rules(*options, global, false); });
+  deny->callback([options, &global, &code] { code = add_rules(*options, global, true); });
+  revoke->callback([options, &global, &code] { code = revoke_rules(*options, global); });
+  list->callback([options, &global, &code] { code = list_rules(*options, global); });
+  apply->callback([options, &global, &code] { code = apply_rules(*options, global); });
+}
+
+}  // namespace cairn::cli
