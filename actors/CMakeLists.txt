@@ -140,6 +140,7 @@ cairn_library(replica
     replica/log_repair.cpp
     replica/log_store.cpp
     replica/log_store_streams.cpp
+    replica/survivor.cpp
     replica/replica.cpp
     replica/replica_answers.cpp
     replica/replica_appends.cpp

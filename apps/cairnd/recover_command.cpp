@@ -5,7 +5,7 @@
 
 #include "actors/cluster/roster.hpp"
 #include "actors/replica/announced_flags.hpp"
-#include "actors/replica/log_store.hpp"
+#include "actors/replica/survivor.hpp"
 #include "actors/state/kafka/transaction_table.hpp"
 #include "actors/state/stream_state.hpp"
 #include "actors/state/upkeep/history_table.hpp"
@@ -96,41 +96,21 @@ struct accepted_losses {
   bool holes = false;
 };
 
-// Loads everything that the next start needs, because no other node can repair this one afterwards.
 result<remains> read_remains(actors::log_store& store) {
-  const error incomplete{
-      errc::unavailable,
-      fmt::format("{} has not finished copying the log: use another node, or a backup",
-                  store.config().directory)};
-  if (store.blank()) return incomplete;
-  const auto streams = store.load_streams();
-  if (!streams) return streams.error();
-  const auto boot = store.boot_state();
-  if (!boot) return boot.error();
-  // A copied state is ahead of the log until that has been reset.
-  if (store.streams()->summary().applied.entry.index > store.publisher().published())
-    return incomplete;
+  auto found = actors::examine_survivor(store);
+  if (!found) return found.error();
   const auto members = store.last_configuration();
   if (!members) return members.error();
   const auto context = actors::context_of(*members);
   if (!context) return context.error();
-  // The new cluster commits these, and they may delete what is missing.
-  std::vector<append_outcome> outcomes;
-  for (const raft::entry& e : streams->unapplied) {
-    if (auto applied = store.streams()->apply(e, outcomes); !applied) return applied.error();
-  }
-  auto holes = actors::find_holes(*store.streams(), store.log().start().next_offset);
-  if (!holes && holes.code() != errc::corruption) return holes.error();  // see print_damage()
-  const bool is_stale = store.streams()->with_state(
-      [&](const auto& state, const auto&) { return store.streams()->is_stale(state); });
   return remains{.members = *members,
                  .context = *context,
-                 .last = {boot->last, store.log().last_term()},
-                 .next_position = boot->next_offset,
-                 .last_ms = boot->last_timestamp_ms,
-                 .unconfirmed_count = streams->unapplied.size(),
-                 .half_filled = boot->last < streams->store->whole_at() || is_stale,
-                 .holes = holes ? *std::move(holes) : decltype(remains::holes){},
+                 .last = {found->boot.last, store.log().last_term()},
+                 .next_position = found->boot.next_offset,
+                 .last_ms = found->boot.last_timestamp_ms,
+                 .unconfirmed_count = found->unconfirmed_count,
+                 .half_filled = found->half_filled,
+                 .holes = std::move(found->holes),
                  .settings = store.streams()->report_settings().set,
                  .risks = store.streams()->with_state(
                      [](const auto& state, const auto&) { return find_risks(state); })};

@@ -1,0 +1,22 @@
+// Finds out whether a stopped replica has all that a new cluster needs.
+#pragma once
+
+#include "actors/replica/log_store.hpp"
+
+#include <map>
+
+namespace cairn::actors {
+
+struct survivor {
+  raft::boot_state boot{};
+  std::size_t unconfirmed_count = 0;             ///< entries that are not known to be committed
+  bool half_filled = false;                      ///< it was catching up, and may have holes
+  std::map<std::string, std::uint64_t> holes{};  ///< see find_holes(); empty if a table is damaged
+};
+
+/// Loads everything that the next start needs, because no other node can repair this one after a
+/// recovery. Applies the whole log, in memory only. Errors: unavailable (it has no usable log yet),
+/// and those of log_store::load_streams(). @pre the store was just opened.
+[[nodiscard]] result<survivor> examine_survivor(log_store& store);
+
+}  // namespace cairn::actors
