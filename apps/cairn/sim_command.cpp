@@ -90,6 +90,8 @@ void print_run(std::FILE* to, std::uint64_t seed, const sim::seed_result& result
                "doubt; {} too late\n",
                u.deletions, u.topics, u.trims, u.retentions, u.of_cluster, u.doubtful, u.too_late);
   }
+  if (const sim::delivery_counts& d = r.deliveries; result.config.workers != 0)
+    fmt::print(to, "records: {} done, {} dead, {} redriven\n", d.done, d.dead_letters, d.redriven);
   if (result.config.backup_ms == 0) return;
   const sim::backup_counts& b = r.backups;
   fmt::print(

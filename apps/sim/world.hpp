@@ -243,6 +243,8 @@ private:
   void manage_subscription();
   void seek_subscription(const subscription_key& key);
   void redrive_subscription(const subscription_key& key);
+  /// Of each subscription that has any. False: none has.
+  bool redrive_dead_letters();
   void send_about_subscription(const v1::ConsumerCommand& c);
   void check_deliveries(std::uint64_t index);
   void check_sleeping_pulls(std::uint64_t index);

@@ -17,7 +17,7 @@ void draw_changeable(v1::SubscriptionSettings& to, testing::sim_random& random) 
   to.set_max_attempts(1 + random.below(3));
   to.set_retry_ms(50 * random.below(4));
   to.set_retry_max_ms(100 * random.below(5));
-  to.set_dead_letter(random.coin() ? std::string(k_dead_stream) : "");
+  to.set_dead_letter(random.one_in(3) ? "" : std::string(k_dead_stream));
 }
 
 v1::ConsumerCommand::Cursor draw_cursor(std::uint64_t end, testing::sim_random& random) {
@@ -59,6 +59,7 @@ bool can_advance(const actors::subscription& s, const actors::stream_state& stat
 }  // namespace
 
 void world::manage_subscription() {
+  if (random_.coin()) redrive_dead_letters();
   const std::string name = fmt::format("sub/{}", random_.below(swarm_.subscriptions));
   const actors::subscription* const known = checker_->subscriptions().find({name});
   v1::ConsumerCommand c = proto::command_for({name, known && random_.coin() ? known->id : 0});
@@ -129,15 +130,25 @@ void world::redrive_subscription(const subscription_key& key) {
   }
   const redrive_query query{key, std::string(k_dead_stream),
                             static_cast<std::uint32_t>(1 + random_.below(8))};
-  on_machine(machine_for_worker(), 0, [this, query](machine& m) {
-    m.consumers->read({query}, [this, &m, of = query.of](const actors::read_outcome& got) {
+  on_machine(machine_for_worker(), 0, [this, query, phase = phase_](machine& m) {
+    m.consumers->read({query}, [this, &m, phase, of = query.of](const actors::read_outcome& got) {
       if (got.code == errc::internal) return fail(k_world, "a redrive fails: " + got.detail);
-      if (got.code != errc::none || phase_ != work_phase::wild) return;
+      if (got.code != errc::none || phase_ != phase) return;
       v1::ConsumerCommand c = proto::command_for(of);
       *c.mutable_redrive() = got.as<consumers_reply>().consumers->redrive();
       m.consumers->send(c, [](const append_outcome&) {});
     });
   });
+}
+
+bool world::redrive_dead_letters() {
+  bool has_any = false;
+  for (const auto& [name, s] : checker_->subscriptions().all()) {
+    if (!checker_->has_redelivery() || s->describe(0).dead() == 0) continue;
+    redrive_subscription({name, s->id});
+    has_any = true;
+  }
+  return has_any;
 }
 
 void world::send_about_subscription(const v1::ConsumerCommand& c) {
@@ -174,6 +185,10 @@ void world::drain_subscriptions() {
     note(k_world, "workers drain: phase", static_cast<std::uint64_t>(phase));
     if (phase == work_phase::careful) restart_workers();
     wait_until_drained();
+    if (phase == work_phase::careful && redrive_dead_letters()) {
+      const std::uint64_t sent_ns = time_.now_ns() + 200 * k_ns_per_ms;
+      run_until("waits for redrives", [&] { return time_.now_ns() > sent_ns; });
+    }
     if (!failure_.empty()) return;
   }
   for (const raft::node_id node : machines_[*leader()]->replica->members().members())

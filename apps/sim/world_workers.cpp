@@ -143,7 +143,7 @@ v1::Ack world::ack_for(const leased_records& lease) {
     ack.set_error("it failed");
     // Without poison this is outside the lease, so the whole command is refused.
     if (random_.one_in(poison != values.end() ? 2 : 10)) ack.set_next_offset(first + good);
-    if (random_.one_in(6)) ack.set_action(v1::Ack::DEAD);
+    if (random_.one_in(3)) ack.set_action(v1::Ack::DEAD);
     if (ack.action() == v1::Ack::RETRY && random_.one_in(3)) ack.set_delay_ms(random_.below(200));
   } else if (wild && checker_->has_redelivery() && random_.one_in(12)) {
     ack.set_action(v1::Ack::DELAY);
