@@ -92,6 +92,15 @@ void print_run(std::FILE* to, std::uint64_t seed, const sim::seed_result& result
   }
   if (const sim::delivery_counts& d = r.deliveries; result.config.workers != 0)
     fmt::print(to, "records: {} done, {} dead, {} redriven\n", d.done, d.dead_letters, d.redriven);
+  if (const sim::standby_counts& s = r.standbys; result.config.standbys != 0) {
+    fmt::print(to, "standbys: {} absences, {} promotions, {} recoveries, {} refused\n", s.absences,
+               s.promotions, s.recoveries, s.refused_recoveries);
+  }
+  if (const sim::access_counts& a = r.access; result.config.access_ms != 0) {
+    fmt::print(to, "access: {} changes of rules, {} tokens revoked, {} expired\n", a.patches,
+               a.revoked, a.expired);
+  }
+  if (result.config.quota_ms != 0) fmt::print(to, "quotas: {} refusals\n", r.quotas.refusals);
   if (result.config.backup_ms == 0) return;
   const sim::backup_counts& b = r.backups;
   fmt::print(

@@ -27,8 +27,13 @@ cairn_library(sim
     network.cpp
     recovery_drill.cpp
     run.cpp
+    standby/site_loss.cpp
+    standby/standby_site.cpp
     stream_fates.cpp
     swarm.cpp
+    tenants/access_operator.cpp
+    tenants/quota_operator.cpp
+    tenants/usage_book.cpp
     trace.cpp
     transaction_book.cpp
     truth.cpp

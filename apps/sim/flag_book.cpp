@@ -17,8 +17,15 @@ flag_book::flag_book(const swarm& config)
              .history_after_ms = config.upload_ms,
              .erase_within_ms = config.erase_ms,
              .undo_ms = config.undo_ms},
-      flags_(config.nodes, usual_) {
-  if (config.flag_ms != 0) encode_context();
+      flags_(config.nodes, usual_),
+      standbys_(config.nodes - config.standbys, false) {
+  standbys_.resize(config.nodes, true);
+  if (config.flag_ms + config.standbys != 0) encode_context();
+}
+
+void flag_book::end_standby(std::uint64_t index) {
+  standbys_[index] = false;
+  encode_context();
 }
 
 std::uint64_t flag_book::draw(const cluster_setting& setting, testing::sim_random& random) const {
@@ -50,6 +57,7 @@ void flag_book::encode_context() {
     proto::cluster_member& member = all.members.emplace_back();
     member.number = all.members.size();
     member.node_id = member.data_id = member.peer = std::to_string(member.number);
+    member.standby = standbys_[member.number - 1];
     member.flags = member_flags{.values = values, .has_bucket = values.history_after_ms != 0};
   }
   context_ = proto::encode(all);

@@ -16,6 +16,9 @@ public:
   [[nodiscard]] const cluster_settings& of(std::uint64_t index) const { return flags_[index]; }
   /// Gives the machine other flags. @pre it is down.
   void redraw(std::uint64_t index, testing::sim_random& random);
+  [[nodiscard]] bool is_standby(std::uint64_t index) const { return standbys_[index]; }
+  /// @pre it is down.
+  void end_standby(std::uint64_t index);
   /// The body of an op::patch_settings.
   [[nodiscard]] std::string draw_patch(testing::sim_random& random) const;
   /// For a configuration that announces all flags. Empty in runs where they never change.
@@ -35,6 +38,7 @@ private:
 
   const cluster_settings usual_;
   std::vector<cluster_settings> flags_;  // by machine
+  std::vector<bool> standbys_;           // likewise
   shared_bytes context_;
   std::vector<cluster_settings> announced_{usual_};  // of the members; never empty
   settings_patch set_;

@@ -70,6 +70,7 @@ struct machine {
   bool got_room = false;                        // see world::fit_small_disks()
   std::uint64_t crowded_below = 0;  // the cap may remove segments that start below this position
   bool rotten_tables = false;       // a run table was damaged at some time
+  bool is_away = false;             // it does not start
   generator random;
   // In the committed configurations.
   bool has_joined = false;

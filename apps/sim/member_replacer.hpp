@@ -1,5 +1,6 @@
-// Replaces the members with new machines. It stands for the leader's ClusterActor, whose rules it
-// calls, and for an operator who removes an old member the moment that a new one votes.
+// Adds the standbys, and replaces the founders with new machines. It stands for the leader's
+// ClusterActor, whose rules it calls, and for an operator who removes an old member the moment that
+// a new one votes.
 #pragma once
 
 #include "apps/sim/machine.hpp"
@@ -15,7 +16,7 @@ public:
     const swarm& config;
     scheduler& time;
     const std::vector<std::unique_ptr<machine>>& machines;
-    const bool& faults;  ///< it stops with them
+    const bool& faults;  ///< after them, it only adds and promotes standbys
     // These take and give places in `machines`.
     std::function<std::optional<std::uint64_t>()> leader;
     std::function<void(std::uint64_t, raft::member_change)> propose;
@@ -33,7 +34,7 @@ private:
 
   testing::sim_random random_;
   surroundings world_;
-  std::vector<std::uint64_t> joins_ns_;  // by machine; in order
+  std::vector<std::uint64_t> joins_ns_;  // by machine
 };
 
 }  // namespace cairn::sim

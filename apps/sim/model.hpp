@@ -92,6 +92,7 @@ public:
   [[nodiscard]] const transaction_book& transactions() const { return transactions_; }
   [[nodiscard]] bool has_gap_rules() const { return rules_ >= proto::k_cluster_version_gaps; }
   [[nodiscard]] bool has_condition_rules() const { return rules_ >= proto::k_cluster_version_undo; }
+  [[nodiscard]] bool has_access_rules() const { return rules_ >= proto::k_cluster_version_access; }
   /// By id, with the deleted ones.
   [[nodiscard]] const std::map<std::uint64_t, stream>& streams() const { return streams_; }
   /// The ids of the existing streams, by name.

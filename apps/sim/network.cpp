@@ -23,6 +23,7 @@ void network::send(packet p) {
   const std::uint64_t bytes = p.head.size() + p.body.size();
   if (l.lost_from_bytes != 0 && bytes >= l.lost_from_bytes) return;
   const std::uint64_t delay_ns =
+      l.distance_ns +
       l.slowness * (config_.delay_min_ns + random_.below(config_.delay_jitter_ns + 1));
   const std::uint64_t clog_ns =
       l.clogged_until_ns > time_.now_ns() ? l.clogged_until_ns - time_.now_ns() : 0;
@@ -57,6 +58,7 @@ void network::heal(bool calm) {
     l.clogged_until_ns = 0;
     if (calm) l.lost_from_bytes = 0;
     if (calm) l.slowness = 1;
+    if (calm) l.distance_ns = 0;
   }
   if (!calm) return;
   config_.loss_percent = 0;

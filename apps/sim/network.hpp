@@ -44,6 +44,10 @@ public:
   void clog(std::uint64_t from, std::uint64_t to, std::uint64_t until_ns) {
     link(from, to).clogged_until_ns = until_ns;
   }
+  /// Adds this delay in both directions.
+  void set_distance(std::uint64_t a, std::uint64_t b, std::uint64_t delay_ns) {
+    link(a, b).distance_ns = link(b, a).distance_ns = delay_ns;
+  }
   /// Drops packets of at least `bytes`. 0: drops none.
   void lose_large(std::uint64_t from, std::uint64_t to, std::uint64_t bytes) {
     link(from, to).lost_from_bytes = bytes;
@@ -62,6 +66,7 @@ private:
     bool cut = false;
     std::uint64_t clogged_until_ns = 0;
     std::uint64_t lost_from_bytes = 0;
+    std::uint64_t distance_ns = 0;
     std::uint64_t slowness = 1;  // factor of the delay
   };
 

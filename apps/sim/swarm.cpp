@@ -267,6 +267,27 @@ void draw_undo(swarm& s, testing::sim_random& random) {
   if (random.coin()) s.old_version = proto::k_cluster_version_undo - 1;
 }
 
+// Likewise. They take the place of voters if they can, so that a run costs no more.
+void draw_standbys(swarm& s, testing::sim_random& random) {
+  if (s.nodes < 4 || s.upgrade_at_ms != 0 || !random.one_in(s.member_ms != 0 ? 3 : 2)) return;
+  dice d(random);
+  s.standbys = s.nodes > 4 && random.one_in(3) ? 2 : 1;
+  s.distance_ms = d.sometimes(2, 10, 100);
+  s.voters = std::max<std::uint64_t>(3, s.voters - s.standbys);
+  s.wrong_clocks = std::min(s.wrong_clocks, (s.voters - 1) / 2);
+  s.small_disks = std::min(s.small_disks, (s.voters - 1) / 2);
+  s.without_kafka = std::min(s.without_kafka, s.voters - 1);
+  if (s.member_ms != 0 && s.founders == 0) s.founders = d.between(1, 3);
+}
+
+// Likewise.
+void draw_tenants(swarm& s, testing::sim_random& random) {
+  dice d(random);
+  s.access_ms = d.sometimes(3, 200, 1000);
+  s.quota_ms = d.sometimes(3, 300, 1500);
+  if (random.one_in(3)) s.old_version = proto::k_cluster_version_access - 1;
+}
+
 std::string intervals_of(const swarm& s) {
   std::string text = "\nmean intervals in ms:";
   const auto interval = [&text](const char* name, std::uint64_t value) {
@@ -291,6 +312,8 @@ std::string intervals_of(const swarm& s) {
   interval("flags", s.flag_ms);
   interval("trim", s.trim_ms);
   interval("backup", s.backup_ms);
+  interval("access", s.access_ms);
+  interval("quota", s.quota_ms);
   interval("manage", s.manage_ms);
   interval("durable-streams", s.durable_ms);
   return text;
@@ -322,6 +345,8 @@ swarm swarm::draw(testing::sim_random& random, std::uint64_t nodes) {
   if (s.small_disks == 0) s.large_one_in = dice(random).sometimes(4, 30, 150);
   draw_ways_back(s, random);
   draw_undo(s, random);
+  draw_standbys(s, random);
+  draw_tenants(s, random);
   return s;
 }
 
@@ -347,6 +372,7 @@ std::string swarm::text() const {
   if (upgrade_at_ms != 0)
     text += fmt::format("; version {} until {} ms", old_version, upgrade_at_ms);
   if (founders != 0) text += fmt::format("; {} founders are replaced", founders);
+  if (standbys != 0) text += fmt::format("; {} standbys {} ms away", standbys, distance_ms);
   if (small_disks != 0) text += fmt::format("; {} small disks", small_disks);
   if (failed_copy_percent != 0) text += fmt::format("; {} % of copies fail", failed_copy_percent);
   if (wrong_clocks != 0) text += fmt::format("; {} wrong clocks", wrong_clocks);

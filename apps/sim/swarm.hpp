@@ -67,6 +67,10 @@ struct swarm {
   /// Not 0: only this many machines start as voters, and the others replace them one by one. That
   /// takes the place of `voters` and of the changes of `member_ms`.
   std::uint64_t founders = 0;
+  /// The last machines join as standbys. They are not among `voters` or `founders`. Without
+  /// `founders`, `member_ms` must be 0.
+  std::uint64_t standbys = 0;
+  std::uint64_t distance_ms = 0;  ///< between them and the others, each way
   std::uint64_t transfer_ms = 0;
   std::uint64_t trim_ms = 0;       ///< retention is checked
   std::uint64_t retention_ms = 0;  ///< older records expire; 0: retention by size
@@ -129,6 +133,9 @@ struct swarm {
   std::uint64_t backup_ms = 0;     ///< a backup is taken and restored
   std::uint64_t undo_ms = 0;       ///< the cluster setting
   std::uint64_t regret_ms = 2000;  ///< with it: a removal is undone; never 0
+
+  std::uint64_t access_ms = 0;  ///< rules are changed, or a token is issued or revoked
+  std::uint64_t quota_ms = 0;   ///< a quota is set or removed
 
   bool small_windows = false;      ///< messages and windows of a few entries
   std::uint64_t append_bytes = 0;  ///< limit per message, with small_windows

@@ -43,8 +43,8 @@ world::world(std::uint64_t seed, const swarm& config)
   if (config.topic_ms + config.keyed_ms != 0)
     gaps_ = std::make_unique<gap_checker>(model_, config.clock_jump_ms + config.wrong_clocks == 0);
   if (config.upload_ms != 0) bucket_ = std::make_shared<watched_bucket>(random_.next());
-  if (config.founders != 0) {
-    swarm_.voters = config.founders;
+  if (config.founders != 0) swarm_.voters = config.founders;
+  if (config.founders + config.standbys != 0) {
     replacer_ = std::make_unique<member_replacer>(
         random_.next(),
         member_replacer::surroundings{
@@ -64,6 +64,26 @@ world::world(std::uint64_t seed, const swarm& config)
   }
   if (config.undo_ms != 0)
     undos_ = std::make_unique<undo_operator>(random_.next(), around, model_, flags_);
+  if (config.access_ms != 0) access_ = std::make_unique<access_operator>(random_.next(), around);
+  if (config.quota_ms != 0)
+    quotas_ = std::make_unique<quota_operator>(random_.next(), around, model_);
+  if (config.standbys != 0) add_standbys();
+}
+
+void world::add_standbys() {
+  const std::uint64_t first = swarm_.nodes - swarm_.standbys;
+  CAIRN_CHECK(swarm_.voters <= first, "a standby would start as a voter");
+  for (std::uint64_t far = first; far < swarm_.nodes; ++far) {
+    for (std::uint64_t near = 0; near < first; ++near)
+      net_.set_distance(near, far, swarm_.distance_ms * k_ns_per_ms);
+  }
+  standbys_ = std::make_unique<standby_site>(
+      random_.next(),
+      standby_site::surroundings{
+          swarm_, time_, machines_, model_, flags_, faults_, appends_ok_,
+          [this](std::uint64_t index) { end(index, testing::crash_keep::at_random); },
+          [this](std::uint64_t index) { start(index); },
+          [this](std::uint64_t index, const std::string& why) { fail(index, why); }});
 }
 
 world::~world() = default;
@@ -223,11 +243,15 @@ run_report world::run() {
               [this] { return undos_->is_settled() && calls_.empty() && converged(); });
   }
   if (failure_.empty()) wait_for_expiry();
+  if (failure_.empty()) wait_for_usage();
   if (failure_.empty()) check_answers();
   if (failure_.empty()) check_disks();
   if (failure_.empty()) check_streams();
   if (failure_.empty()) check_history();
+  return report();
+}
 
+run_report world::report() const {
   run_report report;
   report.broken = failure_;
   report.trace_hash = trace_.hash();
@@ -250,6 +274,9 @@ run_report world::run() {
   if (gaps_) report.gaps = gaps_->counts();
   if (backups_) report.backups = backups_->counts();
   if (undos_) report.undos = undos_->counts();
+  if (standbys_) report.standbys = standbys_->counts();
+  if (access_) report.access = access_->counts();
+  if (quotas_) report.quotas = quotas_->counts();
   if (groups_) report.kafka = groups_->counts;
   for (const attempts& tried : attempts_) {
     const append_call& append = tried.parts[0].second;
@@ -308,7 +335,7 @@ void world::wait_for_agreement() {
 
 bool world::converged() const {
   const auto leads = leader();
-  if (!leads) return false;
+  if (!leads || (standbys_ && !standbys_->is_settled())) return false;
   const raft::core& first = machines_[*leads]->replica->core();
   if (first.members().joint() || first.commit_index() != first.log().last_index()) return false;
   if (first.members().context.text() != flags_.context().text()) return false;

@@ -16,7 +16,10 @@
 #include "apps/sim/model.hpp"
 #include "apps/sim/network.hpp"
 #include "apps/sim/scheduler.hpp"
+#include "apps/sim/standby/standby_site.hpp"
 #include "apps/sim/swarm.hpp"
+#include "apps/sim/tenants/access_operator.hpp"
+#include "apps/sim/tenants/quota_operator.hpp"
 #include "apps/sim/trace.hpp"
 #include "apps/sim/truth.hpp"
 #include "apps/sim/undo/undo_counts.hpp"
@@ -69,6 +72,9 @@ struct run_report {
   mishap_counts mishaps;
   backup_counts backups;
   undo_counts undos;
+  standby_counts standbys;
+  access_counts access;
+  quota_counts quotas;
   std::string last_events;  ///< only after a violation
 };
 
@@ -138,6 +144,7 @@ private:
     std::uint64_t client = 0;
     std::uint64_t machine = 0;
     std::size_t position = 0;  // in attempts_, for appends
+    log_end called;            // likewise
     bool append = false;
     bool waited_for = true;  // the client has not given up
     // Of reads: the streams with their offsets; more than one only in a set.
@@ -176,6 +183,7 @@ private:
   };
 
   // world.cpp
+  void add_standbys();
   void bootstrap();
   void plan_all();
   void calm_down();
@@ -184,6 +192,7 @@ private:
   void check_disks();
   void check_history();
   void check_answers();
+  [[nodiscard]] run_report report() const;
   [[nodiscard]] std::string states() const;
   void note(std::uint64_t index, std::string_view what, std::uint64_t a = 0, std::uint64_t b = 0,
             std::uint64_t c = 0);
@@ -339,6 +348,7 @@ private:
   void spoil_copy(packet& p);
   void check_dead_records(std::uint64_t index);
   void check_holes(std::uint64_t index);
+  void wait_for_usage();
   void watch_cap(machine& m) const;
   void check_cap(std::uint64_t index, record_offset begin);
 
@@ -436,6 +446,9 @@ private:
   std::unique_ptr<backup_operator> backups_;   // likewise
   std::unique_ptr<member_replacer> replacer_;  // likewise
   std::unique_ptr<undo_operator> undos_;       // likewise
+  std::unique_ptr<standby_site> standbys_;     // likewise
+  std::unique_ptr<access_operator> access_;    // likewise
+  std::unique_ptr<quota_operator> quotas_;     // likewise
   work_phase phase_ = work_phase::wild;
   record_offset acknowledged_;
   std::map<std::uint64_t, record_offset> deaths_;  // of values: the log's end when first seen dead

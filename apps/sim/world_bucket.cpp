@@ -102,7 +102,7 @@ void world::cause_mishap() {
   if ((swarm_.mishap == packs_put_back || swarm_.mishap == packs_given_up) && random_.one_in(3) &&
       bucket_->lose_any())
     note(k_world, "a pack is lost: number", ++mishaps_.lost_packs);
-  const std::uint64_t index = any_machine();
+  const std::uint64_t index = swarm_.standbys != 0 ? swarm_.nodes - 1 : any_machine();
   const machine& m = *machines_[index];
   if (!lone_node::can_copy(m)) return;
   if (swarm_.mishap == recovery && !drill_ && !bucket_->packs().empty() && random_.coin()) {

@@ -106,6 +106,7 @@ void world::attempt(std::uint64_t call, open_call& open, const sent_append& appe
   append_item item = append.item;
   item.id = call;
   open.append = true;
+  open.called = {machines_[open.machine]->status.last, machines_[open.machine]->status.next_offset};
   open.position = append.position;
   ++attempts_[append.position].made;
   on_machine(open.machine, random_.below(k_ns_per_ms),
@@ -153,6 +154,9 @@ void world::end_calls_of(std::uint64_t index) {
 }
 
 void world::take_outcomes(std::uint64_t index, const actors::client_outcomes& answer) {
+  for (const append_outcome& outcome : answer.outcomes.items) {
+    if (quotas_) quotas_->saw_outcome(outcome);
+  }
   if (answer.client == k_operator) return;
   if (answer.client == k_keepers) return take_keeper_outcomes(index, answer.outcomes);
   if (answer.client == kafka_port::k_coordinator || answer.client == kafka_port::k_clients)
@@ -246,6 +250,11 @@ void world::append_refused(std::uint64_t index, const open_call& open,
       if (current) {
         return fail(index, fmt::format("append {} is refused: {}", outcome.id, outcome.detail));
       }
+      break;
+    case errc::quota_exceeded:
+      if (!quotas_) return fail(index, "there is no quota, but: " + outcome.detail);
+      if (open.called.last.term == machines_[index]->status.term)
+        quotas_->saw_refusal(append.values[0], open.called);
       break;
     default:
       break;

@@ -1,5 +1,6 @@
 // Drives the coordinator of consumer groups on each machine, and checks the groups after the
 // faults.
+#include "actors/replica/promotion.hpp"
 #include "apps/sim/world.hpp"
 
 namespace cairn::sim {
@@ -29,9 +30,10 @@ void world::start_kafka_clients() {
 std::optional<std::uint64_t> world::coordinator_seen_by(const machine& m) const {
   if (!m.up() || m.status.leader == raft::k_nobody) return std::nullopt;
   std::optional<std::uint64_t> first;
+  const raft::node_set standbys = actors::standbys_of(m.status.config);
   for (const raft::node_id node : m.status.config.members()) {
     const std::uint64_t index = node.value() - 1;
-    if (index < swarm_.without_kafka) continue;
+    if (index < swarm_.without_kafka || raft::holds(standbys, node)) continue;
     if (node == m.status.leader) return index;
     first = std::min(first.value_or(index), index);
   }

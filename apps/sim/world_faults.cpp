@@ -322,7 +322,7 @@ void world::change_flags() {
 
 // Stands for the ClusterActors. It is slow, so that nodes also lead with flags that nobody knows.
 void world::announce_flags() {
-  if (swarm_.flag_ms == 0) return;
+  if (flags_.context().empty()) return;
   const auto leads = leader();
   if (leads && machines_[*leads]->status.config.context.text() != flags_.context().text())
     propose_members(*leads, {});

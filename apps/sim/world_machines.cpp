@@ -1,6 +1,7 @@
 // Starts, runs and crashes machines, and executes the effects of their replicas.
 
 #include "actors/recorder/replay.hpp"
+#include "actors/replica/promotion.hpp"
 #include "actors/wire/append_codec.hpp"
 #include "actors/wire/raft_codec.hpp"
 #include "apps/sim/world.hpp"
@@ -81,7 +82,7 @@ void world::carry_out(std::uint64_t index, actors::replica_effects& out) {
   send_appends(index, out);
   if (out.persist) persist(index, std::move(out.persist));
   if (std::exchange(m.take_at_ns, out.take_at_ns) != out.take_at_ns && out.take_at_ns) {
-    on_machine(index, actors::commit_notices::k_hold_ns,
+    on_machine(index, std::max(*out.take_at_ns, time_.now_ns()) - time_.now_ns(),
                [this, index](machine&) { drive_soon(index); });
   }
   if (out.copy) m.streams->catch_up(*out.copy);
@@ -128,7 +129,7 @@ void world::follow_members(std::uint64_t index) {
   machine& m = *machines_[index];
   update_seat(index);
   std::vector<raft::node_id> members = m.replica->members().members();
-  m.streams->set_members(m.node, members);
+  m.streams->set_members(m.node, members, actors::standbys_of(m.replica->members()));
   std::erase(members, m.node);
   // A node that has missed a round renews its files from its peers.
   if (gaps_ && !m.repair) m.streams->set_peers(members);
@@ -246,7 +247,7 @@ void world::start_failed(std::uint64_t index, const error& why) {
 
 void world::start(std::uint64_t index) {
   machine& m = *machines_[index];
-  if (m.up() || m.ruined) return;
+  if (m.up() || m.ruined || m.is_away) return;
   ++m.life;
   set_clocks(m);
   auto opened = open_store(index, m.disk);
@@ -269,18 +270,19 @@ void world::start(std::uint64_t index) {
         swarm_.recorder_bytes,
         actors::recorder_identity{"n", "c", "default", "sim", config.core, config.tick_ns});
   }
+  if (access_) access_->watch(m);
   m.replica =
       std::make_unique<actors::replica>(config, boot, m.random, std::move(streams->unapplied));
   // A configuration that has the members' flags also names the newest version.
-  cluster_version_ = swarm_.flag_ms != 0 ? proto::k_cluster_version_max
-                                         : std::max(cluster_version_, config.version_assumed);
+  cluster_version_ = !flags_.context().empty() ? proto::k_cluster_version_max
+                                               : std::max(cluster_version_, config.version_assumed);
   actors::request_rules rules(
       {.id = std::to_string(m.node.value()), .flags = actors::flags_of(store_config(index))},
       [this] { return cluster_version_; });
   m.gate = std::make_unique<write_gate>(std::move(rules), *m.replica, *m.store->streams());
   m.reads = std::make_unique<actors::read_scheduler>(m.store->streams(), m.store->reader(),
                                                      m.store->admission(), m.read_observer);
-  if (checker_ || backups_ || undos_ ||
+  if (checker_ || backups_ || undos_ || access_ || quotas_ ||
       swarm_.keyed_ms != 0) {  // every drive also drives the reads
     m.consumers = std::make_unique<consumer_port>(*m.gate, *m.reads, time_,
                                                   [this, index] { drive_soon(index); });

@@ -1,5 +1,5 @@
 // Small disks and failing copies. Checks that such a member harms no other, that it knows when it
-// is half filled, and that the cap on the log's size counts only live records.
+// is half filled, and that the cap on the log's size and the quotas count only live records.
 #include "actors/state/stream_state.hpp"
 #include "actors/state/streams/topic_table.hpp"
 #include "actors/streams/live/stream_holes.hpp"
@@ -12,11 +12,13 @@ namespace {
 
 /// More than a run takes in the log and in its table, besides its records.
 constexpr std::uint64_t k_run_overhead_bytes = 200;
+constexpr std::uint64_t k_measured_ns = 10 * k_ns_per_s;
 
 }  // namespace
 
 void world::plan_small_disks() {
-  for (std::uint64_t i = 0; i < swarm_.small_disks; ++i) {
+  for (std::uint64_t number = 0; number < swarm_.small_disks; ++number) {
+    const std::uint64_t i = number == 0 && swarm_.standbys != 0 ? swarm_.nodes - 1 : number;
     time_.after(1 + random_.below(swarm_.fault_ms * k_ns_per_ms / 2), [this, i] {
       machine& m = *machines_[i];
       // A smaller disk would not reserve a whole segment for cleaning.
@@ -113,6 +115,26 @@ void world::check_holes(std::uint64_t index) {
   if (!holes || holes->empty()) return;
   fail(index, fmt::format("is ready, but stream {} lacks records below offset {}",
                           holes->begin()->first, holes->begin()->second));
+}
+
+// At rest, every member's figures must soon be right. A damaged table cannot be measured.
+void world::wait_for_usage() {
+  if (!quotas_) return;
+  const std::uint64_t end_ns = time_.now_ns() + k_measured_ns;
+  run_until("waits for measurements", [&] {
+    if (!calls_.empty() || !converged()) return false;
+    for (const raft::node_id node : machines_[*leader()]->replica->members().members()) {
+      machine& m = *machines_[node.value() - 1];
+      if (m.flipped) continue;
+      const std::string wrong = quotas_->compare(m);
+      if (wrong.empty()) continue;
+      if (time_.now_ns() > end_ns) fail(node.value() - 1, wrong);
+      mend_tables(m);
+      return false;
+    }
+    return true;
+  });
+  quotas_->check_refusals(truth_);
 }
 
 // Notes from which position on the live records may be larger than the cap.

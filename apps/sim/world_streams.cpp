@@ -122,12 +122,16 @@ void world::follow_commits(std::uint64_t index) {
     if (auto broken = gaps_ ? gaps_->foresee(e) : ""; !broken.empty()) fail(index, broken);
     checker_ ? checker_->apply(e) : model_.apply(e);
     if (backups_) backups_->apply(e);
+    if (standbys_) standbys_->apply(e);
+    if (access_) access_->apply(e);
+    if (quotas_) quotas_->apply(e);
     if (auto broken = groups_ ? groups_->apply(e) : ""; !broken.empty()) fail(index, broken);
     if (auto broken = gaps_ ? gaps_->apply(e) : ""; !broken.empty()) fail(index, broken);
   }
   check_deliveries(index);
   if (machines_[index]->store->streams()->summary().applied.entry.index > truth_.committed())
     fail(index, "has applied an uncommitted entry");
+  if (access_) access_->check(*machines_[index]);
   if (swarm_.durable_ms != 0) check_durable_streams(index);
 }
 
@@ -227,6 +231,8 @@ void world::check_streams() {
     read_everything(m);
     check_holes(node.value() - 1);
     if (undos_) undos_->check_member(m);
+    if (access_) access_->check_member(m);
+    if (standbys_) standbys_->check_member(node.value() - 1);
     const auto rows = m.store->streams()->take_checkpoint(true).rows.blocks;
     if (first.empty()) first = rows;
     if (rows != first)

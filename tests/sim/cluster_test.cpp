@@ -87,6 +87,23 @@ void with_many_undos(sim::swarm& s, std::uint64_t seed) {
   s.upload_ms = seed % 2 * 1000;
 }
 
+// Few drawn swarms have all of these, with transactions, copies and backups.
+void with_standbys_and_tenants(sim::swarm& s) {
+  sim::swarm chosen;
+  for (const auto kept : {&sim::swarm::power_cut_ms, &sim::swarm::disk_full_ms,
+                          &sim::swarm::erase_ms, &sim::swarm::undo_ms, &sim::swarm::transfer_ms})
+    chosen.*kept = s.*kept;
+  s = chosen;
+  s.nodes = 5;
+  s.standbys = s.clients = s.transactors = 2;
+  s.distance_ms = s.identity_percent = 50;
+  s.streams = 3;
+  s.segment_bytes = 4096;
+  s.keyed_ms = s.think_ms = 200;
+  s.access_ms = s.quota_ms = s.manage_ms = 400;
+  s.backup_ms = 8000;
+}
+
 }  // namespace
 
 TEST_CASE("cluster: all invariants hold for every seed") {
@@ -217,13 +234,33 @@ TEST_CASE("cluster: every kind of removal is undone") {
   CHECK(std::ranges::min(counts) > 0);
 }
 
+TEST_CASE("cluster: standbys are recovered and promoted, while access and quotas change") {
+  std::array<std::uint64_t, 8> counts{};
+  for (std::uint64_t seed = 1;
+       seed <= seed_count() / 25 || (seed <= 30 && std::ranges::min(counts) == 0); ++seed) {
+    const sim::seed_result result = sim::run_seed(seed, 0, with_standbys_and_tenants);
+    CHECK_MESSAGE(result.ok(), sim::failure_text(seed, 0, result));
+    const sim::run_report& r = result.report;
+    std::ranges::transform(counts,
+                           std::array{r.standbys.absences, r.standbys.promotions,
+                                      r.standbys.recoveries, r.access.patches, r.access.revoked,
+                                      r.access.expired, r.quotas.refusals, r.quotas.exact_figures},
+                           counts.begin(), std::plus());
+  }
+  MESSAGE(fmt::format(
+      "absences, promotions, recoveries, patches, revoked, expired, refusals, exact figures: {}",
+      fmt::join(counts, ", ")));
+  CHECK(std::ranges::min(counts) > 0);
+}
+
 TEST_CASE("cluster: a seed that failed once does not fail again") {
   for (const std::uint64_t seed : seeds_that_failed()) {
     const sim::seed_result result = sim::run_seed(seed);
     CHECK_MESSAGE(result.ok(), sim::failure_text(seed, 0, result));
-    // Older seeds failed without undo, backups and founders, then also without large records, keys,
-    // Kafka, workers or Durable Streams.
+    // Older seeds failed without standbys, access, quotas, undo, backups and founders, then also
+    // without large records, keys, Kafka, workers or Durable Streams.
     sim::swarm older = result.config;
+    older.standbys = older.access_ms = older.quota_ms = 0;
     for (std::uint64_t* const clients :
          {&older.undo_ms, &older.founders, &older.backup_ms, &older.large_one_in, &older.keyed_ms,
           &older.topic_ms, &older.workers, &older.durable_ms}) {

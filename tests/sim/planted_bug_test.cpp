@@ -42,7 +42,7 @@ void calm(sim::swarm& s) {
   s.small_disks = s.failed_copy_percent = s.whole_streams = s.compress_ms = s.erase_ms = 0;
   s.upload_ms = s.outage_ms = s.bucket_fault_one_in = 0;
   s.segment_ms = s.flag_ms = s.upgrade_at_ms = s.keyed_ms = s.backup_ms = s.founders = 0;
-  s.undo_ms = 0;
+  s.undo_ms = s.standbys = s.access_ms = s.quota_ms = 0;
   s.mishap = sim::bucket_mishap::none;
   s.net = calm_swarm.net;
   s.disk_delay_us = calm_swarm.disk_delay_us;

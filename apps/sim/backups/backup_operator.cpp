@@ -1,5 +1,7 @@
 #include "apps/sim/backups/backup_operator.hpp"
 
+#include "apps/sim/tenants/access_operator.hpp"
+
 namespace cairn::sim {
 namespace {
 
@@ -32,6 +34,8 @@ void backup_operator::back_up() {
   const auto read = [&](const read_request& request) {
     auto page = pages_.read(request);
     lacks_page |= !page;
+    if (page && page->text().find(k_tenant_mark) != std::string_view::npos)
+      report("a page of a backup has a rule or a token");
     return page;
   };
   const std::atomic<bool> never = false;
