@@ -18,7 +18,6 @@ set(state_sources
   state/rules/kafka_saver.cpp
   state/rules/life_rules.cpp
   state/rules/manage_rules.cpp
-  state/rules/quota_rules.cpp
   state/rules/removal_rules.cpp
   state/rules/room_rules.cpp
   state/rules/topic_rules.cpp
@@ -100,6 +99,7 @@ cairn_library(streams
     state/rules/append_rules.cpp
     state/rules/condition_rules.cpp
     state/rules/group_rules.cpp
+    state/rules/quota_rules.cpp
     state/rules/run_rules.cpp
     state/stream_state.cpp
     state/streams/stream_index.cpp

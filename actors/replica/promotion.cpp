@@ -9,7 +9,7 @@ namespace cairn::actors {
 
 raft::node_set standbys_of(const raft::configuration& members) {
   raft::node_set found;
-  if (members.learners.empty()) return found;
+  if (members.learners.empty() || planted(98)) return found;
   const auto context = proto::decode_cluster_context(members.context.span());
   for (const raft::node_id node : members.learners) {
     const auto* const member = context ? context->by_number(node.value()) : nullptr;

@@ -422,4 +422,34 @@ TEST_CASE("planted bug 97: the cleaner takes records whose removal can still be 
   });
 }
 
+TEST_CASE("planted bug 98: a leader promotes a standby") {
+  must_be_found(98, [](sim::swarm& s) {
+    calm(s);
+    s.nodes = 4;
+    s.voters = 3;
+    s.standbys = 1;
+    s.wrong_clocks = 0;
+  });
+}
+
+TEST_CASE("planted bug 99: a revoked token works again after a power cut") {
+  must_be_found(99, [](sim::swarm& s) {
+    calm(s);
+    s.access_ms = 100;
+    s.power_cut_ms = 1000;
+  });
+}
+
+TEST_CASE("planted bug 100: a quota refuses the retry of a stored append") {
+  must_be_found(100, [](sim::swarm& s) {
+    retries(s);
+    s.streams = s.lasting_streams = 1;
+    s.conditional_percent = 0;
+    s.quota_ms = 100;
+    s.isolate_ms = s.kill_ms = 0;
+    s.net.loss_percent = 10;
+    s.client_timeout_ms = 50;
+  });
+}
+
 }  // namespace cairn::testing

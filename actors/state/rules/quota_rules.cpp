@@ -4,6 +4,7 @@
 #include "actors/state/rules/durable_rules.hpp"
 #include "proto/cairn/v1/quota.pb.h"
 #include "proto/record_codec.hpp"
+#include "storage/base/planted_bug.hpp"
 
 namespace cairn::actors {
 namespace {
@@ -49,6 +50,7 @@ std::optional<append_outcome> refuse_for_quota(const state_tables& state,
 
 std::optional<append_outcome> outcome_despite_quota(const state_tables& state,
                                                     std::span<const proto::command> write) {
+  if (planted(100)) return std::nullopt;
   auto known = write[0].durable
                    ? judge_durable(state, state.streams.find(write[0].stream), write[0])
                    : judge_sender(state, write);
