@@ -1,5 +1,6 @@
 #include "net/http/exchange.hpp"
 
+#include "net/auth/issued_token.hpp"
 #include "net/http/status.hpp"
 #include "net/http/web_access.hpp"
 #include "net/text/json_out.hpp"
@@ -151,10 +152,11 @@ void exchange::fail(const problem& what) {
   if (what.close) keep_alive = false;
   if (what.may_be_stored && outcome != write_outcome::not_a_write) outcome = write_outcome::unknown;
   problem_code = what.code;
-  if (what.status == 429 || what.status >= 500) problem_detail = what.detail;
   const bool names_log = has_trait(route, k_names_log) && !stream.empty();
-  answer(what.status, "application/problem+json",
-         to_json(names_log ? problem(what).with_fact("log", stream) : what, outcome, trace_id()),
+  problem shown = names_log ? problem(what).with_fact("log", stream) : what;
+  shown.detail = hide_secrets(what.detail);  // a client may have put a token anywhere
+  if (what.status == 429 || what.status >= 500) problem_detail = shown.detail;
+  answer(what.status, "application/problem+json", to_json(shown, outcome, trace_id()),
          what.header_lines);
 }
 

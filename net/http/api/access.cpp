@@ -57,16 +57,11 @@ void write_access(exchange& x, const v1::AccessCommand& what, completion<v1::Acc
   });
 }
 
-/// A client may have put a token anywhere into its body.
-void refuse_access_body(exchange& x, const error& why) {
-  x.fail(failure{why.code, hide_secrets(why.detail)});
-}
-
 void patch_policy(exchange& x, const std::shared_ptr<const v1::PolicyPatch>& asked) {
   when_current(x, [&x, asked] {
     auto checked = check_policy_patch(*asked, std::string(x.who.subject()),
                                       keeper_of(x).file_policy(), keeper_of(x).store().rules());
-    if (!checked) return refuse_access_body(x, checked.error());
+    if (!checked) return x.fail(checked.error());
     v1::AccessCommand c;
     *c.mutable_patch() = *std::move(checked);
     write_access(x, c, [&x, asked](const outcome<v1::AccessAnswer>& got) {
@@ -154,16 +149,14 @@ std::optional<problem> check_change_access(exchange& x, check_input& in) {
 
 void run_patch_policy(exchange& x, const request_head&, std::string_view body) {
   const auto asked = std::make_shared<v1::PolicyPatch>();
-  if (auto parsed = parse_policy_patch(body, *asked); !parsed)
-    return refuse_access_body(x, parsed.error());
+  if (auto parsed = parse_policy_patch(body, *asked); !parsed) return x.fail(parsed.error());
   patch_policy(x, asked);
 }
 
 void run_issue_token(exchange& x, const request_head&, std::string_view body) {
   v1::TokenIssue asked;
-  if (auto parsed = parse_token_issue(body, asked); !parsed)
-    return refuse_access_body(x, parsed.error());
-  if (auto fits = check_token_issue(asked); !fits) return refuse_access_body(x, fits.error());
+  if (auto parsed = parse_token_issue(body, asked); !parsed) return x.fail(parsed.error());
+  if (auto fits = check_token_issue(asked); !fits) return x.fail(fits.error());
   when_current(x, [&x, asked] { issue_token(x, asked); });
 }
 
