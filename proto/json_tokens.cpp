@@ -1,7 +1,8 @@
 #include "proto/json_tokens.hpp"
 
+#include "storage/base/utf8.hpp"
+
 #include <algorithm>
-#include <array>
 #include <charconv>
 #include <cstdint>
 
@@ -32,14 +33,6 @@ std::uint32_t take_code_point(std::string_view& text) {
   if ((unit & 0xfc00U) != 0xd800U) return unit;
   take_front(text, 2);
   return 0x10000U + ((unit & 0x3ffU) << 10U) + (take_utf16_unit(text) & 0x3ffU);
-}
-
-void put_code_point(std::string& out, std::uint32_t code) {
-  constexpr std::array<std::uint32_t, 4> k_first_bytes{0x00, 0xc0, 0xe0, 0xf0};
-  unsigned more = code < 0x80 ? 0 : code < 0x800 ? 1 : code < 0x10000 ? 2 : 3;
-  out += static_cast<char>(k_first_bytes.at(more) | (code >> (6 * more)));
-  while (more-- > 0)
-    out += static_cast<char>(0x80U | ((code >> (6 * more)) & 0x3fU));
 }
 
 }  // namespace
@@ -115,7 +108,7 @@ std::string unescaped_json(std::string_view escaped, std::size_t bytes_min) {
     const bool is_escape = escaped[0] == '\\';
     const char last = take_front(escaped, is_escape ? 2 : 1).back();
     if (is_escape && last == 'u') {
-      put_code_point(out, take_code_point(escaped));
+      append_code_point(out, take_code_point(escaped));
       continue;
     }
     const std::size_t control = is_escape ? k_letters.find(last) : std::string_view::npos;

@@ -1,6 +1,8 @@
 #pragma once
-// Steps through JSON that was validated when it was appended. It builds no index, so a value of
-// 16 MiB needs no memory, and it leaves numbers as they were written.
+// Steps through JSON that was validated when it was appended. It leaves numbers as written.
+//
+// simdjson would need a padded copy and an index, several times the size of a value of up to
+// 16 MiB, outside every budget. No stored record may fail a filter, so this allocates nothing.
 
 #include <string>
 #include <string_view>

@@ -186,7 +186,8 @@ record_cache::text_ptr record_cache::find(std::uint64_t stream_id, read_format f
 
 result<record_cache::text_ptr> record_cache::add(read_format format, const records_reply& reply,
                                                  std::uint64_t records_max, steady_time now) {
-  // Two texts with the same offsets must have the same records.
+  // Two texts with the same offsets must have the same records. Compaction breaks that, and so
+  // does a filter, whose pages therefore have the highest `compact_to`.
   const std::uint64_t shared_id = reply.start < reply.compact_to ? 0 : reply.stream_id;
   if (auto known = find(shared_id, format, reply.first_offset())) return known;
   auto made = std::make_shared<entry>();

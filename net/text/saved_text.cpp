@@ -2,6 +2,7 @@
 
 #include "net/text/file_kind.hpp"
 #include "net/text/scan.hpp"
+#include "storage/base/utf8.hpp"
 
 #include <array>
 #include <cstdint>
@@ -75,19 +76,6 @@ std::uint32_t code_unit_at(std::string_view bytes, text_encoding encoding) {
     unit = unit << 8U | static_cast<unsigned char>(byte);
   }
   return unit;
-}
-
-// Surrogates and numbers beyond Unicode become invalid UTF-8.
-void append_code_point(std::string& out, std::uint32_t point) {
-  if (point < 0x80 || point > 0x10ffff) {
-    out += point < 0x80 ? static_cast<char>(point) : '\xff';
-    return;
-  }
-  constexpr std::array<std::uint32_t, 4> k_leads{0, 0xc0, 0xe0, 0xf0};
-  std::uint32_t following = point < 0x800 ? 1 : point < 0x10000 ? 2 : 3;
-  out += static_cast<char>(k_leads.at(following) | point >> (6 * following));
-  while (following-- > 0)
-    out += static_cast<char>(0x80U | (point >> (6 * following) & 0x3fU));
 }
 
 }  // namespace

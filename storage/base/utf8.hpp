@@ -1,7 +1,9 @@
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
+#include <string>
 #include <string_view>
 
 namespace cairn {
@@ -34,6 +36,19 @@ namespace cairn {
   for (const char c : character.substr(1))
     point = point << 6U | (static_cast<unsigned char>(c) & 0x3fU);
   return point;
+}
+
+/// Surrogates and numbers beyond Unicode become invalid UTF-8.
+inline void append_code_point(std::string& out, std::uint32_t point) {
+  if (point < 0x80 || point > 0x10ffff) {
+    out += point < 0x80 ? static_cast<char>(point) : '\xff';
+    return;
+  }
+  constexpr std::array<std::uint32_t, 4> k_leads{0, 0xc0, 0xe0, 0xf0};
+  std::uint32_t following = point < 0x800 ? 1 : point < 0x10000 ? 2 : 3;
+  out += static_cast<char>(k_leads.at(following) | point >> (6 * following));
+  while (following-- > 0)
+    out += static_cast<char>(0x80U | (point >> (6 * following) & 0x3fU));
 }
 
 /// True for a UTF-8 character that a terminal obeys instead of showing it: C0, DEL, C1, line and
