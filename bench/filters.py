@@ -4,7 +4,7 @@
   find      one order by a field: `cairn read --where`, against `cairn read` into jq, and against simdjson alone
   appends   the p99 of appends at a fixed rate beside four scans, against beside four replays
 
-It needs curl, jq, and the program find_field. docs/internals/performance.md has results.
+It needs curl, jq, and the program find_field.
 """
 
 import argparse
@@ -44,9 +44,9 @@ def write_orders(file: Path, count: int) -> None:
                       f'"total":{pick.randrange(99_999) / 100}}}\n')
 
 
-def output_of(*command: object, stdin: Any = None) -> bytes:
+def output_of(*command: object, stdin: Any = None, codes: tuple[int, ...] = (0,)) -> bytes:
     done = subprocess.run([str(word) for word in command], stdin=stdin, capture_output=True, check=False)
-    if done.returncode != 0:
+    if done.returncode not in codes:
         raise Trouble(f"{command} ended with {done.returncode}: {done.stderr.decode()}{done.stdout.decode():.500}")
     return done.stdout
 
@@ -92,7 +92,7 @@ class Orders:
         url = f"http://{self.node.ports['http']}/v1/streams/orders/records?limit=all{query}"
         with ThreadPoolExecutor(1 + READERS) as pool:
             load = pool.submit(output_of, *self.cairn, "bench", "append", "--json", "--rate", options.rate,
-                               "--duration", options.seconds, "--warm-up", options.seconds / 8)
+                               "--duration", options.seconds, "--warm-up", options.seconds / 8, codes=(0, 1))
 
             def read_meanwhile() -> None:
                 while not load.done():
@@ -100,7 +100,11 @@ class Orders:
 
             for reader in [pool.submit(read_meanwhile) for _ in range(READERS)]:
                 reader.result()
-        return float(json.loads(load.result())["latency_ns"]["p99"] / 1e9)
+        figures = json.loads(load.result())
+        # Falling behind is a result, because latency counts from the time at which an append was due.
+        if figures["failed_requests"] or figures["rate"]["unanswered_requests"]:
+            raise Trouble(f"appends have failed: {figures}")
+        return float(figures["latency_ns"]["p99"] / 1e9)
 
 
 def report(title: str, seconds: dict[str, list[float]], as_speed: bool = True) -> None:
