@@ -453,8 +453,9 @@ void add_where(CLI::App& command, std::vector<std::string>& where) {
   command
       .add_option("--where", where,
                   "Only records with key=TEXT, header.NAME=TEXT or value.PATH=TEXT; also != (is "
-                  "not) and ^= (starts with). Repeat it: all must hold, but of several = and ^= on "
-                  "one field, only one. A cursor moves past the other records too")
+                  "not) and ^= (starts with). Repeated conditions are ANDed, but = and ^= on the "
+                  "same field are ORed. Only values that were stored as JSON have paths. A cursor "
+                  "moves past the other records too")
       ->allow_extra_args(false)
       ->option_text("CONDITION");
 }

@@ -259,6 +259,18 @@ class Filters(ClientCase, FilterCase):
         self.check([2, 4], HIT)
         self.check([3, 5], "header.h=1", "header.h=")
 
+    def test_a_value_matches_if_reads_show_it_as_json(self):
+        value = b'{"hit": true}'
+        self.rd.create(self.name)
+        self.kcat("-P", "-t", self.name, data=value)
+        self.grpc.append(value, stream=self.name)
+        for kind in ("application/x-www-form-urlencoded", "application/x-ndjson", "text/plain",
+                     "application/octet-stream"):
+            self.assertEqual(self.http.request("POST", self.range, {"Content-Type": kind}, value).status, 201)
+        self.assertEqual([one.get("value") == {"hit": True} for one in self.records(self.name)],
+                         [True] * 4 + [False] * 2)
+        self.check([0, 1, 2, 3], HIT)
+
     def test_a_fork_has_the_matches_of_its_source(self):
         source, kind = f"/v1/stream/source-{self.name}", {"Content-Type": "application/json"}
         for target, headers in ((source, kind), (f"/v1/stream/{self.name}", {**kind, "Stream-Forked-From": source})):
