@@ -55,9 +55,9 @@ status applied_streams::apply(const raft::entry& e, std::vector<append_outcome>&
   if (e.index <= before.entry.index) return {};
   CAIRN_CHECK(e.base_offset == before.next_position, "entry {} does not follow entry {}",
               e.index.value(), before.entry.index.value());
-  const std::uint64_t epoch = state_->tables().access.epoch();
+  const std::uint64_t access_changes = state_->tables().access.changes();
   if (auto done = state_->apply(e, *last_); !done) return done;
-  if (epoch != state_->tables().access.epoch()) tell_access();
+  if (access_changes != state_->tables().access.changes()) tell_access();
   if (!may_limit_records_ && state_->may_limit_records()) may_limit_records_ = true;
   if (state_->set_settings() != settings_.set) renew_settings();
   round_changes_.store(state_->compaction().round() + state_->compaction().finished_round() +

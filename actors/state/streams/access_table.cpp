@@ -14,6 +14,11 @@ bool is_restriction(std::string_view rule) {
   return rule.starts_with("r, ") || (rule.starts_with("p, ") && rule.ends_with(", deny"));
 }
 
+/// A group may have a deny.
+bool may_restrict(std::string_view rule) {
+  return is_restriction(rule) || rule.starts_with("g, ");
+}
+
 bool is_valid_issue(const v1::TokenIssue& wanted) {
   const v1::IssuedToken& t = wanted.token();
   return !t.id().empty() && !t.subject().empty() && t.hash().size() == proto::k_token_hash_bytes &&
@@ -52,8 +57,10 @@ append_outcome access_table::apply(std::string_view body, unix_ms entry_ms,
   if (c.has_issue() && is_valid_issue(c.issue())) return issue(c.issue(), entry_ms);
   if (!c.has_revoke())
     return {.code = errc::invalid_argument, .detail = "malformed change of rules or tokens"};
-  if (drop_token(c.revoke())) return {};
-  return {.code = errc::not_found, .detail = "the cluster has no token with this id"};
+  if (!drop_token(c.revoke()))
+    return {.code = errc::not_found, .detail = "the cluster has no token with this id"};
+  row.set_restrictions(row.restrictions() + 1);
+  return {};
 }
 
 result<access_table::difference> access_table::difference_of(const v1::PolicyPatch& wanted) const {
@@ -91,10 +98,12 @@ append_outcome access_table::patch(const v1::PolicyPatch& wanted) {
   for (const std::string& text : change->added)
     rules_.put(text, {next_row()});
   rules_bytes_ = change->bytes_after;
-  if (!change->added.empty() || !change->removed.empty()) {
+  if (!change->added.empty() || !change->removed.empty())
     head_.edit(0).set_revision(revision() + 1);
-    head_.edit(0).set_changes(head().changes() + 1);
-  }
+  // A new epoch stops the writes of members that lag, so a mere grant starts none.
+  if (std::ranges::any_of(change->added, may_restrict) ||
+      !std::ranges::all_of(change->removed, is_restriction))
+    head_.edit(0).set_restrictions(head().restrictions() + 1);
   v1::AccessAnswer answer;
   answer.set_revision(revision());
   answer.set_added(change->added.size());
@@ -130,7 +139,7 @@ bool access_table::drop_token(const std::string& id) {
   const auto gone = tokens_.erase(id);
   if (!gone) return false;
   by_expiry_.erase({gone->saved.expires_ms(), id});
-  head_.edit(0).set_changes(head().changes() + 1);
+  ++dropped_tokens_;
   return true;
 }
 

@@ -26,8 +26,10 @@ public:
   [[nodiscard]] const std::map<std::string, rule>& rules() const { return rules_.all(); }
   /// By id. Expired ones stay until the next token is issued.
   [[nodiscard]] const std::map<std::string, token>& tokens() const { return tokens_.all(); }
-  /// Rises when the rules change or a token goes, but not for a new token. Never 0.
-  [[nodiscard]] std::uint64_t epoch() const { return head().changes() + 1; }
+  /// Rises with each revocation, and each patch that can take a right away. Never 0.
+  [[nodiscard]] std::uint64_t epoch() const { return head().restrictions() + 1; }
+  /// Rises when the rules change or a token goes, but not for a new token. Counts from loading.
+  [[nodiscard]] std::uint64_t changes() const { return revision() + dropped_tokens_; }
 
   /// `body` is a v1::AccessCommand, and the outcome's `answer` a v1::AccessAnswer. No rule or token
   /// changes if it fails: expected_offset_missed (`offset` is the revision), limit_reached,
@@ -72,6 +74,7 @@ private:
   row_table<token_format> tokens_;
   std::size_t rules_bytes_ = 0;
   std::set<std::pair<unix_ms, std::string>> by_expiry_;  // of tokens_
+  std::uint64_t dropped_tokens_ = 0;
 };
 
 }  // namespace cairn::actors

@@ -77,6 +77,23 @@ TEST_CASE("access: a patch is atomic, and only a change raises the revision") {
   CHECK(s.send(patch({std::string(proto::k_rules_bytes_max - 7, 'x')})) == errc::limit_reached);
 }
 
+TEST_CASE("access: only a patch that can take a right away starts an epoch") {
+  access_state s;
+  const auto starts = [&s](const v1::AccessCommand& c) {
+    const std::uint64_t before = s.table().epoch();
+    REQUIRE(s.send(c) == errc::none);
+    return s.table().epoch() > before;
+  };
+  for (const auto& [line, if_added, if_removed] : {std::tuple{"p, a, s, read", false, true},
+                                                   {"p, a, s, read, deny", true, false},
+                                                   {"g, a, b", true, true},
+                                                   {"r, a", true, false}}) {
+    const std::pair started{starts(patch({line})), starts(patch({}, {line}))};
+    const bool is_right = started == std::pair(if_added, if_removed);
+    CHECK(is_right);
+  }
+}
+
 TEST_CASE("access: issuing drops expired tokens, but not by one wrong clock") {
   access_state s;
   const unix_ms start_ms = s.now_ms;
@@ -93,7 +110,7 @@ TEST_CASE("access: issuing drops expired tokens, but not by one wrong clock") {
   CHECK(s.send(revocation("a")) == errc::not_found);
   CHECK(s.send(revocation("b")) == errc::none);
   CHECK(s.table().tokens().size() == 2);
-  CHECK(s.table().epoch() == 3);
+  CHECK(s.table().epoch() == 2);
   CHECK(s.table().revision() == 0);
 }
 
