@@ -148,8 +148,8 @@ struct caller::state {
         lacking = {standing->claims.subject, to_string(one)};
     }
     return {.code = errc::forbidden,
-            .detail = fmt::format("'{}' lacks the permission '{}' on **; rules and tokens need an "
-                                  "owner, who has all five",
+            .detail = fmt::format("'{}' lacks the permission '{}' on **; only an owner, who has "
+                                  "all five actions, may manage rules and tokens",
                                   lacking.subject, lacking.action),
             .denied = lacking};
   }

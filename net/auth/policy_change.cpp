@@ -16,7 +16,7 @@ result<rule_lines> spell_all(const google::protobuf::RepeatedPtrField<std::strin
   rule_lines all;
   for (const std::string& line : given) {
     if (has_secret(line)) {
-      return invalid("{}[{}]: this has a whole token; write its subject, or its id after 'r'",
+      return invalid("{}[{}]: this contains a secret token; write its subject, or its id after 'r'",
                      field, all.size());
     }
     auto one =
@@ -71,7 +71,8 @@ result<v1::PolicyPatch> check_policy_patch(const v1::PolicyPatch& asked, const s
   checked.mutable_add()->Assign(add->begin(), add->end());
   checked.mutable_remove()->Assign(remove->begin(), remove->end());
   if (asked.has_expected()) checked.set_expected(asked.expected());
-  if (file.rights_of(owner).is_owner() || has_owner(file, {file.file_rules()})) return checked;
+  if (file.rights_of(owner).is_owner() || has_owner(file, {file.file_rules(), now.lines}))
+    return checked;
   // Otherwise two owners could remove each other at the same time.
   if (!asked.has_expected()) checked.set_expected(now.revision);
   after.insert(after.end(), added.begin(), added.end());
@@ -98,7 +99,8 @@ status check_token_issue(const v1::TokenIssue& asked) {
     return invalid("note: it has {} bytes; the limit is {}", token.note().size(),
                    proto::k_token_text_bytes_max);
   }
-  if (has_secret(token.note())) return invalid("note: it has a token, which would be stored");
+  if (has_secret(token.note()))
+    return invalid("note: it contains a secret token, which would be stored");
   if (asked.lifetime_ms() == 0 || asked.lifetime_ms() > proto::k_token_lifetime_ms_max)
     return invalid("expires_ms: expected 1 to {} (ten years)", proto::k_token_lifetime_ms_max);
   return {};

@@ -38,13 +38,13 @@ std::string objection_to(const token_claims& claims, const auth_config& config) 
 std::optional<failure> verify_issued(const standings::sources& from, standing& made) {
   if (from.store && !from.is_loaded) return state_not_loaded();
   const std::string id(id_of_issued_token(made.token));
-  if (id.empty())
-    return unauthenticated("the token is cut short or changed: expected cairn_ID_SECRET", true);
+  if (id.empty()) return unauthenticated("malformed token: expected cairn_ID_SECRET", true);
   const auto stored = from.store ? from.store->find_token(id) : std::nullopt;
   if (!stored || stored->hash() != sha256_of(made.token)) {
-    return unauthenticated(
-        fmt::format("the token {} has been revoked, has expired, or is not from this cluster", id),
-        true);
+    return unauthenticated(fmt::format("the token {} has been revoked, has expired, is from "
+                                       "another cluster, or has not reached this node yet",
+                                       id),
+                           true);
   }
   made.claims.subject = stored->subject();
   made.claims.id = id;
