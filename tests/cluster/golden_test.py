@@ -13,12 +13,14 @@ import tempfile
 import time
 from pathlib import Path
 
+from harness.access import Access, auth_flags
 from harness.case import REPOSITORY
 from harness.cluster_case import Case, main, wait_until
 from harness.faults.clocks import Clocks
 from harness.kafka.golden import check_kafka, check_kafka_goes_on, connect, write_kafka
 from harness.node import Node, address_of, cairn
 from harness.receiver import Receiver
+from harness.secure import Certs
 from harness.streams import Streams, path
 from harness.subscriptions import NEVER_MS, Subscription
 
@@ -242,6 +244,27 @@ def move_to_bucket(node):
     wait_until(lambda: api.get("/v1/log")["history"]["local_from"] > last, 60, lambda: api.get("/v1/log"))
 
 
+@contextlib.contextmanager
+def with_policy(node):
+    """Runs a stopped node with authentication, and kills it. Yields an owner's client."""
+    with tempfile.TemporaryDirectory() as scratch:
+        certs = Certs(Path(scratch) / "certs")
+        token = cairn("tokens", "create", "--subject", "admin", "--dir", certs.dir, env=node.env, check=True).stdout
+        usual, node.args = node.args, [*node.args, *auth_flags(certs)]
+        yield Access(node.start(), token.decode().strip())
+        node.kill()
+        node.args = usual
+
+
+def write_access(node, name):
+    """Returns tokens, each with the status that it gets for the stream `default`."""
+    with with_policy(node) as owner:
+        owner.patch(f"p, {name}, default, read", f"p, former-{name}, default, read")
+        owner.patch(remove=[f"p, former-{name}, default, read"])
+        owner.revoke(lost := owner.issue(name))
+        return {lost["token"]: 401, owner.issue(name)["token"]: 200, owner.issue(f"former-{name}")["token"]: 403}
+
+
 def write_archive(folder, *release):
     """Each command occurs four times: in packs, compressed, in a checkpoint, and only in the killed node's log."""
     (folder / "bucket").mkdir()
@@ -262,11 +285,13 @@ def write_archive(folder, *release):
         assert api.get("/v1/log")["segments"][0]["compressed"]
         node.stop()
         node.args = usual
+        tokens = write_access(node, "checkpoint")
         api = Streams(node.start())
         requests += write_and_restore(node, "checkpoint", leases, topics)
         for _ in range(40):
             api.append("filler", "y" * 4000)
         node.stop()
+        tokens |= write_access(node, "log")
         api = Streams(node.start())
         requests += write_and_restore(node, "log", leases, topics)
         reads = ("/v1/log/records?from=0", "/v1/streams", "/v1/defaults", "/v1/settings", "/v1/removals")
@@ -282,7 +307,7 @@ def write_archive(folder, *release):
                 if "secret" in answer["body"]:  # a later run allows another port, and its leader reports that
                     del answer["body"]["last_error"], answer["body"]["last_error_time"]
         recorded = {"time": int(time.time()), "answers": answers, "leases": leases, "topics": topics,
-                    "log": api.log(), "streams": records_by_stream(api)}
+                    "log": api.log(), "streams": records_by_stream(api), "tokens": tokens}
         cairn("-s", node.url, "backup", folder / "backup", check=True)
         (folder / "answers.json").write_text(json.dumps(recorded, indent=1))
         version = api.get("/v1/cluster").get("cluster_version", 1)
@@ -362,6 +387,10 @@ class Golden(Case):
                             self.run_cairn("-s", node.url, "undo", name)
                             self.assertEqual(api.values(name), [{"é": [1.5, None]}])
                 self.assertEqual(node.stop(), 0)
+            if "tokens" in recorded:
+                with with_policy(node):
+                    for token, status in recorded["tokens"].items():
+                        Access(node, token).get(path("default"), status)
 
     def check_subscriptions(self, node, leases):
         """A new subscription gets the stored records, and the stored subscriptions go on."""

@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from harness.rpc import Client, api, consumers, grpc  # first, because it may start another Python
 
+from harness.access import Access
 from harness.case import long, main, wait_until
 from harness.kafka.batch import records_of
 from harness.kafka.brokers import SecureBroker
@@ -36,7 +37,7 @@ class Tenants(SecureCase):
         self.assertEqual(kafka.log_in(token), Error.NONE)
         return kafka
 
-    def check_waiting_ends(self, token, lines, status, fetch_error, join_error):
+    def check_waiting_ends(self, token, lines, status, fetch_error, join_error, change=lambda: None):
         def http(*request):
             return Streams(self.node, 2 * PATIENCE_S).call(*request, **bearer(token)).status
 
@@ -68,6 +69,7 @@ class Tenants(SecureCase):
         self.node.wait_metric('cairn_log_waiting_readers{log="default"}', lambda count: count >= len(waiting) + 1)
 
         self.certs.add_to_policy(*lines)
+        change()
         wait_until(lambda: http("GET", "/v1/streams/t") == status, PATIENCE_S, "a refusal")
         self.admin.append("t", "late")
         lost = fetch().topics[0].partitions[0]
@@ -87,6 +89,21 @@ class Tenants(SecureCase):
         self.check_waiting_ends(self.issuer.token(sub="ada"),
                                 ["p, ada, t, read, deny", "p, ada, kafka:group/g, read, deny"], 403,
                                 Error.TOPIC_AUTHORIZATION_FAILED, Error.GROUP_AUTHORIZATION_FAILED)
+
+    def test_waiting_requests_and_idle_connections_end_with_an_issued_token(self):
+        self.begin()
+        owner = Access(self.node).wait_usable()
+        issued = owner.issue("ada")
+        idle = self.connect(issued["token"])
+        self.check_waiting_ends(issued["token"], [], 401, Error.NOT_LEADER_OR_FOLLOWER, Error.COORDINATOR_NOT_AVAILABLE,
+                                lambda: owner.revoke(issued))
+        self.assertTrue(idle.is_closed())
+
+    def test_waiting_requests_end_with_a_rule_of_the_cluster(self):
+        self.begin()
+        self.check_waiting_ends(
+            self.issuer.token(sub="ada"), [], 403, Error.TOPIC_AUTHORIZATION_FAILED, Error.GROUP_AUTHORIZATION_FAILED,
+            lambda: Access(self.node).patch("p, team, t, read, deny", "p, team, kafka:group/g, read, deny"))
 
     @long
     def test_waiting_requests_end_when_their_token_expires(self):
@@ -117,9 +134,11 @@ class Tenants(SecureCase):
     def test_the_doctor_names_what_goes_on_without_its_creators_permission(self):
         self.begin("--webhook-allow", "127.0.0.1")
         hook = {"webhook": {"url": self.node.url}, "paused": True}
+        Access(self.node).wait_usable().patch("p, *, own/{subject}/**, read", "p, *, own/{subject}/**, manage")
         for subject, name, settings in (("ada", "hook", {"prefix": "t", **hook}), ("ada", "plain", {"stream": "t"}),
                                         ("ada", "letters", {"stream": "u", "dead_letter": "dead"}),
                                         ("ada", "fine", {"stream": "u", **hook}),
+                                        ("unnamed", "own", {"prefix": "own/unnamed/", **hook}),
                                         ("eve", "orphan", {"stream": "u", **hook})):
             Subscription(self.node, name, **bearer(self.issuer.token(sub=subject))).create(**settings)
         policy, changed = self.certs.dir / "policy.csv", self.dir / "policy.csv"
