@@ -71,7 +71,7 @@ groups:
           summary: "{{ $labels.instance }} has little or no disk space left"
           what_to_do: "Grow the file system, or see docs/runbooks/disk_full.md. Never delete files in a data directory."
       - alert: CairnQuotaNearlyFull
-        expr: max by (log, prefix) (cairn_quota_bytes >= 0.9 * cairn_quota_bytes_max)
+        expr: max by (log, prefix) (cairn_quota_bytes >= 0.9 * (cairn_quota_bytes_max > 0) unless on (instance, log) cairn_raft_leads == 0)
         for: 1m
         labels: {severity: warning}
         annotations:

@@ -108,6 +108,8 @@ replica_effects replica::take() {
 // @returns true if there is new work.
 bool replica::take_ready() {
   raft::ready ready = core_.take_ready();
+  const bool was_new_leader = leads() && ready.visible && !waiting_.empty() &&
+                              core_.log().term_of(visible_) != core_.term();
   if (ready.visible) core_visible_ = *ready.visible;
   publish_visible();
   for (raft::message& m : ready.messages) {
@@ -143,7 +145,8 @@ bool replica::take_ready() {
   move_to_end(out_.elections, ready.elections);
   if (ready.lead) take_leadership(*ready.lead);
   give_snapshots(ready.snapshots);
-  return ready.lead.has_value() || !ready.snapshots.empty() || (ready.visible && trim_is_due());
+  return ready.lead.has_value() || !ready.snapshots.empty() || (ready.visible && trim_is_due()) ||
+         was_new_leader;
 }
 
 void replica::take_leadership(const raft::leadership& lead) {

@@ -141,7 +141,7 @@ bool replica::stop_at_quota(waiting_item& item) {
     return refuse_for_quota(state.tables(), write_);
   });
   if (!refusal) return false;
-  if (write_[0].identity || write_[0].durable) {
+  if (may_be_retry(write_)) {
     possible_retries_.push_back({std::move(item), *std::move(refusal)});
   } else {
     answer_unwritten(item, *std::move(refusal));

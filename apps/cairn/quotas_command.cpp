@@ -59,7 +59,7 @@ std::string space_usage_text(const boost::json::object& answer) {
               count_text(number("records"))});
     shown += number("streams");
   }
-  return fmt::format("{}{} in {}: live records before compression, without any bucket.\n{}",
+  return fmt::format("{}{} in {}: live records before compression, excluding the bucket.\n{}",
                      rows.text({}), bytes_text(bytes), count_of(streams, "stream"),
                      shown < streams ? "These are the largest; --limit shows more.\n" : "");
 }
@@ -126,7 +126,7 @@ void add_quotas_command(CLI::App& app, const global_options& global, int& code) 
   auto* set = list->add_subcommand("set", "Set the quota of a prefix");
   auto* reset = list->add_subcommand("reset", "Remove the quota of a prefix");
   for (CLI::App* one : {set, reset}) {
-    one->add_option("PREFIX", options->prefix, "The start of stream names; T~ is the topic T")
+    one->add_option("PREFIX", options->prefix, "The start of stream names; T~ means Kafka topic T")
         ->required();
     add_output_option(*one, options->output);
   }
@@ -139,7 +139,7 @@ void add_quotas_command(CLI::App& app, const global_options& global, int& code) 
 void add_usage_command(CLI::App& app, const global_options& global, int& code) {
   auto options = std::make_shared<space_options>();
   auto* show = app.add_subcommand("usage", "Show which folders, topics and streams take the space");
-  show->add_option("PREFIX", options->prefix, "Show what is right under this start of names");
+  show->add_option("PREFIX", options->prefix, "Show one level below this prefix");
   show->add_option("--limit", options->limit, "Show this many, the largest first (default: 20)")
       ->transform(whole_number(1, 10'000));
   add_output_option(*show, options->output);

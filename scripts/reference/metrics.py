@@ -34,6 +34,7 @@ LABELS = {
     "peer_link_up": "peer",
     "peer_refused": "reason, dialled_by",
     "peer_sent": "lane: control, bulk",
+    "quota": "log, prefix",
     "raft_elections": "log, cause",
     "security_reload": "files: certificates, public certificate, keys, webhook keys, policy",
     "settings_value": "setting",

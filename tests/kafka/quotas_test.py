@@ -45,7 +45,7 @@ def put(api, stream, records, status=201):
 
 
 def said(node, *arguments, code=0, **options):
-    done = cairn("--server", node.ports["http"], *arguments, **options)
+    done = cairn("--server", node.ports["http"], *arguments, text=True, **options)
     assert done.returncode == code, done
     return done.stdout + done.stderr
 
@@ -99,6 +99,7 @@ class OneNode(ClientCase, RpcCase):
         self.assert_over(work.commit(lease, result(1, self.team + "dead"), 409))
         self.assertEqual(work.ack(lease, action="dead"), [])
         self.assertEqual(self.api.values(self.team + "dead"), ["job"])
+        self.assertEqual(work.commit(lease, result(1, self.stream), 409)["code"], "lease-lost")
         condition = {"stream": self.stream, "expected_offset": 3}
         self.api.call("POST", "/v1/append", {"appends": [condition, *result(1, self.name)]}, 201)
 
@@ -118,6 +119,7 @@ class OneNode(ClientCase, RpcCase):
         self.fill()
         self.assertEqual(self.api.append(self.stream, 1, Idempotency_Key="k")["offset"], keyed["offset"])
         self.api.append(self.stream, 2, 422, Idempotency_Key="k")
+        self.api.append(self.stream, 1, 412, Cairn_Expected_Offset="0")
         self.assertEqual(produce(6, 201)["offset"], receipts[6]["offset"])
         self.assertEqual(produce(0, 409)["outcome"], "unknown")
         self.assertEqual(self.kafka.produce(self.stream, numbered), offset)
@@ -156,11 +158,26 @@ class OneNode(ClientCase, RpcCase):
             transact()
         self.assertTrue(caught.exception.args[0].txn_requires_abort(), caught.exception)
         producer.abort_transaction(LIMIT_S)
-        reports = self.rd.deliver(self.stream, [{"value": b"1"}] * 5, enable_idempotence=True, batch_num_messages=1)
-        self.assertEqual({one.error().code() for one in reports}, {KafkaError.POLICY_VIOLATION})
         limit(self.api, self.team, None)
-        transact()
+        try:
+            transact()
+        except KafkaException as failed:  # it has skipped the refused numbers, and gets a new epoch only now
+            self.assertEqual(failed.args[0].code(), KafkaError.OUT_OF_ORDER_SEQUENCE_NUMBER)
+            producer.abort_transaction(LIMIT_S)
+            transact()
         self.assertEqual((len(self.records(self.name)), len(self.records(self.stream))), (1, 4))
+
+    @long
+    def test_an_idempotent_producer_goes_on(self):
+        self.fill()
+        producer, errors = Producer(self.rd.config(enable_idempotence=True, batch_num_messages=1)), []
+        for bytes_max in (None, 3000, None):
+            limit(self.api, self.team, bytes_max)
+            for _ in range(9):
+                producer.produce(self.stream, b"1", on_delivery=lambda error, _: errors.append(error and error.code()))
+            producer.flush(LIMIT_S)
+        self.assertEqual(errors, [None] * 9 + [POLICY_VIOLATION] * 9 + [None] * 9)
+        self.assertEqual(len(self.records(self.stream)), 21)
 
     def test_removals_free_and_undo_and_restore_pass(self):
         self.fill()

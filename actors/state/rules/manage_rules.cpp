@@ -85,6 +85,7 @@ append_outcome manage_existing(state_tables& state, const stream_row& s, const p
     if (s.importing && s.name == k_default_stream) remove_import_mark(state, s);
     if (trim->before_offset <= state.streams.floor_of(s).offset) return {.replayed = true};
     trim_stream(state, s, trim->before_offset, at);
+    ++state.deaths;
   } else {
     const auto* const expire = c.as<op::expire>();
     CAIRN_CHECK(expire != nullptr || removes, "no rule for commands of kind {}", c.what.index());
@@ -92,8 +93,8 @@ append_outcome manage_existing(state_tables& state, const stream_row& s, const p
     if (expire != nullptr && (due_ms == 0 || due_ms > expire->time_ms)) return {.replayed = true};
     keep_deleted(state, std::array{&s}, at);
     remove_stream(state, s, at);
+    state.note_counted_death();
   }
-  ++state.deaths;
   return {};
 }
 

@@ -219,7 +219,7 @@ bool control_removals(state_tables& state, const log_control& control) {
   if (std::max(state.rules(), control.rules) < proto::k_cluster_version_undo ||
       !parse_row(control.removals, c))
     return false;
-  if (state.kept.end_through(log_index(c.ends_through()))) ++state.deaths;
+  if (state.kept.end_through(log_index(c.ends_through()))) state.note_counted_death();
   if (c.has_undo_ms()) state.kept.set_undo_ms(c.undo_ms());
   if (!c.has_retention()) return true;
   if (!state.kept.head().has_retention()) state.kept.set_retention(c.retention());  // no change

@@ -22,6 +22,11 @@ struct state_tables {
   explicit state_tables(const identity_limits& limits) : identities(all, limits) {}
 
   [[nodiscard]] std::uint64_t rules() const { return streams.rules(); }
+  /// For a deletion, or the end of a removal: usage has nothing to measure.
+  void note_counted_death() {
+    ++deaths;
+    ++counted_deaths;
+  }
 
   table_list all;
   access_table access{all};
@@ -48,6 +53,7 @@ struct state_tables {
 
   // For this node's readers, since loading. See stream_state.
   std::uint64_t deaths = 0;
+  std::uint64_t counted_deaths = 0;
   std::uint64_t revisions = 0;
   log_index last_error_entry;
 };

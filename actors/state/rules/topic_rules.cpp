@@ -153,7 +153,7 @@ append_outcome remove_topic(state_tables& state, const proto::command& c, const 
     remove_stream(state, *s, part);
     ++part.position;
   }
-  ++state.deaths;
+  state.note_counted_death();
   return {};
 }
 

@@ -27,7 +27,7 @@ void end_lost_removals(state_tables& state, const v1::HistoryCommand::Commit& c)
                                   : std::ranges::any_of(row->streams(), is_there);
     if (reaches_back && row->position() > c.pack().begin()) last = log_index(row->index());
   }
-  if (state.kept.end_through(last)) ++state.deaths;
+  if (state.kept.end_through(last)) state.note_counted_death();
 }
 
 }  // namespace

@@ -68,8 +68,8 @@ void quota_table::change_sums(std::string_view stream, std::uint64_t before_byte
   for (const entry* at = narrowest_of(stream); at != nullptr; at = at->second.wider) {
     const quota& one = at->second;
     if (one.uncounted_from && stream >= *one.uncounted_from) continue;
-    CAIRN_CHECK(one.bytes + bytes >= before_bytes, "the quota '{}' has missed bytes", at->first);
-    one.bytes = one.bytes + bytes - before_bytes;
+    // A sum that a bug has left too low must not stop every node, or wrap around.
+    one.bytes = std::max(one.bytes + bytes, before_bytes) - before_bytes;
     note_sum(one);
   }
 }

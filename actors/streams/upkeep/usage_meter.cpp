@@ -3,10 +3,17 @@
 #include "actors/state/stream_state.hpp"
 
 namespace cairn::actors {
+namespace {
+
+std::uint64_t unmeasured_deaths(const stream_state& state) {
+  return state.deaths() - state.tables().counted_deaths;
+}
+
+}  // namespace
 
 usage_meter::facts usage_meter::look() const {
   return store_.streams->with_state([this](const stream_state& state, const auto& tables) {
-    return facts{{state.deaths(), tables->local_from, store_.streams->files_round()},
+    return facts{{unmeasured_deaths(state), tables->local_from, store_.streams->files_round()},
                  store_.files.changes().tables,
                  state.applied(),
                  state.last_stream_id(),
@@ -17,7 +24,8 @@ usage_meter::facts usage_meter::look() const {
 }
 
 std::optional<usage_meter::pass> usage_meter::next_pass(const facts& now) const {
-  pass next{.begun = now, .expires_from = now.applied.next_position.value()};
+  pass next{
+      .begun = now, .expires_from = now.applied.next_position.value(), .begun_ns = store_.now_ns()};
   if (!last_ || last_->begun.lost != now.lost) return next;
   const bool may_expire = now.has_retention && last_->begun.applied.entry != now.applied.entry;
   if (last_->met_damage && (may_expire || last_->begun.table_changes != now.table_changes))
@@ -36,7 +44,16 @@ bool usage_meter::is_idle() const {
 void usage_meter::start_over() {
   running_.reset();
   last_.reset();
-  due_ns_ = next_pass_ns_ = 0;
+  due_ns_ = 0;
+}
+
+// Only a quota is worth much time: writers wait for it.
+std::uint64_t usage_meter::rests_until_ns(const facts& now) const {
+  constexpr std::uint64_t k_cheap_ns = 20'000'000;
+  if (!last_) return 0;
+  const std::uint64_t costly_ns =
+      now.has_quotas ? 0 : last_->work_ns - std::min(last_->work_ns, k_cheap_ns);
+  return last_->begun_ns + rest_after(pace::search, last_->work_ns + 4 * costly_ns);
 }
 
 void usage_meter::step() {
@@ -44,19 +61,14 @@ void usage_meter::step() {
   const std::uint64_t begun_ns = store_.now_ns();
   if (due_ns_ != k_never_ns && begun_ns < due_ns_) return;
   const facts now = look();
-  if (!running_ && begun_ns >= next_pass_ns_) {
-    running_ = next_pass(now);
-    next_pass_ns_ = begun_ns;
+  if (!running_ && begun_ns >= rests_until_ns(now)) running_ = next_pass(now);
+  if (running_) {
+    bool goes_on = true;
+    for (int i = 0; i < k_looks_at_once && goes_on; ++i)
+      goes_on = advance(*running_);
+    running_->work_ns += store_.now_ns() - begun_ns;
+    if (!goes_on) last_ = std::exchange(running_, std::nullopt);
   }
-  const pace load = load_.pace_at(now.applied.entry.index.value(), begun_ns);
-  // Retention under load needs one pass after the other. Only a quota is worth much time for that.
-  const bool can_wait = running_ && !running_->is_full && !now.has_quotas && load != pace::none;
-  const bool measures = running_.has_value();
-  for (int i = 0; i < k_looks_at_once && running_; ++i) {
-    if (!advance(*running_)) last_ = std::exchange(running_, std::nullopt);
-  }
-  if (measures)
-    next_pass_ns_ += (can_wait ? 5 : 1) * rest_after(pace::search, store_.now_ns() - begun_ns);
   bool is_counting = now.is_counting;
   for (int i = 0; i < k_looks_at_once && is_counting; ++i) {
     store_.streams->edit_usage([&](const stream_state&, usage_table&, quota_table& quotas) {
@@ -65,6 +77,7 @@ void usage_meter::step() {
     });
   }
   const std::uint64_t ended_ns = store_.now_ns();
+  const pace load = load_.pace_at(now.applied.entry.index.value(), ended_ns);
   due_ns_ = running_ || is_counting ? ended_ns + rest_after(load, ended_ns - begun_ns) : k_never_ns;
 }
 
@@ -87,7 +100,8 @@ void usage_meter::choose_some(pass& now) const {
     now.streams.reserve(2 * now.streams.size() + k_look_rows);  // not under the lock
   store_.streams->with_state([&](const stream_state& state, const auto& tables) {
     // A stream that has just got a retention may have runs below this scan. A full pass follows.
-    if (!now.is_full && state.deaths() != now.begun.lost[0]) now.next_id = now.begun.last_id + 1;
+    if (!now.is_full && unmeasured_deaths(state) != now.begun.lost[0])
+      now.next_id = now.begun.last_id + 1;
     for (std::size_t i = 0; i < k_look_rows && now.next_id <= now.begun.last_id; ++i) {
       now.next_id = state.first_id_from(now.next_id);
       const stream_row* const s = state.find(now.next_id++);
@@ -136,7 +150,8 @@ std::uint64_t usage_meter::count_thinned(pass& now, const live_scan& scan, live_
   const std::uint64_t offsets = r.range.end - r.range.first;
   if (r.count > 1 && now.read_bytes < k_read_bytes_max) {
     now.read_bytes += r.size + 4 * k_kib_bytes;
-    const std::array<storage::run, 1> wanted{r};
+    const storage::run& row = r;
+    const std::span wanted(&row, 1);
     std::vector<shared_bytes> bytes;
     if (scan.file() != nullptr ? scan.file()->read(wanted, false, bytes)
                                : store_.log->read_runs(wanted, false, bytes)) {

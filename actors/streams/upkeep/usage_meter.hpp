@@ -51,11 +51,14 @@ private:
     std::uint64_t end = 0;
     std::uint64_t expires_from = 0;  // no stream with a retention has a live run below it
     std::uint64_t read_bytes = 0;
+    std::uint64_t begun_ns = 0;
+    std::uint64_t work_ns = 0;
     bool met_damage = false;
   };
 
   [[nodiscard]] facts look() const;
   [[nodiscard]] std::optional<pass> next_pass(const facts& now) const;
+  [[nodiscard]] std::uint64_t rests_until_ns(const facts& now) const;
   /// False: the pass has ended.
   [[nodiscard]] bool advance(pass& now);
   void choose_some(pass& now) const;
@@ -68,7 +71,6 @@ private:
   std::optional<pass> last_;
   load_gauge load_;
   std::uint64_t due_ns_ = k_never_ns;
-  std::uint64_t next_pass_ns_ = 0;
 };
 
 }  // namespace cairn::actors

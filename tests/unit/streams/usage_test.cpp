@@ -87,6 +87,18 @@ TEST_CASE("quotas: streams that change while a new quota adds them up count once
   CHECK(found.parts[3].name == "s/10001");
 }
 
+TEST_CASE("usage: a deletion needs no pass, and a trim does") {
+  measured_streams s;
+  s.fill(4, 2);
+  actors::store_context store{s.env, {"/log"}, s.log->streams(), s.log->reader()};
+  actors::usage_meter meter(store);
+  meter.step();
+  s.delete_junk();
+  CHECK(meter.is_idle());
+  s.write({.stream = "kept", .what = proto::op::trim{1}});
+  CHECK_FALSE(meter.is_idle());
+}
+
 TEST_CASE("usage: trims and retention count, before and after cleaning and a restart") {
   measured_streams s;
   s.limit("kept");
