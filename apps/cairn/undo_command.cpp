@@ -56,6 +56,15 @@ int list_removals(const undo_flags& flags, const global_options& global) {
   return exit_ok;
 }
 
+/// False if that is unknown.
+bool member_stands_by(net::log_client& client, const std::string& node) {
+  const auto body = client.get("/v1/cluster");
+  for (auto& one : objects_in(net::answer_object(body ? *body : "{}"), "members")) {
+    if (text_in(one, "id") == node) return one["standby"] == true;
+  }
+  return false;
+}
+
 /// A full disk ends all removals, so a copy that does not fit would destroy its own source.
 status check_room_for_undo(net::log_client& client, std::uint64_t bytes) {
   constexpr std::uint64_t k_usual_reserve_bytes = std::uint64_t{256} << 20U;
@@ -68,7 +77,7 @@ status check_room_for_undo(net::log_client& client, std::uint64_t bytes) {
     const std::uint64_t size = net::number_of(node, "disk_bytes").value_or(0);
     std::uint64_t room = net::number_of(node, "disk_free_bytes").value_or(0);
     room -= std::min({room, size / 6, k_usual_reserve_bytes});
-    if (size != 0 && room < bytes)
+    if (size != 0 && room < bytes && !member_stands_by(client, text_in(node, "node")))
       lack = fmt::format("{} has room for {}", text_in(node, "node"), bytes_text(room));
   }
   if (lack.empty()) return {};
