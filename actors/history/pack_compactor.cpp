@@ -17,7 +17,8 @@ search_step pack_compactor::advance(const v1::HistoryRow& head, std::span<const 
   if (!search_) review_skipped();
   // Held streams are searched again only if that may free them.
   const bool takes_held = has_held && (may_release_ || has_bypassed || skipped_.empty());
-  const bool is_due = passed < round || takes_held;
+  const round_progress members = node_.streams->rounds.progress();
+  const bool is_due = passed < round || (takes_held && !members.standby_is_behind);
   if (!is_due) {
     search_.reset();
     retry_ = {};
@@ -26,8 +27,9 @@ search_step pack_compactor::advance(const v1::HistoryRow& head, std::span<const 
   if (!is_due || is_stalled() || begun_ns_ < rest_until_ns_) return {};
   if (!search_) {
     last_commit_ = head.last_commit();
-    if (node_.streams->files_round() >= round && node_.streams->rounds.progress().begun >= round)
-      begin_search(passed, takes_held, missing);
+    if (node_.streams->files_round() >= round && members.begun >= round)
+      begin_search(passed, {.takes_held = takes_held, .keeps_keys = members.standby_is_behind},
+                   missing);
     if (!search_ || search_->round() != round) {
       search_.reset();
       rest_until_ns_ = begun_ns_ + k_look_again_ns / 10;
@@ -53,9 +55,8 @@ search_step pack_compactor::advance(const v1::HistoryRow& head, std::span<const 
   return {.report = std::move(report)};
 }
 
-void pack_compactor::begin_search(std::uint64_t passed, bool takes_held,
+void pack_compactor::begin_search(std::uint64_t passed, search_scope scope,
                                   std::span<const pack_row> missing) {
-  search_scope scope{.takes_held = takes_held};
   // After the first loss, so that the search does not start over for each of the others.
   for (const pack_row& pack : missing.first(skipped_.empty() ? 0 : missing.size())) {
     if (is_in_use(*pack)) skipped_.emplace(pack->end(), pack);

@@ -38,7 +38,7 @@ public:
 private:
   [[nodiscard]] bool is_in_use(const v1::PackRow& pack) const;
   void review_skipped();
-  void begin_search(std::uint64_t passed, bool takes_held, std::span<const pack_row> missing);
+  void begin_search(std::uint64_t passed, search_scope scope, std::span<const pack_row> missing);
   void rest();
 
   const history_context& node_;

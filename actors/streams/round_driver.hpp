@@ -30,6 +30,9 @@ struct round_progress {
   bool has_passed = false;     ///< this node's files, the last round
   bool needs_room = false;     ///< the disk of some member is nearly full
   log_index ends_through{};    ///< some member cannot keep the removals up to this entry
+  /// A standby lacks the last round. If `begun` has gone on without it, packs lose only aborted
+  /// records.
+  bool standby_is_behind = false;
 };
 
 /// Thread-safe. Nothing here is durable.

@@ -71,8 +71,7 @@ void print_risks(const at_risk& risks) {
       "- These compacted streams may lack keys: {}\n"
       "  A key is LOST if a lost write has replaced it, and the bucket was compacted since. That\n"
       "  can happen if this node was removed, if this is an older copy of its directory, or under\n"
-      "  a leader older than 0.11.0. A backup or 'cairn restore --history' may have those keys.\n"
-      "  It can also happen to a standby that was away for so long that compaction went on.\n",
+      "  a leader older than 0.11.0. A backup or 'cairn restore --history' may have those keys.\n",
       first_names(risks.compacted_streams));
 }
 

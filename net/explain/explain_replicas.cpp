@@ -92,7 +92,13 @@ std::string why_behind(const situation& seen, const node_view& leader, const v1:
   return {};
 }
 
-finding explain_standby(const v1::RaftPeer& peer) {
+finding explain_standby(const v1::RaftPeer& peer, const node_view* own) {
+  if (peer.lag_ms() <= k_standby_lag_ms_max && own != nullptr && !own->facts.unready().empty()) {
+    return {k_topic_replicas, weight::note,
+            fmt::format("{} is a standby, but it is not ready, and may be unfit for a recovery.",
+                        peer.node()),
+            k_advice_catching_up};
+  }
   if (peer.lag_ms() <= k_standby_lag_ms_max) {
     return {k_topic_replicas, weight::good,
             fmt::format("{} is a standby, {}. It does not vote.", peer.node(),
@@ -201,7 +207,7 @@ void explain_replicas(const situation& seen, std::vector<finding>& into) {
       into.push_back({k_topic_replicas, weight::bad, std::move(why), advice});
     }
     if (peer.standby()) {
-      into.push_back(explain_standby(peer));
+      into.push_back(explain_standby(peer, node_in(seen, peer.node())));
     } else if (peer.role() == "learner") {
       into.push_back(
           {k_topic_replicas, weight::note,

@@ -55,6 +55,7 @@ dead_search::dead_search(storage::env& env, const applied_streams& streams,
         const auto aborted = state.transactions().aborted().next(id);
         t.from = std::max(t.from, aborted ? aborted->first : UINT64_MAX);
       }
+      if (scope_.keeps_keys) t.owes_keys = std::exchange(t.keys_to, 0) != 0;
       if (t.from < s->next_offset) targets_.emplace_hint(targets_.end(), id, t);
     }
   });
@@ -279,7 +280,7 @@ void dead_search::tell_held(v1::HistoryCommand::Compacted& to) const {
   to.set_round(round_);
   to.set_releases(scope_.takes_held);
   for (const auto& [id, t] : targets_) {
-    if (t.held_below == 0) continue;
+    if (t.held_below == 0 && !t.owes_keys) continue;
     if (to.held_size() == k_measured_streams_max) {
       to.clear_held();
       to.set_holds_all(true);
@@ -287,7 +288,8 @@ void dead_search::tell_held(v1::HistoryCommand::Compacted& to) const {
     }
     v1::HistoryCommand::Compacted::Held& one = *to.add_held();
     one.set_id(id);
-    one.set_below(t.held_below);
+    // The lowest hold stops compacted_offset, but lets the state forget the aborted ranges.
+    one.set_below(std::max<std::uint64_t>(t.held_below, 1));
   }
 }
 

@@ -25,6 +25,7 @@ struct search_scope {
   std::map<std::uint64_t, std::uint64_t> skipped{};
   bool takes_held = false;    ///< also the streams that are held, and have no newer round
   bool only_surveys = false;  ///< it reads no records, and asks for no rewrite
+  bool keeps_keys = false;    ///< it finds only aborted records, and holds the streams with keys
 };
 
 /// Owner: one thread, which waits for the disk or the bucket. Its arguments must outlive it.
@@ -80,6 +81,7 @@ private:
     std::uint64_t packed_from = 0;  // no pack has a live run of it below this position
     trail oldest{};
     std::vector<std::uint64_t> emptied_at{};  // see removal_table
+    bool owes_keys = false;                   // see search_scope::keeps_keys
   };
   /// Positions [from, end) that had one table when they were surveyed.
   struct window {

@@ -181,6 +181,8 @@ void compactor::report(std::uint64_t in_packs, bool copying, log_index unwanted)
         own.finished = state.compaction().finished_round();
         own.is_pressing =
             2 * transactions.aborted().size() >= transactions.limits().aborted_ranges_max;
+        own.is_critical =
+            4 * transactions.aborted().size() >= 3 * transactions.limits().aborted_ranges_max;
         return state.compaction().any_may_have_gaps();
       });
   // Twice the reserve, so that the round begins before appends are refused.

@@ -59,14 +59,23 @@ round_ledger::messages round_ledger::talk(const own_facts& own, std::uint64_t no
   return out;
 }
 
+// It must then copy all its files again, so one that works gets more time. Room matters because
+// tombstones, and the retention of a stream with many keys, wait for the end of a round too.
+bool round_ledger::goes_on_without(const heard& standby, const own_facts& own, bool needs_room,
+                                   std::uint64_t now_ns) const {
+  constexpr std::uint64_t k_restart_ms = 60'000;
+  if (now_ns - waits_since_ns_ <= k_round_silence_ns) return false;
+  const bool is_silent = now_ns - standby.at_ns > k_round_silence_ns;
+  if (standby.report.works && !is_silent ? own.is_critical : own.is_pressing) return true;
+  return needs_room && status_.delay_ms > (is_silent ? k_restart_ms : k_round_overdue_ms);
+}
+
 round_ledger::messages round_ledger::update(const own_facts& own, std::uint64_t now_ns) {
   CAIRN_CHECK(own.finished <= own.round, "round {} has finished before it began", own.finished);
   if (status_.finished == status_.round || status_.finished != own.finished)
     waits_since_ns_ = now_ns;
   status_ = {own.round, own.finished, (now_ns - waits_since_ns_) / 1'000'000};
-  // Tombstones, and the retention of a stream with many keys, wait for the end of a round too.
-  const bool skips_standbys = (own.is_pressing && now_ns - waits_since_ns_ > k_round_silence_ns) ||
-                              (progress_.needs_room && status_.delay_ms > k_round_overdue_ms);
+  const bool needs_room = progress_.needs_room;
   progress_ = {0, own.finished};
   rests_ = own.finished == own.round || !members_.contains(self_);
   if (!members_.contains(self_)) return {};
@@ -76,7 +85,8 @@ round_ledger::messages round_ledger::update(const own_facts& own, std::uint64_t 
       .passed = own.round, .settled = own.round, .begun = own.round, .has_passed = own.has_passed};
   for (const auto& [node, last] : members_) {
     const bool stands_by = node != self_ && is_standby(node);
-    if (stands_by && skips_standbys) continue;
+    progress_.standby_is_behind |= stands_by && last.report.begun < own.round;
+    if (stands_by && goes_on_without(last, own, needs_room, now_ns)) continue;
     if (!stands_by && now_ns - last.at_ns <= k_round_silence_ns) {
       progress_.needs_room |= last.report.needs_room;
       progress_.ends_through = std::max(progress_.ends_through, last.report.ends_through);
@@ -109,7 +119,10 @@ void round_ledger::name_obstacle(const own_facts& own, std::uint64_t now_ns) {
   if (!obstacle_since_ns_) obstacle_since_ns_ = now_ns;
   if (now_ns - waits_since_ns_ <= k_round_silence_ns) status_.waits.clear();
   if (status_.waits.empty()) {
-    status_.waits.push_back({self_, own.obstacle});
+    status_.waits.push_back(
+        {self_,
+         own.obstacle +
+             (progress_.standby_is_behind ? ". It also waits for a standby that is behind" : "")});
     status_.delay_ms = (now_ns - *obstacle_since_ns_) / 1'000'000;
   }
 }

@@ -28,6 +28,7 @@ public:
     bool is_pressing = false;  ///< aborted ranges pile up
     bool has_passed = false;   ///< the files, `round`
     std::string obstacle{};    ///< what rounds leave undone, and why; follows the node's name
+    bool is_critical = false;  ///< aborted ranges are near their limit
   };
 
   /// All members, with learners. Until they include `self`, no round counts as passed.
@@ -54,6 +55,8 @@ private:
     std::uint64_t ask_at_ns = 0;
   };
 
+  [[nodiscard]] bool goes_on_without(const heard& standby, const own_facts& own, bool needs_room,
+                                     std::uint64_t now_ns) const;
   void name_obstacle(const own_facts& own, std::uint64_t now_ns);
   [[nodiscard]] messages talk(const own_facts& own, std::uint64_t now_ns);
 

@@ -27,10 +27,13 @@ TEST_CASE("standby: it holds up only the end of a round, and not if that would s
       CHECK(at(4).passed_by.contains(k_far) == !stands_by);
       CHECK(at(4000).passed == 0);
       CHECK(at(4001).begun == 1);
-      (by_aborts ? own.is_pressing : own.report.needs_room) = true;
+      own.is_pressing = by_aborts;
+      CHECK(at(4001).passed == 0);  // it still works
+      (by_aborts ? own.is_critical : own.report.needs_room) = true;
       at(4002);
       CHECK(at(4003).passed == (stands_by ? 2 : 0));
       CHECK(at(4004).begun == (stands_by ? 2 : 1));
+      CHECK(at(4005).standby_is_behind == stands_by);
     }
   }
 }
