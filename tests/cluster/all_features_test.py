@@ -237,7 +237,11 @@ class AllFeatures(Case):
             self.assertEqual(self.records_of(node), sent)
             self.wait_compacted(node)
             self.assert_table(node)
-        self.nodes.append(self.cluster.make().spawn())  # it has missed all rounds
+        self.nodes.append(self.cluster.make_standby().spawn().wait_listening())  # it has missed all rounds
+        wait_until(lambda: self.nodes[-1].ask("/readyz?check=in-sync"), PATIENCE_S, self.cluster.said)
+        self.assertEqual(self.nodes[-1].stop(), 0, self.nodes[-1].output())
+        self.nodes[-1].args.remove("--standby")
+        self.nodes[-1].spawn()
         self.cluster.wait_voters(self.cluster.nodes, PATIENCE_S)
         self.nodes[-1].wait_ready()
         self.assert_table(self.nodes[-1])

@@ -102,6 +102,11 @@ class Cluster:
         self.nodes[node_id] = node
         return node
 
+    def make_standby(self):
+        node = self.make()
+        node.args.append("--standby")
+        return node
+
     def __enter__(self):
         return self
 

@@ -12,6 +12,7 @@ from harness.case import REPOSITORY, long, main, wait_until
 from harness.pages import DOCS, blocks, check_output, commands_of_alerts, steps, ten_commands, undocumented_metrics
 from harness.receiver import Receiver
 from reader import PATIENCE_S, Developer, Operator, commands_of, covered, covers, isolate
+from two_sites import TwoSites
 
 # These need other tools or machines.
 ELSEWHERE = {"start/install": "tests/package", "start/tutorial": "tests/clients",
@@ -220,6 +221,45 @@ class Operate(Operator):
             self.lose_the_site()
             self.follow("runbooks/site_lost", 1)
             self.wait_values("orders", "seq 100")
+
+
+class SecondSite(TwoSites):
+    @long
+    @covers("operate/standby", "runbooks/site_move")
+    def test_a_move_loses_nothing(self):
+        with self.load(1, 2, 3, 4, 5, 6):
+            for number in (4, 5, 6):
+                self.add_standby(number)
+            self.follow("runbooks/site_move")
+            self.wait_transfers()
+        self.wait("cairn -s 10.0.0.4 cluster members | awk 'NR > 1 { printf $1 }' | grep -x n4n5n6")
+        for number in (4, 5, 6):
+            self.assertLessEqual(self.acknowledged.items(), self.transfers_on(number).items())
+        self.note(f"{len(self.acknowledged)} transfers")
+
+    @long
+    @covers("runbooks/site_failover")
+    def test_a_lost_site_takes_only_what_the_standby_lacked(self):
+        producer = self.open_transaction()
+        with self.load(1, 2, 3):
+            self.add_standby(4)
+            self.wait_transfers()
+            had = dict(enumerate(self.values_on(4, "debits")))
+            self.sh("ssh 10.0.0.4 'kill -STOP $(cat pid)'")
+            self.wait_transfers()
+            self.assertFalse(producer.write("right", b"2") or producer.commit())
+            self.power_off(1, 2, 3, 4)
+        self.sh("ssh 10.0.0.4 systemctl start cairn")
+        self.follow("runbooks/site_failover", instead=code_in(self.follow("runbooks/site_failover", 1)))
+        kept = self.transfers_on(4)
+        self.note(f"{len(kept)} of {len(self.acknowledged)} transfers are left")
+        self.assertTrue(had and had.items() <= kept.items() < self.acknowledged.items())
+        self.assertEqual([self.values_on(4, "left"), self.values_on(4, "right")], [[1], [1]])
+        self.assertTrue(self.transfer(4, kept[0]))  # a retry
+        self.assertEqual(self.transfers_on(4), kept)
+        self.acknowledged = kept
+        self.assertTrue(self.transfer(4, -1))
+        self.wait("ssh 10.0.0.4 cairn backup verify /var/backups/cairn/2")
 
 
 if __name__ == "__main__":

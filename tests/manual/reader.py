@@ -19,7 +19,7 @@ def isolate():
     """Runs this program again with no route to the outside. Whatever it starts then ends with it."""
     if os.environ.pop("MANUAL_IS_ISOLATED", None):
         mounts.run("ip", "link", "set", "lo", "up")
-        for number in range(1, 5):
+        for number in range(1, 7):
             mounts.run("ip", "address", "add", f"10.0.0.{number}/32", "dev", "lo")
         return
     alone = ["unshare", "--net", "--pid", "--mount-proc", "--kill-child"]
