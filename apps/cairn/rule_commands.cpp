@@ -112,16 +112,17 @@ int add_rules(const rule_options& options, const global_options& global, bool de
   return client ? send_patch(*client, patch, difference_text(patch), options, global) : exit_usage;
 }
 
-/// Without a pattern it spares denies: nobody should gain access without being named for it.
+/// A deny goes only if nothing else can be meant: that gives access instead of taking it.
 rule_list rules_to_revoke(const rule_list& all, const net::policy_rule& named, bool has_pattern) {
-  rule_list found;
+  rule_list grants;
+  rule_list denies;
   for (const std::string& text : all) {
     const auto rule = net::read_spelled_rule(text);
     if (rule && rule->kind == named.kind && rule->name == named.name && rule->what == named.what &&
-        (has_pattern ? rule->object == named.object : !rule->deny))
-      found.push_back(text);
+        (!has_pattern || rule->object == named.object))
+      (rule->deny ? denies : grants).push_back(text);
   }
-  return found;
+  return grants.empty() && has_pattern ? denies : grants;
 }
 
 int revoke_rules(const rule_options& options, const global_options& global) {
@@ -129,18 +130,24 @@ int revoke_rules(const rule_options& options, const global_options& global) {
   if (!rules) return refuse_usage(rules.error());
   return with_cluster_rules(global, [&](net::log_client& client, const cluster_rules& now) -> int {
     rule_patch patch;
+    int code = exit_ok;
     for (const net::policy_rule& rule : *rules) {
       const rule_list found =
           rules_to_revoke(now.rules, rule, options.streams || !net::is_about_streams(rule.what));
       patch.remove.insert(patch.remove.end(), found.begin(), found.end());
       if (!found.empty()) continue;
+      code = exit_failed;
       print_error(fmt::format(
           "the cluster has no rule about '{}' for '{}'{}. Look for wider rules and groups in "
           "'cairn auth list', and in the nodes' policy file",
           to_string(rule.what), rule.name, options.streams ? " on '" + rule.object + "'" : ""));
     }
-    if (patch.remove.empty()) return exit_failed;
-    return send_patch(client, patch, difference_text(patch), options, global);
+    if (patch.remove.empty()) return code;
+    for (const std::string& rule : patch.remove) {
+      if (rule.ends_with(", deny")) print_error("warning: removing '" + rule + "' may give access");
+    }
+    const int sent = send_patch(client, patch, difference_text(patch), options, global);
+    return sent == exit_ok ? code : sent;
   });
 }
 
@@ -236,7 +243,7 @@ void warn_of_members_behind(const boost::json::object& answer) {
 void add_rule_commands(CLI::App& auth, const global_options& global, int& code) {
   const auto options = std::make_shared<rule_options>();
   auto* const grant = auth.add_subcommand("grant", "Allow actions, on all nodes");
-  auto* const deny = auth.add_subcommand("deny", "Forbid actions, whatever other rules allow");
+  auto* const deny = auth.add_subcommand("deny", "Forbid actions; this overrides grants");
   auto* const revoke = auth.add_subcommand("revoke", "Take back a grant or a deny");
   auto* const list = auth.add_subcommand("list", "Print the cluster's rules as a policy file");
   auto* const apply = auth.add_subcommand("apply", "Replace the cluster's rules with a file's");
@@ -255,18 +262,21 @@ void add_rule_commands(CLI::App& auth, const global_options& global, int& code) 
   apply->add_option("FILE", options->file, "A policy file, or - for standard input")->required();
   apply->add_flag("--yes,-y", options->confirmed, "Do not ask first");
   grant->footer(
-      "* matches anything except /, ** also /, and {subject} the name of who asks.\n\nExamples:\n"
+      "* matches anything except /, ** also /, and {subject} the caller's name.\n\nExamples:\n"
       "  cairn auth grant ci append,read 'builds/**'\n"
       "  cairn auth grant '*' read 'users/{subject}/**'\n");
-  deny->footer("Example:\n  cairn auth deny ci read 'builds/secret/**'\n");
+  deny->footer(
+      "It cannot restrict a subject that the policy file makes an owner.\n\n"
+      "Example:\n  cairn auth deny ci read 'builds/secret/**'\n");
   revoke->footer(
-      "Removes the rules with exactly this pattern; without one, all grants of the action\n"
-      "to SUBJECT. Fails if there is none. Groups and the policy file still apply.\n\n"
+      "Removes the grant with exactly this pattern, or else the deny. Without STREAMS, it\n"
+      "removes all of SUBJECT's grants of append, read or manage. Exits with 1 if an action\n"
+      "has no such rule. Groups and the policy file still apply.\n\n"
       "Example:\n  cairn auth revoke ci append 'builds/**'\n");
   list->footer(
       "The nodes' policy files are not listed.\n\nExample:\n  cairn auth list > rules.csv\n");
   apply->footer(
-      "Rules that FILE lacks are removed, revocations of tokens too.\n\n"
+      "Removes all rules that are not in FILE, including revocations of JWTs.\n\n"
       "Example:\n  cairn auth apply rules.csv\n");
   grant->callback([options, &global, &code] { code = add_rules(*options, global, false); });
   deny->callback([options, &global, &code] { code = add_rules(*options, global, true); });

@@ -321,8 +321,9 @@ void add_security_commands(CLI::App& app, const global_options& global, int& cod
   tokens->require_subcommand(1)->footer(
       "Example:\n  cairn tokens issue --subject ci --expires 90d > ci.token\n");
   add_issued_token_commands(*tokens, global, code);
-  const auto [create, of_create] = add_file_command(
-      *tokens, "create", "Sign a JWT with token.key, and print it", "30d", run_tokens_create, code);
+  const auto [create, of_create] =
+      add_file_command(*tokens, "create", "Print a JWT, signed offline with token.key", "30d",
+                       run_tokens_create, code);
   create->footer("Example:\n  cairn tokens create --subject ci --expires 90d > ci.token\n");
   create->add_option("--subject", of_create->name, "Its subject in the policy")->required();
   create->add_option("--issuer", of_create->issuer, "The nodes' --auth-issuer")
@@ -348,7 +349,7 @@ void add_security_commands(CLI::App& app, const global_options& global, int& cod
   can->add_option("ACTION", of_can->action, "append, read, manage, observe or admin")->required();
   can->add_option("STREAM", of_can->stream, "Not needed for observe and admin");
   can->add_flag("--prefix", of_can->prefix, "Ask about all streams that begin with STREAM");
-  can->add_flag("--cluster", of_can->with_cluster, "Add the cluster's rules to the file's");
+  can->add_flag("--cluster", of_can->with_cluster, "Also check the cluster's rules");
   can->add_option("--policy", of_can->policy, "Policy file (default: policy.csv in --dir)")
       ->envname("CAIRN_AUTH_POLICY");
   can->footer(

@@ -169,7 +169,7 @@ std::chrono::seconds lifetime_of(std::string_view text) {
 
 void add_issued_token_commands(CLI::App& tokens, const global_options& global, int& code) {
   const auto options = std::make_shared<token_options>();
-  auto* const issue = tokens.add_subcommand("issue", "Let the cluster make a token, and print it");
+  auto* const issue = tokens.add_subcommand("issue", "Print a new token that the cluster tracks");
   issue->add_option("--subject", options->subject, "Its subject in the rules")->required();
   issue->add_option("--expires", options->expires, "Lifetime: a number with s, m, h or d")
       ->check([](const std::string& text) -> std::string {
@@ -191,7 +191,7 @@ void add_issued_token_commands(CLI::App& tokens, const global_options& global, i
   list->footer("Example:\n  cairn tokens list --subject ci\n");
   list->callback([options, &global, &code] { code = list_tokens(*options, global); });
 
-  auto* const revoke = tokens.add_subcommand("revoke", "End a token, on all nodes");
+  auto* const revoke = tokens.add_subcommand("revoke", "Revoke a token on all nodes");
   revoke->add_option("ID", options->id, "From 'tokens list', 'tokens show' or the audit log")
       ->required();
   revoke->add_flag("--jwt", options->is_jwt,

@@ -147,6 +147,7 @@ std::string of_quota(const v1::Quota& quota) {
 }
 
 std::string of_command(const proto::command& c) {
+  static_assert(std::variant_size_v<proto::operation> == 21, "describe the new kind of command");
   if (c.is<op::create>()) return "create" + values_of(c.settings());
   if (c.is<op::configure>()) return "configure" + values_of(c.settings());
   if (c.is<op::set_defaults>()) return "set defaults" + values_of(c.settings());
