@@ -43,6 +43,13 @@ struct dead_watch {
   std::uint64_t front = 0;     ///< the position where the log's tables start
 };
 
+/// What a node's live records were last measured for.
+struct cap_watch {
+  std::uint64_t end = 0;
+  std::uint64_t cap_bytes = 0;
+  std::weak_ptr<const actors::run_tables> tables{};
+};
+
 struct machine {
   struct generator final : raft::random_source {
     explicit generator(std::uint64_t seed) : random(seed) {}
@@ -88,6 +95,7 @@ struct machine {
   std::uint64_t keeper_alarm = 0;                  // like streams_alarm
   bool keeper_waits = false;                       // for the outcome of a command
   dead_watch dead;
+  cap_watch cap;
   std::unique_ptr<actors::log_repair> repair;  // null in runs without rot
   std::unique_ptr<actors::read_scheduler> reads;
   std::unique_ptr<consumer_port> consumers;  // null in runs in which nobody uses it

@@ -142,8 +142,12 @@ void world::watch_cap(machine& m) const {
   const std::uint64_t cap_bytes = m.store->streams()->settings().retention_bytes;
   if (cap_bytes == 0) return;
   const std::uint64_t end = m.store->streams()->summary().applied.next_position.value();
+  const auto tables = m.store->streams()->tables();
+  const cap_watch last = std::exchange(m.cap, {end, cap_bytes, tables});
+  if (last.end == end && last.cap_bytes == cap_bytes && last.tables.lock() == tables) return;
+  if (m.crowded_below >= end) return;
   std::vector<storage::run> runs;
-  actors::live_scan scan(*m.store->streams(), 0, end);
+  actors::live_scan scan(*m.store->streams(), m.crowded_below, end);
   scan.skip_kept();
   while (scan.next())
     runs.insert(runs.end(), scan.runs().begin(), scan.runs().end());
