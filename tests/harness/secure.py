@@ -121,6 +121,12 @@ class SecureNode(Node):
         with self.client(name=name) as client:
             return client.get(target, headers)
 
+    def as_admin(self):
+        """The flags of `cairn` for this node and the certificate of `admin`."""
+        files = self.certs.dir
+        return ["--server", self.ports["http"], "--ca", files / "ca.crt", "--cert", files / "admin.crt",
+                "--key", files / "admin.key"]
+
     def wait_refusing(self, files, refusing=True):
         self.wait_metric(f'cairn_security_reload_failing{{files="{files}"}}', refusing)
 

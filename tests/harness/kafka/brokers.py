@@ -31,8 +31,8 @@ class Broker(KafkaPort, Node):
 
 
 class SecureBroker(KafkaPort, SecureNode):
-    def __init__(self, certs, args=()):
-        super().__init__(certs, args=[*ANY_PORT, *args])
+    def __init__(self, certs, args=(), node_id="n1"):
+        super().__init__(certs, node_id, [*ANY_PORT, *args])
 
 
 class BrokerMember(KafkaPort, Member):

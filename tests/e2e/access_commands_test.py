@@ -1,0 +1,144 @@
+"""`cairn auth` and `cairn tokens` against a cluster, and what the doctor says about the nodes' files."""
+
+import json
+import shutil
+
+from harness.case import main, wait_until
+from harness.node import bin_dir, cairn, clean_environment
+from harness.secure import Issuer, SecureCase, bearer
+from harness.terminal import Terminal
+
+
+class Commands(SecureCase):
+    def setUp(self):
+        super().setUp()
+        self.node = self.start()
+
+    def run_cairn(self, *words, code=0, **options):
+        """Returns stdout, and keeps stderr in `self.said`."""
+        done = cairn(*self.node.as_admin(), *words, cwd=self.dir, **options)
+        self.assertEqual(done.returncode, code, done)
+        self.said = done.stderr.decode()
+        return done.stdout.decode()
+
+    def rules(self):
+        return self.run_cairn("auth", "list").splitlines()
+
+    def status(self, token, target="/v1/streams"):
+        return self.node.get(target, bearer(token)).status
+
+    def test_rules_are_granted_denied_and_revoked(self):
+        self.run_cairn("auth", "grant", "ci", "produce, read", "builds/**")
+        self.run_cairn("auth", "grant", "ci", "observe")
+        self.run_cairn("auth", "deny", "ci", "read", "builds/keys")
+        deny = "p, ci, builds/keys, read, deny"
+        self.assertEqual(self.rules(),
+                         ["p, ci, **, observe", "p, ci, builds/**, append", "p, ci, builds/**, read", deny])
+        self.run_cairn("auth", "can", "ci", "read", "builds/1", code=1)
+        self.run_cairn("auth", "can", "--cluster", "ci", "read", "builds/1")
+        self.assertIn(deny, self.run_cairn("auth", "can", "--cluster", "ci", "read", "builds/keys", code=1))
+        self.run_cairn("auth", "revoke", "ci", "read", "builds/*", code=1)
+        self.run_cairn("auth", "revoke", "group:admins", "read", "**", code=1)
+        self.run_cairn("auth", "revoke", "ci", "read", "", code=2)
+        self.run_cairn("auth", "revoke", "ci", "append,read,observe")
+        self.assertEqual(self.rules(), [deny])
+        self.run_cairn("auth", "grant", "ci", "read", "builds/keys")
+        self.run_cairn("auth", "revoke", "ci", "append,read", "builds/keys", code=1)
+        self.assertEqual(self.rules(), [deny])
+        self.run_cairn("auth", "revoke", "ci", "read", "builds/keys")
+        self.assertIn("may give access", self.said)
+        for words in (["ci", "read"], ["ci", "admin", "builds/**"], ["ci", "read,write", "a"], ["ci", "", "a"],
+                      ["ci, **", "read", "a"], ["ci", "allow", "**, read"], ["b\u043eb", "read", "a"]):
+            self.run_cairn("auth", "grant", *words, code=2)
+        self.assertEqual(self.rules(), [])
+
+    def test_one_rule_gives_each_user_a_prefix(self):
+        self.run_cairn("auth", "grant", "*", "read", "users/{subject}/**")
+        self.assertEqual([self.status(self.certs.token(name), "/v1/log/records?prefix=users/ada/x/")
+                          for name in ("ada", "bob", "ada/x")], [200, 403, 403])
+
+    def test_a_file_replaces_the_rules(self):
+        self.run_cairn("tokens", "revoke", "--jwt", "17")
+        file = self.dir / "rules.csv"
+        file.write_text("kind;who;streams;action\r\np;staff;a/**;consume\r\ng;Zoë;staff;\r\n", encoding="utf-16")
+        for answer, code, rules in (("n", 1, ["r, 17"]), ("y", 0, ["g, Zoë, staff", "p, staff, a/**, read"])):
+            with self.ask_to_apply(file) as terminal:
+                self.assertRegex(terminal.expect("[y/N]"), r"valid again\n- r, 17\n\+ g, Zoë, staff")
+                terminal.line(answer)
+                self.assertEqual((terminal.wait(), self.rules()), (code, rules))
+        again = self.run_cairn("auth", "apply", "-", "--json", input=self.run_cairn("auth", "list").encode())
+        self.assertEqual(json.loads(again), {"revision": 2, "added": 0, "removed": 0, "behind": []})
+        file.write_text("r, 1\np, a, b, raed\n")
+        for wrong, cause in ((file, "line 2"), (self.dir, "directory"), (self.dir / "none", "No such file")):
+            self.run_cairn("auth", "apply", wrong, code=2)
+            self.assertIn(cause, self.said)
+        self.assertEqual(len(self.rules()), 2)
+
+    def ask_to_apply(self, file):
+        return Terminal([bin_dir() / "cairn", *self.node.as_admin(), "auth", "apply", file], clean_environment())
+
+    def test_a_change_during_the_question_is_not_overwritten(self):
+        (self.dir / "rules.csv").write_text("r, 1\n")
+        with self.ask_to_apply(self.dir / "rules.csv") as terminal:
+            terminal.expect("[y/N]")
+            self.run_cairn("tokens", "revoke", "--jwt", "2")
+            terminal.line("y")
+            self.assertEqual((terminal.wait(), self.rules()), (1, ["r, 2"]))
+
+    def test_all_rules_are_replaced_at_the_limit(self):
+        for team in "ab":
+            rules = [f"p, ci, {team * 80}/{number:04}, read" for number in range(10_000)]
+            self.run_cairn("auth", "apply", "-", input="\n".join(rules).encode())
+            self.assertEqual(self.rules(), rules)
+        self.run_cairn("auth", "grant", "ci", "observe", code=1)
+
+    def test_tokens_are_issued_listed_and_revoked(self):
+        note = "a\x1b[2J\nb\u009b\u202e"
+        token = self.run_cairn("tokens", "issue", "--subject", "ci", "--note", note).strip()
+        other = json.loads(self.run_cairn("tokens", "issue", "--subject", "a&b c", "--expires", "1h", "--json"))
+        (self.dir / "ci.token").write_text(token)
+        token_id = json.loads(self.run_cairn("tokens", "show", "ci.token"))["id"]
+        for subject, row in (("ci", (token_id, note)), ("a&b c", (other["id"], ""))):
+            listed = json.loads(self.run_cairn("tokens", "list", "--subject", subject, "--json"))["tokens"]
+            self.assertEqual([(one["id"], one["note"]) for one in listed], [row])
+        table = self.run_cairn("tokens", "list")
+        self.assertEqual(len(table.splitlines()), 3)
+        self.run_cairn("tokens", "revoke", "--jwt", "ci.token", code=2)
+        self.run_cairn("auth", "grant", token, "observe", code=2)
+        self.assertNotIn(token[-32:], self.said)
+        jwt = json.loads(self.certs.token("ci", "--json"))
+        self.run_cairn("tokens", "revoke", jwt["id"], code=1)
+        self.assertIn("--jwt", self.said)
+        for one, words in ((token, [token_id]), (other["token"], [other["token"]]),
+                           (jwt["token"], ["--jwt", jwt["id"]])):
+            self.assertEqual(self.status(one), 200)
+            self.run_cairn("tokens", "revoke", *words)
+            self.assertEqual(self.status(one), 401)
+        self.node.wait_logged(audit="done", change=f'policy add="r, {jwt["id"]}"')
+        self.node.wait_logged(audit="done", change=f'revoke token="{token_id}"')
+        self.assertNotRegex(table + self.node.output(), f"[\x1b\u009b\u202e]|{token[-32:]}|{other['token'][-32:]}")
+
+    def test_the_doctor_names_the_nodes_whose_files_differ(self):
+        policy, keys = (self.dir / name for name in ("policy.csv", "jwks.json"))
+        policy.write_text("\r\n".join(reversed((self.certs.dir / policy.name).read_text().splitlines())))
+        shutil.copy(self.certs.dir / keys.name, keys)
+        self.start("--join", self.node.ports["peer"], "--auth-policy", str(policy), "--auth-jwks", str(keys),
+                   "--auth-issuer", "other", "--auth-audience", "other", node_id="n2")
+
+        def wait_differing(*wanted):
+            def agrees():
+                self.printed = " ".join(self.run_cairn("doctor", code=1).split())
+                return wanted == tuple(flag for flag in ("issuer", "audience", "policy", "jwks")
+                                       if f"--auth-{flag} differs" in self.printed)
+            wait_until(agrees, 60, lambda: self.printed)
+        wait_differing("issuer", "audience")
+        self.certs.add_to_policy("r, 17")
+        keys.write_text(json.dumps({"keys": [Issuer(self.dir / "issuer", "ES256").jwk]}))
+        wait_differing("issuer", "audience", "policy", "jwks")
+        self.assertRegex(self.printed, r"--auth-policy differs between the nodes \([^)]* on n\d; [^)]* on n\d\)")
+        shutil.copy(self.certs.dir / policy.name, policy)
+        wait_differing("issuer", "audience", "jwks")
+
+
+if __name__ == "__main__":
+    main()
