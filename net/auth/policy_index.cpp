@@ -14,11 +14,10 @@ namespace {
 
 constexpr std::size_t k_word_bits = 64;
 
-// In the key of a pattern, each wildcard is one character.
+// In the key of a pattern, each wildcard is one character. They sort before all others.
 constexpr char k_any_part = 1;
 constexpr char k_any_text = 2;
 constexpr char k_subject_part = 3;
-constexpr unsigned k_wildcard_bits = 0b1110;
 
 std::string key_of_pattern(std::string_view pattern) {
   const auto take = [&](std::string_view word) {
@@ -80,12 +79,16 @@ public:
       if (or_longer_) return offer(*any);
       if (*any < here.own_end) offer(*any);
     }
-    std::bitset<256> wanted(k_wildcard_bits);
+    std::size_t child = 0;
+    for (; child < here.initials.size() && here.initials[child] <= k_subject_part; ++child)
+      visit(here.children[child], reached);
+    std::bitset<256> visited;
     for (const std::size_t at : reached) {
-      if (at < name_.size()) wanted[static_cast<unsigned char>(name_[at])] = true;
-    }
-    for (std::size_t i = 0; i < here.initials.size(); ++i) {
-      if (wanted[static_cast<unsigned char>(here.initials[i])]) visit(here.children[i], reached);
+      const auto next =
+          at < name_.size() ? here.initials.find(name_[at], child) : std::string::npos;
+      if (next == std::string::npos || visited[next]) continue;
+      visited[next] = true;
+      visit(here.children[next], reached);
     }
   }
 
@@ -132,7 +135,12 @@ private:
 
 std::optional<std::size_t> policy_index::selection::first_in(std::size_t begin,
                                                              std::size_t end) const {
-  auto at = std::ranges::lower_bound(words_, begin - begin % k_word_bits, {}, &word::base);
+  if (words_.empty()) return std::nullopt;
+  const std::size_t base = std::max(begin - begin % k_word_bits, words_.front().base);
+  // A subject with many rules lacks no word, and then needs no search.
+  const std::size_t guess = std::min((base - words_.front().base) / k_word_bits, words_.size() - 1);
+  auto at = words_.begin() + static_cast<std::ptrdiff_t>(guess);
+  if (at->base != base) at = std::ranges::lower_bound(words_, base, {}, &word::base);
   for (; at != words_.end(); ++at) {
     const std::size_t from = std::max(begin, at->base);
     const std::uint64_t bits = at->bits >> (from - at->base);
