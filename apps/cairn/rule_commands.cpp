@@ -189,6 +189,8 @@ result<rule_list> read_rule_file(const std::string& path) {
 int apply_rules(const rule_options& options, const global_options& global) {
   const auto wanted = read_rule_file(options.file);
   if (!wanted) return refuse_usage(invalid("{}: {}", options.file, wanted.error().detail));
+  if (wanted->empty() && options.file == "-" && !options.confirmed)
+    return refuse_usage(invalid("standard input has no rules; to remove all, add --yes"));
   if (interrupted()) return exit_interrupted;  // a pipe may have been cut short
   return with_cluster_rules(global, [&](net::log_client& client, const cluster_rules& now) -> int {
     rule_patch patch{.expected = now.revision};

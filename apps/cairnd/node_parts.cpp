@@ -1,6 +1,7 @@
 #include "apps/cairnd/node_parts.hpp"
 
 #include "apps/config/version.hpp"
+#include "net/auth/access_store.hpp"
 
 #include <fmt/format.h>
 #include <utility>
@@ -62,7 +63,13 @@ std::map<std::string, std::string> flags_to_compare(const node_config& config,
     return path.substr(0, path.find_last_not_of('/') + 1);
   };
   const auto in_use = keeper != nullptr ? keeper->fingerprints() : net::gatekeeper::file_hashes{};
+  std::string changes;  // rises with each change of the cluster's rules, and each revoked token
+  if (keeper != nullptr && keeper->whole_policy()) {
+    const net::access_counts counts = keeper->store().counts();
+    changes = fmt::to_string(counts.revision + counts.epoch);
+  }
   return {
+      {"auth-changes", changes},
       {"auth-policy", in_use.policy.empty() ? "" : "fingerprint " + in_use.policy},
       {"auth-jwks", in_use.keys.empty() ? "" : "fingerprint " + in_use.keys},
       {"auth-issuer", keeper != nullptr ? config.auth.issuer : ""},

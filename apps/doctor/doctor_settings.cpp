@@ -2,10 +2,12 @@
 #include "apps/cairn/json_fields.hpp"
 #include "apps/doctor/doctor.hpp"
 #include "net/explain/advice.hpp"
+#include "net/text/scan.hpp"
 #include "storage/base/cluster_settings.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
+#include <thread>
 
 namespace cairn::console {
 namespace {
@@ -41,6 +43,31 @@ void check_settings(net::log_client& client, std::vector<finding>& into) {
     into.push_back({"settings", weight::good, "The nodes agree on what the cluster keeps."});
 }
 
+void check_access(net::log_client& client, const std::map<std::string, boost::json::object>& facts,
+                  std::vector<finding>& into) {
+  const auto changes_in = [](const boost::json::object& told) {
+    return net::parse_exact_u64(net::text_of(net::object_of(told, "flags"), "auth-changes"));
+  };
+  std::uint64_t latest = 0;
+  for (const auto& [node, told] : facts)
+    latest = std::max(latest, changes_in(told).value_or(0));
+  std::vector<std::string> behind;
+  for (const auto& [node, told] : facts) {
+    if (changes_in(told).value_or(latest) < latest) behind.push_back(node);
+  }
+  if (behind.empty()) return;
+  std::this_thread::sleep_for(std::chrono::seconds(1));  // a change may be on its way
+  std::erase_if(behind, [&](const std::string& node) {
+    const auto again = client.get("/v1/node?node=" + node);
+    return again && changes_in(net::answer_object(*again)) >= latest;
+  });
+  if (behind.empty()) return;
+  into.push_back(
+      {"access", weight::bad,
+       fmt::format("Older rules or tokens are in use on {}.", names_text(behind)),
+       "What was revoked can still read there. Let those nodes catch up, or stop them."});
+}
+
 void compare_flags(const std::map<std::string, boost::json::object>& facts, bool has_settings,
                    std::vector<finding>& into) {
   std::map<std::string, std::map<std::string, std::vector<std::string>>> nodes;  // by flag, value
@@ -49,6 +76,7 @@ void compare_flags(const std::map<std::string, boost::json::object>& facts, bool
     for (const auto& flag : flags)
       nodes["--" + std::string(flag.key())][net::text_of(flags, flag.key())].push_back(node);
   }
+  nodes.erase("--auth-changes");  // see check_access()
   // These may differ for a reason, and no request fails because of it.
   constexpr std::array<std::string_view, 5> k_harmless{"--backup-target", "--backup-interval-ms",
                                                        "--backup-offset-ms", "--heartbeat-ms",

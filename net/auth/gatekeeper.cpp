@@ -319,7 +319,8 @@ result<std::shared_ptr<gatekeeper>> gatekeeper::open(auth_config config) {
 }
 
 std::optional<policy> gatekeeper::whole_policy() const {
-  const auto all = impl_->known.all_rules(impl_->known.current());
+  const auto from = impl_->known.current();
+  const auto all = from.store ? impl_->known.all_rules(from) : nullptr;
   return all ? std::optional(*all) : std::nullopt;
 }
 

@@ -1,9 +1,12 @@
 """`cairn auth` and `cairn tokens` against a cluster, and what the doctor says about the nodes' files."""
 
 import json
+import os
 import shutil
 
+from harness.access import Access, GuardedCluster
 from harness.case import main, wait_until
+from harness.mounts import tmpfs
 from harness.node import bin_dir, cairn, clean_environment
 from harness.secure import Issuer, SecureCase, bearer
 from harness.terminal import Terminal
@@ -72,6 +75,7 @@ class Commands(SecureCase):
         for wrong, cause in ((file, "line 2"), (self.dir, "directory"), (self.dir / "none", "No such file")):
             self.run_cairn("auth", "apply", wrong, code=2)
             self.assertIn(cause, self.said)
+        self.run_cairn("auth", "apply", "-", input=b"", code=2)
         self.assertEqual(len(self.rules()), 2)
 
     def ask_to_apply(self, file):
@@ -138,6 +142,24 @@ class Commands(SecureCase):
         self.assertRegex(self.printed, r"--auth-policy differs between the nodes \([^)]* on n\d; [^)]* on n\d\)")
         shutil.copy(self.certs.dir / policy.name, policy)
         wait_differing("issuer", "audience", "jwks")
+
+
+class Doctor(SecureCase):
+    def test_it_names_a_node_that_has_missed_a_revocation(self):
+        disk = self.enterContext(tmpfs(self.dir / "disk", 24))
+        cluster = GuardedCluster(self.dir, self.certs, 3, ["--segment-bytes", "1MiB", "--election-ms", "5000"],
+                                 place=lambda name: (disk if name == "n3" else self.dir) / name)
+        first, _, _ = self.enterContext(cluster).start()
+        admin = Access(first).wait_usable()
+        lost = admin.issue("ci")
+
+        def findings():
+            return cairn("--server", first.ports["http"], "doctor", env={"CAIRN_TOKEN": first.token}).stdout
+        for _ in range(60):
+            admin.append("large", os.urandom(250_000).hex())
+        self.assertNotIn(b"Older rules", findings())
+        self.assertIn("n3", admin.revoke(lost).json()["behind"])
+        self.assertRegex(findings(), rb"Older rules or tokens are in use on .*n3")
 
 
 if __name__ == "__main__":
