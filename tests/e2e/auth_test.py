@@ -130,8 +130,9 @@ class Policy(SecureCase):
                 self.assertEqual((answer.status == 401, "www-authenticate" in answer.headers), (bool(security),) * 2,
                                  (method, pattern))
                 passed = [one for one in actions if client.request(method.upper(), target, tokens[one]).status != 403]
-                needed = set(security and security[0]["token"])
-                self.assertEqual(passed, [one for one in actions if needed <= {one}], (method, pattern))
+                ways = [set(way["token"]) for way in security if "token" in way] or [set()]
+                self.assertEqual(passed, [one for one in actions if any(way <= {one} for way in ways)],
+                                 (method, pattern))
 
     def test_refusals_store_nothing_reveal_nothing_and_are_audited(self):
         self.certs.add_to_policy("p, a, team-a, consume", "p, a, team-a/**, read", "p, a, team-a/pay, read, deny")
