@@ -1,5 +1,6 @@
 #include "net/service/request.hpp"
 
+#include "net/auth/access_store.hpp"
 #include "net/text/trace_context.hpp"
 #include "net/trace/tracer.hpp"
 #include "proto/cairn/v1/kafka.pb.h"
@@ -16,6 +17,12 @@ void end_change(audited_change& change, const failure* failed, bool is_write) {
   if (failed->may_be_stored() || (!is_write && failed->code == errc::unavailable))
     return change.unknown(failed->detail);
   change.failed(failed->detail);
+}
+
+bool may_have_missed_revocation(const client_service& service) {
+  if (!service.config.keeper || !service.config.keeper->store().check_version()) return false;
+  const broker_list nodes = service.node.brokers();
+  return nodes.leader != nodes.self;
 }
 
 }  // namespace
@@ -100,11 +107,22 @@ void request::submit(std::span<proto::command> parts, completion<append_receipt>
         true);
 }
 
+// The leader checks no epoch of such a change, so a follower catches up first.
 void request::submit(cluster_change change, completion<cluster_changed> done) {
-  if (is_audited()) begin_change(describe_change(change));
-  const steady_time due = change.deadline = write_deadline();
-  await(service_->port_->change_cluster(std::move(change), std::move(done)),
-        due + service_->limits.backend_grace, true);
+  change.deadline = write_deadline();
+  const auto send = [this, change, done] {
+    if (is_audited()) begin_change(describe_change(change));
+    await(service_->port_->change_cluster(change, done),
+          change.deadline + service_->limits.backend_grace, true);
+  };
+  if (!may_have_missed_revocation(*service_)) return send();
+  const auto go_on = [this, send, done](const net::outcome<read_reply>& got) {
+    if (const auto* const failed = std::get_if<failure>(&got)) return done(*failed);
+    if (const auto refused = who.recheck()) return done(*refused);
+    pending_ = 0;
+    send();
+  };
+  await(service_->port_->read({.what = set_query{}, .linearizable = true}, go_on), change.deadline);
 }
 
 void request::submit(read_request question, completion<read_reply> done) {

@@ -11,6 +11,7 @@ from harness.access import Access, GuardedCluster, owner_rules
 from harness.case import bin_dir, main, wait_until
 from harness.faults.network import Network
 from harness.http import Unknown
+from harness.mounts import tmpfs
 from harness.node import STEADY_LEADER
 from harness.secure import SecureCase, bearer
 
@@ -107,6 +108,22 @@ class Revocation(SecureCase):
         with contextlib.suppress(Unknown, ConnectionError):
             seen.extend(reader.chunks())
         self.assertEqual(re.findall(rb'"value":"(\w+)"', b"".join(seen)), [b"early"])
+
+    def test_a_member_that_is_linked_but_full_passes_nothing_on(self):
+        disk = self.enterContext(tmpfs(self.dir / "disk", 16))
+        self.begin(args=["--segment-bytes", "1MiB"], place=lambda name: (disk if name == "n3" else self.dir) / name)
+        self.admin.call("POST", "/v1/log/leader", {"node": "n1"}, 200)
+        for _ in range(20):
+            self.admin.append("filler", "x" * 1_000_000)
+        self.revoke(self.cluster["n3"])
+        stale = Access(self.cluster["n3"], self.lost["token"])
+        stale.get(RECORDS)
+        for method, target, body in (("DELETE", "/v1/cluster/members/n2", None),
+                                     ("POST", "/v1/log/leader", {"node": "n2"}), ("DELETE", "/v1/streams/s", None)):
+            self.assertIn(stale.call(method, target + "?timeout_ms=700", body).status, (503, 504))
+        self.assertEqual(self.cluster.voters(), {"n1", "n2", "n3"})
+        self.assertEqual(self.admin.values("s"), ["early", "late"])
+        Access(self.cluster["n2"], self.kept["token"]).call("DELETE", "/v1/cluster/members/n3", status=200)
 
     def test_a_new_member_never_takes_the_token(self):
         self.begin(1, ["--segment-bytes", "64KiB", "--undo-ms", "0"])
