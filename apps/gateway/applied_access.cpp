@@ -35,6 +35,10 @@ public:
     return ids;
   }
 
+  [[nodiscard]] std::int64_t trusted_ms() const override {
+    return node_.admission()->settled_time_ms.load() + actors::k_wrong_time_ms;
+  }
+
   [[nodiscard]] net::access_counts counts() const override {
     return with_table([](const table& all) {
       return net::access_counts{all.revision(), all.rules().size(), all.tokens().size(),

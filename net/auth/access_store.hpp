@@ -34,6 +34,8 @@ public:
   [[nodiscard]] virtual status check_version() const = 0;
   /// The ids of all nodes that have a copy.
   [[nodiscard]] virtual std::vector<std::string> members() const = 0;
+  /// A clock that shows a later time may have jumped, so nothing may be deleted by it.
+  [[nodiscard]] virtual std::int64_t trusted_ms() const = 0;
 
   // @pre gatekeeper::store_changed() has been called.
 

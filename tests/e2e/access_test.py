@@ -8,6 +8,7 @@ from datetime import datetime, timedelta
 
 from harness.access import ACTIONS, Access, GuardedCluster, owner_rules
 from harness.case import main, wait_until
+from harness.faults.clocks import Clocks
 from harness.mounts import tmpfs
 from harness.node import Node, cairn
 from harness.secure import SecureCase, SecureNode
@@ -79,6 +80,20 @@ class OneNode(SecureCase):
             revoked.get(STREAM, 401)
         for token in (self.certs.token("a"), admin.issue("a")["token"]):
             Access(self.node, token).get(STREAM)
+
+    def test_issuing_drops_expired_tokens_but_none_by_a_clock_that_has_jumped(self):
+        clocks = Clocks(self.dir)
+        [node] = self.enterContext(GuardedCluster(self.dir, self.certs, 1, environment=clocks.environment)).start()
+        admin = Access(node, Access(node).wait_usable().issue("admin")["token"])
+        brief = Access(node, admin.issue("brief", expires_ms=1)["token"])
+        wait_until(lambda: brief.call("GET", STREAM).status == 401, 60, "the expiry")
+        daily = Access(node, admin.issue("admin", expires_ms=86_400_000)["token"])
+        self.assertEqual(admin.get("/v1/tokens?subject=brief"), {"tokens": []})
+        clocks.set(node, "+720h")
+        daily.get(STREAM, 401)
+        admin.issue("a")
+        clocks.set(node, "+0s")
+        daily.get(STREAM)
 
     def test_nobody_becomes_an_owner_alone_and_the_last_one_stays(self):
         admin = self.begin()

@@ -117,7 +117,9 @@ append_outcome access_table::issue(const v1::TokenIssue& wanted, unix_ms entry_m
     return {.code = errc::already_exists, .detail = "the cluster has a token with this id"};
   // If one of the two clocks is ahead, it neither drops tokens nor prolongs this one.
   const unix_ms now_ms = std::min<unix_ms>(made.created_ms(), entry_ms);
-  while (!by_expiry_.empty() && by_expiry_.begin()->first <= now_ms) {
+  const unix_ms sure_ms =
+      wanted.has_trusted_ms() ? std::min<unix_ms>(now_ms, wanted.trusted_ms()) : now_ms;
+  while (!by_expiry_.empty() && by_expiry_.begin()->first <= sure_ms) {
     const bool was_there = drop_token(std::string(by_expiry_.begin()->second));
     CAIRN_CHECK(was_there, "an expiry belongs to no token");
   }

@@ -84,6 +84,7 @@ void issue_token(exchange& x, const v1::TokenIssue& asked) {
   const std::string token = new_issued_token();
   v1::AccessCommand c;
   v1::IssuedToken& made = *(*c.mutable_issue() = asked).mutable_token();
+  c.mutable_issue()->set_trusted_ms(keeper_of(x).store().trusted_ms());
   made.set_id(std::string(id_of_issued_token(token)));
   made.set_hash(sha256_of(token));
   made.set_created_by(std::string(x.who.subject()));

@@ -114,6 +114,16 @@ TEST_CASE("access: issuing drops expired tokens, but not by one wrong clock") {
   CHECK(s.table().revision() == 0);
 }
 
+TEST_CASE("access: no token is dropped by a time that is not trusted") {
+  access_state s;
+  REQUIRE(s.send(issue("a", 10, s.now_ms)) == errc::none);
+  auto early = issue("b", 10, s.now_ms + 500);
+  early.mutable_issue()->set_trusted_ms(s.now_ms + 9);
+  s.now_ms += 500;
+  REQUIRE(s.send(early) == errc::none);
+  CHECK(s.table().tokens().size() == 2);
+}
+
 TEST_CASE("access: at their limits, rules and tokens can still be replaced") {
   actors::table_list all;
   actors::access_table table(all);
