@@ -26,8 +26,8 @@ const steps = {
     await search(page, "value.id=7 value.id=99999");
     await sees(page, ".progress:has(progress)", "Searched 17,500 of 100,000 records, 1 found");
     await click(page, "Stop");
-    await audit(page, "search");
     release();
+    await audit(page, "search");
     await click(page, "Continue search");
     await sees(page, ".progress:not(:has(progress))", "100,000 of 100,000 records, 2 found");
     await shows(page, [7, 99999]);

@@ -16,7 +16,7 @@ const FIRST_VERSION = 13;
 const ROWS_MAX = 100;
 /** As in the alert. */
 const NEARLY_FULL = 0.9;
-const OWNERS = "Only an owner may, who has all five permissions on all streams.";
+const OWNERS = "That needs an owner: all five permissions on all streams.";
 
 type PartProps<T> = {
   name: string;

@@ -192,7 +192,7 @@ export function Streams() {
         <Pending problem={problem} />
       )}
       {entries.some((one) => details.get(one.name)?.used === "refused" && !one.stream) && (
-        <p class="mute">You may not read all names in some folders. Their figures leave those out.</p>
+        <p class="mute">Totals exclude streams that you may not read.</p>
       )}
       {log?.history && (
         <p class="mute">Sizes leave out the bucket. So do the counts of compacted streams and of large folders.</p>

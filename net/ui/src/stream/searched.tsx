@@ -9,12 +9,11 @@ export const SearchBar = ({ done, total }: { done: number; total: number }) =>
   done < total ? <progress aria-label="Searched" value={done} max={total} /> : null;
 
 export function SearchHint({ text, total }: { text: string; total: number }) {
-  if (searchOf(text).where.length) return <> Conditions compare exactly, also the case.</>;
+  if (searchOf(text).where.length) return <span class="hint">Conditions are case-sensitive.</span>;
   if (total <= FEW_RECORDS) return null;
   const filter = conditionLike(text);
   return (
-    <>
-      {" "}
+    <span class="hint">
       The node searches faster:{" "}
       {filter ? (
         <button class="link condition" onClick={() => change({ filter })}>
@@ -23,6 +22,6 @@ export function SearchHint({ text, total }: { text: string; total: number }) {
       ) : (
         "type key=…, header.NAME=… or value.FIELD=…"
       )}
-    </>
+    </span>
   );
 }
