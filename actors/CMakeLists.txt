@@ -40,6 +40,7 @@ set(state_sources
   state/subscriptions/subscription_backup.cpp
   state/subscriptions/subscription_table.cpp
   state/upkeep/history_table.cpp
+  state/upkeep/quota_relief.cpp
   state/upkeep/removal_table.cpp
   state/upkeep/retention_table.cpp)
 

@@ -29,6 +29,8 @@ void check_kafka_addresses(const std::vector<boost::json::object>& members,
 
 /// Reports the conflicts in GET /v1/settings, which covers members that are down too.
 void check_settings(net::log_client& client, std::vector<finding>& into);
+/// Notes the quotas that are nearly used up.
+void check_quotas(net::log_client& client, std::vector<finding>& into);
 /// Names the nodes that lack a change of the cluster's rules, or a revocation. `facts`: as below.
 void check_access(net::log_client& client, const std::map<std::string, boost::json::object>& facts,
                   std::vector<finding>& into);

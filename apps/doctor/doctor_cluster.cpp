@@ -484,6 +484,7 @@ status check_cluster(net::log_client& client, const net::client_options& options
     check_settings(client, into);
     check_upkeep(client, into);
   }
+  check_quotas(client, into);
   compare_flags(facts, has_settings, into);
   check_access(client, facts, into);
   check_links(facts, into);

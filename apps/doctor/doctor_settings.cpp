@@ -43,6 +43,21 @@ void check_settings(net::log_client& client, std::vector<finding>& into) {
     into.push_back({"settings", weight::good, "The nodes agree on what the cluster keeps."});
 }
 
+void check_quotas(net::log_client& client, std::vector<finding>& into) {
+  const auto body = client.get("/v1/quotas");
+  if (!body) return;  // an older cluster; check_settings() reports other failures
+  for (const auto& one : cli::objects_in(net::answer_object(*body), "quotas")) {
+    const std::uint64_t bytes_max = net::number_of(one, "bytes_max").value_or(0);
+    const auto bytes = net::number_of(one, "bytes");
+    if (!bytes || *bytes < bytes_max - bytes_max / 10) continue;
+    into.push_back({"quotas", weight::note,
+                    fmt::format("The prefix '{}' has used {}.", net::text_of(one, "prefix"),
+                                *bytes < bytes_max ? "90 % of its quota"
+                                                   : "up its quota: appends to it are refused"),
+                    "See 'cairn quotas' and 'cairn usage PREFIX'."});
+  }
+}
+
 void check_access(net::log_client& client, const std::map<std::string, boost::json::object>& facts,
                   std::vector<finding>& into) {
   const auto changes_in = [](const boost::json::object& told) {

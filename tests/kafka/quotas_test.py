@@ -84,6 +84,7 @@ class OneNode(ClientCase, RpcCase):
         self.assertIn(b"Policy violation", run_kcat(self.node.bootstrap, "-Pt", self.stream, data=b"1\n").stderr)
         self.assertIn("quota", said(self.node, "append", "--stream", self.stream, code=1, input="1\n"))
         self.assertEqual(self.api.values(self.stream), [KB] * 3)
+        self.assertIn(b"quota", cairn("--server", self.node.ports["http"], "doctor").stdout)
         labels = f'{{log="default",prefix="{self.team}"}}'
         self.assertEqual([self.node.metric(f"cairn_quota_{name}{labels}") for name in ("bytes", "bytes_max")],
                          [used(self.api, self.team), 3000])
@@ -194,7 +195,7 @@ class OneNode(ClientCase, RpcCase):
         self.api.append(self.stream, 1)
 
     def test_tombstones_pass_and_compaction_frees(self):
-        self.api.call("PUT", path(self.stream), {"compact": True, "compact_within_ms": 1000}, 201)
+        self.api.call("PUT", path(self.stream), {"compact": True}, 201)
         put(self.api, self.stream, [{"key": str(n % 20), "value": "x" * (n % 400)} for n in range(6000)])
         wait_until(lambda: parts(self.api, self.team) == [(self.stream, 1, 20)], PATIENCE_S, "compaction")
         tombstones = [{"key": str(n), "tombstone": True} for n in range(20)]

@@ -11,12 +11,12 @@
 namespace cairn::actors {
 namespace {
 
-bool has_only_tombstones(byte_span records) {
-  proto::batch_reader reader(records);
-  for (proto::record_view record; reader.next(record);) {
-    if (!record.tombstone) return false;
-  }
-  return true;
+bool has_only_tombstones(const proto::op::append& append) {
+  proto::batch_reader reader(append.records);
+  std::uint32_t count = 0;
+  for (proto::record_view record; reader.next(record) && record.tombstone;)
+    ++count;
+  return count == append.count;
 }
 
 append_outcome over_quota(const quota_info& quota, std::uint32_t part) {
@@ -56,7 +56,7 @@ std::optional<append_outcome> refuse_for_quota(const state_tables& state,
     const proto::command& part = write[i];
     if (part.body().count == 0 || part.stream.starts_with('_')) continue;
     auto quota = state.quotas.reached_by(part.stream);
-    const bool deletes = quota && has_only_tombstones(part.body().records);
+    const bool deletes = quota && has_only_tombstones(part.body());
     if (deletes) quota = state.quotas.reached_by(part.stream, true);
     if (!quota) continue;
     if (parse_command<v1::ConsumerCommand>(write[0].acks).acknowledge().with_dead_letter()) break;

@@ -83,7 +83,7 @@ room_use room_use_of(const state_tables& state, const proto::command& c) {
   if (const auto* const patch = c.as<op::patch_settings>())
     return state.settings.use_of(patch->body);
   if (c.is<op::history>() || c.is<op::compaction>()) return room_use::frees;
-  if (c.is<op::quota>()) return room_use::minor;
+  if (const auto* const quota = c.as<op::quota>()) return state.quotas.use_of(quota->body);
   const stream_row* const s = state.streams.find(c.stream);
   if (c.is<op::renew>()) {
     const bool has_ttl = s != nullptr && s->durable && s->durable->expiry.ttl_s;

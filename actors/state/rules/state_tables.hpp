@@ -11,6 +11,7 @@
 #include "actors/state/streams/quota_table.hpp"
 #include "actors/state/streams/settings_table.hpp"
 #include "actors/state/subscriptions/subscription_table.hpp"
+#include "actors/state/upkeep/quota_relief.hpp"
 #include "actors/state/upkeep/removal_table.hpp"
 #include "actors/state/upkeep/retention_table.hpp"
 
@@ -46,6 +47,7 @@ struct state_tables {
   transaction_table transactions{all, streams, groups, journal};
   history_table history{all};
   compaction_table compaction{all, streams, transactions, history};
+  quota_relief relief{all, streams, quotas, compaction};
   retention_table retention{all, streams, transactions, compaction};
   stream_facts view{streams, cursors, transactions, compaction};
   removal_table kept{all, streams};

@@ -40,6 +40,25 @@ std::optional<quota_info> quota_table::reached_by(std::string_view stream,
   return std::nullopt;
 }
 
+bool quota_table::any_is_near() const {
+  return usage_.is_measured() && std::ranges::any_of(rows_.all(), &quota::is_near, &entry::second);
+}
+
+bool quota_table::is_near(std::string_view stream) const {
+  const entry* at = narrowest_of(stream);
+  while (at != nullptr && !at->second.is_near())
+    at = at->second.wider;
+  return at != nullptr;
+}
+
+room_use quota_table::use_of(std::string_view body) const {
+  const auto c = parse_command<v1::Quota>(body);
+  const quota* const now = rows_.find(c.prefix());
+  const bool changes = now == nullptr ? c.has_bytes_max() && rows_.size() < k_quotas_max
+                                      : !c.has_bytes_max() || c.bytes_max() != now->bytes_max;
+  return changes ? room_use::frees : room_use::minor;
+}
+
 append_outcome quota_table::apply(std::string_view body, std::uint64_t position) {
   if (streams_.rules() < proto::k_cluster_version_access)
     return {.code = errc::unavailable, .detail = "the cluster version is still rising; try again"};

@@ -2,6 +2,7 @@
 // no outcome may depend on them. See docs/internals/adr/0102-quotas.md.
 #pragma once
 
+#include "actors/state/rows/room_use.hpp"
 #include "actors/state/rows/row_table.hpp"
 #include "actors/state/streams/stream_table.hpp"
 #include "actors/state/streams/usage_table.hpp"
@@ -26,6 +27,11 @@ public:
   /// room for those is used up too.
   [[nodiscard]] std::optional<quota_info> reached_by(std::string_view stream,
                                                      bool for_tombstones = false) const;
+  /// True if three quarters are used: of any quota, or of one that selects this stream.
+  [[nodiscard]] bool any_is_near() const;
+  [[nodiscard]] bool is_near(std::string_view stream) const;
+  /// Of an op::quota. A change ranks with deletions: it stops the writer that fills the disk.
+  [[nodiscard]] room_use use_of(std::string_view body) const;
   [[nodiscard]] bool is_counting() const { return !counting_.empty(); }
 
   /// Applies the op::quota at `position`. invalid_argument, limit_reached, unavailable.
@@ -49,6 +55,8 @@ private:
     mutable std::optional<std::string> uncounted_from{};   // a stream's name
     mutable std::optional<std::uint64_t> reached_bytes{};  // the lowest sum since it was used up
     mutable const entry* wider = nullptr;                  // the longest other prefix of its own
+
+    [[nodiscard]] bool is_near() const { return bytes >= bytes_max - bytes_max / 4; }
   };
   struct format {
     using rows = std::map<std::string, quota, std::less<>>;

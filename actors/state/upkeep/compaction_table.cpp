@@ -333,6 +333,11 @@ append_outcome compaction_table::apply(std::string_view body) {
                           std::clamp<unix_ms>(at.slowdown(), 1, k_slowdown_max)};
     return {.replayed = !begin(now, at.takes_all())};
   }
+  for (const std::uint64_t id : c.hurry().stream_ids()) {
+    if (!entries_.contains(id) || entries_.at(id).row.slices().empty()) continue;
+    entries_.edit(id).row.set_is_hurried(true);
+    requeue(id, entries_.at(id));
+  }
   for (const auto& one : c.measure().streams()) {
     const entry* const found = entries_.find(one.id());
     if (found == nullptr || found->row.latest().round() > c.measure().round()) continue;

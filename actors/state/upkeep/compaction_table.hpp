@@ -42,6 +42,8 @@ public:
         history_(history),
         entries_(tables, row_subkind::compaction) {}
 
+  /// By stream id. Each value has its v1::CompactionRow in `row`.
+  [[nodiscard]] const auto& all() const { return entries_.all(); }
   [[nodiscard]] compaction_offsets of(std::uint64_t stream_id) const;
   /// No tombstone at or above this offset is purged. At most `purged_offset`.
   [[nodiscard]] std::uint64_t purged_tombstones_end(std::uint64_t stream_id) const;

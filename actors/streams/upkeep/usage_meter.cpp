@@ -19,20 +19,19 @@ usage_meter::facts usage_meter::look() const {
                  state.last_stream_id(),
                  state.tables().streams.may_have_retention(),
                  !state.quotas().empty(),
+                 state.quotas().any_is_reached(),
                  state.quotas().is_counting()};
   });
 }
 
 std::optional<usage_meter::pass> usage_meter::next_pass(const facts& now) const {
-  pass next{
-      .begun = now, .expires_from = now.applied.next_position.value(), .begun_ns = store_.now_ns()};
+  pass next{.begun = now, .begun_ns = store_.now_ns()};
   if (!last_ || last_->begun.lost != now.lost) return next;
   const bool may_expire = now.has_retention && last_->begun.applied.entry != now.applied.entry;
   if (last_->met_damage && (may_expire || last_->begun.table_changes != now.table_changes))
     return next;
   if (!may_expire) return std::nullopt;
   next.is_full = false;
-  next.position = last_->expires_from;
   return next;
 }
 
@@ -51,6 +50,8 @@ void usage_meter::start_over() {
 std::uint64_t usage_meter::rests_until_ns(const facts& now) const {
   constexpr std::uint64_t k_cheap_ns = 20'000'000;
   if (!last_) return 0;
+  if (now.refuses && now.lost != last_->begun.lost)
+    return last_->begun_ns + rest_after(pace::reclaim, last_->work_ns);
   const std::uint64_t costly_ns =
       now.has_quotas ? 0 : last_->work_ns - std::min(last_->work_ns, k_cheap_ns);
   return last_->begun_ns + rest_after(pace::search, last_->work_ns + 4 * costly_ns);
@@ -86,6 +87,11 @@ bool usage_meter::advance(pass& now) {
     choose_some(now);
   } else if (now.position < now.end) {
     scan_some(now);
+  } else if (!now.leads.empty()) {
+    const auto table = now.leads.extract(std::prev(now.leads.end()));
+    now.end = std::min(table.key(), now.from);  // tables may have been merged meanwhile
+    now.position = now.from = std::min(table.mapped(), now.from);
+    if (now.met_damage && now.from > 0) add_lead(now, now.from - 1);  // trails may be lost
   } else {
     store_some(now);
     if (!now.streams.empty()) return true;
@@ -99,9 +105,6 @@ void usage_meter::choose_some(pass& now) const {
   if (now.streams.capacity() < now.streams.size() + k_look_rows && !now.streams.empty())
     now.streams.reserve(2 * now.streams.size() + k_look_rows);  // not under the lock
   store_.streams->with_state([&](const stream_state& state, const auto& tables) {
-    // A stream that has just got a retention may have runs below this scan. A full pass follows.
-    if (!now.is_full && unmeasured_deaths(state) != now.begun.lost[0])
-      now.next_id = now.begun.last_id + 1;
     for (std::size_t i = 0; i < k_look_rows && now.next_id <= now.begun.last_id; ++i) {
       now.next_id = state.first_id_from(now.next_id);
       const stream_row* const s = state.find(now.next_id++);
@@ -114,34 +117,49 @@ void usage_meter::choose_some(pass& now) const {
       now.streams.push_back({s->id,
                              s->next_offset,
                              {s->total_bytes, s->next_offset},
-                             expires,
                              state.compaction().may_have_gaps(s->id)});
-      now.end = std::max(now.end, s->last_position + 1);
+      now.from = std::max(now.from, s->last_position + 1);
+      add_lead(now, s->last_position);
     }
   });
+}
+
+void usage_meter::add_lead(pass& now, std::uint64_t position) const {
+  const run_files& files = store_.files.tables();
+  const std::size_t i = store_.files.index_of(position);
+  const std::uint64_t from = i == 0 ? 0 : files[i - 1]->info.end;
+  const auto lead = now.leads.try_emplace(i < files.size() ? files[i]->info.end : UINT64_MAX, from);
+  lead.first->second = std::min(lead.first->second, from);
 }
 
 // Each step has a scan of its own, because that would keep a replaced file on the disk.
 void usage_meter::scan_some(pass& now) const {
   live_scan scan = store_.scan(now.position, now.end);
   scan.skip_kept();
-  if (!scan.next()) {  // the scrubber has the table mended; it must not hold up the others
-    const std::size_t i = store_.files.index_of(now.position);
-    now.position = i < store_.files.tables().size() ? store_.files.tables()[i]->info.end : now.end;
-    now.met_damage = true;
-    return;
-  }
-  for (const live_run& r : scan.runs()) {
-    if (!r.range || r.position < now.position) continue;
-    const auto s = std::ranges::lower_bound(now.streams, r.stream, {}, &candidate::id);
-    if (s == now.streams.end() || s->id != r.stream || r.offset >= s->end_offset) continue;
-    const std::uint64_t records =
-        s->may_be_thinned ? count_thinned(now, scan, r) : r.range.end - r.range.first;
-    s->absent.bytes -= std::min(s->absent.bytes, bytes_in(r, r.range));
-    s->absent.records -= std::min(s->absent.records, records);
-    if (s->has_retention) now.expires_from = std::min(now.expires_from, r.position);
+  while (scan.next()) {
+    for (const live_run& r : scan.runs())
+      take_run(now, scan, r);
+    // At the end of a file, one more step may have gap rows.
+    const bool ends_file = scan.file() != nullptr && scan.position() >= scan.file()->info.end;
+    if (scan.position() < now.end && !ends_file) break;
   }
   now.position = scan.position();
+  if (scan.outcome()) return;
+  // The scrubber has the table mended. It must not hold up the others.
+  now.position = now.end;
+  now.met_damage = true;
+  if (now.from > 0) add_lead(now, now.from - 1);
+}
+
+void usage_meter::take_run(pass& now, const live_scan& scan, const live_run& r) const {
+  const auto s = std::ranges::lower_bound(now.streams, r.stream, {}, &candidate::id);
+  if (s == now.streams.end() || s->id != r.stream || r.offset >= s->end_offset) return;
+  if (r.offset > 0 && r.range.first == r.offset && r.previous < now.from) add_lead(now, r.previous);
+  if (!r.range || r.position < now.position) return;
+  const std::uint64_t records =
+      s->may_be_thinned ? count_thinned(now, scan, r) : r.range.end - r.range.first;
+  s->absent.bytes -= std::min(s->absent.bytes, bytes_in(r, r.range));
+  s->absent.records -= std::min(s->absent.records, records);
 }
 
 // Only its bytes tell how many records compaction has left in a run. A pass reads few of them.

@@ -2,7 +2,8 @@
 // quotas. It only reads. See docs/internals/adr/0102-quotas.md.
 //
 // A *pass* notes the ends of the streams that may lack records, scans their runs up to those ends,
-// and stores the differences. So appends during a pass do not disturb it.
+// and stores the differences. So appends during a pass do not disturb it. It scans the newest
+// table first, and an older one only if a run leads there.
 #pragma once
 
 #include "actors/state/streams/usage_table.hpp"
@@ -33,13 +34,13 @@ private:
     std::uint64_t last_id = 0;
     bool has_retention = false;
     bool has_quotas = false;
+    bool refuses = false;
     bool is_counting = false;
   };
   struct candidate {
     std::uint64_t id = 0;
     std::uint64_t end_offset = 0;
     stream_usage absent{};  // all below `end_offset`, less the live runs so far
-    bool has_retention = false;
     bool may_be_thinned = false;
   };
   struct pass {
@@ -47,9 +48,12 @@ private:
     bool is_full = true;  // false: only of the streams with a retention
     std::uint64_t next_id = 0;
     std::vector<candidate> streams{};  // by id
+    // The tables that have runs of those streams: from their end to their first position.
+    std::map<std::uint64_t, std::uint64_t> leads{};
+    // The one that is being scanned. All positions from `end` on are done.
+    std::uint64_t from = 0;
     std::uint64_t position = 0;
     std::uint64_t end = 0;
-    std::uint64_t expires_from = 0;  // no stream with a retention has a live run below it
     std::uint64_t read_bytes = 0;
     std::uint64_t begun_ns = 0;
     std::uint64_t work_ns = 0;
@@ -63,6 +67,8 @@ private:
   [[nodiscard]] bool advance(pass& now);
   void choose_some(pass& now) const;
   void scan_some(pass& now) const;
+  void add_lead(pass& now, std::uint64_t position) const;
+  void take_run(pass& now, const live_scan& scan, const live_run& r) const;
   [[nodiscard]] std::uint64_t count_thinned(pass& now, const live_scan& scan, live_run r) const;
   void store_some(pass& now);
 

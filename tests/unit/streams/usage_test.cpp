@@ -63,6 +63,8 @@ TEST_CASE("quotas: the rows are saved, and every matching prefix counts") {
   CHECK(reached("a/b/1") == "a/b/");
   limit("a/b/", std::nullopt);
   CHECK(reached("a/b/0") == "a/");
+  CHECK(s.plain.use_of({.what = proto::op::quota{quota_of("t~", 20)}}) == actors::room_use::minor);
+  CHECK(s.plain.use_of({.what = proto::op::quota{quota_of("t~", 1)}}) == actors::room_use::frees);
   limit("t~", 21);
   s({.stream = "a/b/1", .what = proto::op::remove{}});
   CHECK_FALSE(s.plain.quotas().any_is_reached());
