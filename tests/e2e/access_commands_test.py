@@ -154,11 +154,13 @@ class Doctor(SecureCase):
         lost = admin.issue("ci")
 
         def findings():
-            return cairn("--server", first.ports["http"], "doctor", env={"CAIRN_TOKEN": first.token}).stdout
+            done = cairn("--server", first.url, "doctor", env={"CAIRN_TOKEN": first.token})
+            self.assertIn(b"n3", done.stdout, done)
+            return done.stdout
         for _ in range(60):
             admin.append("large", os.urandom(250_000).hex())
         self.assertNotIn(b"Older rules", findings())
-        self.assertIn("n3", admin.revoke(lost).json()["behind"])
+        self.assertIn("n3", admin.revoke(lost)["behind"])
         self.assertRegex(findings(), rb"Older rules or tokens are in use on .*n3")
 
 
