@@ -10,6 +10,9 @@ def section(programs: Path, program: str, *words: str) -> Iterator[str]:
     """The help of a command, and of all commands below it."""
     text = subprocess.check_output([program, *words, "--help"], executable=programs / program, text=True,
                                    env={"LC_ALL": "C"})
+    # CLI11 lists these by their addresses in memory.
+    text = re.sub(r"(Excludes:|Needs:)((?: --[\w-]+| [A-Z]+\b)+)",
+                  lambda found: " ".join([found[1], *sorted(found[2].split())]), text)
     names = [name for body in re.findall(r"(?ms)^Subcommands:\n(.*?)(?:\n\n|\Z)", text)
              for name in re.findall(r"(?m)^  ([a-z][\w-]*)", body)]
     yield f"{'###' if words[1:] else '##'} {' '.join([program, *words])}"
