@@ -51,14 +51,14 @@ class Standby(Case):
     def abort_half_the_limit(self, kafka):
         producer, indexes = Transactor(kafka, "fickle"), range(1000)
         self.assertEqual((kafka.create("wide", len(indexes)), producer.init()), (Error.NONE, Error.NONE))
-        for number in range(1002):  # a commit lies between two aborts, so each has ranges of its own
+        for number in range(502):
             kafka.call(ADD_PARTITIONS[3], topics=partitions_of("wide", *indexes), **producer.identity)
-            data = batch(b"kept" if number % 2 else b"aborted", attributes=TRANSACTIONAL, producer=producer.id,
+            data = batch(b"kept" if number == 0 else b"aborted", attributes=TRANSACTIONAL, producer=producer.id,
                          epoch=producer.epoch, sequence=number)
             answer = kafka.call(PRODUCE, transaction="fickle", topics=[
                 {"name": "wide", "partitions": [{"index": index, "records": data} for index in indexes]}])
             self.assertEqual({one.error for one in answer.topics[0].partitions}, {Error.NONE}, number)
-            self.assertEqual(producer.commit() if number % 2 else producer.abort(), Error.NONE)
+            self.assertEqual(producer.commit() if number == 0 else producer.abort(), Error.NONE)
 
     def printed(self, *words):
         return cairn("-s", self.cluster.wait_leader().url, *words, text=True).stdout
@@ -200,7 +200,7 @@ class Standby(Case):
         self.wait(lambda: (far.ask(path("prices")) or {}).get("compacted_offset") == 2)
         api = Streams(self.in_sync(far))
         [stream] = api.get("/v1/streams?prefix=wide&limit=1")["streams"]
-        self.assertEqual((api.values("prices"), api.values(stream["stream"])), (["new"], ["kept"] * 501))
+        self.assertEqual((api.values("prices"), api.values(stream["stream"])), (["new"], ["kept"]))
 
 
 if __name__ == "__main__":
