@@ -97,7 +97,12 @@ finding explain_standby(const v1::RaftPeer& peer, const node_view* own) {
     return {k_topic_replicas, weight::note,
             fmt::format("{} is a standby, but it is not ready, and may be unfit for a recovery.",
                         peer.node()),
-            k_advice_catching_up};
+            "If its disk is full, add space. Deletions free it only after undo_ms."};
+  }
+  if (peer.lag_ms() <= k_standby_lag_ms_max && !match_is_known(peer)) {
+    return {k_topic_replicas, weight::note,
+            fmt::format("{} is a standby. This leader does not know its lag yet.", peer.node()),
+            "Check that it runs, and the link between the sites."};
   }
   if (peer.lag_ms() <= k_standby_lag_ms_max) {
     return {k_topic_replicas, weight::good,
