@@ -56,10 +56,10 @@ def content(title: str, message: Json) -> Iterator[str]:
 def operation(api: Json, path: str, method: str) -> Iterator[str]:
     item = api["paths"][path]
     call = item[method]
-    actions = [f"`{action}`" for way in call.get("security", []) for action in way.get("token", [])]
+    ways = [", ".join(f"`{one}`" for one in way["token"]) for way in call.get("security", []) if way.get("token")]
     yield f"### {method.upper()} {path}"
     yield f"{call['summary']}. {call.get('description', '')}".strip()
-    yield f"Permission: {', '.join(actions)}." if actions else ""
+    yield f"Permission: {' or '.join(ways)}." if ways else ""
     parameters = [resolved(api, one) for one in item.get("parameters", []) + call.get("parameters", [])]
     yield table(("parameter", "in", "type", "meaning"),
                 ((f"`{one['name']}`", one["in"], type_of(one["schema"]), one.get("description", ""))
