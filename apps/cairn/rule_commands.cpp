@@ -108,6 +108,8 @@ int add_rules(const rule_options& options, const global_options& global, bool de
     }
     patch.add.push_back(rule.text());
   }
+  if (const std::string& pattern = rules->front().object; pattern.ends_with('.'))
+    print_error(fmt::format("warning: '{0}' is no prefix; did you mean '{0}**'?", pattern));
   const auto client = open_client(global);
   return client ? send_patch(*client, patch, difference_text(patch), options, global) : exit_usage;
 }

@@ -250,6 +250,8 @@ result<int> run_auth_can(const security_flags& flags, const global_options& glob
   if (!text) return text.error();
   const auto policy = net::policy::parse(*text);
   if (!policy) return error{errc::invalid_argument, path + ": " + policy.error().detail};
+  if (!flags.with_cluster && ::isatty(STDERR_FILENO) == 1)
+    print_error("note: this checks only the file; --cluster adds the rules of 'cairn auth grant'");
   if (!flags.with_cluster) return print_verdict(flags, *what, *policy, path, *text);
   return with_cluster_rules(global, [&](net::log_client&, const cluster_rules& now) -> int {
     const auto both = policy->with_cluster(now.rules);

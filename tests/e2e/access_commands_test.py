@@ -55,6 +55,10 @@ class Commands(SecureCase):
             self.run_cairn("auth", "grant", *words, code=2)
         self.assertEqual(self.rules(), [])
 
+    def test_a_prefix_in_place_of_a_pattern_gets_a_warning(self):
+        self.run_cairn("auth", "grant", "ci", "read", "billing.")
+        self.assertIn("did you mean 'billing.**'", self.said)
+
     def test_one_rule_gives_each_user_a_prefix(self):
         self.run_cairn("auth", "grant", "*", "read", "users/{subject}/**")
         self.assertEqual([self.status(self.certs.token(name), "/v1/log/records?prefix=users/ada/x/")
