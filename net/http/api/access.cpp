@@ -26,8 +26,8 @@ std::optional<failure> check_owner(exchange& x) {
 
 /// Calls `next` once this node has all that is committed, if the client is still an owner. Else a
 /// node that is behind would let a revoked owner back in.
-void when_current(exchange& x, std::function<void()> next) {
-  x.read(set_query{}, true, [&x, next = std::move(next)](const set_reply&) {
+void when_current(exchange& x, const auto& next) {
+  x.read(set_query{}, true, [&x, next](const set_reply&) {
     if (const auto refused = x.who.recheck()) return x.fail(*refused);
     next();
   });
