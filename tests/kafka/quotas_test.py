@@ -3,11 +3,12 @@
 import json
 import os
 
+from harness.kafka.clients import LIMIT_S, ClientCase, run_kcat
+
 from confluent_kafka import KafkaError, KafkaException, Producer
 from harness.case import Case, long, main, wait_until
 from harness.cluster import Cluster
 from harness.kafka.batch import Record, batch
-from harness.kafka.clients import LIMIT_S, ClientCase, run_kcat
 from harness.kafka.transactions import Transactor
 from harness.kafka.wire import Connection, Error
 from harness.mounts import tmpfs
