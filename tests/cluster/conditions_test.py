@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """No change ignores a condition, and an outage does not take a stream from an owner who renews it."""
 
+import functools
 import re
 import time
 
@@ -8,6 +9,7 @@ from harness.case import Case, long, main, wait_until
 from harness.cluster import Cluster
 from harness.mounts import tmpfs
 from harness.node import Node, cairn
+from harness.secure import Certs, bearer
 from harness.streams import Streams, path
 
 PATIENCE_S = 60
@@ -26,7 +28,9 @@ class Conditions(Case):
         return Streams(self.node)
 
     def test_every_route_that_changes_something_checks_or_refuses_each_condition(self):
-        api = self.start()
+        certs = Certs(self.dir / "certs")  # a node without a policy refuses every change of rules and tokens
+        api = self.start("--auth-policy", certs.dir / "policy.csv", "--auth-jwks", certs.dir / "jwks.json")
+        api.call = functools.partial(api.call, **bearer(certs.token("admin")))
         for target, body in THINGS.items():
             api.call("PUT", target, body, 201 if "cursors" not in target else 200)
         api.append("s", 1)
