@@ -82,7 +82,11 @@ void explain_that_one_leads(const situation& seen, const node_view& leader,
 /// leader.
 bool explain_a_silent_leader(const situation& seen, std::vector<finding>& into) {
   std::map<std::string, std::vector<std::string>> followers;
+  const auto voters = voters_in(seen);
   for (const auto& one : seen.nodes) {
+    // A learner starts no election, so it names its last leader for good.
+    if (!voters.contains(one.node) && one.raft.last_contact_ms() > one.raft.election_timeout_ms())
+      continue;
     if (!one.silent && !one.no_raft && !one.raft.leader().empty()) {
       followers[one.raft.leader()].push_back(one.node);
     }

@@ -121,6 +121,12 @@ class Standby(Case):
         with Connection(far.kafka_address) as kafka:  # no voter has a Kafka port
             self.assertEqual(kafka.call(FIND_COORDINATOR, key="group").error, Error.COORDINATOR_NOT_AVAILABLE)
 
+    def test_the_doctor_promises_no_election_if_only_it_is_left(self):
+        first = self.start(1)
+        far = self.add_standby()
+        first.kill()
+        self.wait(lambda: "none of them answers" in " ".join(cairn("-s", far.url, "doctor", text=True).stdout.split()))
+
     def test_without_an_address_to_join_it_creates_no_cluster(self):
         first = self.start(1)
         far = self.cluster.make_standby()
