@@ -9,6 +9,7 @@
 #include "net/client/answers.hpp"
 #include "proto/record_filter.hpp"
 #include "storage/base/read.hpp"
+#include "storage/base/text.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
@@ -280,11 +281,30 @@ std::string read_conflict(const read_options& options) {
              : "";
 }
 
+// Habits from other query languages give conditions that are valid, but match nothing.
+std::string_view slip_in(std::string_view condition) {
+  const std::string_view field = condition.substr(0, condition.find('='));
+  const std::string_view text = condition.substr(field.size() + 1);
+  if (text.starts_with('=')) return "the second '=' is part of the text";
+  if (field.ends_with(' ') || text.starts_with(' ')) return "spaces around '=' are compared too";
+  if (text.starts_with('"') || text.starts_with('\'')) return "the quotes are part of the text";
+  if (text.ends_with('*')) return "'*' is no wildcard; use ^= for a prefix";
+  if (field.find('[') != std::string_view::npos) return "a path cannot look into arrays";
+  return {};
+}
+
 // Before any request, so that a mistake creates no cursor.
 bool check_where(const std::vector<std::string>& where) {
   const auto filter = proto::record_filter::parse(where);
-  if (!filter) print_error("--" + filter.error().detail);
-  return filter.ok();
+  if (!filter) {
+    print_error("--" + filter.error().detail);
+    return false;
+  }
+  for (const std::string& condition : where) {
+    if (const std::string_view slip = slip_in(condition); !slip.empty())
+      print_error(fmt::format("warning: --where {}: {}", clean_text(condition, 100), slip));
+  }
+  return true;
 }
 
 int run_read(const read_options& options, const global_options& global) {

@@ -138,6 +138,13 @@ class Filters(ClientCase, FilterCase):
         self.assertEqual(self.printed("tail", "--stream", self.name, "-n", 3, "--where", "key=ada"), [2])
         self.assertFalse(self.grpc.read(stream=self.name).filtered)
 
+    def test_the_command_warns_of_habits_from_other_languages(self):
+        self.fill(2, {1})
+        for condition in (HIT, "key==ada", "value.to = DE", 'key="ada"', "key=ad*", "value.items[0]=7"):
+            said = cairn("--server", self.node.ports["http"], "read", "--stream", self.name, "--where", condition,
+                         text=True, check=True).stderr
+            self.assertEqual(f"warning: --where {condition}: " in said, condition != HIT, said)
+
     def test_bad_conditions_and_other_routes_are_refused(self):
         self.fill(1)
         for route in (self.range, self.log):
