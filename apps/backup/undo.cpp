@@ -32,9 +32,11 @@ result<proto::backup_page> read_places(const cluster_access& cluster,
 bool may_lack_keys(const restore_plan& plan, const proto::saved_stream& s,
                    std::uint64_t compact_to) {
   const std::uint64_t lowest = s.bounds.lowest.value();
-  const auto open = plan.open.first_in({s.id, lowest, s.bounds.next.value() - lowest, 0, 0, {}});
-  const std::uint64_t stable = open ? open->first : s.bounds.next.value();
-  return lowest < stable && compact_to > stable;
+  const std::uint64_t next = s.bounds.next.value();
+  const auto open = plan.open.first_in({s.id, lowest, next - lowest, 0, 0, {}});
+  // Committed records may follow an open range, also one that starts the stream.
+  const bool shows_some = open ? open->first > lowest || open->end < next : lowest < next;
+  return shows_some && compact_to > (open ? open->first : next);
 }
 
 /// A removal knows the open transactions of its own streams. For others, the journal shows them.
