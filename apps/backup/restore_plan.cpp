@@ -421,7 +421,7 @@ status plan_between(target& from, const manifest& earlier, const manifest& later
     if (const auto s = plan.streams.find(id); s != plan.streams.end())
       plan.doubtful[k_split_append].insert(s->second.name);
   }
-  return made;
+  return made ? doubt_old_offsets(from, plan) : made;  // the later list may begin before the point
 }
 
 /// Takes as much from the front of the run as can be one run of a restore command.
