@@ -5,6 +5,8 @@
 namespace cairn::actors {
 namespace {
 
+constexpr std::uint64_t k_after_damage_ns = 5'000'000'000;
+
 std::uint64_t unmeasured_deaths(const stream_state& state) {
   return state.deaths() - state.tables().counted_deaths;
 }
@@ -28,8 +30,10 @@ std::optional<usage_meter::pass> usage_meter::next_pass(const facts& now) const 
   pass next{.begun = now, .begun_ns = store_.now_ns()};
   if (!last_ || last_->begun.lost != now.lost) return next;
   const bool may_expire = now.has_retention && last_->begun.applied.entry != now.applied.entry;
-  if (last_->met_damage && (may_expire || last_->begun.table_changes != now.table_changes))
-    return next;
+  // A table that is mended in place shows no change.
+  const bool may_be_mended = last_->begun.table_changes != now.table_changes ||
+                             next.begun_ns >= last_->begun_ns + k_after_damage_ns;
+  if (last_->met_damage && (may_expire || may_be_mended)) return next;
   if (!may_expire) return std::nullopt;
   next.is_full = false;
   return next;
