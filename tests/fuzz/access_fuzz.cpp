@@ -1,5 +1,5 @@
-// The same bytes as the body of a change of rules, as a request for a token, as an issued token,
-// and as commands for the table.
+// The same bytes as the body of a change of rules or of a quota, as a request for a token, as an
+// issued token, and as commands for the table.
 #include "actors/state/streams/access_table.hpp"
 #include "net/auth/issued_token.hpp"
 #include "net/auth/policy_change.hpp"
@@ -60,6 +60,7 @@ extern "C" int access_fuzz(const std::uint8_t* data, std::size_t size) {
   const std::string_view text(reinterpret_cast<const char*>(data), size);
   cairn::actors::table_list tables;
   cairn::actors::access_table table(tables);
+  static_cast<void>(cairn::net::parse_quota_change(text));
   try_patch(text);
   try_issue(text, table);
   try_secrets(text);

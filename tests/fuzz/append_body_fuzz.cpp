@@ -79,7 +79,6 @@ extern "C" int append_body_fuzz(const std::uint8_t* data, std::size_t size) {
   (void)parse_command_body(body, c, prefix);
   (void)parse_number_field(body, "unknown");
   if (const auto patch = parse_settings_patch(body)) (void)cairn::check_patch(*patch, {});
-  (void)parse_quota_change(body);
   const auto type = data[0] % (k_types.size() + 3);
   if (type < k_types.size()) {
     append_body_options options;
