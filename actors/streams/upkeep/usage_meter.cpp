@@ -114,9 +114,11 @@ void usage_meter::choose_some(pass& now) const {
       const stream_row* const s = state.find(now.next_id++);
       if (s == nullptr) continue;
       const bool expires = has_retention(s->settings()) && s->next_offset != 0;
-      const bool is_wanted = now.is_full
-                                 ? expires || liveness(state).may_lack(*s, tables->local_from)
-                                 : expires && state.usage().of(*s).bytes != 0;
+      // After damage, the last figure may be too low although nothing is absent.
+      const std::uint64_t bytes = state.usage().of(*s).bytes;
+      const bool is_wanted = now.is_full ? expires || bytes != s->total_bytes ||
+                                               liveness(state).may_lack(*s, tables->local_from)
+                                         : expires && bytes != 0;
       if (!is_wanted) continue;
       now.streams.push_back({s->id,
                              s->next_offset,
