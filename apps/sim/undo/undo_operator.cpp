@@ -26,6 +26,11 @@ bool is_compacted_beyond(const model::stream& s, std::uint64_t position) {
          std::min(s.offset_at(position), s.fates.first_open(position));
 }
 
+bool is_purged_since(const model::stream& s, std::uint64_t id, const v1::RemovalRow& removal) {
+  const auto then = std::ranges::find(removal.streams(), id, &v1::KeptStream::id);
+  return s.fates.reached().purged > (then == removal.streams().end() ? 0 : then->purged_offset());
+}
+
 std::vector<std::uint64_t> floors_of_topic(const removal_book& book,
                                            const removal_book::removal& of, std::uint64_t id) {
   std::vector<std::uint64_t> floors;
@@ -168,8 +173,11 @@ std::string undo_operator::judge_refusal(const attempt& a, const error& why) {
     return {};
   }
   const std::uint64_t position = a.removal.row->position();
+  const bool blames_purge = why.detail.find("deleted keys could come back") != std::string::npos;
   const bool is_overtaken = std::ranges::any_of(a.plan.streams, [&](const auto& one) {
-    return is_compacted_beyond(*model_.find(one.first), position);
+    const model::stream& s = *model_.find(one.first);
+    return is_compacted_beyond(s, position) ||
+           (blames_purge && is_purged_since(s, one.first, *a.removal.row));
   });
   const bool had_nothing = a.removal.row->streams().empty() &&
                            past_records(*model_.find(a.id), position)
