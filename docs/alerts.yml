@@ -76,7 +76,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The prefix '{{ $labels.prefix }}' has used 90 % of its quota; at 100 %, appends are refused"
-          what_to_do: "`cairn usage PREFIX` shows what takes the space. Delete or limit streams, or raise the quota with `cairn quotas set`."
+          what_to_do: "`cairn usage PREFIX` shows what takes the space. Delete or limit streams, or raise the quota with `cairn quotas set PREFIX 10GB`."
       - alert: CairnFenced
         expr: cairn_log_fenced == 1
         labels: {severity: critical}
