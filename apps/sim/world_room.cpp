@@ -46,15 +46,21 @@ void world::fit_small_disks() {
   }
   // Events are live too, and identities are in the state. It is on the disk up to three times.
   std::uint64_t state_bytes = 0;
+  std::uint64_t undo_bytes = 0;
   for (const auto& m : machines_) {
-    if (m->up()) state_bytes = std::max(state_bytes, m->streams->counts().state_bytes);
+    if (!m->up()) continue;
+    state_bytes = std::max(state_bytes, m->streams->counts().state_bytes);
+    undo_bytes = std::max(undo_bytes, m->streams->counts().undo_bytes);
   }
   needed_bytes += 3 * state_bytes;
   for (const std::uint64_t interval_ms : {swarm_.manage_ms, swarm_.durable_ms})
     needed_bytes += interval_ms == 0 ? 0 : swarm_.fault_ms / interval_ms * k_run_overhead_bytes;
   for (const auto& m : machines_) {
     if (!m->capacity_bytes) continue;
-    std::uint64_t bytes = std::max(m->capacity_bytes.value_or(0), needed_bytes);
+    // A standby's full disk cancels no undo, so it must hold the kept records too.
+    const bool is_standby = m->node.value() > swarm_.nodes - swarm_.standbys;
+    std::uint64_t bytes = std::max(m->capacity_bytes.value_or(0),
+                                   needed_bytes + (is_standby ? undo_bytes * 3 / 2 : 0));
     // Making room needs space for one segment, which the faults may have taken. Give it once.
     const bool lacks_room = m->disk.used_bytes() + swarm_.segment_bytes > bytes;
     if (lacks_room && !std::exchange(m->got_room, true)) bytes += swarm_.segment_bytes;
