@@ -35,6 +35,8 @@ USER cairn
 VOLUME /var/lib/cairn
 WORKDIR /var/lib/cairn
 ENV CAIRN_DATA_DIR=/var/lib/cairn CAIRN_HTTP=0.0.0.0:8080 CAIRN_GRPC=0.0.0.0:9080 CAIRN_PEER=0.0.0.0:7080
+# Without a locale, the console draws in ASCII.
+ENV LANG=C.UTF-8
 # Kafka is off until you set CAIRN_KAFKA=0.0.0.0:9092, and CAIRN_KAFKA_ADVERTISE to the address that clients use.
 EXPOSE 8080 9080 7080 9092
 HEALTHCHECK --interval=2s --timeout=3s --start-period=30s --retries=5 \
