@@ -57,8 +57,9 @@ void follow_deleted(const actors::removal_table& kept, const raft::entry& e, mod
     for (const v1::KeptStream& s : row->second->streams()) {
       stream_fates& fates = streams.fates_of(s.id());
       stream_fates::offsets to = fates.reached();
-      if (std::exchange(to.compact_to, s.compact_to()) < s.compact_to())
-        fates.advance(to, e.next_offset().value());
+      to.compact_to = std::max(to.compact_to, s.compact_to());
+      to.purged = std::max(to.purged, s.purged_offset());
+      if (to != fates.reached()) fates.advance(to, e.next_offset().value());
     }
   }
 }
