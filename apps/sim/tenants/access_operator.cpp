@@ -98,6 +98,11 @@ void access_operator::watch(const machine& m) {
 
 void access_operator::check(const machine& m) {
   if (m.store->streams()->awaits_access()) return;
+  // A copy shows before its manifest is durable. A crash then takes back its records and its rules.
+  const actors::streams_summary now = m.store->streams()->summary();
+  if (now.applied.entry.index >
+      std::max(now.saved.entry.index, m.replica->core().log().last_index()))
+    return;
   gatekeeper& seen = gatekeepers_[m.node];
   m.store->streams()->with_state([&](const actors::stream_state& state, const auto&) {
     const std::uint64_t position = state.applied().next_position.value();
