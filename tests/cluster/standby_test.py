@@ -192,7 +192,7 @@ class Standby(Case):
         finished = api.get("/v1/log")["compaction"]["finished_round"]
         self.abort_half_the_limit(kafka)
         self.wait(lambda: Streams(first).get("/v1/log")["compaction"]["finished_round"] > finished)
-        self.wait(lambda: first.metric("cairn_aborted_ranges") < 100_000)
+        self.wait(lambda: first.metric("cairn_aborted_ranges") < 500_000)  # below half, later rounds wait again
         first.wait_metric(LAG % "n2", lambda seconds: seconds > 61)
         self.assertIn("The standby n2 lags", self.printed("doctor"))
 
