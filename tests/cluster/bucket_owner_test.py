@@ -387,7 +387,7 @@ class EmptiedBucket(BucketCase):
             self.target.delete(name)
         leader.resume()
         moved = store(leader, {"kept": NEW})
-        self.assertEqual(wait_trouble(leader, "'kept' before offset 100")["missing"], 1)
+        wait_history(leader, missing=1, trouble=lambda text: "'kept' before offset 100" in (text or ""))
         Streams(leader).call("POST", DISCARD, {"unknown": 0}, 409)
 
         Streams(leader).call("POST", path("kept", "/trim"), {"before_offset": 100}, 200)
