@@ -36,7 +36,9 @@ inline constexpr std::uint32_t k_cluster_version_whole_copies = 11;
 inline constexpr std::uint32_t k_cluster_version_undo = 12;
 /// Allows rules, tokens and quotas in the cluster, and standbys.
 inline constexpr std::uint32_t k_cluster_version_access = 13;
+/// Leases span gaps; new forms of a node's own files.
+inline constexpr std::uint32_t k_cluster_version_scale = 14;
 /// This program supports all versions up to this one.
-inline constexpr std::uint32_t k_cluster_version_max = 13;
+inline constexpr std::uint32_t k_cluster_version_max = 14;
 
 }  // namespace cairn::proto
