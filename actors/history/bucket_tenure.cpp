@@ -1,6 +1,7 @@
 #include "actors/history/bucket_tenure.hpp"
 
 #include "actors/history/catalog.hpp"
+#include "actors/state/upkeep/removal_table.hpp"
 #include "storage/base/planted_bug.hpp"
 
 #include <ranges>
@@ -60,8 +61,10 @@ bool bucket_tenure::look(scope at) {
   const std::uint64_t begun_ns = now_ns();
   if (!looking_.is_due(begun_ns)) return false;
   command_.reset();
+  const log_index applied = node_.streams->summary().applied.entry.index;
   const status looked = try_to_look(begun_ns >= list_all_at_ns_ ? scope::all_objects : at);
   is_current_ = looked.ok();
+  if (may_write()) sure_at_ = applied;
   if (!looked) look_again();
   if (looked.code() == errc::would_block) return false;
   if (looked.code() == errc::locked || looked.code() == errc::invalid_argument) writes_ = false;
@@ -255,6 +258,12 @@ status bucket_tenure::judge_foreign() {
 bool bucket_tenure::may_delete() const {
   if (planted(83)) return is_current_;
   return may_write() && !is_contested() && (has_waited_ || (takeover_ && takeover_->was_refused));
+}
+
+bool bucket_tenure::may_miss_kept() const {
+  return !may_write() && node_.with_state([this](const stream_state& state) {
+    return state.kept().has_any_through(sure_at_);
+  });
 }
 
 std::string bucket_tenure::about_foreign() const {

@@ -404,6 +404,22 @@ class EmptiedBucket(BucketCase):
         node = self.filled_node(*ERASING)
         self.check_way_out(node, [node])
 
+    def test_a_wrong_target_ends_no_undo(self):
+        node = self.filled_node()
+        delete(node, "kept")
+        self.stop(node)
+        right, self.target = self.target, DirectoryTarget(self.dir / "wrong")
+        self.target.folder.mkdir(exist_ok=True)
+        node = self.node("n1").start()
+        delete(node, "user")
+        wait_trouble(node, "'cairn undo' may still need")
+        self.stop(node)
+        self.target = right
+        node = self.node("n1").start()
+        for name, values in FIRST.items():
+            self.run_cairn("-s", node.url, "undo", name)
+            self.assertEqual(Streams(node).values(name), values)
+
     @long
     def test_so_it_does_for_three_nodes_and_minio(self):
         self.target = MinioTarget(self)
