@@ -48,10 +48,13 @@ class Standby(Case):
         subprocess.check_output([*recover, "--confirm", re.search(r"--confirm (\w+)", preview)[1]])
         cairn("-s", far.start().url, "history", "takeover", "--yes", check=True)
 
-    def abort_half_the_limit(self, kafka):
+    def abort_ranges(self, kafka, thousands=501):
+        """The limit is a million."""
         producer, indexes = Transactor(kafka, "fickle"), range(1000)
         self.assertEqual((kafka.create("wide", len(indexes)), producer.init()), (Error.NONE, Error.NONE))
-        for number in range(502):
+        for number in range(1 + thousands):
+            if number == 900:  # a round must have had time to free some
+                self.wait(lambda: self.cluster["n1"].metric("cairn_aborted_ranges") < 500_000)
             kafka.call(ADD_PARTITIONS[3], topics=partitions_of("wide", *indexes), **producer.identity)
             data = batch(b"kept" if number == 0 else b"aborted", attributes=TRANSACTIONAL, producer=producer.id,
                          epoch=producer.epoch, sequence=number)
@@ -189,10 +192,12 @@ class Standby(Case):
         self.wait(lambda: api.get(path("prices"))["compacted_offset"] == 1)
         far.stop()
         api.append("prices", "new", Cairn_Key="tea")
-        finished = api.get("/v1/log")["compaction"]["finished_round"]
-        self.abort_half_the_limit(kafka)
-        self.wait(lambda: Streams(first).get("/v1/log")["compaction"]["finished_round"] > finished)
-        self.wait(lambda: first.metric("cairn_aborted_ranges") < 500_000)  # below half, later rounds wait again
+        api.call("PUT", "/v1/defaults",
+                 {"prefix": "many/", "settings": {"compact": True, "compact_within_ms": 1000}}, 200)
+        for thousand in range(21):  # more than a command can list
+            api.call("POST", "/v1/append", {"appends": [
+                {"stream": f"many/{thousand}/{n}", "records": [{"key": "k", "value": 1}]} for n in range(1000)]}, 201)
+        self.abort_ranges(kafka, 1010)
         first.wait_metric(LAG % "n2", lambda seconds: seconds > 61)
         self.assertIn("The standby n2 lags", self.printed("doctor"))
 

@@ -446,6 +446,7 @@ void compaction_table::hold(const v1::HistoryCommand::Compacted& c) {
   const bool releases = c.releases() && c.round() == round();
   if (releases) head_.clear_has_bypassed();
   for (const std::uint64_t id : unfinished_) {
+    if (c.holds_keys() && of(id).compact_to != 0) listed.try_emplace(id, 1);
     // NOLINTNEXTLINE(clang-analyzer-core.NullDereference): a row goes when its stream does
     const std::uint64_t below = c.holds_all() ? streams_.find(id)->next_offset : listed[id];
     if (below > entries_.at(id).row.held_below()) {

@@ -5,6 +5,7 @@
 #include "actors/state/upkeep/compaction_table.hpp"
 #include "actors/state/upkeep/history_table.hpp"
 #include "actors/state/upkeep/removal_table.hpp"
+#include "proto/cluster_version.hpp"
 #include "storage/base/planted_bug.hpp"
 
 namespace cairn::actors {
@@ -279,8 +280,10 @@ void dead_search::tell_held(v1::HistoryCommand::Compacted& to) const {
   CAIRN_CHECK(is_done(), "the search may not have reached the skipped packs");
   to.set_round(round_);
   to.set_releases(scope_.takes_held);
+  to.set_holds_keys(scope_.keeps_keys &&
+                    streams_.summary().rules >= proto::k_cluster_version_scale);
   for (const auto& [id, t] : targets_) {
-    if (t.held_below == 0 && !t.owes_keys) continue;
+    if (t.held_below == 0 && (!t.owes_keys || to.holds_keys())) continue;
     if (to.held_size() == k_measured_streams_max) {
       to.clear_held();
       to.set_holds_all(true);
