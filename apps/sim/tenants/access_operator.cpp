@@ -100,16 +100,15 @@ void access_operator::check(const machine& m) {
   if (m.store->streams()->awaits_access()) return;
   // A copy shows before its manifest is durable. A crash then takes back its records and its rules.
   const actors::streams_summary now = m.store->streams()->summary();
-  if (now.applied.entry.index >
-      std::max(now.saved.entry.index, m.replica->core().log().last_index()))
-    return;
+  const bool is_durable = now.applied.entry.index <=
+                          std::max(now.saved.entry.index, m.replica->core().log().last_index());
   gatekeeper& seen = gatekeepers_[m.node];
   m.store->streams()->with_state([&](const actors::stream_state& state, const auto&) {
     const std::uint64_t position = state.applied().next_position.value();
     const auto due =
         std::prev(std::ranges::upper_bound(versions_, position, {}, &version::position));
     const auto number = static_cast<std::size_t>(due - versions_.begin());
-    if (!seen.is_told && number == seen.version) return;
+    if (!seen.is_told && number == seen.version && seen.durable_changes == seen.changes) return;
     const auto fail = [&](std::string_view why) {
       world_.fail(fmt::format("at position {}, node {} {}", position, m.node.value(), why));
     };
@@ -124,9 +123,9 @@ void access_operator::check(const machine& m) {
       fail("has other rules than the model");
     if (!std::ranges::equal(has.tokens(), due->tokens, is_token))
       fail("has other tokens than the model");
-    if (due->changes < seen.changes) fail("has gone back to older rules or tokens");
+    if (due->changes < seen.durable_changes) fail("has gone back to older rules or tokens");
     if (due->changes > seen.changes && !seen.is_told) fail("has not told its gatekeeper");
-    seen = {false, number, due->changes};
+    seen = {false, number, due->changes, is_durable ? due->changes : seen.durable_changes};
   });
 }
 

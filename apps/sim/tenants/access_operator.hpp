@@ -47,7 +47,8 @@ private:
   struct gatekeeper {
     bool is_told = false;  // since the last check
     std::size_t version = 0;
-    std::uint64_t changes = 0;  // that it has used; outlives the process
+    std::uint64_t changes = 0;
+    std::uint64_t durable_changes = 0;  // that it has used; outlives the process
   };
 
   void send(machine& m);
