@@ -51,6 +51,7 @@ envelope_parts encode_copy(const copy_answer& answer) {
   head.set_round(answer.round);
   if (answer.from) head.set_from(*answer.from);
   head.set_has_successor(answer.has_successor);
+  head.set_last_next(answer.last_next);
   return {peer_kind::copy_answer, peer_lane::bulk, head_bytes(head), answer.portion};
 }
 
@@ -93,7 +94,8 @@ result<copy_answer> decode_copy_answer(const shared_bytes& head, const shared_by
                      from.local_from(),
                      from.round(),
                      from.has_from() ? std::optional(from.from()) : std::nullopt,
-                     from.has_successor()};
+                     from.has_successor(),
+                     from.last_next()};
 }
 
 }  // namespace cairn::wire

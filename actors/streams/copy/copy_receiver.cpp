@@ -101,11 +101,21 @@ void copy_receiver::receive(raft::node_id from, const wire::copy_answer& answer)
   if (const status taken = store_.writable ? take(answer) : store_.writable; !taken)
     fail(taken.error());
   CAIRN_CHECK(!is_running() || request_.id != answer.id, "a copy has asked for nothing new");
-  if (answer.has_successor && asks(from) && subject() == answered && request_.from == answer.next) {
-    request_.id = answer.id;  // its answer is on the way
-    is_successor_ = true;
-    again_ns_ = store_.now_ns() + k_window_timeout_ns;
-  }
+  const bool is_asked = answer.has_successor || ahead_ == std::pair(answer.id, answer.next);
+  if (!is_asked || !asks(from) || subject() != answered || request_.from != answer.next) return;
+  request_.id = answer.id;  // its answer is on the way
+  is_successor_ = true;
+  again_ns_ = store_.now_ns() + k_window_timeout_ns;
+  if (answer.last_next > answer.next && window_.overlaps() && !store_.space().is_short)
+    ask_ahead(answer.last_next);
+}
+
+void copy_receiver::ask_ahead(std::uint64_t from) {
+  wire::copy_request next = request_;
+  next.from = from;
+  next.portions = window_.portions(next.sizes);
+  ahead_ = {next.id, from};
+  store_.out.messages.emplace_back(sources_.back(), wire::encode_copy(next));
 }
 
 void copy_receiver::fail(const error& why) {

@@ -63,13 +63,17 @@ protected:
   log_index whole_at_;  ///< of the runs so far
 
 private:
+  /// Sends the next request early, with the same id, so that the link does not rest.
+  void ask_ahead(std::uint64_t from);
+
   pack_follower& packs_;
   const std::uint32_t attempts_max_;
   std::uint32_t attempts_ = 0;
   std::uint64_t again_ns_ = 0;
   bool was_silent_ = false;
   copy_window window_;
-  bool is_successor_ = false;  // the open request has the id of an earlier one
+  std::pair<std::uint64_t, std::uint64_t> ahead_;  // the id and start of the last such request
+  bool is_successor_ = false;                      // the open request has the id of an earlier one
 };
 
 }  // namespace cairn::actors

@@ -119,8 +119,11 @@ served_copy serve_copy(const store_context& store, scrubber& scrubs,
     const std::uint64_t end = request.state != log_index{} ? last.end : request.end;
     last.has_successor = last.refusal.empty() && last.next < end && out.answers.size() < most &&
                          bytes < most * k_portion_bytes;
-    if (!last.has_successor) return out;
     rest.from = last.next;
+    if (last.has_successor) continue;
+    if (out.answers.size() > 1 && last.refusal.empty() && last.next < end)
+      out.answers.front().last_next = last.next;
+    return out;
   }
 }
 
