@@ -10,8 +10,8 @@ namespace cairn {
 template <class T>
 class latest {
 public:
-  void set(T value) {
-    auto next = std::make_shared<const T>(std::move(value));
+  void set(T value) { share(std::make_shared<const T>(std::move(value))); }
+  void share(std::shared_ptr<const T> next) {
     const std::lock_guard lock(mutex_);
     value_.swap(next);
   }

@@ -61,21 +61,29 @@ status block_writer::finish() {
 }
 
 error block_reader::damage(std::uint64_t at) const {
-  if (kept_ != nullptr) kept_->erase(path_, path_);
+  if (kept_ != nullptr) kept_->erase(number_, number_);
   return {errc::corruption, fmt::format("{}: damaged at byte {}", path_, at)};
+}
+
+status block_reader::open() {
+  if (!file_ && kept_ != nullptr) file_ = kept_->find(number_);
+  if (file_) return {};
+  auto opened = env_.open(path_, open_mode::read);
+  if (!opened)
+    return error{opened.code() == errc::disk_full ? errc::overloaded : errc::corruption,
+                 opened.error().detail};
+  file_ = std::move(*opened);
+  if (kept_ != nullptr) kept_->put(number_, file_);
+  return {};
+}
+
+void block_reader::will_read(std::uint64_t at, std::uint64_t size) {
+  if (source_ == nullptr && open()) file_->will_read(at, size);
 }
 
 result<shared_bytes> block_reader::bytes(std::uint64_t at, std::uint64_t size) {
   if (source_ != nullptr) return source_->read(at, size);
-  if (!file_ && kept_ != nullptr) file_ = kept_->find(path_);
-  if (!file_) {
-    auto opened = env_.open(path_, open_mode::read);
-    if (!opened)
-      return error{opened.code() == errc::disk_full ? errc::overloaded : errc::corruption,
-                   opened.error().detail};
-    file_ = std::move(*opened);
-    if (kept_ != nullptr) kept_->put(path_, file_);
-  }
+  if (auto opened = open(); !opened) return opened.error();
   auto owner = std::make_shared_for_overwrite<std::byte[]>(size);
   const mutable_byte_span buffer(owner.get(), size);
   const auto count = cached_only_ ? file_->pread_cached(buffer, at) : file_->pread(buffer, at);

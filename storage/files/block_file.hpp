@@ -63,8 +63,8 @@ public:
   [[nodiscard]] virtual result<shared_bytes> read(std::uint64_t at, std::uint64_t size) = 0;
 };
 
-/// Files that stay open between reads, by path. Whoever removes one must erase it here.
-using kept_files = lru_cache<std::string, std::shared_ptr<file>>;
+/// Files that stay open between reads, by number. Whoever removes one must erase it here.
+using kept_files = lru_cache<std::uint64_t, std::shared_ptr<file>>;
 
 /// Opens the file at the first read. Errors: corruption if it is missing, unreadable or damaged;
 /// overloaded without a free descriptor; would_block only with `cached_only`.
@@ -72,25 +72,31 @@ class block_reader {
 public:
   /// With a `source`, `path` is only for messages. It and `kept` must outlive this.
   block_reader(env& env, std::string path, bool cached_only = false, byte_source* source = nullptr,
-               kept_files* kept = nullptr)
+               kept_files* kept = nullptr, std::uint64_t number = 0)
       : env_(env),
         path_(std::move(path)),
         cached_only_(cached_only),
         source_(source),
-        kept_(kept) {}
+        kept_(kept),
+        number_(number) {}
 
   [[nodiscard]] result<shared_bytes> bytes(std::uint64_t at, std::uint64_t size);
   /// Reads the block that starts at `at`. It must end at or before `end`.
   [[nodiscard]] result<shared_bytes> block(std::uint64_t at, std::uint64_t end);
+  /// See file::will_read(). Leaves any error to the read.
+  void will_read(std::uint64_t at, std::uint64_t size);
   /// Also takes the file out of `kept`, because a repair may replace it.
   [[nodiscard]] error damage(std::uint64_t at) const;
 
 private:
+  [[nodiscard]] status open();
+
   env& env_;
-  const std::string path_;
+  std::string path_;
   const bool cached_only_;
   byte_source* const source_;
   kept_files* const kept_;
+  const std::uint64_t number_;  // in kept_
   std::shared_ptr<file> file_;
 };
 

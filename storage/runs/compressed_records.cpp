@@ -117,6 +117,12 @@ std::uint64_t compressed_blocks_of(std::span<const run> runs) {
   return blocks;
 }
 
+// Their size is not known, so this asks for as much as they have before compression.
+void will_read_compressed(block_reader& file, const run& r) {
+  const std::uint64_t blocks = compressed_blocks_of({&r, 1});
+  file.will_read(r.at >> k_place_bits, blocks * (k_compressed_block_bytes + k_kib_bytes));
+}
+
 // Copies the runs into one buffer. Slices of the blocks would keep far more memory alive.
 status read_compressed(block_reader& file, const run_file_info& info, std::span<const run> runs,
                        std::vector<shared_bytes>& to) {

@@ -34,6 +34,9 @@ private:
 /// An upper bound for the number of blocks that these runs touch. @pre positions rise.
 [[nodiscard]] std::uint64_t compressed_blocks_of(std::span<const run> runs);
 
+/// Lets the disk begin to read the blocks of this run.
+void will_read_compressed(block_reader& file, const run& r);
+
 /// Appends the verified bytes of each run, and stops at the first failure. Errors: those of `file`.
 /// Thread-safe. @pre info.compressed(); positions rise.
 [[nodiscard]] status read_compressed(block_reader& file, const run_file_info& info,

@@ -46,6 +46,14 @@ inline std::uint64_t packed_runs::chunk::get(std::size_t row, std::size_t field)
 packed_runs::packed_runs(std::span<const run> runs) {
   for (const run& r : runs)
     push_back(r);
+  newest_.shrink_to_fit();
+}
+
+std::uint64_t packed_runs::memory_bytes() const {
+  std::uint64_t bytes = chunks_.capacity() * sizeof(chunk) + newest_.capacity() * sizeof(fields);
+  for (const chunk& one : chunks_)
+    bytes += one.size_bytes();
+  return bytes;
 }
 
 void packed_runs::push_back(const run& r) {

@@ -28,6 +28,7 @@ public:
 
   [[nodiscard]] std::size_t size() const { return chunks_.size() * k_chunk_runs + newest_.size(); }
   [[nodiscard]] bool empty() const { return size() == 0; }
+  [[nodiscard]] std::uint64_t memory_bytes() const;
   [[nodiscard]] run operator[](std::size_t i) const;
   [[nodiscard]] run back() const { return (*this)[size() - 1]; }
   /// One field of run `i`, at a fraction of the cost.
@@ -45,6 +46,7 @@ private:
   public:
     explicit chunk(std::span<const fields> rows);
     [[nodiscard]] std::uint64_t get(std::size_t row, std::size_t field) const;
+    [[nodiscard]] std::size_t size_bytes() const { return bytes_.size(); }
 
   private:
     fields least_{};

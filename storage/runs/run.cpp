@@ -85,9 +85,9 @@ void encode_compact(std::string& to, std::span<const run> runs) {
   }
 }
 
-bool decode_compact(std::string_view bytes, std::vector<run>& to) {
+bool decode_compact(std::string_view bytes, std::vector<run>& to, std::uint64_t last_stream) {
   varint_reader from(bytes);
-  for (run r; !from.empty(); to.push_back(r)) {
+  for (run r; !from.empty() && r.stream <= last_stream; to.push_back(r)) {
     const std::uint64_t differing = from.number();
     if (differing >> k_compact_fields.size() != 0) return false;
     const std::uint64_t stream = r.stream + ((differing & 1) != 0 ? take_difference(from) : 0);
@@ -117,14 +117,15 @@ void encode_runs(std::string& to, std::span<const run> runs, run_coding coding) 
   }
 }
 
-[[gnu::flatten]] bool decode_runs(std::string_view bytes, std::vector<run>& to, run_coding coding) {
-  if (coding == run_coding::compact) return decode_compact(bytes, to);
+[[gnu::flatten]] bool decode_runs(std::string_view bytes, std::vector<run>& to, run_coding coding,
+                                  std::uint64_t last_stream) {
+  if (coding == run_coding::compact) return decode_compact(bytes, to, last_stream);
   list_width width;
   for (const list_width& known : {k_with_gaps, k_with_pieces}) {
     if (bytes.starts_with(known.mark)) width = known;
   }
   varint_reader from(bytes.substr(width.mark.size()));
-  for (run r; !from.empty(); to.push_back(r)) {
+  for (run r; !from.empty() && r.stream <= last_stream; to.push_back(r)) {
     std::apply([&](auto... field) { ((r.*field += take_difference(from)), ...); }, k_run_fields);
     for (const auto field : std::span(k_wide_fields).first(width.wide_fields))
       r.*field += take_difference(from);

@@ -90,8 +90,9 @@ enum class run_coding : std::uint8_t {
 
 /// Appends the runs. The same runs always give the same bytes.
 void encode_runs(std::string& to, std::span<const run> runs, run_coding coding = run_coding::plain);
-/// Appends to `to`. False: malformed.
+/// Appends to `to`, and stops after a run of a stream above `last_stream`. False: malformed.
 [[nodiscard]] bool decode_runs(std::string_view bytes, std::vector<run>& to,
-                               run_coding coding = run_coding::plain);
+                               run_coding coding = run_coding::plain,
+                               std::uint64_t last_stream = UINT64_MAX);
 
 }  // namespace cairn::storage

@@ -5,6 +5,7 @@
 #include "storage/runs/run_table.hpp"
 
 #include <optional>
+#include <ranges>
 
 namespace cairn::storage {
 namespace {
@@ -22,6 +23,11 @@ constexpr std::uint64_t k_cached_block_bytes = k_block_runs * sizeof(run) + 256;
 /// Work on a whole table unpacks about this many rows at a time.
 constexpr std::size_t k_step_runs = 64 * k_block_runs;
 constexpr std::size_t k_table_piece_bytes = 512 * k_kib_bytes;
+
+/// Its end iterator may be read, and gives `end`.
+auto block_numbers(std::size_t first, std::size_t end) {
+  return std::views::iota(static_cast<std::uint32_t>(first), static_cast<std::uint32_t>(end));
+}
 
 }  // namespace
 
@@ -85,6 +91,14 @@ status write_run_file(block_writer& to, const packed_runs& runs, run_file_info& 
   return to.finish();
 }
 
+table_cache::table_cache(std::uint64_t files_max, std::uint64_t bytes_max)
+    : files(files_max), blocks(bytes_max), blocks_max_(bytes_max / k_cached_block_bytes) {}
+
+bool table_cache::admits(std::atomic<std::uint32_t>& missed) {
+  const std::uint32_t now = misses_.fetch_add(1, std::memory_order_relaxed);
+  return now - missed.exchange(now, std::memory_order_relaxed) < blocks_max_;
+}
+
 run_file::run_file(env& env, const std::string& directory, const run_file_info& facts,
                    std::shared_ptr<table_cache> cache)
     : run_file(env, join_path(directory, facts.name()), facts, nullptr, {}) {
@@ -108,12 +122,18 @@ void run_file::unload() const {
 
 void run_file::leave_cache() const {
   if (!cache_) return;
-  cache_->files.erase(path, path);
+  cache_->files.erase(info.number, info.number);
   cache_->blocks.erase({info.number, 0}, {info.number, UINT64_MAX});
 }
 
-bool run_file::decode(std::string_view bytes, std::vector<run>& to) const {
-  if (!decode_runs(bytes, to, info.coding())) return false;
+block_reader run_file::open(table_cache* cache, bool cached_only) const {
+  return {env_,       path, cached_only, source.get(), cache != nullptr ? &cache->files : nullptr,
+          info.number};
+}
+
+bool run_file::decode(std::string_view bytes, std::vector<run>& to,
+                      std::uint64_t last_stream) const {
+  if (!decode_runs(bytes, to, info.coding(), last_stream)) return false;
   if (shift.bytes == 0) return true;
   for (run& r : to)
     r.bytes_before += r.stream == shift.stream ? shift.bytes : 0;
@@ -131,59 +151,80 @@ result<std::shared_ptr<const run_file::block_list>> run_file::blocks(bool cached
   auto list = std::make_shared<block_list>();
   for (varint_reader starts(from.text()); !starts.empty();)
     list->starts.push_back(starts.number());
-  list->firsts.reserve(list->starts.size());
-  if (number != info.number || !decode(from.rest(), list->firsts) ||
-      list->firsts.size() != list->starts.size())
+  std::vector<run> firsts;
+  firsts.reserve(list->starts.size());
+  if (number != info.number || !decode(from.rest(), firsts) || firsts.size() != list->starts.size())
     return file.damage(info.directory_at);
   list->starts.push_back(info.directory_at);
   if (!std::ranges::is_sorted(list->starts)) return file.damage(info.directory_at);
-  directory_.set(*list);
+  list->starts.shrink_to_fit();
+  list->firsts = packed_runs(firsts);
+  list->uses = std::vector<block_list::use>(firsts.size());
+  list->memory_bytes = list->firsts.memory_bytes() +
+                       firsts.size() * (sizeof(std::uint64_t) + sizeof(block_list::use));
+  directory_.share(list);
   return {std::move(list)};
 }
 
-result<table_cache::block> run_file::read_block(block_reader& file, const block_list& list,
-                                                std::size_t i) const {
+status run_file::read_block(block_reader& file, const block_list& list, std::size_t i,
+                            std::vector<run>& rows, std::uint64_t last_stream) const {
   const auto bytes = file.block(list.starts[i], list.starts[i + 1]);
   if (!bytes) return bytes.error();
-  auto rows = std::make_shared<std::vector<run>>();
-  rows->reserve(k_block_runs);
-  if (!decode(bytes->text(), *rows) || rows->empty() || rows->front() != list.firsts[i])
+  rows.clear();
+  if (!decode(bytes->text(), rows, last_stream) || rows.empty() || rows.front() != list.firsts[i])
     return file.damage(list.starts[i]);
-  return {std::move(rows)};
+  return {};
 }
 
-// The wanted runs are consecutive: those for which neither `before` nor `after` is true.
-template <class Before, class After>
-status run_file::search(table_cache* cache, bool by_stream, Before before, After after,
+std::pair<std::size_t, std::size_t> run_file::block_list::of_stream(std::uint64_t stream) const {
+  const std::size_t half = firsts.size() / 2;
+  const auto stream_of = [this](std::size_t i) {
+    return firsts.key_of(i, packed_runs::key::stream);
+  };
+  const auto own = std::ranges::equal_range(block_numbers(half, 2 * half), stream, {}, stream_of);
+  return {std::max<std::size_t>(*own.begin(), half + 1) - 1, *own.end()};
+}
+
+template <class Before>
+status run_file::search(table_cache* cache, std::optional<std::uint64_t> stream, Before before,
                         std::size_t count_max, bool cached_only, std::vector<run>& to,
                         bool with_gaps) const {
   if (cache != nullptr) used_ns_.store(env_.monotonic_ns(), std::memory_order_relaxed);
-  const auto list = blocks(cached_only);
-  if (!list) return list.error();
-  const std::size_t half = (*list)->firsts.size() / 2;
-  const auto firsts = std::span((*list)->firsts).subspan(by_stream ? half : 0, half);
-  const auto starts = std::span((*list)->starts).subspan(by_stream ? half : 0);
-  auto i = static_cast<std::size_t>(std::ranges::partition_point(firsts, before) - firsts.begin());
-  if (i == 0 && count_max == 1 && half > 0 && (with_gaps || !firsts[0].is_gap())) {
-    if (!after(firsts[0])) to.push_back(firsts[0]);
-    return {};
-  }
-  std::optional<block_reader> file;
-  i -= i > 0 ? 1 : 0;
-  for (const std::size_t cached_end = i + k_cached_blocks_max; i < half && !after(firsts[i]); ++i) {
-    const std::pair key(info.number, starts[i]);
-    table_cache::block block = cache != nullptr ? cache->blocks.find(key) : nullptr;
-    if (!block) {
-      if (!file)
-        file.emplace(env_, path, cached_only, source.get(),
-                     cache != nullptr ? &cache->files : nullptr);
-      auto rows = read_block(*file, **list, by_stream ? half + i : i);
-      if (!rows) return rows.error();
-      block = std::move(*rows);
-      if (cache != nullptr && i < cached_end) cache->blocks.put(key, block, k_cached_block_bytes);
+  const auto loaded = blocks(cached_only);
+  if (!loaded) return loaded.error();
+  const block_list& list = **loaded;
+  auto [i, end] =
+      stream ? list.of_stream(*stream) : std::pair(std::size_t{0}, list.firsts.size() / 2);
+  if (i >= end) return {};
+  if (count_max == 1) {
+    if (const run first = list.firsts[i]; !before(first) && (with_gaps || !first.is_gap())) {
+      to.push_back(first);
+      return {};
     }
-    for (auto r = std::ranges::partition_point(*block, before); r != block->end() && !after(*r);
-         ++r) {
+  }
+  const auto begins_before = [&](std::size_t block) { return before(list.firsts[block]); };
+  i = *std::ranges::partition_point(block_numbers(i + 1, end), begins_before) - 1;
+
+  const std::uint64_t last_stream = stream.value_or(UINT64_MAX);
+  thread_local std::vector<run> uncached;
+  std::optional<block_reader> file;
+  for (const std::size_t cached_end = cache != nullptr ? i + k_cached_blocks_max : 0; i < end;
+       ++i) {
+    const std::pair key(info.number, list.starts[i]);
+    block_list::use& use = list.uses[i];
+    const auto cached = cache != nullptr && use.may_be_cached ? cache->blocks.find(key) : nullptr;
+    if (!cached) {
+      if (!file) file.emplace(open(cache, cached_only));
+      const bool keeps = i < cached_end && cache->admits(use.missed);
+      if (auto read = read_block(*file, list, i, uncached, keeps ? UINT64_MAX : last_stream); !read)
+        return read;
+      if (keeps)
+        cache->blocks.put(key, std::make_shared<std::vector<run>>(uncached), k_cached_block_bytes);
+      if (cache != nullptr) use.may_be_cached.store(keeps, std::memory_order_relaxed);
+    }
+    const std::vector<run>& rows = cached ? *cached : uncached;
+    for (auto r = std::ranges::partition_point(rows, before);
+         r != rows.end() && r->stream <= last_stream; ++r) {
       if (before(*r) || (!with_gaps && r->is_gap())) continue;
       to.push_back(*r);
       if (--count_max == 0) return {};
@@ -192,13 +233,33 @@ status run_file::search(table_cache* cache, bool by_stream, Before before, After
   return {};
 }
 
+void run_file::will_load() const {
+  if (memory_bytes() == 0 && info.file_bytes != 0)
+    open(cache_.get(), false).will_read(info.directory_at, info.file_bytes - info.directory_at);
+}
+
+void run_file::will_find(std::uint64_t stream) const {
+  const auto list = blocks(false);
+  if (!list) return;
+  const auto [first, end] = (*list)->of_stream(stream);
+  const std::vector<std::uint64_t>& starts = (*list)->starts;
+  if (first < end)
+    open(cache_.get(), false)
+        .will_read(starts[first], starts[std::min(end, first + 2)] - starts[first]);
+}
+
+void run_file::will_read(std::span<const run> runs) const {
+  block_reader file = open(cache_.get(), false);
+  for (const run& r : runs)
+    info.compressed() ? will_read_compressed(file, r) : file.will_read(r.at, r.size);
+}
+
 status run_file::find(std::uint64_t stream, const run_floor& from, std::size_t count_max,
                       bool cached_only, std::vector<run>& to) const {
   const auto before = [&](const run& r) {
     return r.stream == stream ? !from.keeps(r) : r.stream < stream;
   };
-  const auto after = [&](const run& r) { return r.stream > stream; };
-  return search(cache_.get(), true, before, after, count_max, cached_only, to);
+  return search(cache_.get(), stream, before, count_max, cached_only, to);
 }
 
 status run_file::scan(std::uint64_t position, std::uint64_t time_ms, std::size_t count_max,
@@ -220,15 +281,13 @@ status run_file::scan(std::uint64_t position, std::uint64_t time_ms, std::size_t
   const auto before = [&](const run& r) {
     return r.end_position() <= position || r.time_ms < time_ms;
   };
-  const auto never = [](const run&) { return false; };
-  return search(cache_.get(), false, before, never, count_max, cached_only, to, false);
+  return search(cache_.get(), std::nullopt, before, count_max, cached_only, to, false);
 }
 
 status run_file::scan_rows(std::uint64_t position, std::size_t count_max,
                            std::vector<run>& to) const {
   const auto before = [&](const run& r) { return r.end_position() <= position; };
-  const auto never = [](const run&) { return false; };
-  return search(nullptr, false, before, never, count_max, false, to);
+  return search(nullptr, std::nullopt, before, count_max, false, to);
 }
 
 result<packed_runs> run_file::rows_from(std::uint64_t position) const {
@@ -244,7 +303,7 @@ result<packed_runs> run_file::rows_from(std::uint64_t position) const {
 
 status run_file::read(std::span<const run> runs, bool cached_only,
                       std::vector<shared_bytes>& to) const {
-  block_reader file(env_, path, cached_only, source.get(), cache_ ? &cache_->files : nullptr);
+  block_reader file = open(cache_.get(), cached_only);
   if (info.compressed()) {
     if (cached_only && compressed_blocks_of(runs) > k_quick_blocks_max)
       return error{errc::would_block, "decompressing may be slow"};
@@ -291,11 +350,11 @@ status run_file::verify() const {
     return read(std::exchange(unread, {}), false, bytes);
   };
   const std::size_t count = (*list)->firsts.size();
+  std::vector<run> rows;
   for (std::size_t i = 0; i < count; ++i) {
-    const auto block = read_block(file, **list, i);
-    if (!block) return block.error();
+    if (auto good = read_block(file, **list, i, rows); !good) return good;
     if (!info.cleaned || i >= count / 2) continue;
-    for (const run& r : **block) {
+    for (const run& r : rows) {
       unread.push_back(r);
       unread_bytes += r.size;
       if (unread.size() < k_step_runs && unread_bytes < k_mib_bytes) continue;
@@ -306,7 +365,7 @@ status run_file::verify() const {
 }
 
 std::uint64_t run_file::memory_bytes() const {
-  return directory_.get()->firsts.size() * (sizeof(run) + sizeof(std::uint64_t));
+  return directory_.get()->memory_bytes;
 }
 
 std::uint64_t run_file::dead_bytes() const {

@@ -11,6 +11,7 @@
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <vector>
 
 namespace cairn::storage {
@@ -126,12 +127,19 @@ struct byte_shift {
 struct table_cache {
   using block = std::shared_ptr<const std::vector<run>>;
 
-  table_cache(std::uint64_t files_max, std::uint64_t bytes_max)
-      : files(files_max), blocks(bytes_max) {}
+  table_cache(std::uint64_t files_max, std::uint64_t bytes_max);
+
+  /// Notes that a block was wanted in vain. True if it is worth keeping: it would still be here if
+  /// it had been kept the last time. `missed` belongs to the block, and starts at 0.
+  [[nodiscard]] bool admits(std::atomic<std::uint32_t>& missed);
 
   kept_files files;
   /// Verified and decoded, by the file's number and the block's first byte.
   lru_cache<std::pair<std::uint64_t, std::uint64_t>, block> blocks;
+
+private:
+  const std::uint64_t blocks_max_;
+  std::atomic<std::uint32_t> misses_ = 0;  // may wrap around
 };
 
 /// The first run of each block stays in memory after the first use. Only find() and scan() use
@@ -158,6 +166,14 @@ public:
   /// also returns would_block if it had much to decompress. @pre info.cleaned; positions rise.
   [[nodiscard]] status read(std::span<const run> runs, bool cached_only,
                             std::vector<shared_bytes>& to) const;
+  // These let the disk begin what a later call needs, and leave any error to that call.
+  /// For the first search after unload(). Does not wait.
+  void will_load() const;
+  /// For the stream's first runs. Waits only for what will_load() has begun.
+  void will_find(std::uint64_t stream) const;
+  /// For read(). Does not wait.
+  void will_read(std::span<const run> runs) const;
+
   /// Reads the whole file from the disk.
   [[nodiscard]] status verify() const;
 
@@ -178,20 +194,34 @@ public:
 private:
   /// The first half of the blocks is ordered by position, the second by stream.
   struct block_list {
-    std::vector<run> firsts;
+    struct use {
+      std::atomic<std::uint32_t> missed = 0;    // see table_cache
+      std::atomic<bool> may_be_cached = false;  // saves most misses the cache's lock
+    };
+    packed_runs firsts;
     std::vector<std::uint64_t> starts;  // and the end of the last block
+    mutable std::vector<use> uses;
+    std::uint64_t memory_bytes = 0;
+
+    /// The blocks [first, end) that may have runs of the stream.
+    [[nodiscard]] std::pair<std::size_t, std::size_t> of_stream(std::uint64_t stream) const;
   };
 
-  [[nodiscard]] bool decode(std::string_view bytes, std::vector<run>& to) const;
+  [[nodiscard]] block_reader open(table_cache* cache, bool cached_only) const;
+  [[nodiscard]] bool decode(std::string_view bytes, std::vector<run>& to,
+                            std::uint64_t last_stream = UINT64_MAX) const;
   [[nodiscard]] result<std::shared_ptr<const block_list>> blocks(bool cached_only) const;
-  [[nodiscard]] result<table_cache::block> read_block(block_reader& file, const block_list& list,
-                                                      std::size_t i) const;
+  /// Replaces `rows`. See decode_runs().
+  [[nodiscard]] status read_block(block_reader& file, const block_list& list, std::size_t i,
+                                  std::vector<run>& rows,
+                                  std::uint64_t last_stream = UINT64_MAX) const;
   void leave_cache() const;
+  /// Takes the runs from the first that is not `before`: those of `stream`, or else by position.
   /// `cache` may be null.
-  template <class Before, class After>
-  [[nodiscard]] status search(table_cache* cache, bool by_stream, Before before, After after,
-                              std::size_t count_max, bool cached_only, std::vector<run>& to,
-                              bool with_gaps = true) const;
+  template <class Before>
+  [[nodiscard]] status search(table_cache* cache, std::optional<std::uint64_t> stream,
+                              Before before, std::size_t count_max, bool cached_only,
+                              std::vector<run>& to, bool with_gaps = true) const;
 
   env& env_;
   mutable latest<block_list> directory_;
