@@ -267,6 +267,29 @@ result<std::vector<stored_frame>> log_reader::read_entries(log_index from,
   return frames;
 }
 
+void log_reader::will_read(std::span<const run> runs) const {
+  const auto list = shared_->segments();
+  const auto for_each_run = [&](const auto& announce) {
+    for (const run& r : runs) {
+      const auto after = std::ranges::upper_bound(
+          *list, log_index(r.index), {}, [](const auto& part) { return part->header.base_index; });
+      if (after == list->begin()) continue;
+      const auto& part = *std::prev(after);
+      static_cast<void>(shared_->cache.use(part, true, [&](const segment_handles& handles) {
+        announce(*part, handles, r);
+        return status();
+      }));
+    }
+  };
+  for_each_run([](const segment& part, const segment_handles& handles, const run& r) {
+    if (handles.sealed) handles.sealed->will_read(r.index - part.header.base_index.value());
+  });
+  for_each_run([this](const segment& part, const segment_handles& handles, const run& r) {
+    if (const auto starts = starts_in(part, handles, shared_->cache, {&r, 1}, false))
+      handles.store->will_read(starts->front(), r.size);
+  });
+}
+
 status log_reader::read_runs(std::span<const run> runs, bool cached_only,
                              std::vector<shared_bytes>& to, bool is_cold) const {
   const auto list = shared_->segments();

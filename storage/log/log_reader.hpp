@@ -71,6 +71,9 @@ public:
   /// entries are committed. `is_cold`: they are probably not in the page cache.
   [[nodiscard]] status read_runs(std::span<const run> runs, bool cached_only,
                                  std::vector<shared_bytes>& to, bool is_cold = false) const;
+  /// Lets the disk begin to read all these runs, and leaves any error to read_runs(). Waits once,
+  /// for the indexes of their segments. @pre the entries are committed.
+  void will_read(std::span<const run> runs) const;
 
 private:
   std::shared_ptr<log_shared> shared_;

@@ -50,6 +50,10 @@ result<index_span> sealed_index::read_block(std::uint64_t number, bool cached_on
   return index_span(entries);
 }
 
+void sealed_index::will_read(std::uint64_t entry) const {
+  if (open_file(false)) file_->will_read(entry / k_block_entries * sizeof(block), sizeof(block));
+}
+
 result<std::vector<index_entry>> sealed_index::read_all() const {
   std::vector<index_entry> all;
   all.reserve(count_);

@@ -38,6 +38,8 @@ public:
   [[nodiscard]] result<index_span> read_block(std::uint64_t number, bool cached_only,
                                               block& to) const;
   [[nodiscard]] result<std::vector<index_entry>> read_all() const;
+  /// Lets the disk begin to read the block with this entry.
+  void will_read(std::uint64_t entry) const;
 
 private:
   [[nodiscard]] status open_file(bool cached_only) const;

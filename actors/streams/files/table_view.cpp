@@ -68,6 +68,14 @@ status table_view::find(std::size_t table, std::uint64_t stream, storage::run_fl
   return tables_[own(table)].find(stream, from, count_max, cached_only, to);
 }
 
+void table_view::will_find(std::size_t first, std::size_t last, std::uint64_t stream) const {
+  const std::size_t end = std::min(own(last) + 1, tables_.files.size());
+  for (std::size_t i = own(first); i < end; ++i)
+    tables_.files[i]->will_load();
+  for (std::size_t i = own(first); i < end; ++i)
+    tables_.files[i]->will_find(stream);
+}
+
 status table_view::first_in_pack(std::size_t pack, std::uint64_t stream,
                                  std::vector<storage::run>& to, bool& is_lost) const {
   CAIRN_CHECK(pack < pack_count_, "table {} is not a pack", pack);

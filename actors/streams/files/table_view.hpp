@@ -45,6 +45,8 @@ public:
   [[nodiscard]] status read(const storage::log_reader& log, std::size_t table,
                             std::span<const storage::run> runs, bool cached_only,
                             std::vector<shared_bytes>& to) const;
+  /// Lets the disk begin to find the stream in all tables from `first` to `last`. @pre no packs.
+  void will_find(std::size_t first, std::size_t last, std::uint64_t stream) const;
   /// See object_reader::in_parallel(). @pre there are packs.
   void in_parallel(std::size_t count, const std::function<void(std::size_t)>& work) const;
 

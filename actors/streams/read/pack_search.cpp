@@ -127,7 +127,7 @@ status run_search::read_packs(const storage::log_reader& log, const stream_view&
   std::uint64_t next = reply.searched_to.value();
   std::vector<pack_part> parts = packs_of_page(tables, s, chain, next, page);
   // The search has just been in the first pack, and that often has the whole page.
-  const auto has_all = find_page(s, chain.front(), next, page);
+  const auto has_all = find_page(s, {}, chain.front(), next, page);
   if (!has_all) return has_all.error();
   bool goes_on = take_runs(s, page, runs_, next) && *has_all;
   parts[0].runs.swap(runs_);

@@ -34,6 +34,18 @@ std::size_t guess_table(const table_view& tables, const stream_view& s, const ru
                   tables.guess_by_time(goal.time_ms));
 }
 
+/// A walk back from table `last` learns of each table from the one before, so it would wait for the
+/// disk at each. If most tables have the stream, the disk can begin with all of them.
+void announce_tables(const table_view& tables, const stream_view& s, const run_floor& from,
+                     const read_page& page, std::size_t last) {
+  const std::size_t first = guess_table(tables, s, from);
+  if (first + k_scattered_tables_min > last) return;
+  const std::uint64_t records =
+      std::min<std::uint64_t>(page.max_records, s.info.bounds.next.value() - from.offset);
+  if (last - first <= 4 * std::min<std::uint64_t>(records, k_scattered_runs_max))
+    tables.will_find(first, last, s.id);
+}
+
 std::uint64_t mean_record_bytes(const run& r) {
   return r.size / std::max<std::uint64_t>(r.count - r.cut, 1);
 }
@@ -194,6 +206,10 @@ result<run_chain> run_search::locate(const stream_view& s, const run_floor& from
   if (page == nullptr || !s.may_have_gaps) {
     if (auto tried = try_guess(s, goal, range); !tried) return tried.error();
   }
+  if (page != nullptr && !cached_only_) announce_tables(tables, s, from, *page, range.high);
+  const bool keeps_rows =
+      page != nullptr &&
+      goal.offset + 1 >= std::min(from.offset + k_scattered_tables_min, s.info.bounds.next.value());
   for (const std::size_t start = range.high; range.high >= range.low;) {
     const bool is_pack = range.high < tables.pack_count();
     if (is_pack && (position < from.position || bytes <= from.bytes ||
@@ -202,7 +218,7 @@ result<run_chain> run_search::locate(const stream_view& s, const run_floor& from
     if (tables.needs_bucket(range.high) && !tables.needs_bucket(range.high, from.time_ms)) break;
     const bool is_searched = !chain.tables.empty() && chain.tables.back() == range.high;
     runs_.clear();
-    const status found = is_searched ? status() : find(s, range.high, {}, 1);
+    const status found = is_searched ? status() : visit(s, range.high, keeps_rows, chain);
     if (!found && (!is_pack || found.code() != errc::unavailable)) return found.error();
     if (!found) chain = {{}, found};
     if (runs_.empty()) {
@@ -231,6 +247,18 @@ result<run_chain> run_search::locate(const stream_view& s, const run_floor& from
   }
   std::ranges::reverse(chain.tables);
   return chain;
+}
+
+status run_search::visit(const stream_view& s, std::size_t table, bool keeps, run_chain& chain) {
+  const table_view tables(*s.tables);
+  // A busy stream has many rows in a table, and its first one may need no read.
+  const bool is_sparse = s.info.bounds.next.value() <= k_scattered_table_runs_max * tables.size();
+  if (keeps && is_sparse && table >= tables.pack_count() && chain.rows.size() < k_look_rows) {
+    status found = find(s, table, {}, k_scattered_table_runs_max + 1);
+    if (found && runs_.size() <= k_scattered_table_runs_max) chain.rows[table] = runs_;
+    if (found.code() != errc::corruption) return found;  // the page may not need that block
+  }
+  return find(s, table, {}, 1);
 }
 
 status run_search::probe(const stream_view& s, std::size_t table, const run_floor& from) {
@@ -339,9 +367,8 @@ status run_search::estimate_lowest(stream_view& s) {
 }
 
 bool run_search::take_scattered(std::size_t runs) {
-  constexpr std::size_t k_table_runs_max = 8;
-  constexpr std::size_t k_page_runs_max = 256;  // others wait for this thread, followers too
-  if (runs > k_table_runs_max || scattered_runs_ + runs > k_page_runs_max) return false;
+  if (runs > k_scattered_table_runs_max || scattered_runs_ + runs > k_scattered_runs_max)
+    return false;
   scattered_runs_ += runs;
   return true;
 }
@@ -397,15 +424,23 @@ bool run_search::take_runs(const stream_view& s, const read_page& page, std::vec
 }
 
 // A row may have one record or thousands. So a few rows tell how many the page needs.
-result<bool> run_search::find_page(const stream_view& s, std::size_t table, std::uint64_t next,
-                                   const read_page& page) {
+result<bool> run_search::find_page(const stream_view& s, const run_chain& chain, std::size_t table,
+                                   std::uint64_t next, const read_page& page) {
   constexpr std::size_t k_sample_rows = 12;
   const auto more_samples = [](std::uint64_t limit, std::uint64_t taken, std::uint64_t sample) {
     return (limit - std::min(limit, taken + 1)) / std::max<std::uint64_t>(sample, 1);
   };
   const std::size_t count_max = rows_wanted(page);
+  const run_floor from{.offset = next};
+  const auto known = chain.rows.find(table);
   for (std::size_t count = std::min(count_max, k_sample_rows);;) {
-    if (auto found = find(s, table, {.offset = next}, count); !found) return found.error();
+    if (known != chain.rows.end()) {
+      runs_ = known->second;
+      std::erase_if(runs_, [&from](const run& r) { return !from.keeps(r); });
+      runs_.resize(std::min(runs_.size(), count));
+    } else if (auto found = find(s, table, from, count); !found) {
+      return found.error();
+    }
     std::uint64_t records = 0;
     std::uint64_t bytes = 0;
     for (const run& r : runs_) {

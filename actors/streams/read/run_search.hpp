@@ -5,6 +5,8 @@
 #include "actors/streams/files/table_view.hpp"
 #include "actors/streams/read/stream_reader.hpp"
 
+#include <map>
+
 namespace cairn::actors {
 
 /// A copy of a stream's row. Its lowest offset and bytes are not known yet.
@@ -18,11 +20,20 @@ struct stream_view : stream_liveness {
   bool may_have_gaps = false;
 };
 
+/// A page must span this many tables for its runs to count as scattered.
+inline constexpr std::size_t k_scattered_tables_min = 8;
+/// The most scattered runs of one table, and of one page. Others wait for its thread, followers
+/// too.
+inline constexpr std::size_t k_scattered_table_runs_max = 8;
+inline constexpr std::size_t k_scattered_runs_max = 256;
+
 /// The tables that have a stream's first runs from some place on.
 struct run_chain {
   std::vector<std::size_t> tables;  ///< oldest first
   /// Why the stream's next pack is unreadable, if it is. If `tables` have no such run, it may.
   status beyond;
+  /// For a page: all rows of the stream in some of this node's tables that have only a few.
+  std::map<std::size_t, std::vector<storage::run>> rows{};
 };
 
 /// The error for a live record that its pack lacks: unavailable.
@@ -116,8 +127,8 @@ protected:
   [[nodiscard]] std::size_t rows_wanted(const read_page& page) const;
   /// find() from offset `next`, for not many more rows than fill the page. True: the table has no
   /// others. too_large: see records_query::record_bytes_max.
-  result<bool> find_page(const stream_view& s, std::size_t table, std::uint64_t next,
-                         const read_page& page);
+  result<bool> find_page(const stream_view& s, const run_chain& chain, std::size_t table,
+                         std::uint64_t next, const read_page& page);
   /// For a page that spans many tables: true if this search reads these `runs` of one table
   /// itself, and counts them against its limit. Where a page leaves records to a segment, it ends,
   /// and the rest is searched again. With a few runs in each table, that cost would be quadratic.
@@ -156,6 +167,8 @@ private:
     }
   };
 
+  /// Leaves the stream's first row of that table in runs_. With `keeps`, it adds to `chain.rows`.
+  status visit(const stream_view& s, std::size_t table, bool keeps, run_chain& chain);
   /// Lowers `range.high` to the next pack that is readable and has the stream. False: there is
   /// none.
   result<bool> search_below(const stream_view& s, const storage::run_floor& from,

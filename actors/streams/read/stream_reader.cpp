@@ -14,9 +14,6 @@ namespace {
 using storage::run;
 using storage::run_floor;
 
-/// A page must span this many tables for its runs to count as scattered.
-constexpr std::size_t k_scattered_tables_min = 8;
-
 /// Ends a page before the first lost records, or fails it if it starts with them.
 void stop_at_loss(records_reply& reply, read_outcome& out) {
   auto& frames = reply.frames;
@@ -167,7 +164,7 @@ public:
     const std::vector<std::size_t>& tables = chain->tables;
     reply_.uses_bucket = !tables.empty() && tables.front() < table_view(*s.tables).pack_count();
     const status read = reply_.uses_bucket ? read_packs(source_.log, s, tables, query.page)
-                                           : read_own(s, tables, query.page);
+                                           : read_own(s, *chain, query.page);
     CAIRN_CHECK(reply_.frames.empty() || proto::end_of(reply_.frames.back()) <= reply_.searched_to,
                 "a page has records beyond its end at offset {}", reply_.searched_to.value());
     if (!read || reply_.searched_to > reply_.start) return read;
@@ -239,15 +236,36 @@ private:
     return tables.read(source_.log, table, runs, cached_only_, bytes);
   }
 
-  status read_own(const stream_view& s, std::span<const std::size_t> chain, const read_page& page) {
+  /// Lets the disk begin with all of the page's runs that the chain has.
+  void announce(const table_view& tables, const run_chain& chain, const read_page& page) const {
+    std::vector<run> in_log;
+    std::size_t runs = 0;
+    std::uint64_t bytes = 0;
+    for (const auto& [table, rows] : chain.rows) {
+      if (runs >= std::min<std::size_t>(page.max_records, k_scattered_runs_max)) break;
+      const auto file = tables.cleaned(table);
+      for (const run& r : rows) {
+        if (r.is_gap() || r.end_offset() <= reply_.searched_to.value() || bytes >= page.max_bytes)
+          continue;
+        ++runs;
+        bytes += r.size;
+        file ? file->will_read({&r, 1}) : in_log.push_back(r);
+      }
+    }
+    source_.log.will_read(in_log);
+  }
+
+  status read_own(const stream_view& s, const run_chain& found, const read_page& page) {
+    std::span<const std::size_t> chain = found.tables;
     const table_view tables(*s.tables);
     std::uint64_t next = reply_.searched_to.value();
     std::size_t rows = 0;  // of the current table
     const bool is_wide =
         std::min<std::size_t>(chain.size(), page.max_records) >= k_scattered_tables_min;
+    if (is_wide && !cached_only_) announce(tables, found, page);
     for (bool goes_on = true; goes_on && !chain.empty() && rows < k_look_rows;) {
       const std::size_t table = chain.front();
-      const auto has_all = find_page(s, table, next, page);
+      const auto has_all = find_page(s, found, table, next, page);
       if (!has_all) return has_all.error();
       rows += runs_.size();
       if (*has_all) {
