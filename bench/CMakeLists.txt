@@ -37,6 +37,10 @@ cairn_executable(find_field
   SRCS find_field.cpp
   DEPS fmt::fmt simdjson::simdjson)
 
+add_library(slow_disk MODULE slow_disk.c)
+target_compile_options(slow_disk PRIVATE -Wall -Wextra -Werror)
+set_target_properties(slow_disk PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
+
 # The load generator of bench/compare/run.py.
 cairn_library(bench_wires
   SRCS compare/http_wire.cpp compare/nats_wire.cpp

@@ -8,6 +8,7 @@ cache. Every answer is checked. docs/internals/performance.md has results.
   batches      one record, a page, and the last ten records of a large append
   compressed   the same in compressed segments
   scattered    a stream whose records lie among those of 10,000 streams
+  entities     the same among 100,000 streams: compressed, and from a cold disk (slow_disk.c)
   segments     a page that crosses 100 segments
   leases       a pull of 100 records in 100 leases
   prefix       a read of the log with a prefix that few records match
@@ -229,6 +230,35 @@ def scattered() -> None:
                  f"among {len(apart):,} streams, a random one": random_page(store, apart)})
 
 
+def cold_delays(store: Store, streams: list[str]) -> str:
+    """The duration of a read on a disk that takes 1 ms, with the client's time."""
+    control, times_ms = store.node.directory.parent / "cold", []
+    store.node.env.update(LD_PRELOAD=str(options.bin.resolve() / "slow_disk.so"), CAIRN_SLOW_DISK=str(control))
+    store.restart()
+    for size in range(1 + 4 * options.rounds):
+        control.write_bytes(bytes(size))
+        begun = time.monotonic()
+        random_page(store, streams).read()
+        times_ms.append(1000 * (time.monotonic() - begun))
+    control.unlink()
+    return f"{statistics.median(times_ms[1:]):9.1f} ms; the first after a start {times_ms[0]:.1f}"
+
+
+def entities() -> None:
+    streams = names("entity/", scaled(100_000))
+    with started() as plain, started() as small:
+        for store in (plain, small):
+            for offset in range(PAGE):
+                store.append_to_each(streams, offset)
+        plain.restart()
+        small.compress()
+        stores = {"in the log": plain, "compressed": small}
+        compare(f"all {PAGE} records of one of {len(streams):,} streams",
+                {name: random_page(store, streams) for name, store in stores.items()})
+        for name, store in stores.items():
+            show(f"  {name}, from a cold disk", cold_delays(store, streams))
+
+
 def segments() -> None:
     with started(*SMALL_SEGMENTS, "--open-segments-max", "1000") as roomy, started(*SMALL_SEGMENTS) as usual:
         for store in (roomy, usual):
@@ -353,7 +383,8 @@ def last_records(shuffled: bool) -> None:
 if __name__ == "__main__":
     shapes: dict[str, Callable[[], None]] = {
         "batches": partial(batches, compressed=False), "compressed": partial(batches, compressed=True),
-        "scattered": scattered, "segments": segments, "leases": leases, "prefix": rare_prefix, "retention": retention,
+        "scattered": scattered, "entities": entities, "segments": segments, "leases": leases,
+        "prefix": rare_prefix, "retention": retention,
         "last": partial(last_records, shuffled=False), "last-random": partial(last_records, shuffled=True)}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     clusters.add_directory_options(parser)
