@@ -41,12 +41,13 @@ TEST_CASE("standby: it holds up only the end of a round, and not if that would s
 TEST_CASE("standby: a copy takes several portions in a round trip, whatever becomes of them") {
   stored_streams leader;
   std::string all;
-  for (char letter = 'a'; letter < 'i'; ++letter) {
+  for (char letter = 'a'; letter < 'u'; ++letter) {
     const std::string text(actors::k_portion_bytes, letter);
     leader.write(append_of(text, "kept"));
     all += text;
   }
   REQUIRE(leader.store->save().ok());
+
   // Returns the most answers to one request.
   const auto copy = [&](unix_ms round_trip_ms, const auto& disturb) {
     stored_streams far;
@@ -68,14 +69,21 @@ TEST_CASE("standby: a copy takes several portions in a round trip, whatever beco
     }
     REQUIRE(far.copied);
     std::string got;
-    for (std::uint64_t offset = 0; offset < 8; ++offset)
+    for (std::uint64_t offset = 0; offset < 20; ++offset)
       got += far.read(offset, 1).as<records_reply>().frames.at(0).payload.text();
     CHECK((got == all));
     return most;
   };
   CHECK(copy(1, [](auto&) {}) == 1);
-  CHECK(copy(100, [](auto&) {}) == 7);
+  CHECK(copy(100, [](auto&) {}) == actors::k_portions_max);
   CHECK(copy(1500, [](auto&) {}) == 1);
+  // The first answer alone brings the next request, long before a timeout.
+  std::vector<std::size_t> counts;
+  copy(100, [&](auto& answers) {
+    counts.push_back(answers.size());
+    answers.resize(1);
+  });
+  CHECK(!std::ranges::search_n(counts, 2, actors::k_portions_max).empty());
   copy(100, [](auto& answers) { std::ranges::reverse(answers); });
   copy(100, [](auto& answers) { answers.insert(answers.begin(), answers.front()); });
   copy(100, [](auto& answers) {

@@ -71,6 +71,18 @@ TEST_CASE_FIXTURE(cached_files, "table cache: it saves work, is bounded, and end
   CHECK(cache->blocks.weight() == 0);
 }
 
+TEST_CASE_FIXTURE(cached_files, "table cache: blocks that are wanted once displace no others") {
+  const auto sweep = [&] {
+    for (std::uint64_t i = 10; i < 40; ++i)
+      REQUIRE(find(i / 10, i % 10 * 64 + 10) == errc::none);
+  };
+  sweep();
+  REQUIRE(find(0, 10) == errc::none);
+  REQUIRE(find(0, 10) == errc::none);
+  sweep();
+  CHECK(needs_at_most(env, sim_op::read, 0, [&] { CHECK(find(0, 60) == errc::none); }));
+}
+
 TEST_CASE_FIXTURE(cached_files, "table cache: it hides no damage, and no repair") {
   const storage::run_file& file = *files[0];
   const auto good = env.bytes(file.path);
@@ -137,6 +149,11 @@ TEST_CASE_FIXTURE(many_tables, "run search: an old offset or time costs few visi
     const unix_ms time_ms = begin_ms + static_cast<unix_ms>(1000 * (offset / 2 + 1));
     CHECK(page({start_at_time{time_ms}, 1}, 10).start.value() == offset / 2 * 2);
   }
+}
+
+TEST_CASE_FIXTURE(many_tables, "run search: a scattered stream costs one read of each table") {
+  grow();
+  CHECK(page({record_offset(0), 1000}, k_tables).frames.size() == 2 * k_tables);
 }
 
 TEST_CASE_FIXTURE(many_tables, "run search: after a wrong guess it bisects, and fills the page") {
