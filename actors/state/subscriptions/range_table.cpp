@@ -57,7 +57,7 @@ void range_table::offer_first(std::uint64_t stream, bool offers) {
   if (r == nullptr || r->state != v1::PendingRow::READY || held_back_.contains({stream, r->id}))
     return;
   if (offers) {
-    queue_of(*r).emplace(r->rank, r->id);
+    queue_of(*r).insert({r->rank, r->id});
   } else {
     queue_of(*r).erase({r->rank, r->id});
   }
@@ -72,7 +72,7 @@ void range_table::link(const range& r) {
     held_back_.insert({r.stream, r.id});
     return;
   }
-  if (!keeps_order_ || r.state != v1::PendingRow::READY) queue_of(r).emplace(r.rank, r.id);
+  if (!keeps_order_ || r.state != v1::PendingRow::READY) queue_of(r).insert({r.rank, r.id});
   if (keeps_order_ && r.lease != 0) leased_streams_.insert(r.stream);
   if (r.state == v1::PendingRow::LEASED) by_worker_.insert(worker_key_of(r));
   if (r.state == v1::PendingRow::READY && !r.alone) ready_records_ += r.end - r.next;
@@ -107,7 +107,7 @@ void range_table::put(range r) {
   const bool is_empty = r.next >= r.end;
   if (is_empty || r.time_ms != old.time_ms) {
     by_time_.erase({old.time_ms, old.id});
-    if (!is_empty) by_time_.emplace(r.time_ms, r.id);
+    if (!is_empty) by_time_.insert({r.time_ms, r.id});
   }
   if (is_empty || r.stream != old.stream || r.end != old.end) {
     by_stream_.erase({old.stream, old.end, old.id});
@@ -128,7 +128,7 @@ void range_table::restore(range r) {
   const std::uint64_t id = r.id;
   const std::uint64_t stream = r.stream;
   offer_first(stream, false);
-  by_time_.emplace(r.time_ms, id);
+  by_time_.insert({r.time_ms, id});
   by_stream_.insert({stream, r.end, id});
   link(*(ranges_[id] = std::make_unique<range>(std::move(r))));
   offer_first(stream, true);

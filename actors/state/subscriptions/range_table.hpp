@@ -2,6 +2,7 @@
 #pragma once
 
 #include "actors/state/rows/row_sweep.hpp"
+#include "actors/state/rows/sorted_set.hpp"
 #include "actors/state/subscriptions/stream_facts.hpp"
 #include "proto/cairn/v1/consumer.pb.h"
 
@@ -73,7 +74,7 @@ struct range_ledger {
 class range_table {
 public:
   /// (rank or time, id)
-  using queue = std::set<std::pair<std::uint64_t, std::uint64_t>>;
+  using queue = sorted_set<std::pair<std::uint64_t, std::uint64_t>>;
 
   /// `ledger` and the ranges of `open` transactions outlive it.
   range_table(range_ledger& ledger, const transaction_ranges& open, bool keeps_order)
@@ -140,9 +141,9 @@ private:
   std::array<queue, v1::PendingRow::State_ARRAYSIZE> by_state_;
   queue suspects_;
   queue by_time_;
-  std::set<std::array<std::uint64_t, 4>> by_worker_;         // leased: (its hash, !alone, rank, id)
+  sorted_set<std::array<std::uint64_t, 4>> by_worker_;       // leased: (its hash, !alone, rank, id)
   boost::unordered_flat_set<std::uint64_t> leased_streams_;  // only with keeps_order_
-  std::set<std::array<std::uint64_t, 3>> by_stream_;         // (stream, end, id)
+  sorted_set<std::array<std::uint64_t, 3>> by_stream_;       // (stream, end, id)
   std::set<std::array<std::uint64_t, 2>> held_back_;         // (stream, id)
   std::uint64_t records_ = 0;
   std::uint64_t ready_records_ = 0;
