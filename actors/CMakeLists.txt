@@ -154,6 +154,7 @@ cairn_library(replica
     subscriptions/answer_watch.cpp
     subscriptions/dead_letters.cpp
     subscriptions/dispatcher.cpp
+    subscriptions/gap_survey.cpp
     subscriptions/lease_reader.cpp
     subscriptions/retention_count.cpp
     subscriptions/retention_runner.cpp

@@ -126,6 +126,55 @@ def throughput() -> None:
         of_batches(100)
 
 
+def small_leases() -> None:
+    """Only the last two cases of throughput()."""
+    with clusters.running(options, Cairn, options.bin / "cairnd", 3) as cluster:
+        load(cluster, "--work", "batch", "--name", "batch/", "--streams", options.records // 100,
+             "--records-a-request", 100, "--limit", options.records // 100, connections=4, seconds=600)
+        fill_streams(cluster, "user/", options.records)
+        time.sleep(3 * options.seconds)  # for the checkpoints
+        compare({"one lease of 100": lambda: cairn_work(cluster, 100, prefix="batch/"),
+                 "100 leases of one": lambda: cairn_work(cluster, 100, "--streams", 2, prefix="user/")}, options.rounds)
+
+
+def fill_compacted(port: int, stream: str, removed: list[int]) -> None:
+    """Stores a record behind each of these numbers of removed ones."""
+    records = [{"key": str(n), "value": "x" * 98} for n, gap in enumerate(removed) for _ in range(gap + 1)]
+    for first in range(0, len(records), 1000):
+        http_json(port, "POST", "/v1/append", {"appends": [{"stream": stream, "records": records[first:first + 1000]}]})
+    http_json(port, "PATCH", f"/v1/streams/{stream}", {"compact": True, "compact_within_ms": 1000})
+    while any(removed) and http_json(port, "GET", f"/v1/streams/{stream}")["compacted_offset"] < len(records):
+        time.sleep(0.05)
+
+
+def work_off(cluster: Cluster, count: int, pull: dict[str, int], **settings: object) -> str:
+    """One worker takes `count` records. Says what that has cost."""
+    name, port, pulls = subscribe(cluster, **settings), port_of(cluster), 0
+    wait_counted(cluster, name)
+    target, position = f"/v1/subscriptions/{name}", http_json(port, "GET", "/v1/log")["next_position"]
+    begun = time.perf_counter()
+    while count > 0:
+        leases = http_json(port, "POST", f"{target}/pull", {**pull, "wait_ms": 10_000}, 60)["leases"]
+        http_json(port, "POST", f"{target}/ack", {"acks": [{"lease": one["lease"]} for one in leases]})
+        count -= sum(len(one["records"]) for one in leases)
+        pulls += 1
+    ms = 1000 * (time.perf_counter() - begun)
+    return f"{pulls} pulls, {http_json(port, 'GET', '/v1/log')['next_position'] - position} commands, {ms:.0f} ms"
+
+
+def gaps() -> None:
+    count = 20 if options.smoke else 500
+    shapes = {"no-gaps": [0] * count, "gaps-of-1": [1] * count, "gaps-of-99": [99] * count}
+    with clusters.running(options, Cairn, options.bin / "cairnd", 3) as cluster:
+        for stream, removed in shapes.items():
+            fill_compacted(port_of(cluster), stream, removed)
+        for order, leases, records in (("stream", 1, 100), ("none", 1, 100), ("none", 100, 1), ("stream", 1, 1)):
+            for stream, spans in [*itertools.product(shapes, [True]), ("gaps-of-99", False)]:
+                show(f"order {order}, {leases} x {records}, {stream}{'' if spans else ', not spanned'}",
+                     work_off(cluster, count, {"leases": leases, "records": records},
+                              stream=stream, order=order, span_gaps=spans))
+
+
 def post(connection: http.client.HTTPConnection, target: str, body: object) -> None:
     connection.request("POST", target, json.dumps(body).encode())
 
@@ -259,7 +308,8 @@ def lateness(port: int, target: str) -> None:
 
 
 if __name__ == "__main__":
-    parts = {"throughput": throughput, "latency": latency, "idle": idle, "last": last, "delayed": delayed}
+    parts = {"throughput": throughput, "latency": latency, "idle": idle, "last": last, "delayed": delayed,
+             "gaps": gaps, "leases": small_leases}
     parser = argparse.ArgumentParser(description=__doc__)
     clusters.add_directory_options(parser)
     parser.add_argument("--nats", default=shutil.which("nats-server"), help="nats-server 2.10 or newer")

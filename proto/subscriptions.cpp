@@ -143,7 +143,13 @@ std::string short_error(std::string_view text) {
 }
 
 std::string lease_id::text() const {
-  return fmt::format("{:x}-{:x}-{:x}-{:x}", lease, row, end, time_ms);
+  std::array<char, k_text_bytes_max + 1> text{};
+  char* next = text.data();
+  for (const std::uint64_t field : {lease, row, end, time_ms}) {
+    next = std::to_chars(next, &text.back(), field, 16).ptr;
+    *next++ = '-';
+  }
+  return {text.data(), next - 1};
 }
 
 std::optional<lease_id> lease_id::parse(std::string_view text) {

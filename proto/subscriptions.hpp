@@ -18,6 +18,10 @@ inline constexpr std::size_t k_log_cursors_max = 10'000;
 inline constexpr std::size_t k_ranges_max = 100'000;
 inline constexpr std::size_t k_cluster_ranges_max = 1'000'000;
 inline constexpr std::size_t k_ranges_guaranteed = 1000;
+/// Gaps that one command adds, that the rows of a subscription know, and those of all together.
+inline constexpr std::size_t k_reported_gaps_max = 20'000;
+inline constexpr std::size_t k_known_gaps_max = 100'000;
+inline constexpr std::size_t k_cluster_known_gaps_max = 1'000'000;
 inline constexpr std::size_t k_resumed_max = 1000;
 inline constexpr std::uint64_t k_redriven_max = 1000;
 inline constexpr std::uint64_t k_pull_bytes_max = 4 * k_mib_bytes;
@@ -76,6 +80,8 @@ inline constexpr const char* k_full_schedule_advice =
 /// What a lease id stands for. The node that answers a pull adds the last two fields, because only
 /// it knows how many of the leased records fit into the answer.
 struct lease_id {
+  static constexpr std::size_t k_text_bytes_max = 4 * 16 + 3;
+
   std::uint64_t row = 0;
   std::uint64_t lease = 0;    ///< never 0
   std::uint64_t end = 0;      ///< the offset after the last record that was delivered

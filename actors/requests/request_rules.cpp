@@ -158,10 +158,13 @@ status request_rules::spare_groups_here(proto::command& c, const applied_streams
 status request_rules::check_features(const proto::command& c) {
   const auto* const consumer = c.as<proto::op::consumer>();
   const std::string_view body = consumer != nullptr ? consumer->body : c.acks;
-  if (!body.empty() && !has_version(proto::k_cluster_version_redelivery)) {
+  if (!body.empty() && !has_version(proto::k_cluster_version_scale)) {
     v1::ConsumerCommand parsed;
     if (parsed.ParseFromArray(body.data(), static_cast<int>(body.size()))) {
-      if (const std::string_view feature = proto::redelivery_feature_in(parsed); !feature.empty())
+      if (parsed.create().settings().has_span_gaps() || parsed.change().settings().has_span_gaps())
+        return require(proto::k_cluster_version_scale, "span_gaps");
+      if (const std::string_view feature = proto::redelivery_feature_in(parsed);
+          !feature.empty() && !has_version(proto::k_cluster_version_redelivery))
         return require(proto::k_cluster_version_redelivery, feature);
     }
   }

@@ -11,6 +11,8 @@ constexpr std::uint64_t k_disk_advances_ns = 500'000'000;
 /// long row of such records. From the second number on, it asks for single records.
 constexpr std::uint64_t k_sift_growth = 4;
 constexpr std::uint64_t k_sift_singly = 16;
+/// After so many lease commands, a pull takes what it has got, even if gaps have cut that short.
+constexpr std::uint32_t k_fresh_starts_max = 4;
 
 }  // namespace
 
@@ -161,9 +163,12 @@ void dispatcher::take_leases(const line_key& key, request_id id, const append_ou
     return answer_all();
   }
   pull_request wanted{.from = key.of};
+  bool may_start_again = false;
   if (const auto found = pulls_.find(id); found != pulls_.end()) {
     open_pull& p = found->second;
     wanted = p.request;
+    may_start_again = ++p.commands <= k_fresh_starts_max && !key.on_disk &&
+                      log_.now_ns() < p.due_ns + k_overtime_ns / 2;
     if (!key.on_disk) p.is_held_back = granted.held_back();
     p.sifted = granted.due_header().empty() ? 0 : static_cast<std::uint64_t>(granted.leases_size());
   }
@@ -174,7 +179,7 @@ void dispatcher::take_leases(const line_key& key, request_id id, const append_ou
     enter(id);
   };
   reader_.read(
-      id, wanted, std::move(granted),
+      id, wanted, std::move(granted), may_start_again,
       [this, key, id](result<leases> got) {
         take_records(key, id, std::move(got));
         answer_all();

@@ -59,7 +59,8 @@ private:
     std::optional<error> failure{};  // its answer, unless the disk has work
     std::uint64_t leaves_ns = 0;     // its place in line::by_due
     bool is_held_back = false;
-    std::uint64_t sifted = 0;  // leases of its last command, if they may not have been due
+    std::uint64_t sifted = 0;    // leases of its last command, if they may not have been due
+    std::uint32_t commands = 0;  // for leases, so far
     [[nodiscard]] line_key key() const {
       return {request.from, request.pushes, on_disk,
               is_held_back && !on_disk ? std::optional(request.worker) : std::nullopt};

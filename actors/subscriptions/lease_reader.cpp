@@ -1,6 +1,7 @@
 #include "actors/subscriptions/lease_reader.hpp"
 
 #include "actors/subscriptions/dead_letters.hpp"
+#include "actors/subscriptions/gap_survey.hpp"
 #include "proto/record_walk.hpp"
 #include "storage/base/rfc3339.hpp"
 #include "storage/base/text.hpp"
@@ -38,6 +39,12 @@ std::optional<unix_ms> due_time_of(const proto::record_view& record, std::string
   return due;
 }
 
+bool has_record_at(const record_frame& frame, record_offset offset) {
+  proto::record_walk walk(frame, offset);
+  byte_span record;
+  return walk.next(record) && walk.offset() == offset;
+}
+
 }  // namespace
 
 /// Grants are known by their number in `granted`.
@@ -47,17 +54,21 @@ struct lease_reader::reading {
   std::size_t leases_max = 0;
   std::shared_ptr<answer_memory> memory;  // may be null
   v1::ConsumerAnswer granted;
+  std::uint32_t records = 0;  // wanted in each lease
+  bool may_start_again = false;
   completion done;
   std::function<void(bool)> stalls;  // null once it has run
   std::uint64_t begun_ns = 0;
   std::uint64_t progress_ns = begun_ns;
   std::uint64_t hold_at_ns = begun_ns + k_hold_after_ns;
   v1::ConsumerCommand returned = proto::command_for(of);  // acks for leases that are not delivered
-  v1::ConsumerCommand expired = returned;  // likewise, because their records are gone
-  v1::ConsumerCommand sifted = returned;   // acks because of `due_header`
-  int next = 0;                            // to look for on the disk
-  std::deque<int> in_bucket{};             // not asked for yet
+  v1::ConsumerCommand expired = returned;   // likewise, because their records are gone
+  v1::ConsumerCommand sifted = returned;    // acks because of `due_header`
+  v1::ConsumerCommand surveyed = returned;  // gives leases back, with the gaps that they have met
+  int next = 0;                             // to look for on the disk
+  std::deque<int> in_bucket{};              // not asked for yet
   std::map<int, request_id> reads{};
+  std::map<int, std::uint64_t> in_gap{};  // they begin in one, which reaches this offset
   std::map<int, leased_records> delivered{};
   std::uint64_t bytes = 0;       // of these
   std::uint64_t paid_bytes = 0;  // to `memory`
@@ -66,6 +77,32 @@ struct lease_reader::reading {
   bool reads_bucket = false;
   bool has_from_disk = false;  // known once it reads the bucket
   std::optional<error> failure{};
+  std::optional<gap_survey> survey{};
+  request_id survey_read = 0;
+  bool surveys = false;
+
+  void meet_gap(const v1::Grant& grant, std::uint64_t offset) {
+    if (!survey) survey.emplace(granted, records);
+    survey->add(grant, offset, !reads_bucket);
+  }
+
+  /// Replaces the answer by what the survey has found, if anything.
+  void start_again() {
+    v1::ConsumerCommand::Acknowledge acks;
+    if (survey) survey->report(acks);
+    if (acks.gaps().empty()) return;
+    for (const auto& [number, lease] : std::exchange(delivered, {}))
+      in_gap.emplace(number, 0);
+    for (const auto& [number, end] : std::exchange(in_gap, {}))
+      (*acks.add_acks() = ack_of(granted.leases(number), v1::Ack::DONE))
+          .set_next_offset(granted.leases(number).offset());
+    *surveyed.mutable_acknowledge() = std::move(acks);
+  }
+
+  void expire(int number, std::uint64_t end) {
+    (*expired.mutable_acknowledge()->add_acks() = ack_of(granted.leases(number), v1::Ack::DONE))
+        .set_next_offset(end);
+  }
 
   v1::Ack& give_back(int number) {
     const v1::Grant& grant = granted.leases(number);
@@ -89,7 +126,8 @@ struct lease_reader::reading {
     return false;
   }
 
-  /// The record at `offset`, whose own time is `time_ms`, is not due, or has no valid time.
+  /// The first record from `offset` on, whose own time is `time_ms`, is not due, or has no valid
+  /// time.
   void sift(const v1::Grant& grant, std::uint64_t offset, unix_ms time_ms,
             std::optional<unix_ms> due) {
     const bool is_first = offset == grant.offset();
@@ -106,12 +144,14 @@ struct lease_reader::reading {
 };
 
 void lease_reader::read(request_id pull, const pull_request& wanted, v1::ConsumerAnswer granted,
-                        completion done, std::function<void(bool)> stalls) {
+                        bool may_start_again, completion done, std::function<void(bool)> stalls) {
   const auto job = std::make_shared<reading>(reading{{pull, ++last_job_},
                                                      wanted.from,
                                                      wanted.leases,
                                                      wanted.memory,
                                                      std::move(granted),
+                                                     wanted.records,
+                                                     may_start_again,
                                                      std::move(done),
                                                      std::move(stalls),
                                                      log_.now_ns()});
@@ -131,39 +171,83 @@ void lease_reader::go_on(const job_ptr& job) {
     start_read(job, job->in_bucket.front(), false);
     job->in_bucket.pop_front();
   }
-  if (job->is_full || job->reads.empty()) finish(job);
+  if (job->is_full || (job->reads.empty() && !survey(job))) finish(job);
+}
+
+// Slow reads are not done twice, and a slow survey ends early.
+bool lease_reader::survey(const job_ptr& job) {
+  const bool is_quick = log_.now_ns() < job->begun_ns + k_stall_ns;
+  const bool is_first = !std::exchange(job->surveys, true);
+  const bool is_worth =
+      job->delivered.empty() ? is_quick || is_first : is_quick && job->may_start_again;
+  auto request = job->survey && is_worth && !job->failure ? job->survey->next_read() : std::nullopt;
+  if (!request) return false;
+  job->survey_read = log_.read(*std::move(request), [this, job](const read_outcome& got) {
+    job->survey_read = 0;
+    if (job->survey) job->survey->take(got);
+    go_on(job);
+  });
+  return true;
 }
 
 void lease_reader::start_read(const job_ptr& job, int number, bool skips_bucket) {
   const v1::Grant& grant = job->granted.leases(number);
   if (const auto kept = kept_.find(grant.stream_id()); kept != kept_.end()) {
     const record_frame& frame = kept->second.frame;
-    if (log_.now_ns() < kept->second.until_ns &&
-        proto::covers(frame, record_offset(grant.offset()), grant.count()))
-      return deliver(*job, number, {frame});
+    const record_offset first(grant.offset());
+    if (log_.now_ns() < kept->second.until_ns && proto::covers(frame, first, grant.count()) &&
+        has_record_at(frame, first))
+      return deliver(*job, number, {frame}, proto::end_of(frame));
   }
-  job->reads[number] = log_.read(read_of(grant, proto::k_pull_bytes_max - job->bytes, skips_bucket),
-                                 [this, job, number](const read_outcome& got) {
-                                   job->reads.erase(number);
-                                   take_read(*job, number, got);
-                                   go_on(job);
-                                 });
+  read_page_of(job, number, read_of(grant, proto::k_pull_bytes_max - job->bytes, skips_bucket));
 }
 
-void lease_reader::take_read(reading& job, int number, const read_outcome& got) {
+// Gaps spread few records over many rows and files, where pages end early. So it reads on.
+void lease_reader::read_page_of(const job_ptr& job, int number, read_request request,
+                                std::vector<record_frame> before) {
+  auto take = [this, job, number, frames = std::move(before)](read_outcome got) mutable {
+    const v1::Grant& grant = job->granted.leases(number);
+    job->reads.erase(number);
+    if (got.code != errc::unavailable) job->progress_ns = log_.now_ns();
+    if (got.code == errc::none) {
+      auto& page = reply_as<records_reply>(got.reply);
+      page.frames.insert(page.frames.begin(), std::move_iterator(frames.begin()),
+                         std::move_iterator(frames.end()));
+      const std::uint64_t bytes = job->bytes + payload_bytes(got.reply);
+      const std::uint64_t next = proto::gap_list(grant.gaps()).skip(page.searched_to.value());
+      const std::uint64_t more = grant.gaps().empty() ? 0 : records_from(grant, next);
+      frames = std::move(page.frames);
+      if (more > 0 && page.searched_to > page.start && bytes < proto::k_pull_bytes_max &&
+          log_.now_ns() < job->begun_ns + k_stall_ns) {
+        return read_page_of(
+            job, number,
+            read_from(grant, next, more, proto::k_pull_bytes_max - bytes, !job->reads_bucket),
+            std::move(frames));
+      }
+    }
+    if (frames.empty()) {
+      take_failure(*job, number, got);
+    } else {
+      kept_.erase(grant.stream_id());
+      if (proto::end_of(frames.back()).value() > grant.offset() + grant.count())
+        keep(grant.stream_id(), frames.back());
+      deliver(*job, number, frames,
+              got.code == errc::none ? got.as<records_reply>().searched_to : record_offset());
+    }
+    go_on(job);
+  };
+  job->reads[number] = log_.read(std::move(request), std::move(take));
+}
+
+void lease_reader::take_failure(reading& job, int number, const read_outcome& got) {
   const v1::Grant& grant = job.granted.leases(number);
-  if (got.code != errc::unavailable) job.progress_ns = log_.now_ns();
-  if (got.code == errc::none) {
-    kept_.erase(grant.stream_id());
-    const auto& frames = got.as<records_reply>().frames;
-    if (proto::end_of(frames.back()).value() > grant.offset() + grant.count())
-      keep(grant.stream_id(), frames.back());
-    deliver(job, number, frames);
-  } else if (got.code == errc::would_block) {
+  if (got.code == errc::would_block) {
     job.in_bucket.push_back(number);
-  } else if (is_gone(got)) {
-    v1::Ack& ack = *job.expired.mutable_acknowledge()->add_acks() = ack_of(grant, v1::Ack::DONE);
-    ack.set_next_offset(got.bounds.lowest.value());
+  } else if (got.code == errc::offset_removed) {
+    job.meet_gap(grant, grant.offset());
+    job.in_gap.emplace(number, got.bounds.lowest.value());
+  } else if (got.code == errc::offset_trimmed) {
+    job.expire(number, got.bounds.lowest.value());
   } else if (got.code == errc::corruption) {
     // No member has a good copy. This uses an attempt, so that the record ends up being parked.
     v1::Ack& ack = *job.returned.mutable_acknowledge()->add_acks() = ack_of(grant, v1::Ack::RETRY);
@@ -187,7 +271,8 @@ void lease_reader::keep(std::uint64_t stream_id, record_frame rest) {
   kept_[stream_id] = {std::move(rest), log_.now_ns() + k_kept_ns};
 }
 
-void lease_reader::deliver(reading& job, int number, const std::vector<record_frame>& frames) {
+void lease_reader::deliver(reading& job, int number, const std::vector<record_frame>& frames,
+                           record_offset searched_to) {
   const v1::Grant& grant = job.granted.leases(number);
   leased_records lease{.lease = {},
                        .stream = grant.stream(),
@@ -195,51 +280,56 @@ void lease_reader::deliver(reading& job, int number, const std::vector<record_fr
                        .attempt = grant.attempt(),
                        .expires_ms = job.granted.expires_ms(),
                        .frames = {}};
-  record_offset next(grant.offset());
+  const proto::gap_list gaps(grant.gaps());
+  record_offset next(grant.offset());  // after the records that are admitted
+  record_offset wanted = next;         // of the next record
   const record_offset end = next.plus(grant.count());
   const std::string& due_header = job.granted.due_header();
   bool waits = false;
+  bool stops = job.is_full;
   for (const record_frame& frame : frames) {
-    if (job.is_full || waits || !proto::covers(frame, next, 1)) break;
-    proto::record_walk walk(frame, next);
+    if (stops || wanted >= end || wanted < frame.base_offset) break;
+    if (wanted >= proto::end_of(frame)) continue;
+    proto::record_walk walk(frame, wanted);
     if (!walk.ok()) break;
-    bool at_gap = walk.next_offset() != next;
-    const auto first = walk.here();
-    auto last = first;  // after the records that are admitted
-    std::uint32_t count = 0;
-    byte_span encoded;
-    proto::record_view record;
-    while (!at_gap && last.offset < std::min(end, proto::end_of(frame))) {
-      const bool found = due_header.empty() ? walk.next(encoded) : walk.next(record);
-      at_gap = !found || walk.offset() != last.offset;
-      if (at_gap) break;
-      const auto due = due_time_of(record, due_header);
-      waits = !due || *due > job.granted.time_ms();
-      if (waits) job.sift(grant, walk.offset().value(), frame.timestamp_ms, due);
-      if (waits || job.delivered.size() == job.leases_max) break;
-      const std::size_t longer = walk.here().byte - first.byte;
-      const std::uint64_t framing =
-          (count + 1) * k_record_framing_bytes + (job.delivered.size() + 1) * k_lease_framing_bytes;
-      if (!job.admits(job.bytes + longer + framing, job.bytes == 0 && count == 0)) break;
-      ++count;
-      last = walk.here();
-    }
-    if (count > 0) {
+    auto first = walk.here();
+    auto last = first;  // between the two, all records are admitted
+    const auto cut = [&] {
+      if (first.offset == last.offset) return;
       record_frame& taken = lease.frames.emplace_back(walk.slice(first, last));
       taken.payload = shared_bytes::copy_of(taken.payload.span());  // frees a long run
+    };
+    byte_span encoded;
+    proto::record_view record;
+    while (wanted < std::min(end, proto::end_of(frame)) &&
+           (due_header.empty() ? walk.next(encoded) : walk.next(record)) &&
+           walk.offset() <= wanted) {
+      if (walk.offset() < wanted) {  // another member has removed it already
+        cut();
+        first = last = walk.here();
+        continue;
+      }
+      const auto due = due_time_of(record, due_header);
+      waits = !due || *due > job.granted.time_ms();
+      if (waits) job.sift(grant, next.value(), frame.timestamp_ms, due);
+      const std::uint64_t bytes = job.bytes + walk.here().byte - last.byte + k_record_framing_bytes;
+      stops =
+          waits || job.delivered.size() == job.leases_max ||
+          !job.admits(bytes + (job.delivered.size() + 1) * k_lease_framing_bytes, job.bytes == 0);
+      if (stops) break;
+      job.bytes = bytes;
+      last = walk.here();
+      next = wanted.plus(1);
+      wanted = gaps.empty() ? next : record_offset(gaps.skip(next.value()));
     }
-    job.bytes += last.byte - first.byte + count * k_record_framing_bytes;
-    next = next.plus(count);
-    if (at_gap) {  // only a read tells where it ends
-      kept_.erase(grant.stream_id());
-      break;
-    }
+    cut();
     if (const auto kept = kept_.find(grant.stream_id());
-        kept != kept_.end() && kept->second.frame.base_offset <= next) {
+        kept != kept_.end() && kept->second.frame.base_offset <= last.offset) {
       kept->second.frame = walk.slice(last);
-      if (next == proto::end_of(frame)) kept_.erase(kept);
+      if (last.offset == proto::end_of(frame)) kept_.erase(kept);
     }
   }
+  if (!stops && wanted < std::min(end, searched_to)) job.meet_gap(grant, wanted.value());
   if (lease.frames.empty()) return waits ? void() : void(job.give_back(number));
   job.has_unseen |= grant.unseen();
   const auto time_ms = static_cast<std::uint64_t>(lease.frames.back().timestamp_ms);
@@ -285,6 +375,7 @@ void lease_reader::stop(reading& job) {
     log_.cancel(id);
     job.give_back(number);
   }
+  if (job.survey_read != 0) log_.cancel(job.survey_read);
   for (const int number : job.in_bucket)
     job.give_back(number);
   while (job.next < job.granted.leases_size())
@@ -304,13 +395,16 @@ void lease_reader::abandon(request_id pull) {
 
 void lease_reader::finish(const job_ptr& job) {
   stop(*job);
+  job->start_again();
+  for (const auto& [number, end] : job->in_gap)
+    job->expire(number, end);
   if (job->expired.has_acknowledge()) job->expired.mutable_acknowledge()->set_expired(true);
   hand_over(job);
 }
 
 void lease_reader::hand_over(const job_ptr& job) {
   // Waits for these, so that a pull that has got nothing finds the records that are left.
-  for (v1::ConsumerCommand* const acks : {&job->expired, &job->sifted}) {
+  for (v1::ConsumerCommand* const acks : {&job->expired, &job->sifted, &job->surveyed}) {
     if (!acks->has_acknowledge()) continue;
     return log_.insist(std::exchange(*acks, {}), [this, job](const append_outcome& outcome) {
       store_dead_letters(log_, answer_of(outcome), [this, job] { hand_over(job); });

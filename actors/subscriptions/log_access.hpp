@@ -3,6 +3,7 @@
 #pragma once
 
 #include "actors/streams/read/stream_reader.hpp"
+#include "proto/gap_list.hpp"
 #include "proto/subscriptions.hpp"
 #include "storage/base/lease.hpp"
 
@@ -60,14 +61,31 @@ public:
   return answer;
 }
 
+/// A read in the stream of a grant. It may start in a gap.
+[[nodiscard]] inline read_request read_from(const v1::Grant& grant, std::uint64_t offset,
+                                            std::uint64_t records, std::uint64_t max_bytes,
+                                            bool skips_bucket) {
+  return {.what = records_query{.stream = grant.stream(),
+                                .stream_id = grant.stream_id(),
+                                .page = {record_offset(offset), static_cast<std::uint32_t>(records),
+                                         max_bytes}},
+          .skips_bucket = skips_bucket};
+}
+
+/// How many records a grant has from `offset` on, unless it has gaps that it does not name.
+[[nodiscard]] inline std::uint64_t records_from(const v1::Grant& grant, std::uint64_t offset) {
+  const std::uint64_t end = std::max(offset, grant.offset() + grant.count());
+  return end - offset -
+         (grant.gaps().empty() ? 0 : proto::gap_list(grant.gaps()).within(offset, end).offsets());
+}
+
 /// The read for the records of a grant.
 [[nodiscard]] inline read_request read_of(const v1::Grant& grant, std::uint64_t max_bytes,
                                           bool skips_bucket) {
-  return {.what = records_query{.stream = grant.stream(),
-                                .stream_id = grant.stream_id(),
-                                .page = {record_offset(grant.offset()), grant.count(), max_bytes},
-                                .needs_record = true},
-          .skips_bucket = skips_bucket};
+  read_request read = read_from(grant, grant.offset(), records_from(grant, grant.offset()),
+                                max_bytes, skips_bucket);
+  std::get<records_query>(read.what).needs_record = true;
+  return read;
 }
 
 /// True if such a read has found no record below `got.bounds.lowest`.

@@ -1,7 +1,9 @@
 // Follows the log, and compares each subscription's position and rows with its account.
 #include "apps/sim/delivery_checker.hpp"
 
+#include "actors/subscriptions/log_access.hpp"
 #include "apps/sim/records.hpp"
+#include "proto/record_walk.hpp"
 
 #include <fmt/format.h>
 
@@ -135,7 +137,7 @@ void delivery_checker::follow(const v1::ConsumerCommand& c, const append_outcome
   counts_.seeks += c.has_seek();
   if (c.has_redrive()) redrive(*a, c.redrive(), answer.redrive());
   for (const v1::Grant& given : answer.leases()) {
-    if (a->settings.paused() || given.count() > c.lease().records() ||
+    if (a->settings.paused() || actors::records_from(given, given.offset()) > c.lease().records() ||
         static_cast<std::uint32_t>(answer.leases_size()) > c.lease().leases())
       violate(*a, given.stream_id(), given.offset(), "is leased during a pause, or unasked");
     grant(*a, given, false);
@@ -148,6 +150,7 @@ void delivery_checker::create(const v1::ConsumerCommand& c, const v1::Subscripti
   account& a = accounts_[c.name()];
   a.key = {c.name(), created.id()};
   a.settings = c.create().settings();
+  a.settings.set_span_gaps(has_spans());
   start(a, proto::start_of(a.settings));
 }
 
@@ -371,22 +374,22 @@ void delivery_checker::saw_lease(const leased_records& got) {
   const model::stream& stream = *model_.find(given.stream_id());
   std::uint64_t offset = given.offset();
   bool right = got.stream_id == given.stream_id() && got.attempt == given.attempt();
-  for (const record_frame& frame : got.frames) {
-    const std::vector<std::uint64_t> values = decode_records(frame.payload.span());
-    right &= values.size() == frame.record_count;
-    for (std::uint64_t i = 0; i < values.size(); ++i, ++offset) {
-      right &= offset < given.offset() + given.count() &&
-               stream.records[offset] == model_record{got.stream, frame.base_offset.value() + i,
-                                                      frame.position.value() + i, values[i],
-                                                      frame.timestamp_ms};
-      if (right && !stream.fates.of(offset).is_committed())
-        violate(fmt::format("a worker got offset {} of {}, which is not committed", offset,
-                            got.stream));
-      if (right && notes_.due_ms(got.stream_id, offset) > granted.mapped().due_by_ms)
-        violate(fmt::format("a worker got offset {} of {} before it was due", offset, got.stream));
-    }
+  const proto::gap_list gaps(given.gaps());
+  proto::record_walk walk(got.frames);
+  for (proto::record_view record; walk.next(record); ++offset) {
+    offset = gaps.skip(offset);
+    right &= offset < given.offset() + given.count() &&
+             stream.records[offset] ==
+                 model_record{got.stream, walk.offset().value(), walk.position().value(),
+                              value_of(record).value_or(UINT64_MAX), walk.frame().timestamp_ms};
+    if (right && !stream.fates.of(offset).is_committed())
+      violate(
+          fmt::format("a worker got offset {} of {}, which is not committed", offset, got.stream));
+    if (right && notes_.due_ms(got.stream_id, offset) > granted.mapped().due_by_ms)
+      violate(fmt::format("a worker got offset {} of {} before it was due", offset, got.stream));
   }
-  if (!right || offset == given.offset() || offset != id->end)
+  if (!right || !walk.ok() || got.frames.at(0).base_offset.value() != given.offset() ||
+      offset == given.offset() || offset != id->end)
     violate(fmt::format("a worker got wrong records for offset {} of {}", given.offset(),
                         given.stream()));
 }

@@ -25,6 +25,7 @@ struct delivery_counts {
   std::uint64_t redriven = 0;  ///< records
   std::uint64_t delays = 0;    ///< by workers
   std::uint64_t not_due = 0;   ///< delays by a node
+  std::uint64_t spanned = 0;   ///< gaps inside leases
 };
 
 /// After the first violation, its account is no longer right.
@@ -52,6 +53,7 @@ public:
   [[nodiscard]] bool has_redelivery() const {
     return state_.rules() >= proto::k_cluster_version_redelivery;
   }
+  [[nodiscard]] bool has_spans() const { return state_.rules() >= proto::k_cluster_version_scale; }
   /// True if every retained record is finished, or with `or_parked` waits for a resume.
   [[nodiscard]] bool is_drained(bool or_parked);
 
@@ -69,6 +71,7 @@ private:
     std::uint64_t due_ms = 0;
     bool dying = false;
     bool unseen = false;  // its node is still reading the records
+    proto::gap_list gaps{};
   };
   struct granted_lease {
     v1::Grant given;

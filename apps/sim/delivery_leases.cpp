@@ -56,12 +56,16 @@ void delivery_checker::grant(account& a, const v1::Grant& given, bool dying) {
     if (other.stream == id && (keeps_order || (other.next < end && first < other.end)))
       violate(a, id, first, fmt::format("is leased while offset {} is leased", other.next));
   }
+  const proto::gap_list gaps(given.gaps());
+  counts_.spanned += gaps.size();
+  if (!gaps.empty() && !a.settings.span_gaps()) violate(a, id, first, "is leased with gaps");
   auto& records = a.open[id];
   // A dead letter only continues a lease. Earlier records may have been redriven during that.
   if (keeps_order && !dying && !records.empty() && records.begin()->first < first)
     violate(a, id, first, fmt::format("is leased before offset {}", records.begin()->first));
   for (std::uint64_t offset = std::max(first, stream->lowest); offset < end; ++offset) {
     if (stream->fates.is_dead(offset)) continue;
+    if (gaps.skip(offset) != offset) violate(a, id, offset, "counts as a gap, but is retained");
     const auto found = records.find(offset);
     if (found == records.end()) return violate(a, id, offset, "is leased after it was finished");
     open_record& record = found->second;
@@ -77,7 +81,7 @@ void delivery_checker::grant(account& a, const v1::Grant& given, bool dying) {
       last.time_ms >= a.from_ms && end > stream->lowest && !stream->fates.is_dead(end - 1))
     a.leased_to = std::max(a.leased_to, last.position + 1);
   const std::uint64_t lease_ms = dying ? actors::subscription::k_dying_ms : a.settings.lease_ms();
-  a.leases[given.lease()] = {id, first, end, time_ms_ + lease_ms, dying, given.unseen()};
+  a.leases[given.lease()] = {id, first, end, time_ms_ + lease_ms, dying, given.unseen(), gaps};
   if (!dying)
     undelivered_[given.lease()] = {
         given, a.settings.has_due_header() ? time_ms_ : delivery_notes::k_never_ms};
@@ -125,12 +129,15 @@ void delivery_checker::end_lease(account& a, const v1::ConsumerCommand::Acknowle
   }
   if (lease.dying) return ack.action() == v1::Ack::DONE ? end_dying(a, lease) : void();
   const bool done = ack.action() == v1::Ack::DONE;
-  const std::uint64_t next = ack.has_next_offset() ? ack.next_offset() : done ? id.end : lease.next;
+  std::uint64_t next = ack.has_next_offset() ? ack.next_offset() : done ? id.end : lease.next;
+  if (ack.action() != v1::Ack::EXTEND) next = lease.gaps.skip(next);
   auto& records = a.open[lease.stream];
   records.erase(records.lower_bound(lease.next), records.lower_bound(next));
-  a.done += next - lease.next;
-  counts_.done += next - lease.next;
-  lease.next = next;
+  for (; lease.next < next; ++lease.next) {
+    if (lease.gaps.skip(lease.next) != lease.next) continue;
+    ++a.done;
+    ++counts_.done;
+  }
   if (done || next == id.end) {
     give_back(a, lease, next);
   } else if (ack.action() == v1::Ack::DELAY) {
@@ -184,7 +191,8 @@ void delivery_checker::blame(account& a, const held_lease& lease, bool named, bo
 
 void delivery_checker::tick(account& a, bool ends_leases) {
   std::erase_if(a.leases, [&](const auto& held) {
-    const held_lease& lease = held.second;
+    held_lease lease = held.second;
+    lease.next = lease.gaps.skip(lease.next);
     if (lease.due_ms > time_ms_ || !(lease.dying || ends_leases)) return false;
     if (lease.unseen) {
       give_back(a, lease, lease.next);

@@ -285,7 +285,9 @@ void draw_tenants(swarm& s, testing::sim_random& random) {
   dice d(random);
   s.access_ms = d.sometimes(3, 200, 1000);
   s.quota_ms = d.sometimes(3, 300, 1500);
-  if (random.one_in(3)) s.old_version = proto::k_cluster_version_access - 1;
+  if (random.one_in(3))
+    s.old_version =
+        (random.coin() ? proto::k_cluster_version_access : proto::k_cluster_version_scale) - 1;
 }
 
 std::string intervals_of(const swarm& s) {

@@ -87,6 +87,9 @@ void world::manage_subscription() {
     c.mutable_remove();
   } else if (choice < 5) {
     draw_changeable(*c.mutable_change()->mutable_settings(), random_);
+    if (checker_->has_spans())
+      c.mutable_change()->mutable_settings()->set_span_gaps(choice == 3 ||
+                                                            !known->settings().span_gaps());
   } else if (choice == 5) {  // dead letters fit, fit only as pointers, or are refused
     settings_change limit;
     limit[4] = std::array<std::uint64_t, 3>{0, 200, 20}[random_.below(3)];

@@ -3,6 +3,7 @@
 #include "actors/subscriptions/dead_letters.hpp"
 #include "apps/sim/records.hpp"
 #include "apps/sim/world.hpp"
+#include "proto/record_walk.hpp"
 
 #include <fmt/format.h>
 
@@ -127,9 +128,17 @@ void world::work_on(const subscription_key& from, const leases& got) {
 
 v1::Ack world::ack_for(const leased_records& lease) {
   std::vector<std::uint64_t> values;
-  for (const record_frame& frame : lease.frames)
-    std::ranges::copy(decode_records(frame.payload.span()), std::back_inserter(values));
-  const std::uint64_t first = lease.frames.at(0).base_offset.value();
+  std::vector<std::uint64_t> offsets;
+  proto::record_walk walk(lease.frames);
+  for (proto::record_view record; walk.next(record);) {
+    values.push_back(value_of(record).value_or(k_pointer_value));
+    offsets.push_back(walk.offset().value());
+  }
+  // Workers name a record by its offset, or by the one after the record before it.
+  const auto offset_of = [&](std::uint64_t n) {
+    return n == offsets.size() || (n > 0 && values[n] % 2 == 0) ? offsets.at(n - 1) + 1
+                                                                : offsets[n];
+  };
   const auto poison = std::ranges::find_if(values, [this](std::uint64_t value) {
     return phase_ != work_phase::cured && swarm_.poison_one_in != 0 &&
            value % swarm_.poison_one_in == 0;
@@ -142,15 +151,15 @@ v1::Ack world::ack_for(const leased_records& lease) {
     ack.set_action(v1::Ack::RETRY);
     ack.set_error("it failed");
     // Without poison this is outside the lease, so the whole command is refused.
-    if (random_.one_in(poison != values.end() ? 2 : 10)) ack.set_next_offset(first + good);
+    if (random_.one_in(poison != values.end() ? 2 : 10)) ack.set_next_offset(offset_of(good));
     if (random_.one_in(3)) ack.set_action(v1::Ack::DEAD);
     if (ack.action() == v1::Ack::RETRY && random_.one_in(3)) ack.set_delay_ms(random_.below(200));
   } else if (wild && checker_->has_redelivery() && random_.one_in(12)) {
     ack.set_action(v1::Ack::DELAY);
     ack.set_delay_ms(100 * random_.below(8));
-    if (random_.coin()) ack.set_next_offset(first + random_.below(good));
+    if (random_.coin()) ack.set_next_offset(offset_of(random_.below(good)));
   } else if (wild && random_.one_in(6)) {
-    ack.set_next_offset(first + random_.below(good + 1));
+    ack.set_next_offset(offset_of(random_.below(good + 1)));
   }
   return ack;
 }

@@ -24,6 +24,7 @@ boost::json::object subscription_object(const subscription_settings& settings) {
   put_if_set(body, "from_position", settings.from_position);
   put_if_set(body, "from_time", settings.from_time);
   put_if_set(body, "due_header", settings.due_header);
+  put_if_set(body, "span_gaps", settings.span_gaps);
   if (settings.ordered) body["order"] = *settings.ordered ? "stream" : "none";
   put_if_set(body, "lease_ms", settings.lease_ms);
   put_if_set(body, "max_attempts", settings.max_attempts);
@@ -62,6 +63,7 @@ subscription_settings subscription_settings_of(const boost::json::object& told) 
   for (const auto& name : array_of(webhook, "header_names")) {
     if (name.is_string()) header_names.emplace_back(name.get_string().c_str());
   }
+  const auto* const spans = told.if_contains("span_gaps");
   return {.stream = text_if_set(told, "stream"),
           .prefix = text_if_set(told, "prefix"),
           .from_latest = text_if_set(told, "from")
@@ -78,7 +80,9 @@ subscription_settings subscription_settings_of(const boost::json::object& told) 
                       number_of(webhook, "timeout_ms"), std::nullopt, std::move(header_names)},
           .from_position = number_of(told, "from_position"),
           .from_time = text_if_set(told, "from_time"),
-          .due_header = text_if_set(told, "due_header")};
+          .due_header = text_if_set(told, "due_header"),
+          .span_gaps = spans != nullptr && spans->is_bool() ? std::optional(spans->get_bool())
+                                                            : std::nullopt};
 }
 
 subscription_summary subscription_of(const boost::json::object& told) {

@@ -37,6 +37,7 @@ struct subscription_settings {
   std::optional<std::uint64_t> from_position{};
   std::optional<std::string> from_time{};   ///< RFC 3339
   std::optional<std::string> due_header{};  ///< a record waits until the RFC 3339 time in it
+  std::optional<bool> span_gaps{};  ///< the offsets in a lease may jump over removed records
 };
 
 /// Set exactly one.
@@ -87,7 +88,7 @@ struct pull_call {
   std::string worker{};               ///< shown with its leases
 };
 
-/// Consecutive records of one stream, which belong to one worker until it acks or the lease ends.
+/// Records of one stream, in order. They belong to one worker until it acks or the lease ends.
 struct lease {
   std::string id;
   std::string stream;

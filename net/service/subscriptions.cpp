@@ -194,8 +194,10 @@ v1::ConsumerCommand command_of(const subscription_key& key, const v1::AckList& a
   v1::ConsumerCommand c = proto::command_for(key);
   for (const v1::Ack& given : acks.acks()) {
     v1::Ack& ack = *c.mutable_acknowledge()->add_acks() = given;
-    const auto lease = proto::lease_id::parse(given.lease());
-    ack.set_lease(lease ? lease->text() : "");
+    if (given.lease().size() > proto::lease_id::k_text_bytes_max ||
+        !proto::lease_id::parse(given.lease()))
+      ack.clear_lease();
+    if (given.error().empty()) continue;
     const bool is_silent = given.action() == v1::Ack::EXTEND || given.action() == v1::Ack::DELAY;
     ack.set_error(is_silent ? "" : proto::short_error(given.error()));
   }

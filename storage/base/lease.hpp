@@ -27,7 +27,7 @@ struct pull_request {
   std::shared_ptr<const answer_fate> fate{};
 };
 
-/// Consecutive records of one stream, leased by a committed command.
+/// Records of one stream, leased by a committed command. Only gaps lie between them.
 struct leased_records {
   std::string lease;  ///< see proto::lease_id
   std::string stream;

@@ -26,7 +26,7 @@ class Gaps(WireCase):
         for order in ("stream", "none"):
             for selector in ("stream", "prefix"):
                 names.append(f"{stream}-{order}-{selector}{tag}")
-                self.api.create_subscription(names[-1], order=order, **{selector: stream})
+                self.api.create_subscription(names[-1], order=order, span_gaps=tag != "-late", **{selector: stream})
         return names
 
     def work_off(self, name, lag=0):
@@ -36,7 +36,8 @@ class Gaps(WireCase):
         def is_through():
             for lease in self.api.pull(name, records=10):
                 got = [one.offset for one in lease.records]
-                self.assertEqual(got, list(range(got[0], got[-1] + 1)))
+                if name.endswith("-late"):
+                    self.assertEqual(got, list(range(got[0], got[-1] + 1)))
                 offsets.extend(got)
                 self.api.ack(name, lease)
             return self.api.subscription(name).lag_records == lag

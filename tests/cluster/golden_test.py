@@ -143,7 +143,11 @@ def write_gaps(node, name):
         api.call("POST", "/v1/append", {"appends": [{"stream": name, "records": records}]}, 201)
     wait_until(lambda: api.get(path(name))["purged_offset"] == 6, 60, "a purge")
     node.wait_idle()
-    return [("GET", path(name, rest), None, {}) for rest in ("", "/records?from=0", "/records/5")]
+    work = Subscription(node, name).create(stream=name)
+    lease = work.one(records=2)  # from version 14, it spans a gap
+    extension = {"acks": [{"lease": lease["lease"], "action": "extend"}]}
+    return [*(("GET", path(name, rest), None, {}) for rest in ("", "/records?from=0", "/records/5")),
+            ("POST", f"{work.path}/ack", extension, {})]
 
 
 def write_count(node, name):
@@ -382,6 +386,10 @@ class Golden(Case):
                 if life == 1:
                     self.assertEqual(api.append("cleaned/plain", "more")["offset"], 6)
                     self.check_subscriptions(node, recorded.get("leases", {}))
+                    for (_, target, body, _), _ in recorded["answers"]:
+                        if target == (table := Subscription(node, "table-cleaned")).path + "/ack":
+                            self.assertEqual(table.ack(*body["acks"]), [])
+                            table.wait_for(done=2, expired=5, lag_records=0)
                     if any(request[1] == "/v1/removals" for request, _ in recorded["answers"]):
                         for name in ("checkpoint/gone", "log/gone"):
                             self.run_cairn("-s", node.url, "undo", name)

@@ -108,6 +108,7 @@ private:
       c.mutable_acknowledge()->set_expired(below(16) == 0);
       for (std::uint64_t left = 1 + below(3); left > 0 && !grants_.empty(); --left)
         *c.mutable_acknowledge()->add_acks() = ack();
+      if (choice == 25) *c.mutable_acknowledge()->add_gaps() = gaps();
     }
     return c;
   }
@@ -170,6 +171,14 @@ private:
       letter.mutable_original()->set_stream_id(below(6));
       letter.mutable_original()->set_offset(about(below(8)));
     }
+    return found;
+  }
+
+  v1::StreamGaps gaps() {
+    v1::StreamGaps found;
+    found.set_stream_id(below(6));
+    for (std::uint64_t left = below(8); left > 0; --left)
+      found.add_steps(about(below(3)));
     return found;
   }
 

@@ -117,7 +117,7 @@ TEST_CASE("cluster: all invariants hold for every seed") {
   std::uint64_t copies = 0;
   std::uint64_t packs = 0;
   std::uint64_t cuts = 0;
-  std::array<std::uint64_t, 10> deliveries{};
+  std::array<std::uint64_t, 11> deliveries{};
   std::array<std::uint64_t, 7> kafka{};
   for (std::uint64_t seed = only; seed <= last; ++seed) {  // 0 stands for a chosen swarm
     const sim::seed_result result =
@@ -131,10 +131,11 @@ TEST_CASE("cluster: all invariants hold for every seed") {
     packs += result.report.packs;
     cuts += result.report.cuts_read;
     const sim::delivery_counts& d = result.report.deliveries;
-    std::ranges::transform(deliveries,
-                           std::array{d.done, d.dead_letters, d.resumed, d.timeouts, d.lost_acks,
-                                      d.appends, d.seeks, d.redriven, d.delays, d.not_due},
-                           deliveries.begin(), std::plus());
+    std::ranges::transform(
+        deliveries,
+        std::array{d.done, d.dead_letters, d.resumed, d.timeouts, d.lost_acks, d.appends, d.seeks,
+                   d.redriven, d.delays, d.not_due, d.spanned},
+        deliveries.begin(), std::plus());
     const sim::kafka_counts& k = result.report.kafka;
     std::ranges::transform(kafka,
                            std::array{k.generations, k.replacements, k.commits, k.refused_commits,
@@ -148,7 +149,7 @@ TEST_CASE("cluster: all invariants hold for every seed") {
                   appends, replays, leaders, restarts, cleanings, copies, packs, cuts));
   MESSAGE(
       fmt::format("done, dead letters, resumed, timeouts, lost acks, acks with appends, seeks, "
-                  "redriven, delays, not due: {}",
+                  "redriven, delays, not due, spanned gaps: {}",
                   fmt::join(deliveries, ", ")));
   MESSAGE(fmt::format("generations, replacements, commits, refused, batches, replays, wraps: {}",
                       fmt::join(kafka, ", ")));

@@ -5,7 +5,10 @@
 namespace cairn::actors {
 
 append_outcome apply_consumer(state_tables& state, std::string_view body, const write_step& at) {
-  const auto c = parse_command<v1::ConsumerCommand>(body);
+  // A command and its answer may have a thousand small parts each.
+  google::protobuf::Arena memory;
+  auto& c = *google::protobuf::Arena::CreateMessage<v1::ConsumerCommand>(&memory);
+  if (!parse_row(body, c)) c.Clear();
   const auto has_error = [](const v1::Ack& ack) { return !ack.error().empty(); };
   if (c.has_restore() || std::ranges::any_of(c.acknowledge().acks(), has_error))
     state.last_error_entry = at.entry.index;
@@ -20,7 +23,7 @@ append_outcome apply_consumer(state_tables& state, std::string_view body, const 
         refused && state.cursors.find(dead->id, mark) == nullptr)
       return *std::move(refused);
   }
-  v1::ConsumerAnswer answer;
+  auto& answer = *google::protobuf::Arena::CreateMessage<v1::ConsumerAnswer>(&memory);
   const consumer_step step{state.view, at.position,
                            static_cast<std::uint64_t>(at.entry.timestamp_ms), answer};
   append_outcome outcome = c.has_cursor()

@@ -10,6 +10,10 @@ std::array<std::uint64_t, 4> worker_key_of(const range& r) {
   return {checksum64(as_byte_span(r.worker)), r.alone ? 0U : 1U, r.rank, r.id};
 }
 
+std::size_t room_left(std::size_t limit, std::size_t used) {
+  return limit - std::min(limit, used);
+}
+
 }  // namespace
 
 bool range::is_valid() const {
@@ -68,6 +72,8 @@ void range_table::link(const range& r) {
               r.stream, r.next, r.end, index(r.state));
   records_ += r.end - r.next;
   ++ledger_.count;
+  gaps_ += r.gaps.size();
+  ledger_.gaps += r.gaps.size();
   if (r.state == v1::PendingRow::READY && r.next >= leasable_end(r.stream)) {
     held_back_.insert({r.stream, r.id});
     return;
@@ -81,6 +87,8 @@ void range_table::link(const range& r) {
 void range_table::unlink(const range& r) {
   records_ -= r.end - r.next;
   --ledger_.count;
+  gaps_ -= r.gaps.size();
+  ledger_.gaps -= r.gaps.size();
   if (held_back_.erase({r.stream, r.id}) != 0) return;
   if (!keeps_order_ || r.state != v1::PendingRow::READY) queue_of(r).erase({r.rank, r.id});
   if (keeps_order_ && r.lease != 0) leased_streams_.erase(r.stream);
@@ -91,6 +99,7 @@ void range_table::unlink(const range& r) {
 void range_table::put(range r) {
   const auto known = ranges_.find(r.id);
   CAIRN_CHECK((known == ranges_.end()) == (r.id == 0), "range {} is not in this table", r.id);
+  if (!r.gaps.empty()) r.gaps = r.gaps.within(r.next, r.end);
   if (r.id == 0) {
     if (r.next >= r.end) return;
     r.id = ++ledger_.last_id;
@@ -192,12 +201,14 @@ std::uint64_t range_table::leasable_end(std::uint64_t stream) const {
 }
 
 std::size_t range_table::room() const {
-  const auto left = [](std::size_t limit, std::size_t used) {
-    return limit - std::min(limit, used);
-  };
-  return std::min(left(proto::k_ranges_max, size()),
-                  std::max(left(proto::k_ranges_guaranteed, size()),
-                           left(proto::k_cluster_ranges_max, ledger_.count)));
+  return std::min(room_left(proto::k_ranges_max, size()),
+                  std::max(room_left(proto::k_ranges_guaranteed, size()),
+                           room_left(proto::k_cluster_ranges_max, ledger_.count)));
+}
+
+std::size_t range_table::gap_room() const {
+  return std::min(room_left(proto::k_known_gaps_max, gaps_),
+                  room_left(proto::k_cluster_known_gaps_max, ledger_.gaps));
 }
 
 void range_table::mark_all_changed() {
@@ -237,6 +248,7 @@ v1::RangeRow row_of(const range& r, std::uint64_t subscription, const stream_fac
   row.set_had_company(r.had_company);
   row.set_alone(r.alone);
   row.set_due_ms(r.due_ms);
+  r.gaps.encode(*row.mutable_gaps());
   return row;
 }
 
@@ -260,7 +272,8 @@ range range_of(const v1::RangeRow& row, std::uint64_t id) {
           .redriven = row.redriven(),
           .had_company = row.had_company(),
           .alone = row.alone(),
-          .due_ms = row.due_ms()};
+          .due_ms = row.due_ms(),
+          .gaps = proto::gap_list(row.gaps()).within(row.next(), row.end())};
 }
 
 }  // namespace cairn::actors

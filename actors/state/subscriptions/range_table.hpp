@@ -5,6 +5,7 @@
 #include "actors/state/rows/sorted_set.hpp"
 #include "actors/state/subscriptions/stream_facts.hpp"
 #include "proto/cairn/v1/consumer.pb.h"
+#include "proto/gap_list.hpp"
 
 #include <boost/unordered/unordered_flat_map.hpp>
 #include <boost/unordered/unordered_flat_set.hpp>
@@ -42,6 +43,8 @@ struct range {
   /// Delayed by its header: that time, which may be after `rank`. A ready suspect: until when it
   /// waits for a worker without leases. Else 0.
   std::uint64_t due_ms = 0;
+  /// Those that are known. It learns none while it is leased, so acks count what was delivered.
+  proto::gap_list gaps{};
 
   [[nodiscard]] bool is_valid() const;
   [[nodiscard]] v1::QuotedRecord front() const;
@@ -61,6 +64,7 @@ struct range_ledger {
   std::uint64_t last_id = 0;
   std::uint64_t saved_id = 0;  ///< no checkpoint has a range with a higher id
   std::size_t count = 0;
+  std::size_t gaps = 0;
   std::vector<std::uint64_t> removed{};  ///< saved ranges, since the last checkpoint
   std::vector<std::uint64_t> touched{};  ///< changed or removed; the ledger's owner empties it
 };
@@ -81,6 +85,7 @@ public:
       : ledger_(ledger), open_(open), keeps_order_(keeps_order) {}
 
   /// Adds or replaces a range, or removes it if it is empty. Gives it an id if it has none.
+  /// Drops the gaps that are outside it.
   void put(range r);
   /// The id that put() has given out last.
   [[nodiscard]] std::uint64_t last_id() const { return ledger_.last_id; }
@@ -114,6 +119,8 @@ public:
   [[nodiscard]] std::uint64_t ready_records() const { return ready_records_; }
   /// How many more ranges it may have.
   [[nodiscard]] std::size_t room() const;
+  /// How many more gaps they may know.
+  [[nodiscard]] std::size_t gap_room() const;
 
   /// See the functions of state_table with the same names. They leave the removed ranges to the
   /// owner of the ledger.
@@ -147,6 +154,7 @@ private:
   std::set<std::array<std::uint64_t, 2>> held_back_;         // (stream, id)
   std::uint64_t records_ = 0;
   std::uint64_t ready_records_ = 0;
+  std::size_t gaps_ = 0;
   boost::unordered_flat_set<std::uint64_t> changed_;  // only ranges that exist
   row_sweep<std::array<std::uint64_t, 3>> sweep_;
 };

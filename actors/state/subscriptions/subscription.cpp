@@ -345,10 +345,29 @@ std::uint64_t subscription::pass(range& r, std::uint64_t offset) {
   return offset - std::exchange(r.next, offset);
 }
 
-void subscription::make_ready(range r) {
+bool subscription::pass_known_gap(range& r) {
+  const std::uint64_t gone = r.gaps.empty() ? 0 : pass(r, r.gaps.skip(r.next));
+  row_.set_expired(row_.expired() + gone);
+  return gone > 0;
+}
+
+std::uint64_t subscription::pass_done(range& r, std::uint64_t offset) {
+  const std::uint64_t gone = r.gaps.empty() ? 0 : r.gaps.within(r.next, offset).offsets();
+  const std::uint64_t done = pass(r, offset) - gone;
+  row_.set_expired(row_.expired() + gone);
+  row_.set_done(row_.done() + done);
+  return done;
+}
+
+bool subscription::spans_gaps() const {
+  return settings().span_gaps() && streams_.rules() >= proto::k_cluster_version_scale;
+}
+
+void subscription::make_ready(range r, bool is_next) {
+  pass_known_gap(r);
   row_.set_last_turn(row_.last_turn() + 1);
   r.state = v1::PendingRow::READY;
-  r.rank = row_.last_turn();
+  r.rank = is_next ? 0 : row_.last_turn();
   r.lease = r.lease_end = 0;
   r.unseen = r.had_company = false;
   r.due_ms =

@@ -151,8 +151,15 @@ private:
   /// The offsets from `first` to `end` are gone. Takes them out of the later ranges without a
   /// lease.
   void pass_gap(const range& first, std::uint64_t end);
-  /// Stores `r` behind the other ready ranges.
-  void make_ready(range r);
+  /// Takes a known gap at its front out of `r`. False: there is none.
+  bool pass_known_gap(range& r);
+  /// Takes the offsets before `offset` out of `r`. Counts their records as done; returns how many.
+  std::uint64_t pass_done(range& r, std::uint64_t offset);
+  [[nodiscard]] bool spans_gaps() const;
+  /// Gives the gaps to the ready ranges that have them, as far as there is room.
+  void learn_gaps(const v1::ConsumerCommand::Acknowledge& acks);
+  /// Stores `r` behind the other ready ranges, or with `is_next` before them.
+  void make_ready(range r, bool is_next = false);
   /// `about`: the range whose first record has failed, or null.
   void note_error(std::string_view error, const range* about, const consumer_step& at);
   [[nodiscard]] bool hides_error() const {
@@ -166,14 +173,15 @@ private:
   std::uint64_t split(range& r, std::uint64_t offset);
   /// The ids of the ranges that a lease command names, after splitting them at their offsets.
   std::list<std::uint64_t> take_named(const v1::ConsumerCommand::Lease& wanted);
-  [[nodiscard]] static v1::Grant grant(range& r, std::uint64_t count, std::uint64_t due_ms,
-                                       const consumer_step& at);
-  /// Leases the first records of a ready range, and returns the id of the rest, as split() does.
+  static void grant(range& r, std::uint64_t count, std::uint64_t due_ms, const consumer_step& at,
+                    v1::Grant& given);
+  /// Leases the first offsets of a ready range, and returns the id of the rest, as split() does.
   std::uint64_t lease_front(range r, std::uint64_t count, const v1::ConsumerCommand::Lease& wanted,
                             const consumer_step& at);
+  [[nodiscard]] const range* held_by(const proto::lease_id& lease) const;
   /// Applies the ack with this number.
-  void end_lease(range r, const v1::ConsumerCommand::Acknowledge& acks, int number,
-                 const consumer_step& at);
+  void end_lease(range r, const proto::lease_id& lease,
+                 const v1::ConsumerCommand::Acknowledge& acks, int number, const consumer_step& at);
   void delay(range r, const v1::Ack& ack, const consumer_step& at);
   void wait(range r, std::uint64_t delay_ms, const consumer_step& at);
   void time_out(range r, const consumer_step& at);

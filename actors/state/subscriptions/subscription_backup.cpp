@@ -20,6 +20,7 @@ void save_range(const range& r, std::uint64_t subscription, const stream_facts& 
                 v1::SavedConsumers& to) {
   v1::RangeRow& row = *to.add_ranges() = row_of(r, subscription, streams);
   row.set_id(r.id);
+  row.clear_gaps();
 }
 
 /// The subscription's row in this log. A webhook is paused, because the cluster that was backed up
@@ -36,6 +37,8 @@ v1::SubscriptionRow restored_row(const v1::ConsumerCommand& c, const consumer_st
   row.set_from_ms(std::min(row.from_ms(), at.time_ms));
   row.set_name(c.name());
   *row.mutable_settings() = proto::changed_settings(proto::default_settings(), row.settings());
+  if (at.streams.rules() < proto::k_cluster_version_scale)
+    row.mutable_settings()->clear_span_gaps();
   row.set_created_ms(std::clamp<unix_ms>(row.created_ms(), 0, now_ms));
   row.set_match_end(at.position);
   row.set_restoring(!given.has_total());
@@ -74,6 +77,7 @@ range restored_range(const v1::RangeRow& row, const consumer_step& at) {
   r.position = r.last_byte = 0;
   r.lease = r.lease_end = 0;
   r.had_company = false;
+  r.gaps = {};
   r.alone = r.alone && at.streams.rules() >= proto::k_cluster_version_redelivery;
   if (r.alone || at.streams.rules() < proto::k_cluster_version_redelivery)
     r.due_ms = r.alone ? at.time_ms + subscription::k_suspect_wait_ms : 0;

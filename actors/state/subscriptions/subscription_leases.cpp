@@ -20,6 +20,7 @@ constexpr std::size_t k_step_ranges_max = 4096;
 /// An answer may have to travel to another node. It takes no more grants beyond this size.
 constexpr std::size_t k_answer_bytes_max = 128 * k_kib_bytes;
 constexpr std::size_t k_grant_bytes = 48;  // without the name of its stream
+constexpr std::size_t k_gap_bytes = 6;
 constexpr std::size_t k_dying_at_once = 100;
 /// A record is a suspect if this attempt, or a later one, runs out together with other leases.
 constexpr std::uint32_t k_suspect_attempt = 2;
@@ -27,6 +28,9 @@ constexpr std::uint32_t k_suspect_attempt = 2;
 constexpr std::uint64_t k_unsplit_delay_ms = 5000;
 /// A record that expires before it is due is looked at again this much later, which frees its row.
 constexpr std::uint64_t k_after_expiry_ms = 60'000;
+
+/// A range that waits longer forgets its gaps, to leave the room to others.
+constexpr std::uint64_t k_gaps_kept_ms = 60'000;
 
 /// Differs between clusters too, so that a lease does not outlive a restore.
 std::uint64_t noise_of(const range& r, const consumer_step& at) {
@@ -37,6 +41,20 @@ std::uint64_t noise_of(const range& r, const consumer_step& at) {
 /// The end of what the worker got. @pre `ack` holds `r`.
 std::uint64_t delivered_end(const range& r, const proto::lease_id& lease) {
   return std::clamp(lease.end, r.next + 1, r.lease_end);
+}
+
+/// Nothing has happened to its records, so they can share a range with others of this kind.
+bool is_untried(const range& r) {
+  return r.state == PendingRow::READY && r.attempt == 0 && r.careful_end <= r.next && !r.alone &&
+         !r.redriven;
+}
+
+/// How many offsets from the front of `r` have `records` records, as far as its gaps are known.
+std::uint64_t offsets_for(const range& r, std::uint64_t records, std::uint64_t end, bool spans) {
+  if (!spans && !r.gaps.empty()) end = std::min(end, r.gaps.all().front().first);
+  return r.gaps.end_of(records, r.next,
+                       r.next + std::min<std::uint64_t>(end - r.next, UINT32_MAX)) -
+         r.next;
 }
 
 }  // namespace
@@ -61,14 +79,45 @@ void subscription::pass_gap(const range& first, std::uint64_t end) {
   }
 }
 
+// With `order: none`, the leases that have met the gaps were cut too short. So this joins them.
+void subscription::learn_gaps(const v1::ConsumerCommand::Acknowledge& acks) {
+  std::size_t steps = 0;
+  for (const v1::StreamGaps& found : acks.gaps()) {
+    const proto::gap_list gaps(found.steps());
+    if (gaps.empty()) continue;
+    const range* next = ranges_.first_of(found.stream_id(), gaps.all().front().first);
+    while (next != nullptr && next->next < gaps.all().back().end && ++steps <= k_step_ranges_max) {
+      range r = *next;
+      next = ranges_.first_of(r.stream, r.end);
+      if (r.state != PendingRow::READY) continue;
+      std::vector known(r.gaps.all().begin(), r.gaps.all().end());
+      while (next != nullptr && next->next == r.end && is_untried(r) && is_untried(*next) &&
+             ++steps <= k_step_ranges_max) {
+        range joined = *next;
+        std::ranges::copy(joined.gaps.all(), std::back_inserter(known));
+        r.end = joined.next = joined.end;
+        ranges_.put(std::move(joined));
+        next = ranges_.first_of(r.stream, r.end);
+      }
+      const proto::gap_list more = gaps.within(r.next, r.end);
+      if (known.size() + more.size() <= r.gaps.size() + ranges_.gap_room())
+        std::ranges::copy(more.all(), std::back_inserter(known));
+      r.gaps = proto::gap_list(std::move(known));
+      pass_known_gap(r);
+      ranges_.put(std::move(r));
+    }
+  }
+}
+
 std::uint64_t subscription::split(range& r, std::uint64_t offset) {
   if (keeps_order() || offset >= r.end || ranges_.room() == 0) return 0;
   range rest = r;
   rest.id = 0;
   pass(rest, offset);
   r.end = offset;
+  const bool is_gone = rest.gaps.skip(offset) >= rest.end;
   make_ready(std::move(rest));
-  return ranges_.last_id();
+  return is_gone ? 0 : ranges_.last_id();
 }
 
 std::list<std::uint64_t> subscription::take_named(const v1::ConsumerCommand::Lease& wanted) {
@@ -83,12 +132,11 @@ std::list<std::uint64_t> subscription::take_named(const v1::ConsumerCommand::Lea
   return named;
 }
 
-v1::Grant subscription::grant(range& r, std::uint64_t count, std::uint64_t due_ms,
-                              const consumer_step& at) {
+void subscription::grant(range& r, std::uint64_t count, std::uint64_t due_ms,
+                         const consumer_step& at, v1::Grant& given) {
   r.lease = noise_of(r, at) | 1U;
   r.lease_end = r.next + count;
   r.rank = due_ms;
-  v1::Grant given;
   given.set_row(r.id);
   given.set_lease(r.lease);
   given.set_stream(at.streams.find(r.stream)->name);
@@ -96,7 +144,7 @@ v1::Grant subscription::grant(range& r, std::uint64_t count, std::uint64_t due_m
   given.set_offset(r.next);
   given.set_count(static_cast<std::uint32_t>(count));
   given.set_attempt(r.attempt);
-  return given;
+  if (!r.gaps.empty()) r.gaps.within(r.next, r.lease_end).encode(*given.mutable_gaps());
 }
 
 // While a suspect waits, workers get no further leases, or a busy one would never be free for it.
@@ -122,8 +170,8 @@ std::uint64_t subscription::lease_front(range r, std::uint64_t count,
   // If the node dies now, it must not use up a record that was not even due.
   r.unseen =
       settings().has_due_header() && (wanted.sifts() || r.attempt >= settings().max_attempts());
-  v1::Grant& given = *at.answer.add_leases() =
-      grant(r, count, at.time_ms + settings().lease_ms(), at);
+  v1::Grant& given = *at.answer.add_leases();
+  grant(r, count, at.time_ms + settings().lease_ms(), at, given);
   given.set_unseen(r.unseen);
   ranges_.put(std::move(r));
   return rest;
@@ -135,6 +183,7 @@ void subscription::lease(const v1::ConsumerCommand::Lease& wanted, const consume
   at.answer.set_due_header(settings().due_header());
   if (settings().has_due_header()) at.answer.set_time_ms(static_cast<unix_ms>(at.time_ms));
   if (planted(89)) at.answer.set_time_ms(at.answer.expires_ms());
+  if (spans_gaps()) at.answer.set_gap_room(ranges_.gap_room());
   std::uint64_t record_bytes = 0;
   std::size_t answer_bytes = 0;
   const bool chooses =
@@ -162,7 +211,7 @@ void subscription::lease(const v1::ConsumerCommand::Lease& wanted, const consume
         static_cast<std::uint32_t>(at.answer.leases_size()) >= wanted.leases())
       return;
     range r = *ready;
-    if (pass_removed(r, at)) {
+    if (pass_removed(r, at) || pass_known_gap(r)) {
       ranges_.put(std::move(r));
       continue;
     }
@@ -173,19 +222,25 @@ void subscription::lease(const v1::ConsumerCommand::Lease& wanted, const consume
     const std::uint64_t end = std::min(r.end, ranges_.leasable_end(r.stream));
     CAIRN_CHECK(r.next < end, "range {} is offered behind an open transaction", r.id);
     const std::uint64_t count =
-        r.next < r.careful_end ? 1
-                               : std::min({std::uint64_t{wanted.records()}, end - r.next, fitting});
+        r.next < r.careful_end
+            ? 1
+            : offsets_for(r, std::min<std::uint64_t>(wanted.records(), fitting), end, spans_gaps());
+    const proto::gap_list gaps = r.gaps.within(r.next, r.next + count);
     const std::uint64_t rest = lease_front(std::move(r), count, wanted, at);
     if (chooses) named.push_back(rest);
-    answer_bytes += k_grant_bytes + s.name.size();
-    record_bytes += count * average;
+    answer_bytes += k_grant_bytes + s.name.size() + gaps.size() * k_gap_bytes;
+    record_bytes += (count - gaps.offsets()) * average;
   }
 }
 
 const range* subscription::held_by(const v1::Ack& ack) const {
   const auto lease = proto::lease_id::parse(ack.lease());
-  const range* const r = lease ? ranges_.find(lease->row) : nullptr;
-  return r != nullptr && (r->lease == lease->lease || (planted(68) && r->lease != 0)) ? r : nullptr;
+  return lease ? held_by(*lease) : nullptr;
+}
+
+const range* subscription::held_by(const proto::lease_id& lease) const {
+  const range* const r = ranges_.find(lease.row);
+  return r != nullptr && (r->lease == lease.lease || (planted(68) && r->lease != 0)) ? r : nullptr;
 }
 
 status subscription::check(const v1::ConsumerCommand::Acknowledge& acks) const {
@@ -210,7 +265,8 @@ status subscription::check(const v1::ConsumerCommand::Acknowledge& acks) const {
 void subscription::acknowledge(const v1::ConsumerCommand::Acknowledge& acks,
                                const consumer_step& at) {
   for (int i = 0; i < acks.acks_size(); ++i) {
-    const range* const r = held_by(acks.acks(i));
+    const auto lease = proto::lease_id::parse(acks.acks(i).lease()).value_or(proto::lease_id{});
+    const range* const r = held_by(lease);
     if (r == nullptr) {
       at.answer.add_lost(static_cast<std::uint32_t>(i));
     } else if (r->state == PendingRow::DYING && !acks.expired()) {
@@ -221,16 +277,17 @@ void subscription::acknowledge(const v1::ConsumerCommand::Acknowledge& acks,
       held.had_company = false;  // its worker is alive
       held.unseen = acks.unseen() && acks.acks(i).action() == v1::Ack::EXTEND &&
                     at.streams.rules() >= proto::k_cluster_version_settings;
-      end_lease(std::move(held), acks, i, at);
+      end_lease(std::move(held), lease, acks, i, at);
     }
   }
+  if (spans_gaps()) learn_gaps(acks);
 }
 
-void subscription::end_lease(range r, const v1::ConsumerCommand::Acknowledge& acks, int number,
+void subscription::end_lease(range r, const proto::lease_id& lease,
+                             const v1::ConsumerCommand::Acknowledge& acks, int number,
                              const consumer_step& at) {
   const v1::Ack& ack = acks.acks(number);
   const bool is_about_due = number < acks.due_ms_size();
-  const proto::lease_id lease = *proto::lease_id::parse(ack.lease());
   if (acks.expired()) {
     if (streams_.rules() >= proto::k_cluster_version_gaps) pass_gap(r, ack.next_offset());
     row_.set_expired(row_.expired() + pass(r, ack.next_offset()));
@@ -238,10 +295,11 @@ void subscription::end_lease(range r, const v1::ConsumerCommand::Acknowledge& ac
   }
   const std::uint64_t end = delivered_end(r, lease);
   const std::uint64_t usual = ack.action() == v1::Ack::DONE ? end : r.next;
-  const std::uint64_t next = ack.has_next_offset() ? std::min(ack.next_offset(), end) : usual;
+  std::uint64_t next = ack.has_next_offset() ? std::min(ack.next_offset(), end) : usual;
+  // An offset in a gap means the next record. But after an extension, it must stay in the lease.
+  if (ack.action() != v1::Ack::EXTEND) next = r.gaps.skip(next);
   const std::uint32_t attempt = r.attempt;
-  const std::uint64_t finished = pass(r, next + (planted(69) && next % 8 == 5 ? 1 : 0));
-  row_.set_done(row_.done() + finished);
+  const std::uint64_t finished = pass_done(r, next + (planted(69) && next % 8 == 5 ? 1 : 0));
   if (r.next >= end) {
     // Later records of the stream are no older. This keeps the search for the oldest one short.
     const std::uint64_t time_ms = std::min(lease.time_ms, at.time_ms);
@@ -256,12 +314,12 @@ void subscription::end_lease(range r, const v1::ConsumerCommand::Acknowledge& ac
     return make_ready(std::move(r));
   }
   if (ack.action() == v1::Ack::DONE) {  // the worker gives the rest back, so it uses no attempt
-    if (finished == 0) --r.attempt;
+    if (finished == 0) r.attempt = attempt - 1;
     note_error(ack.error(), &r, at);
-    return make_ready(std::move(r));
+    return make_ready(std::move(r), spans_gaps() && !acks.gaps().empty());
   }
   if (ack.action() == v1::Ack::DELAY) {
-    if (finished == 0 && !planted(88)) --r.attempt;
+    if (finished == 0 && !planted(88)) r.attempt = attempt - 1;
     r.due_ms = is_about_due ? acks.due_ms(number) : 0;
     return delay(std::move(r), ack, at);
   }
@@ -308,6 +366,7 @@ void subscription::delay(range r, const v1::Ack& ack, const consumer_step& at) {
 
 void subscription::wait(range r, std::uint64_t delay_ms, const consumer_step& at) {
   if (delay_ms == 0) return make_ready(std::move(r));
+  if (delay_ms > k_gaps_kept_ms) r.gaps = {};
   r.state = PendingRow::DELAYED;
   r.rank = at.time_ms + delay_ms;
   r.lease = r.lease_end = 0;
@@ -317,6 +376,7 @@ void subscription::wait(range r, std::uint64_t delay_ms, const consumer_step& at
 // When a worker dies, its leases run out one after the other. Each tells the next that it was not
 // the only one. Most deaths are no record's fault, so the first makes no suspects if it need not.
 void subscription::time_out(range r, const consumer_step& at) {
+  if (const std::uint32_t attempt = r.attempt; pass_known_gap(r)) r.attempt = attempt;
   bool had_company = std::exchange(r.had_company, false);
   if (const range* const next = ranges_.leased_to(r.worker, r.id);
       next != nullptr && !settings().has_webhook() &&
@@ -363,7 +423,7 @@ void subscription::fail(range r, const failed_lease& how, const consumer_step& a
   r.error = proto::short_error(how.error);
   note_error(r.error, &r, at);
   // A record that was trimmed during its lease must not delay or park the rest.
-  if (pass_removed(r, at)) return make_ready(std::move(r));
+  if (pass_removed(r, at) || r.next == r.end) return make_ready(std::move(r));
   const bool blamed = how.named || how.end == r.next + 1;
   if (blamed) split(r, r.next + 1);
   if (how.gives_up || (blamed && !how.spared && r.attempt >= settings().max_attempts()))
@@ -377,7 +437,8 @@ void subscription::give_up(range r, const consumer_step& at) {
   if (!settings().has_dead_letter()) return park(std::move(r), at);
   const bool fits = static_cast<std::size_t>(at.answer.dying_size()) < k_dying_at_once;
   r.state = PendingRow::DYING;
-  v1::Grant given = grant(r, 1, at.time_ms + (fits ? k_dying_ms : 1), at);
+  v1::Grant given;
+  grant(r, 1, at.time_ms + (fits ? k_dying_ms : 1), at, given);
   if (fits) {
     given.set_error(r.error);
     *at.answer.add_dying() = std::move(given);
@@ -390,6 +451,7 @@ void subscription::give_up(range r, const consumer_step& at) {
 }
 
 void subscription::park(range r, const consumer_step& at) {
+  r.gaps = {};
   r.state = PendingRow::PARKED;
   r.rank = at.time_ms;
   r.lease = r.lease_end = 0;

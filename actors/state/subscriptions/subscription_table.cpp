@@ -43,6 +43,7 @@ std::string_view first_difference(const v1::SubscriptionSettings& a,
   if (a.retry_max_ms() != b.retry_max_ms()) return "retry_max_ms";
   if (a.dead_letter() != b.dead_letter()) return "dead_letter";
   if (a.paused() != b.paused()) return "paused";
+  if (b.has_span_gaps() && a.span_gaps() != b.span_gaps()) return "span_gaps";
   return a.webhook().SerializeAsString() != b.webhook().SerializeAsString() ? "webhook" : "";
 }
 
@@ -194,6 +195,9 @@ append_outcome subscription_table::create(const ConsumerCommand& c, subject_id w
 
   if (const status good = start_at(proto::start_of(settings), row, at); !good)
     return outcome_of(good);
+  // The workers of older subscriptions may rely on consecutive offsets, so those stay as they are.
+  if (!settings.has_span_gaps() && streams_.rules() >= proto::k_cluster_version_scale)
+    row.mutable_settings()->set_span_gaps(true);
   row.set_name(c.name());
   if (settings.has_webhook()) row.set_salt(c.create().salt());
   row.set_owner(who);

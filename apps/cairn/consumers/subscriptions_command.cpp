@@ -76,7 +76,7 @@ public:
     const net::subscription_settings& to = options_.settings;
     if (!to.lease_ms && !to.max_attempts && !to.retry_ms && !to.retry_max_ms && !to.dead_letter &&
         !to.paused && !to.webhook.url && !to.webhook.concurrency && !to.webhook.timeout_ms &&
-        !to.webhook.headers) {
+        !to.webhook.headers && !to.span_gaps) {
       print_error("missing setting: see cairn subscriptions set --help");
       return exit_usage;
     }
@@ -330,6 +330,9 @@ void add_changeable_settings(CLI::App& command, net::subscription_settings& to) 
   command.add_flag_function(
       "--paused", [&to](std::int64_t count) { to.paused = count > 0; },
       "Deliver nothing; --paused=false continues");
+  command.add_flag_function(
+      "--span-gaps", [&to](std::int64_t count) { to.span_gaps = count > 0; },
+      "A lease goes on behind removed records; =false keeps its offsets consecutive");
   add_clearable(
       "--webhook", to.webhook.url, "URL",
       "Post each record to this URL, instead of letting workers pull; 'none' removes the webhook");

@@ -234,7 +234,8 @@ class AsyncClient:
             start: Start | None = None, order: Literal["stream", "none"] | None = None,
             lease_ms: int | None = None, max_attempts: int | None = None, retry_ms: int | None = None,
             retry_max_ms: int | None = None, dead_letter: str | None = None, paused: bool | None = None,
-            webhook: Mapping[str, object] | None = None, due_header: str | None = None) -> Subscription:
+            webhook: Mapping[str, object] | None = None, due_header: str | None = None,
+            span_gaps: bool | None = None) -> Subscription:
         """Give `prefix` or `stream`. Raises Conflict if the subscription exists with other settings.
 
         A number in `start` is a position. A record waits until the time in its header `due_header`.
@@ -243,17 +244,18 @@ class AsyncClient:
             "PUT", subscription_path(name), prefix=prefix, stream=stream, order=order, lease_ms=lease_ms,
             max_attempts=max_attempts, retry_ms=retry_ms, retry_max_ms=retry_max_ms, dead_letter=dead_letter,
             paused=paused, webhook=None if webhook is None else dict(webhook), due_header=due_header,
-            **_start_field(start)))
+            span_gaps=span_gaps, **_start_field(start)))
         return build(Subscription, answer.json)
 
     async def update_subscription(
             self, name: str, *, lease_ms: int | None = None, max_attempts: int | None = None,
             retry_ms: int | None = None, retry_max_ms: int | None = None, dead_letter: str | None = None,
-            paused: bool | None = None, webhook: Mapping[str, object] | None = None) -> Subscription:
+            paused: bool | None = None, webhook: Mapping[str, object] | None = None,
+            span_gaps: bool | None = None) -> Subscription:
         """Changes the settings that are given. An empty `dead_letter` or `webhook` removes it."""
         answer = await self._link.run(change(
             "PATCH", subscription_path(name), lease_ms=lease_ms, max_attempts=max_attempts, retry_ms=retry_ms,
-            retry_max_ms=retry_max_ms, dead_letter=dead_letter, paused=paused,
+            retry_max_ms=retry_max_ms, dead_letter=dead_letter, paused=paused, span_gaps=span_gaps,
             webhook=None if webhook is None else dict(webhook)))
         return build(Subscription, answer.json)
 

@@ -76,6 +76,7 @@ class SubscriptionSettings:
     due_header: str | None = None
     from_position: int | None = None
     from_time: datetime | None = None
+    span_gaps: bool | None = None
 
 
 @dataclass(frozen=True)

@@ -163,7 +163,7 @@ def content_of(stream: str, record: dict[str, Any]) -> tuple[str, int, datetime,
 
 @dataclass(frozen=True, slots=True)
 class Lease:
-    """Consecutive records of one stream, which no other worker gets until the lease ends."""
+    """Records of one stream, in order. No other worker gets them until the lease ends."""
 
     id: str
     stream: str

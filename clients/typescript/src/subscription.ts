@@ -16,6 +16,8 @@ export interface SubscriptionChange {
   /** The stream for records that have no attempt left. Null: park them until resume(). */
   deadLetter?: string | null;
   paused?: boolean;
+  /** The offsets in a lease may jump over removed records. */
+  spanGaps?: boolean | null;
   webhook?: Webhook | null;
 }
 
