@@ -141,7 +141,7 @@ void raft_state::take_notices(const std::vector<raft::notice>& notices) {
         events_.error(event_kind::fault)
             .sparsely()
             .say(
-                "a disk write is stuck; this node cannot be the leader until it completes. Check "
+                "a disk write is stuck; this node stores nothing until it completes. Check "
                 "the disk's load and health (iostat, dmesg, smartctl).");
         break;
       case raft::notice_kind::commit_stalled:

@@ -1,5 +1,6 @@
 #include "actors/raft/core.hpp"
 
+#include "actors/raft/quorum.hpp"
 #include "storage/base/planted_bug.hpp"
 
 #include <algorithm>
@@ -269,11 +270,13 @@ void core::restart_election_timer() {
 }
 
 // A hung disk stops progress but not heartbeats. Without this check, the group would follow such a
-// leader forever.
+// leader forever. The only voter stays: none could take over, and its appends would fail in vain.
 void core::tick_disk() {
   if (!persist_.in_flight()) return;
   if (++stall_ticks_ != config_.disk_stall_ticks) return;
-  if (role_ == role::leader) return step_down(notice_kind::disk_stalled);
+  const auto is_self = [this](node_id node) { return node == config_.self; };
+  if (role_ == role::leader && !is_quorum(members(), is_self))
+    return step_down(notice_kind::disk_stalled);
   note(notice_kind::disk_stalled, config_.self, "");
 }
 

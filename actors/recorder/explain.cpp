@@ -311,7 +311,8 @@ private:
           config_.election_ticks);
     }
     if (ticked_ && after_.stall_ticks == config_.disk_stall_ticks &&
-        before_.stall_ticks < after_.stall_ticks && after_.as == before_.as) {
+        before_.stall_ticks < after_.stall_ticks && after_.as == before_.as &&
+        after_.as != raft::role::leader) {
       say("does not stand for election until its disk completes the write of {} ticks ago",
           after_.stall_ticks);
     }

@@ -265,6 +265,19 @@ TEST_CASE("election: a leader whose disk hangs steps down and does not campaign 
   CHECK((group[2].core.as() == role::leader || group[3].core.as() == role::leader));
 }
 
+TEST_CASE("election: the only voter stays the leader while its disk hangs") {
+  raft_group group(1);
+  group.tick(45);
+  raft_node& leader = group[1];
+  REQUIRE(leader.core.as() == role::leader);
+  leader.instant_disk = false;
+  leader.propose(1);
+  group.tick(200);
+  CHECK(leader.core.as() == role::leader);
+  REQUIRE(leader.notices.size() == 1);
+  CHECK(leader.notices.front().kind == notice_kind::disk_stalled);
+}
+
 TEST_CASE("election: a leader whose links closed is replaced without waiting for the timeout") {
   for (const std::uint64_t dead : {1, 2, 3}) {
     CAPTURE(dead);
