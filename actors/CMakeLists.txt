@@ -80,6 +80,7 @@ cairn_library(streams
     streams/gone_watch.cpp
     streams/round_driver.cpp
     streams/stream_store.cpp
+    streams/table_files.cpp
     streams/upkeep/bucket_bypass.cpp
     streams/upkeep/checkpointer.cpp
     streams/upkeep/cleaner.cpp

@@ -127,6 +127,7 @@ struct segment_facts {
 struct segments_changed {
   bool cleaned = false;
   damaged_segments damage;
+  segment_span where = k_all_segments;  ///< not of the damage
 };
 
 /// A reader has found no SegmentActor, or the one it asked has ended. The LogActor sends the

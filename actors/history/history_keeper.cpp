@@ -148,9 +148,11 @@ void history_keeper::survey(history_facts& now, history_effects& out) {
 
 std::uint64_t history_keeper::bytes_only_on_disk() const {
   const auto tables = node_.streams->tables();
-  std::uint64_t bytes = 0;
-  for (const auto& table : tables->files)
-    bytes += table->info.end > survey_.begin() ? table->info.disk_bytes() : 0;
+  std::uint64_t bytes = tables->files.disk_bytes();
+  for (const auto& table : tables->files) {
+    if (table->info.end > survey_.begin()) break;
+    bytes -= table->info.disk_bytes();
+  }
   return bytes;
 }
 

@@ -14,6 +14,8 @@ namespace cairn::actors {
 namespace {
 
 constexpr std::size_t k_pack_actors_max = 256;
+/// Writes wait while files are removed, and a leader that waits for long steps down.
+constexpr std::size_t k_trim_step_segments = 16;
 
 segment_id id_of_pack(const storage::run_file_info& info) {
   return {true, record_offset(info.begin), info.number};
@@ -53,7 +55,11 @@ caf::behavior log_state::make_behavior() {
         chores_running_ = false;
         start_chores();
       },
-      [](caf::flush_atom) { return caf::ok_atom_v; },
+      [this](caf::flush_atom) -> caf::result<caf::ok_atom> {
+        if (!trim_goes_on_) return caf::ok_atom_v;
+        self_->make_response_promise().delegate(caf::actor{self_}, caf::flush_atom_v);
+        return caf::delegated<caf::ok_atom>{};
+      },
       [this](apply_retention) {
         const auto busy = stats_.enter();
         apply_retention_now();
@@ -63,6 +69,7 @@ caf::behavior log_state::make_behavior() {
       },
       [this](const trim_log& decided) {
         const auto busy = stats_.enter();
+        if (self_->current_sender() == self_->ctrl()) trim_goes_on_ = false;
         trim(decided);
         refresh_segments();
         fence_if_needed();
@@ -70,8 +77,10 @@ caf::behavior log_state::make_behavior() {
       },
       [this](segments_changed& changed) {
         const auto busy = stats_.enter();
-        (changed.cleaned ? cleaned_damage_ : log_damage_) = std::move(changed.damage);
-        match_segments();
+        damaged_segments& known = changed.cleaned ? cleaned_damage_ : log_damage_;
+        if (known != changed.damage) changed.where = k_all_segments;
+        known = std::move(changed.damage);
+        match_segments(changed.cleaned, changed.where);
       },
       [this](const sync_segments& request) { return sync(request); },
       [this](pack_read& wanted) -> caf::result<read_outcome> {
@@ -114,6 +123,7 @@ void log_state::write(const persist& request) {
   answer.short_of_room = store_->short_of_room();
   promise.deliver(std::move(answer));
   ++writes_;
+  if (request.batch->truncate_from || request.batch->install) match_segments();
   after_write();
 }
 
@@ -144,8 +154,11 @@ void log_state::after_write() {
 
 void log_state::trim(const trim_log& unused) {
   if (closed_) return;
-  const auto trimmed = store_->trim(unused);
+  const log_index first = store_->log().first_index();
+  const auto trimmed = store_->trim(unused, k_trim_step_segments);
   if (!trimmed) return;
+  if (store_->log().first_index() != first && !std::exchange(trim_goes_on_, true))
+    self_->send(self_, trim_log{});
   events_.info(event_kind::segment)
       .sparsely()
       .field("what", "trimmed")
@@ -199,9 +212,10 @@ bool log_state::refresh_segments() {
   const auto& log = store_->log();
   if (log.segment_count() == log_segments_ && log.active_base_index() == active_) return false;
   const bool rolled = log.active_base_index() > active_ && log.segment_count() > 0;
-  match_segments();
+  match_segments(false, {active_offset_.value(), UINT64_MAX});
+  match_segments(false, {0, log.start().next_offset.value()});
   if (!rolled) return false;
-  const std::uint64_t position = log.segments().back().base_offset.value();
+  const std::uint64_t position = active_offset_.value();
   events_.info(event_kind::segment)
       .sparsely()
       .field("what", "rolled")
@@ -211,22 +225,29 @@ bool log_state::refresh_segments() {
   return true;
 }
 
-std::map<segment_id, segment_facts> log_state::list_segments() const {
+std::map<segment_id, segment_facts> log_state::list_segments(bool cleaned,
+                                                             segment_span where) const {
   std::map<segment_id, segment_facts> all;
-  for (const segment_info& segment : store_->log().segments()) {
+  const auto& log = store_->log();
+  for (auto i = log.segments_below(record_offset(where.first)); !cleaned && i < log.segment_count();
+       ++i) {
+    const segment_info segment = log.segment_at(i);
+    if (segment.base_offset.value() > where.last) break;
     segment_facts& facts = all[{false, segment.base_offset, segment.base_index.value()}];
     // Storage seals in the background. A segment is closed once it takes no more writes.
-    if (segment.base_index != store_->log().active_base_index())
+    if (segment.base_index != log.active_base_index())
       facts = {true, segment.next_offset, segment.size_bytes};
   }
   const auto tables = store_->streams()->tables();
-  for (const auto& file : tables->files) {
-    const storage::run_file_info& info = file->info;
+  for (auto i = tables->files.count_below(where.first); cleaned && i < tables->files.size(); ++i) {
+    const storage::run_file_info& info = tables->files[i]->info;
+    if (info.begin > where.last) break;
     if (!info.cleaned || info.file_bytes == 0) continue;
     all[{true, record_offset(info.begin), info.number}] = {true, record_offset(info.end),
                                                            info.file_bytes};
   }
   for (const storage::run_file_info& info : read_packs_) {
+    if (!cleaned || info.begin < where.first || info.begin > where.last) continue;
     if (tables->history && tables->history->has(info))
       all[id_of_pack(info)] = {true, record_offset(info.end), info.file_bytes, {}, true};
   }
@@ -238,7 +259,13 @@ std::map<segment_id, segment_facts> log_state::list_segments() const {
 }
 
 void log_state::match_segments() {
-  const auto now = list_segments();
+  match_segments(true, k_all_segments);
+  match_segments(false, k_all_segments);
+}
+
+void log_state::match_segments(bool cleaned, segment_span where) {
+  if (!where) return;
+  const auto now = list_segments(cleaned, where);
   for (const auto& [id, facts] : now) {
     const auto known = segments_.find(id);
     if (known == segments_.end()) {
@@ -248,12 +275,17 @@ void log_state::match_segments() {
     }
   }
   // After the starts, so that the readers of a removed segment find its successor.
-  std::erase_if(segments_, [&](const auto& known) {
-    if (now.contains(known.first)) return false;
-    config_.directory->remove(known.first);
-    self_->send_exit(known.second.actor, caf::exit_reason::user_shutdown);
-    return true;
-  });
+  const auto end = segments_.upper_bound({cleaned, record_offset(where.last), UINT64_MAX});
+  for (auto next = segments_.lower_bound({cleaned, record_offset(where.first), 0}); next != end;) {
+    const auto known = next++;
+    if (now.contains(known->first)) continue;
+    config_.directory->remove(known->first);
+    self_->send_exit(known->second.actor, caf::exit_reason::user_shutdown);
+    by_actor_.erase(known->second.actor.id());
+    segments_.erase(known);
+  }
+  if (cleaned) return;
+  active_offset_ = store_->reader()->active_offset();
   log_segments_ = store_->log().segment_count();
   active_ = store_->log().active_base_index();
   store_->admission().segment_count.store(log_segments_, std::memory_order_relaxed);
@@ -263,8 +295,10 @@ void log_state::match_segments() {
 caf::actor log_state::actor_of_pack(const storage::run_file_info& pack) {
   if (!segments_.contains(id_of_pack(pack))) {
     read_packs_.push_back(pack);
+    segment_span where{pack.begin, pack.begin};
+    where.add(read_packs_.front().begin);
     if (read_packs_.size() > k_pack_actors_max) read_packs_.pop_front();
-    match_segments();
+    match_segments(true, where);
   }
   const auto found = segments_.find(id_of_pack(pack));
   return found == segments_.end() ? config_.bucket : found->second.actor;
@@ -288,6 +322,7 @@ void log_state::start_segment(const segment_id& id, const segment_facts& facts,
                            .facts = facts,
                            .bucket = config_.bucket});
   config_.directory->put(id, actor);
+  by_actor_[actor.id()] = id;
   self_->send(config_.node,
               actor_started{.who = actor, .kind = "segment", .name = file, .parent = self_->id()});
   segments_.insert_or_assign(id, child{std::move(actor), facts, restarts});
@@ -297,18 +332,14 @@ void log_state::start_segment(const segment_id& id, const segment_facts& facts,
 caf::result<sync_segments> log_state::sync(const sync_segments& request) {
   const auto busy = stats_.enter();
   match_segments();
-  if (std::ranges::none_of(segments_,
-                           [&](const auto& s) { return s.second.actor.id() == request.ended; }))
-    return request;
+  if (!by_actor_.contains(request.ended)) return request;
   return awaiting_restart_.emplace_back(self_->make_response_promise());
 }
 
 void log_state::segment_down(const caf::down_msg& down) {
-  const auto found = std::ranges::find_if(
-      segments_, [&](const auto& known) { return known.second.actor == down.source; });
-  if (found != segments_.end()) {  // otherwise it was removed
-    const segment_id& id = found->first;
-    const auto restarts = found->second.restarts + 1;
+  if (const auto found = by_actor_.extract(down.source.id())) {  // otherwise it was removed
+    const segment_id& id = found.mapped();
+    const auto restarts = segments_.at(id).restarts + 1;
     events_.warning(event_kind::fault)
         .sparsely()
         .field("segment", id.number)
@@ -316,7 +347,7 @@ void log_state::segment_down(const caf::down_msg& down) {
         .say("restarting the actor of {}segment {}: {}", id.cleaned ? "cleaned " : "", id.number,
              caf::to_string(down.reason));
     store_->admission().segment_restarts.fetch_add(1, std::memory_order_relaxed);
-    start_segment(id, found->second.facts, restarts);
+    start_segment(id, segments_.at(id).facts, restarts);
   }
   for (caf::response_promise& promise : std::exchange(awaiting_restart_, {}))
     promise.deliver(sync_segments{});

@@ -71,7 +71,10 @@ private:
   bool refresh_segments();
   /// Makes the children match the segments and their health.
   void match_segments();
-  [[nodiscard]] std::map<segment_id, segment_facts> list_segments() const;
+  /// Likewise for some of the log's segments, or of the cleaned ones and packs.
+  void match_segments(bool cleaned, segment_span where);
+  [[nodiscard]] std::map<segment_id, segment_facts> list_segments(bool cleaned,
+                                                                  segment_span where) const;
   /// Starts it if needed. For a pack that has been replaced, it is the BucketActor.
   [[nodiscard]] caf::actor actor_of_pack(const storage::run_file_info& pack);
   void start_segment(const segment_id& id, const segment_facts& facts, std::uint64_t restarts);
@@ -90,12 +93,15 @@ private:
                        source_name("log", store_->config().name)};
   caf::actor raft_;
   bool chores_running_ = false;
+  bool trim_goes_on_ = false;  // the message for its next step is in the mailbox
   bool closed_ = false;
   bool fence_reported_ = false;
   std::map<segment_id, child> segments_;
+  std::map<caf::actor_id, segment_id> by_actor_;   // of segments_
   std::deque<storage::run_file_info> read_packs_;  // the oldest first
   std::size_t log_segments_ = 0;  // the log's count and active segment, at the last match
   log_index active_;
+  record_offset active_offset_;
   damaged_segments log_damage_;
   damaged_segments cleaned_damage_;
   std::vector<caf::response_promise> awaiting_restart_;  // at most one for each cold read or repair

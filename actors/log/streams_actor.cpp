@@ -112,7 +112,8 @@ void streams_actor_state::drive() {
                std::move(parts));
   if (auto damage = store_->damage(); out.cleaned_changed || damage != told_) {
     told_ = std::move(damage);
-    self_->send(config_.log, segments_changed{.cleaned = true, .damage = told_});
+    self_->send(config_.log,
+                segments_changed{.cleaned = true, .damage = told_, .where = out.cleaned_changed});
   }
   if (out.trim) self_->send(config_.log, *out.trim);
   if (out.retention_due) self_->send(config_.log, apply_retention{});

@@ -464,9 +464,8 @@ void log_store::follow_erasure() {
 // no position, so the one that expires a segment does not cause the next.
 void log_store::seal_by_age(unix_ms log_ms, std::uint64_t retention_ms) {
   constexpr std::uint64_t k_slack_ms = 1000;  // so that tiny ages do not make tiny segments
-  const auto segments = log_->segments();
-  if (segments.empty()) return;
-  const segment_info& active = segments.back();
+  if (log_->segment_count() == 0) return;
+  const segment_info active = log_->segment_at(log_->segment_count() - 1);
   if (active.sealed || active.next_offset == active.base_offset) return;
   const auto age_ms =
       static_cast<std::uint64_t>(std::max<unix_ms>(log_ms - active.first_timestamp_ms, 0));
@@ -490,8 +489,9 @@ std::optional<record_offset> log_store::find_expired(const retention_time& now) 
                               settings.retention_ms};
   seal_by_age(now.log_ms, keep.ms);
   if (fenced() || (keep.ms == 0 && keep.bytes == 0)) return std::nullopt;
-  const auto segments = streams_->all_segments(log_->segments());
-  if (segments.empty()) return std::nullopt;
+  const table_files files = streams_->tables()->files;
+  const table_files::cleaned_front& cleaned = files.cleaned();
+  if (cleaned.segments + log_->segment_count() == 0) return std::nullopt;
   // Entries written while all clocks were wrong have future timestamps. They expire by log time,
   // which continued from them. Older entries expire by clock time.
   const auto is_old = [&](const segment_info& segment) {
@@ -510,10 +510,11 @@ std::optional<record_offset> log_store::find_expired(const retention_time& now) 
   }
   // The cap is for the disk. It must not take the bucket's records, which lie before the disk's.
   const std::uint64_t cap_bytes = streams_->pack_after({}) ? 0 : keep.bytes;
-  std::uint64_t size_bytes = 0;
-  for (const auto& segment : segments)
-    size_bytes += segment.size_bytes;
-  for (const auto& segment : segments) {
+  std::uint64_t size_bytes = cleaned.file_bytes + log_->size_bytes();
+  for (std::size_t i = 0; i < cleaned.tables + log_->segment_count(); ++i) {
+    const segment_info segment =
+        i < cleaned.tables ? as_segment(*files[i]) : log_->segment_at(i - cleaned.tables);
+    if (segment.size_bytes == 0) continue;  // a table without a file
     const bool too_much = cap_bytes != 0 && size_bytes > cap_bytes &&
                           std::max(segment.base_offset, lowest) < streams_->over_cap_below();
     // Spared topics keep segments that have expired.
@@ -525,10 +526,12 @@ std::optional<record_offset> log_store::find_expired(const retention_time& now) 
   return begin > lowest ? std::optional(begin) : std::nullopt;
 }
 
-std::optional<log_trimmed> log_store::trim(const trim_log& unused) {
+std::optional<log_trimmed> log_store::trim(const trim_log& unused, std::size_t segments_max) {
   unused_ = {std::max(unused_.begin, unused.begin),
              std::max(unused_.first_kept, unused.first_kept)};
-  log_->hold_from(unused_.first_kept);
+  log_->hold_from(log_->segment_count() > segments_max
+                      ? std::min(unused_.first_kept, log_->segment_at(segments_max).base_index)
+                      : unused_.first_kept);
   if (!fenced()) follow_erasure();
   if (fenced()) return std::nullopt;
   if (log_->active_base_index() <= unused.seal_through && unused.seal_through < log_->next_index())

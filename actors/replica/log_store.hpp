@@ -132,7 +132,7 @@ public:
   /// Seals a segment if asked to. Removes the sealed and published segments that the streams no
   /// longer need; a later call removes the rest. Returns the new start if it changed. Fences the
   /// store if the trim cannot be made durable.
-  std::optional<log_trimmed> trim(const trim_log& unused = {});
+  std::optional<log_trimmed> trim(const trim_log& unused = {}, std::size_t segments_max = SIZE_MAX);
 
   /// Syncs and closes. Returns storage's error, or io_error if the store is fenced.
   [[nodiscard]] status close();

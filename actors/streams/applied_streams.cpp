@@ -277,19 +277,8 @@ std::vector<segment_info> applied_streams::all_segments(
   const auto now = tables();
   std::vector<segment_info> all;
   for (const auto& file : now->files) {
-    const storage::run_file_info& info = file->info;
-    if (!info.cleaned) break;
-    if (info.file_bytes == 0) continue;
-    all.push_back({{},
-                   record_offset(info.begin),
-                   record_offset(info.end),
-                   info.file_bytes,
-                   true,
-                   static_cast<unix_ms>(info.first_ms),
-                   static_cast<unix_ms>(info.last_ms),
-                   file->dead_bytes(),
-                   info.compressed(),
-                   info.saved_bytes()});
+    if (!file->info.cleaned) break;
+    if (file->info.file_bytes != 0) all.push_back(as_segment(*file));
   }
   for (segment_info segment : of_log) {
     const std::uint64_t begin = segment.base_offset.value();
@@ -351,7 +340,7 @@ checkpoint applied_streams::take_checkpoint(bool complete, const std::function<v
   return taken;
 }
 
-void applied_streams::set_files(run_files files) {
+void applied_streams::set_files(table_files files) {
   const std::uint64_t end = files.empty() ? 0 : files.back()->info.end;
   std::shared_ptr<const run_tables> old;  // freed without the lock
   const std::lock_guard lock(mutex_);
@@ -382,7 +371,7 @@ void applied_streams::edit_usage(
   edit(*state_, state_->usage(), state_->quotas());
 }
 
-bool applied_streams::replace(std::unique_ptr<stream_state> state, run_files files) {
+bool applied_streams::replace(std::unique_ptr<stream_state> state, table_files files) {
   const auto old = tables();  // freed without the lock, like the old state
   const std::lock_guard lock(mutex_);
   if (state->applied().entry.index < state_->applied().entry.index) return false;

@@ -9,6 +9,7 @@
 #include "actors/streams/gone_watch.hpp"
 #include "actors/streams/removal_driver.hpp"
 #include "actors/streams/round_driver.hpp"
+#include "actors/streams/table_files.hpp"
 #include "proto/command.hpp"
 #include "storage/base/cluster_settings.hpp"
 #include "storage/base/read.hpp"
@@ -28,8 +29,6 @@ class usage_table;
 struct applied_entry;
 struct pack_list;
 
-using run_files = std::vector<std::shared_ptr<storage::run_file>>;
-
 /// The first run of a stream that `from` keeps. It is also the first for each higher floor that
 /// keeps it, until a file is rewritten.
 struct first_run {
@@ -43,7 +42,7 @@ struct first_run {
 
 /// This node's run tables, by position and without gaps. Readers go through a table_view.
 struct run_tables {
-  run_files files;
+  table_files files;
   /// The last one takes new runs. An earlier one is being written to a file.
   std::vector<std::shared_ptr<storage::memory_run_table>> recent;
   /// The tables may lack live runs below this position. `history` has them.
@@ -211,7 +210,7 @@ public:
   /// between slices, without the lock.
   [[nodiscard]] checkpoint take_checkpoint(bool complete,
                                            const std::function<void()>& between = {});
-  void set_files(run_files files);
+  void set_files(table_files files);
   /// `packs` cover the positions below `local_from`.
   void set_history(std::shared_ptr<const pack_list> packs, std::uint64_t local_from);
   /// For all_segments(): the share of the newest table that is dead, from 0 to 1.
@@ -222,7 +221,7 @@ public:
   /// Like with_state(), for the usage_meter. `edit` must change nothing that is replicated.
   void edit_usage(const std::function<void(const stream_state&, usage_table&, quota_table&)>& edit);
   /// Replaces everything, unless this state is newer. `files` end where `state` does.
-  [[nodiscard]] bool replace(std::unique_ptr<stream_state> state, run_files files);
+  [[nodiscard]] bool replace(std::unique_ptr<stream_state> state, table_files files);
 
   round_driver rounds;
 

@@ -13,6 +13,19 @@
 
 namespace cairn::actors {
 
+/// The segments that begin at the positions `first` to `last`. False: there are none.
+struct segment_span {
+  std::uint64_t first = UINT64_MAX;
+  std::uint64_t last = 0;
+
+  void add(std::uint64_t position) {
+    first = std::min(first, position);
+    last = std::max(last, position);
+  }
+  explicit operator bool() const { return first <= last; }
+};
+inline constexpr segment_span k_all_segments{0, UINT64_MAX};
+
 /// For errors about damage that no other member can repair.
 inline constexpr std::string_view k_accept_loss_advice =
     "To see what is lost and go on without it, run 'cairnd accept-loss' on the stopped node";

@@ -11,6 +11,13 @@ stream_store::stream_store(storage::env& env, const stream_store_config& config,
                            std::shared_ptr<applied_streams> streams,
                            std::shared_ptr<const storage::log_reader> log)
     : store_{env, config, std::move(streams), std::move(log)} {
+  files_.watch([this](std::size_t, const run_files& removed, const run_files& added) {
+    for (const run_files* list : {&removed, &added}) {
+      for (const auto& table : *list) {
+        if (table->info.cleaned) store_.out.cleaned_changed.add(table->begin);
+      }
+    }
+  });
   eraser_.look();
 }
 
@@ -24,7 +31,7 @@ status stream_store::load(const std::function<bool(raft::log_position, bool)>& f
   auto found = files_.read();
   if (!found) return found.error();
   const raft::log_position last = found->state->applied().entry;
-  const run_files& tables = found->content.tables;
+  const table_files& tables = found->content.tables;
   if (!fits(last, std::ranges::any_of(tables, [](const auto& t) { return !t->info.cleaned; })))
     return error{errc::corruption,
                  fmt::format("{}: the checkpoint at entry {} does not match the log",
@@ -99,8 +106,6 @@ stream_effects stream_store::work() {
   CAIRN_CHECK(
       !out.trim || out.trim->first_kept <= store_.streams->summary().saved.entry.index.next(),
       "the log would drop entries that no durable checkpoint has");
-  const std::uint64_t cleaned = files_.changes().cleaned;
-  out.cleaned_changed |= std::exchange(cleaned_seen_, cleaned) != cleaned;
   if (!store_.writable) out.fenced = store_.writable.error().detail;
   out.due_ns = store_.writable ? due_ns(last) : store_.now_ns() + k_look_again_ns;
   return out;

@@ -92,7 +92,6 @@ private:
 
   store_context store_;
   file_set& files_ = store_.files;
-  std::uint64_t cleaned_seen_ = 0;  // see file_set::change_counts
   planner planner_;
   scrubber scrubber_{store_};
   live_meter meter_{store_, scrubber_};

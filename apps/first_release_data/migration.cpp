@@ -112,7 +112,7 @@ status write_start_state(storage::env& env, const std::string& to, const old_log
   if (offset > 0) {
     const auto table = actors::rewriter(files, ++content.last_number, 0).finish(offset);
     if (!table) return table.error();
-    content.tables.push_back(*table);
+    content.tables.splice(content.tables.size(), 0, {*table});
     std::string value;
     put_fixed(value, offset);
     const auto kept =

@@ -102,7 +102,7 @@ std::shared_ptr<log_shared> share(env& env, const std::string& directory,
     part->published_entries = end.since(known.header.base_index);
     shared->visible_index = end.value() - 1;
     shared->visible_end = known.extent.next_offset.value();
-    list.push_back(std::move(part));
+    add_segment(list, part);
   }
   shared->set_segments(std::move(list));
   return shared;

@@ -213,13 +213,11 @@ record_offset log_reader::active_offset() const {
 
 std::uint64_t log_reader::bytes_around(record_offset begin, record_offset end) const {
   const auto list = shared_->segments();
-  std::uint64_t bytes = 0;
-  for (const auto& part : *list) {
-    if (part->header.base_offset >= end) break;
-    if (part->header.base_offset <= begin) bytes = 0;
-    bytes += part->end_bytes.load(std::memory_order_relaxed);
-  }
-  return bytes;
+  const auto base = [](const auto& part) { return part->header.base_offset; };
+  const auto to = std::ranges::lower_bound(*list, end, {}, base);
+  if (to == list->begin()) return 0;
+  const auto from = std::ranges::upper_bound(list->begin() + 1, to, begin, {}, base) - 1;
+  return to[-1]->bytes_before + to[-1]->end_bytes - (*from)->bytes_before;
 }
 
 std::uint64_t log_reader::active_bytes() const {

@@ -42,10 +42,12 @@ log_scrubber::log_scrubber(std::shared_ptr<log_shared> shared) : shared_(std::mo
 std::unique_ptr<segment_check> log_scrubber::check(log_index from,
                                                    const skip_handler& skipped) const {
   const auto list = shared_->segments();
-  for (std::size_t i = 0; i < list->size(); ++i) {
+  const auto after = std::ranges::upper_bound(
+      *list, from, {}, [](const auto& part) { return part->header.base_index; });
+  const auto begun = static_cast<std::size_t>(after - list->begin());
+  for (std::size_t i = begun == 0 ? 0 : begun - 1; i < list->size(); ++i) {
     const auto& part = (*list)[i];
     const segment* const next = i + 1 < list->size() ? (*list)[i + 1].get() : nullptr;
-    if (next != nullptr && next->header.base_index <= from) continue;
     const check_limit limit = published_part(*shared_, *part, next);
     if (limit.extent.frames == 0) break;
     if (next == nullptr && limit.extent.next_index <= from) break;
@@ -103,11 +105,9 @@ log_index log_scrubber::last_index() const {
 }
 
 std::uint64_t log_scrubber::size_bytes() const {
-  std::uint64_t sum = 0;
   const auto all = shared_->segments();  // another thread may replace the list meanwhile
-  for (const auto& part : *all)
-    sum += part->published_bytes.load(std::memory_order_relaxed);
-  return sum;
+  if (all->empty()) return 0;
+  return all->back()->bytes_before + all->back()->published_bytes - all->front()->bytes_before;
 }
 
 }  // namespace cairn::storage

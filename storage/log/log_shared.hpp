@@ -5,6 +5,7 @@
 #include "storage/base/latest.hpp"
 #include "storage/base/lru_cache.hpp"
 #include "storage/base/result.hpp"
+#include "storage/base/shared_list.hpp"
 #include "storage/files/env.hpp"
 #include "storage/segment/frame.hpp"
 #include "storage/segment/segment.hpp"
@@ -28,7 +29,13 @@ struct located_header {
   std::uint64_t position = 0;
 };
 
-using segment_list = std::vector<std::shared_ptr<segment>>;
+using segment_list = shared_list<std::shared_ptr<segment>>;
+
+/// @pre the list's last segment takes no more writes.
+inline void add_segment(segment_list& list, const std::shared_ptr<segment>& part) {
+  if (!list.empty()) part->bytes_before = list.back()->bytes_before + list.back()->end_bytes;
+  list.splice(list.size(), 0, {&part, 1});
+}
 
 /// Segments in which readers have found damage, by their base index. Thread-safe.
 class suspect_segments {

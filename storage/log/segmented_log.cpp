@@ -27,6 +27,12 @@ constexpr std::uint64_t k_index_bytes_default_max = 16 * k_mib_bytes;
 constexpr std::uint64_t k_index_share = 16;
 constexpr std::uint64_t k_fill_ahead_bytes = k_mib_bytes;
 
+segment_info info_of_segment(const segment& part) {
+  return {part.header.base_index,       part.header.base_offset, part.extent.next_offset,
+          part.extent.end_bytes,        part.sealed.load(),      part.extent.first_timestamp_ms,
+          part.extent.last_timestamp_ms};
+}
+
 }  // namespace
 
 segmented_log::segmented_log(env& env, std::string directory, const log_config& config)
@@ -207,12 +213,20 @@ std::vector<segment_info> segmented_log::segments() const {
   std::vector<segment_info> out;
   const auto list = shared_->segments();
   out.reserve(list->size());
-  for (const auto& part : *list) {
-    out.push_back({part->header.base_index, part->header.base_offset, part->extent.next_offset,
-                   part->extent.end_bytes, part->sealed.load(), part->extent.first_timestamp_ms,
-                   part->extent.last_timestamp_ms});
-  }
+  for (const auto& part : *list)
+    out.push_back(info_of_segment(*part));
   return out;
+}
+
+segment_info segmented_log::segment_at(std::size_t i) const {
+  return info_of_segment(*(*shared_->segments())[i]);
+}
+
+std::size_t segmented_log::segments_below(record_offset offset) const {
+  const auto list = shared_->segments();
+  const auto found = std::ranges::lower_bound(
+      *list, offset, {}, [](const auto& part) { return part->header.base_offset; });
+  return static_cast<std::size_t>(found - list->begin());
 }
 
 std::shared_ptr<log_reader> segmented_log::reader() const {

@@ -189,6 +189,10 @@ public:
   /// Of all frames and headers; not what is reserved ahead.
   [[nodiscard]] std::uint64_t size_bytes() const;
   [[nodiscard]] std::vector<segment_info> segments() const;
+  /// One of them. @pre i < segment_count()
+  [[nodiscard]] segment_info segment_at(std::size_t i) const;
+  /// How many of them begin below `offset`.
+  [[nodiscard]] std::size_t segments_below(record_offset offset) const;
   /// Both are cheap, unlike segments(), and can be called after each write to detect a roll.
   [[nodiscard]] std::size_t segment_count() const;
   [[nodiscard]] log_index active_base_index() const;  ///< next_index() without a segment

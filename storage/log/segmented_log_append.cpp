@@ -354,7 +354,7 @@ status segmented_log::activate(prepared_segment prepared) {
     shared_->cache.adopt(old);
     background_->add(background_work::kind::tidy, [&env = env_, old] { seal_files(env, *old); });
   }
-  list.push_back(fresh);
+  add_segment(list, fresh);
   shared_->set_segments(std::move(list));
   roll_before_next_ = false;
   const bool large_syncs =

@@ -140,7 +140,6 @@ status segmented_log::check_names(const std::vector<log_index>& bases) const {
 
 status segmented_log::load_segments(const std::vector<log_index>& bases, recovery_report& report) {
   segment_list list;
-  list.reserve(bases.size());
   auto header = read_store_header(env_, directory_, bases[0], config_.log_id);
   if (!header) return header.error();
   if (header->base_offset != start_.first_offset) {
@@ -154,14 +153,14 @@ status segmented_log::load_segments(const std::vector<log_index>& bases, recover
     auto loaded = load_sealed_segment(env_, directory_, *header, *next, report);
     if (!loaded) return loaded.error();
     sealed_bytes_ += (*loaded)->extent.end_bytes;
-    list.push_back(std::move(*loaded));
+    add_segment(list, *loaded);
     header = std::move(next);
   }
   auto active =
       load_active_segment(env_, directory_, *header, mark_->current(), index_bytes(), report);
   if (!active) return active.error();
   active_ = *active;
-  list.push_back(*active);
+  add_segment(list, *active);
 
   const store_extent& end = active_->extent;
   next_offset_ = durable_offset_ = end.next_offset;

@@ -71,12 +71,11 @@ std::size_t segmented_log::count_below(record_offset offset) {
 status segmented_log::remove_front(std::size_t count) {
   if (count == 0) return {};
   segment_list list = *shared_->segments();
-  segment_list removed(std::make_move_iterator(list.begin()),
-                       std::make_move_iterator(list.begin() + static_cast<std::ptrdiff_t>(count)));
-  list.erase(list.begin(), list.begin() + static_cast<std::ptrdiff_t>(count));
+  const auto removed = list.slice(0, count);
+  list.splice(0, count);
   shared_->set_segments(std::move(list));
   status first_failure;
-  for (auto& part : removed) {
+  for (const auto& part : removed) {
     sealed_bytes_ -= part->extent.end_bytes;
     shared_->cache.forget(part);
     auto gone = env_.remove(part->index_path);
@@ -120,8 +119,8 @@ status segmented_log::truncate_suffix(log_index first_removed) {
   set_mark(*target, target->sealed ? position : std::min(position, target->durable_bytes));
   if (auto s = mark_->sync(); !s) return fence(s);
   while (list.size() > kept) {
-    const auto last = std::move(list.back());
-    list.pop_back();
+    const auto last = list.back();
+    list.splice(list.size() - 1, 1);
     if (last != active_) sealed_bytes_ -= last->extent.end_bytes;
     shared_->cache.forget(last);
     for (const auto& path : {last->store_path, last->index_path}) {

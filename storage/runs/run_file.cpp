@@ -163,6 +163,7 @@ result<std::shared_ptr<const run_file::block_list>> run_file::blocks(bool cached
   list->memory_bytes = list->firsts.memory_bytes() +
                        firsts.size() * (sizeof(std::uint64_t) + sizeof(block_list::use));
   directory_.share(list);
+  if (cache_) cache_->loaded_bytes += list->memory_bytes;
   return {std::move(list)};
 }
 

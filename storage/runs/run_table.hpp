@@ -134,6 +134,8 @@ struct table_cache {
   [[nodiscard]] bool admits(std::atomic<std::uint32_t>& missed);
 
   kept_files files;
+  /// All that run_file::memory_bytes() has ever risen by.
+  std::atomic<std::uint64_t> loaded_bytes = 0;
   /// Verified and decoded, by the file's number and the block's first byte.
   lru_cache<std::pair<std::uint64_t, std::uint64_t>, block> blocks;
 

@@ -70,6 +70,8 @@ public:
   /// Time of the first entry. Readers may use it only once that entry is published.
   std::atomic<unix_ms> first_timestamp_ms{0};
   std::atomic<std::uint64_t> end_bytes{k_store_header_bytes};
+  /// The size of the earlier segments, with some that are gone. Set before others see the segment.
+  std::uint64_t bytes_before = 0;
   std::atomic<bool> sealed{false};
   /// Set when a lookup finds an entry that contradicts the store. The next open rebuilds the index.
   std::atomic<bool> index_suspect{false};

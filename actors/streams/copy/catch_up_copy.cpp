@@ -173,8 +173,9 @@ status catch_up_copy::finish() {
   if (!state) return state.error();
   const applied_point at = (*state)->applied();
   if (at.next_position != wanted_.end) return k_bad_portion;
-  const auto old = std::span(files_.tables()).subspan(replaces_all_ ? 0 : files_.cleaned_count());
-  file_edit edit{run_files(old.begin(), old.end()), copied_, state_, true, at, run_files{}};
+  const auto old =
+      files_.tables().slice(replaces_all_ ? 0 : files_.cleaned_count(), files_.tables().size());
+  file_edit edit{old, copied_, state_, true, at, run_files{}};
   // A later round may concern entries that the log will bring. If the files that this node keeps
   // have missed a finished round, repair_copy replaces them next.
   const bool keeps_files = !replaces_all_ && files_.cleaned_end() > 0;

@@ -34,21 +34,27 @@ void file_set::resume(const stored_checkpoint& found) {
   CAIRN_CHECK(manifest_.last_number == 0, "the set is in use already");
   manifest_ = found.content;
   saved_ = found.state->applied();
+  for (const watcher& changed : watchers_)
+    changed(0, {}, tables().all());
   if (readers_ != nullptr) readers_->set_files_round(manifest_.round);
   if (readers_ != nullptr) readers_->set_saved(saved_);
 }
 
+std::size_t file_set::place_of(const file_edit& edit) const {
+  return edit.removed.empty() ? tables().size() : tables().place_of(*edit.removed.front());
+}
+
 result<manifest> file_set::after(const file_edit& edit) const {
   manifest next = manifest_;
-  const auto gone = std::ranges::search(next.tables, edit.removed);
-  if (gone.size() != edit.removed.size())
+  const std::size_t first = place_of(edit);
+  const run_files& gone = edit.removed;
+  if (tables().slice(first, std::min(first + gone.size(), tables().size())) != gone)
     return error{errc::corruption, "the removed tables are not neighbours in the set"};
   if (std::ranges::any_of(gone, is_cleaned) && !std::ranges::all_of(edit.added, is_cleaned))
     return error{errc::corruption, "cleaned records cannot return to the log"};
   if (edit.saved && edit.saved->entry.index < saved_.entry.index)
     return error{errc::corruption, "the checkpoint is older than the last one"};
-  next.tables.insert(gone.empty() ? next.tables.end() : next.tables.erase(gone.begin(), gone.end()),
-                     edit.added.begin(), edit.added.end());
+  if (!gone.empty() || !edit.added.empty()) next.tables.splice(first, gone.size(), edit.added);
   if (edit.replaces_states) next.states.clear();
   if (edit.state) next.states.push_back(*edit.state);
   if (edit.copied) next.copied = *edit.copied;
@@ -59,7 +65,8 @@ result<manifest> file_set::after(const file_edit& edit) const {
   next.copied_round = edit.copied_round.value_or(next.copied_round);
   next.erased = edit.erased.value_or(next.erased);
   next.all_erased = edit.all_erased.value_or(next.all_erased);
-  if (std::string fault = fault_of(next, edit.saved.value_or(saved_)); !fault.empty())
+  const std::size_t last = first + edit.added.size() + 1;
+  if (std::string fault = fault_of(next, edit.saved.value_or(saved_), first, last); !fault.empty())
     return error{errc::corruption, std::move(fault)};
   return next;
 }
@@ -67,6 +74,7 @@ result<manifest> file_set::after(const file_edit& edit) const {
 void file_set::apply(const file_edit& edit) {
   auto next = after(edit);
   CAIRN_CHECK(next.ok(), "a wrong edit of {}: {}", disk_.directory(), next.error().detail);
+  const std::size_t first = place_of(edit);
   const manifest before = std::exchange(manifest_, *std::move(next));
   saved_ = edit.saved.value_or(saved_);
   committed_ = manifest_.last_number == 0;  // without files, there is no manifest
@@ -86,6 +94,8 @@ void file_set::apply(const file_edit& edit) {
   changes_.cleaned += std::ranges::any_of(edit.added, is_cleaned) || !edit.removed.empty();
   changes_.drops += !edit.removed.empty() && run_bytes_of(edit.removed) != run_bytes_of(edit.added);
   if (readers_ != nullptr) readers_->set_files(manifest_.tables);
+  for (const watcher& changed : watchers_)
+    changed(first, edit.removed, edit.added);
 }
 
 status file_set::commit() {
@@ -111,7 +121,10 @@ void file_set::remove_obsolete() {
   });
 }
 
-void file_set::limit_memory(std::uint64_t bytes_max) const {
+void file_set::limit_memory(std::uint64_t bytes_max) {
+  const std::uint64_t ever_bytes = disk_.loaded_bytes();
+  if (ever_bytes - unloaded_bytes_ <= bytes_max) return;
+  bytes_max -= bytes_max / 16;  // so that the next search is far off
   std::vector<std::tuple<std::uint64_t, std::size_t, std::uint64_t>> loaded;
   std::uint64_t total_bytes = 0;
   for (std::size_t i = 0; i < tables().size(); ++i) {
@@ -125,17 +138,13 @@ void file_set::limit_memory(std::uint64_t bytes_max) const {
     tables()[i]->unload();
     total_bytes -= bytes;
   }
+  unloaded_bytes_ = ever_bytes - std::min(ever_bytes, total_bytes);
 }
 
 std::size_t file_set::index_of(std::uint64_t position) const {
   const auto found = std::ranges::partition_point(
       tables(), [position](const auto& table) { return table->info.end <= position; });
   return static_cast<std::size_t>(found - tables().begin());
-}
-
-std::size_t file_set::cleaned_count() const {
-  const auto in_log = std::ranges::find_if_not(tables(), is_cleaned);
-  return static_cast<std::size_t>(in_log - tables().begin());
 }
 
 std::uint64_t file_set::cleaned_end() const {

@@ -9,6 +9,7 @@
 
 #include "actors/streams/files/stream_files.hpp"
 
+#include <functional>
 #include <map>
 
 namespace cairn::actors {
@@ -56,6 +57,12 @@ public:
            std::shared_ptr<storage::table_cache> cache = nullptr)
       : disk_(env, log_directory, std::move(cache)), readers_(readers) {}
 
+  /// Told that tables from number `first` on have been replaced. It must not edit the set.
+  using watcher =
+      std::function<void(std::size_t first, const run_files& removed, const run_files& added)>;
+  /// @pre the set is empty.
+  void watch(watcher changed) { watchers_.push_back(std::move(changed)); }
+
   /// Changes nothing. Errors of stream_files; corruption also if an invariant does not hold.
   [[nodiscard]] result<stored_checkpoint> read() const;
   /// Continues with what read() has found. @pre nothing was applied.
@@ -76,11 +83,11 @@ public:
   /// @pre is_committed()
   void remove_obsolete();
   /// Unloads the tables that readers have used least recently, until the others fit.
-  void limit_memory(std::uint64_t bytes_max) const;
+  void limit_memory(std::uint64_t bytes_max);
 
   [[nodiscard]] const stream_files& disk() const { return disk_; }
   [[nodiscard]] const manifest& content() const { return manifest_; }
-  [[nodiscard]] const run_files& tables() const { return manifest_.tables; }
+  [[nodiscard]] const table_files& tables() const { return manifest_.tables; }
   [[nodiscard]] const applied_point& saved() const { return saved_; }
   [[nodiscard]] const change_counts& changes() const { return changes_; }
   [[nodiscard]] bool is_committed() const { return committed_; }
@@ -88,11 +95,13 @@ public:
   /// The first table that ends after `position`, or the number of tables.
   [[nodiscard]] std::size_t index_of(std::uint64_t position) const;
   /// The tables before the first one in the log, and the position after them.
-  [[nodiscard]] std::size_t cleaned_count() const;
+  [[nodiscard]] std::size_t cleaned_count() const { return tables().cleaned().tables; }
   [[nodiscard]] std::uint64_t cleaned_end() const;
   [[nodiscard]] std::uint64_t state_bytes() const;
 
 private:
+  [[nodiscard]] std::size_t place_of(const file_edit& edit) const;
+
   const stream_files disk_;
   applied_streams* const readers_;
   manifest manifest_;
@@ -101,6 +110,8 @@ private:
   std::vector<std::string> old_states_;  // paths
   run_files old_tables_;
   change_counts changes_;
+  std::vector<watcher> watchers_;
+  std::uint64_t unloaded_bytes_ = 0;  // of table_cache::loaded_bytes; never too high
 };
 
 /// What a job remembers about each table. Forgets tables that have left the set.

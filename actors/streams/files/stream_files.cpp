@@ -26,6 +26,22 @@ void with_fields(Info& i, std::uint64_t version, Use use) {
   if (version >= k_gaps_version) use(i.gap_span);
 }
 
+void put_run_files(std::string& to, std::uint64_t version, const run_files& list) {
+  put_numbers(to, list.size());
+  for (const auto& file : list)
+    with_fields(file->info, version, [&](auto... fields) { put_numbers(to, fields...); });
+}
+
+run_files take_run_files(varint_reader& from, std::uint64_t version, const stream_files& disk) {
+  run_files list;
+  for (auto count = from.number(); count > 0 && from.ok(); --count) {
+    storage::run_file_info info;
+    with_fields(info, version, [&](auto&... fields) { from.numbers(fields...); });
+    list.push_back(disk.open(info));
+  }
+  return list;
+}
+
 /// Rows of one kind mostly have neighbouring numbers, so a bit for each fits the processor's cache.
 class key_set {
 public:
@@ -45,18 +61,25 @@ private:
 
 }  // namespace
 
-std::string fault_of(const manifest& content, const applied_point& saved) {
-  for (const run_files* list : {&content.tables, &content.copied}) {
-    std::uint64_t end = list == &content.tables || list->empty() ? 0 : list->front()->begin;
-    for (const auto& file : *list) {
+std::string fault_of(const manifest& content, const applied_point& saved, std::size_t first,
+                     std::size_t last) {
+  const auto gap_in = [](const run_files& list, std::uint64_t end) -> std::string {
+    for (const auto& file : list) {
       if (file->begin != end || file->info.end < end)
         return fmt::format("file {} does not continue at position {}", file->info.number, end);
       end = file->info.end;
     }
-    if (list == &content.tables && end != saved.next_position.value())
-      return fmt::format("the tables end at position {}, and the checkpoint at {}", end,
-                         saved.next_position.value());
-  }
+    return {};
+  };
+  const table_files& tables = content.tables;
+  const auto end_before = [&](std::size_t i) { return i == 0 ? 0 : tables[i - 1]->info.end; };
+  std::string gap = gap_in(tables.slice(first, std::min(last, tables.size())), end_before(first));
+  if (gap.empty() && !content.copied.empty())
+    gap = gap_in(content.copied, content.copied.front()->begin);
+  if (!gap.empty()) return gap;
+  if (const std::uint64_t end = end_before(tables.size()); end != saved.next_position.value())
+    return fmt::format("the tables end at position {}, and the checkpoint at {}", end,
+                       saved.next_position.value());
   if (!std::ranges::is_sorted(content.states, {}, &state_file_info::index) ||
       (content.states.empty() ? log_index{} : content.states.back().index) != saved.entry.index)
     return "the state files do not lead up to the checkpoint";
@@ -107,13 +130,8 @@ result<manifest> stream_files::read_manifest() const {
     state_file_info& state = found.states.emplace_back();
     from.numbers(state.number, state.bytes, state.index);
   }
-  for (run_files* list : {&found.tables, &found.copied}) {
-    for (auto count = from.number(); count > 0 && from.ok(); --count) {
-      storage::run_file_info info;
-      with_fields(info, version, [&](auto&... fields) { from.numbers(fields...); });
-      list->push_back(open(info));
-    }
-  }
+  found.tables.splice(0, 0, take_run_files(from, version, *this));
+  found.copied = take_run_files(from, version, *this);
   if (!from.empty()) from.numbers(found.whole_at, found.copied_origin);
   if (erased_point& erased = found.erased; !from.empty())
     from.numbers(erased.index, erased.position, erased.time_ms, found.all_erased.erased_to,
@@ -128,7 +146,8 @@ status stream_files::write_manifest(const manifest& content) const {
   std::string bytes;
   std::uint64_t version = content.local_from != 0 ? k_compressed_version : k_streams_version;
   if ((content.round | content.copied_round) != 0) version = k_gaps_version;
-  for (const run_files* list : {&content.tables, &content.copied}) {
+  const run_files tables = content.tables.all();
+  for (const run_files* list : {&tables, &content.copied}) {
     for (const auto& file : *list) {
       if (file->info.compressed()) version = std::max(version, k_compressed_version);
       if (file->info.gap_span != 0) version = k_gaps_version;
@@ -137,11 +156,8 @@ status stream_files::write_manifest(const manifest& content) const {
   put_numbers(bytes, version, content.last_number, content.states.size());
   for (const state_file_info& state : content.states)
     put_numbers(bytes, state.number, state.bytes, state.index.value());
-  for (const run_files* list : {&content.tables, &content.copied}) {
-    put_numbers(bytes, list->size());
-    for (const auto& file : *list)
-      with_fields(file->info, version, [&](auto... fields) { put_numbers(bytes, fields...); });
-  }
+  put_run_files(bytes, version, tables);
+  put_run_files(bytes, version, content.copied);
   put_numbers(bytes, content.whole_at.value(), content.copied_origin);
   put_numbers(bytes, content.erased.index.value(), content.erased.position.value(),
               content.erased.time_ms, content.all_erased.erased_to.value(),
@@ -208,7 +224,8 @@ void stream_files::remove_others(const manifest& content) const {
   if (content.last_number != 0) kept.insert(k_manifest_name);
   for (const state_file_info& state : content.states)
     kept.insert(state.name());
-  for (const run_files* list : {&content.tables, &content.copied}) {
+  const run_files tables = content.tables.all();
+  for (const run_files* list : {&tables, &content.copied}) {
     for (const auto& file : *list)
       kept.insert(file->info.name());
   }

@@ -28,7 +28,7 @@ struct cluster_erasure {
 struct manifest {
   std::uint64_t last_number = 0;
   std::vector<state_file_info> states;  ///< oldest first
-  run_files tables;
+  table_files tables;
   run_files copied;  ///< of an unfinished copy; they follow the leading cleaned `tables`
   /// The files lack records that were dead at this entry, so an earlier state may have holes.
   log_index whole_at{};
@@ -42,8 +42,10 @@ struct manifest {
   std::uint64_t copied_round = 0;
 };
 
-/// What is wrong with the order and coverage of the files, see file_set. Empty: nothing.
-[[nodiscard]] std::string fault_of(const manifest& content, const applied_point& saved);
+/// What is wrong with the order and coverage of the files, see file_set. Empty: nothing. Of the
+/// tables, it checks only that those in [first, last) follow their neighbours.
+[[nodiscard]] std::string fault_of(const manifest& content, const applied_point& saved,
+                                   std::size_t first = 0, std::size_t last = SIZE_MAX);
 
 /// Blocks on the disk. Reads fail like block_reader; writes fail with disk_full or io_error.
 class stream_files {
@@ -87,6 +89,8 @@ public:
   [[nodiscard]] std::shared_ptr<storage::run_file> open(const storage::run_file_info& info) const;
   [[nodiscard]] std::string path(const std::string& name) const;
   [[nodiscard]] const std::string& directory() const { return directory_; }
+  /// See table_cache. @pre there is one.
+  [[nodiscard]] std::uint64_t loaded_bytes() const { return cache_->loaded_bytes; }
   [[nodiscard]] storage::env& env() const { return env_; }
 
 private:

@@ -97,7 +97,7 @@ result<std::map<std::string, std::uint64_t>> find_holes(const applied_streams& s
 
 status shorten_gaps(file_set& files, const stream_state& state) {
   const std::uint64_t end = state.applied().next_position.value();
-  for (const auto& table : run_files(files.tables())) {
+  for (const auto& table : files.tables().all()) {
     const storage::run_file_info& info = table->info;
     if (info.end + info.gap_span <= end + 1) continue;
     const auto rows = table->rows_from(0);

@@ -96,7 +96,7 @@ status cleaner::rewrite(const table_layout& now, const rewrite_choice& choice,
     return error{errc::disk_full, "the disk has no room for the live records of a segment"};
   }
   if (!store_.writable) return store_.writable;
-  const auto old = std::span(files_.tables()).subspan(choice.first, choice.end - choice.first);
+  const auto old = files_.tables().slice(choice.first, choice.end);
   CAIRN_CHECK(old.back()->info.number == now.tables[choice.end - 1].number, "a table has changed");
   rewriter to(files_.disk(), files_.new_number(), old.front()->begin, now.compresses(choice));
   std::uint64_t old_bytes = 0;
@@ -124,9 +124,7 @@ status cleaner::rewrite(const table_layout& now, const rewrite_choice& choice,
                             : info.compressed() ? "compressed"
                                                 : "cleaned",
                             info.begin, info.end, info.file_bytes, old_bytes));
-  files_.apply({.removed = run_files(old.begin(), old.end()),
-                .added = {*made},
-                .whole_at = store_.applied().entry.index});
+  files_.apply({.removed = old, .added = {*made}, .whole_at = store_.applied().entry.index});
   return files_.commit();
 }
 

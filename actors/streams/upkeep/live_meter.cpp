@@ -33,7 +33,7 @@ bool live_meter::advance() {
   const streams_summary now = store_.streams->summary();
   if (next_ == 0) round_end_ = now.applied.next_position.value();
   std::uint64_t bytes = 0;
-  for (const auto& table : std::span(files_.tables()).subspan(files_.index_of(next_))) {
+  for (const auto& table : files_.tables().slice(files_.index_of(next_), files_.tables().size())) {
     if (bytes >= applied_streams::k_checkpoint_bytes_max / 4) return true;
     next_ = table->info.end;
     if (is_current(*table, now) || !scrubber_.health(*table)) continue;

@@ -83,7 +83,8 @@ void pack_follower::show(std::span<const std::shared_ptr<const v1::PackRow>> row
   CAIRN_CHECK(local_from() == 0 || shown->packs.back()->info.end >= local_from(),
               "a pack is missing");
   store_.streams->set_history(std::move(shown), local_from());
-  store_.out.cleaned_changed = true;
+  store_.out.cleaned_changed.add(0);
+  store_.out.cleaned_changed.add(local_from());
   if (packs_->objects() == nullptr) return;
   packs_->objects()->cache().keep_only(std::move(tokens));
   cache_changed_ = true;

@@ -32,7 +32,7 @@ struct stream_effects {
   std::optional<trim_log> trim;
   std::optional<copy_ended> copied;
   std::vector<stream_event> events;
-  bool cleaned_changed = false;  ///< a cleaned segment or a pack was added or removed
+  segment_span cleaned_changed;  ///< where cleaned segments or packs were added or removed
   bool retention_due = false;    ///< the settings have changed, or over_cap_below() has risen
   std::string fenced;            ///< not empty: a write has failed, and the node must stop
   std::uint64_t due_ns = 0;

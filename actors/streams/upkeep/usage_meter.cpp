@@ -131,7 +131,7 @@ void usage_meter::choose_some(pass& now) const {
 }
 
 void usage_meter::add_lead(pass& now, std::uint64_t position) const {
-  const run_files& files = store_.files.tables();
+  const table_files& files = store_.files.tables();
   const std::size_t i = store_.files.index_of(position);
   const std::uint64_t from = i == 0 ? 0 : files[i - 1]->info.end;
   const auto lead = now.leads.try_emplace(i < files.size() ? files[i]->info.end : UINT64_MAX, from);

@@ -8,7 +8,7 @@ namespace {
 const actors::history_config k_after_a_minute{.compress_after_ms = 60'000};
 
 actors::run_files compressed_files(const stored_streams& s) {
-  actors::run_files files = s.log->streams()->tables()->files;
+  actors::run_files files = s.log->streams()->tables()->files.all();
   std::erase_if(files, [](const auto& file) { return !file->info.compressed(); });
   return files;
 }

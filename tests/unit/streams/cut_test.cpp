@@ -59,7 +59,7 @@ struct scattered_pieces : stored_streams {
       REQUIRE(to.add(scan, 100).ok());
       made.push_back(*to.finish(r.end_position()));
     }
-    files.apply({.removed = files.tables(), .added = std::move(made)});
+    files.apply({.removed = files.tables().all(), .added = std::move(made)});
     REQUIRE(files.commit().ok());
     CHECK(files.disk().verify().empty());
   }

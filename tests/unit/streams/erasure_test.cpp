@@ -189,7 +189,7 @@ TEST_CASE("erasure: a repair from a member that is behind brings no erased recor
   delete_secret(s);
   s.work();
   REQUIRE_FALSE(has_secret(s));
-  s.env.flip_bit(s.log->streams()->tables()->files.at(0)->path, 14, 1);
+  s.env.flip_bit(s.log->streams()->tables()->files[0]->path, 14, 1);
   s.store->set_peers({raft::node_id(2)});
   REQUIRE(s.store->repair(s.read(0).last_position).code() == errc::would_block);
   s.work(10, &behind);

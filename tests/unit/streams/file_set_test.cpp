@@ -33,7 +33,7 @@ struct edited_files {
     } else {
       REQUIRE(command == "forge");
       actors::manifest forged;
-      forged.tables = tables(args.option("tables"));
+      forged.tables.splice(0, 0, tables(args.option("tables")));
       forged.copied = tables(args.option("copied"));
       for (const std::uint64_t entry : args.numbers_option("states"))
         forged.states.push_back(checkpoint_at(entry).state.value());
@@ -45,8 +45,8 @@ struct edited_files {
 
   /// Finds a table in the set, or else makes its file. A file_set never looks into one.
   std::shared_ptr<storage::run_file> table(const std::string& name) {
-    for (const auto* list : {&files->tables(), &files->content().copied}) {
-      for (const auto& file : *list)
+    for (const auto& list : {files->tables().all(), files->content().copied}) {
+      for (const auto& file : list)
         if (names.at(file->path) == name) return file;
     }
     auto file = disk.open({.number = files->new_number(),

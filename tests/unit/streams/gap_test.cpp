@@ -67,7 +67,7 @@ struct gapped_member : stored_streams {
   }
 
   void replace_files(actors::run_files made) {
-    files.apply({.removed = files.tables(), .added = std::move(made)});
+    files.apply({.removed = files.tables().all(), .added = std::move(made)});
     REQUIRE(files.commit().ok());
     files.remove_obsolete();
   }
@@ -310,7 +310,7 @@ TEST_CASE("gaps: a repair waits until the sender has passed this node's round") 
   s.work();
   const auto tables = s.log->streams()->tables();
   const record_offset position = s.read(0).as<records_reply>().frames.at(0).position;
-  s.env.flip_bit(tables->files.at(tables->find(position.value()))->path, 100, 1);
+  s.env.flip_bit(tables->files[tables->find(position.value())]->path, 100, 1);
   REQUIRE(s.store->repair(position).code() == errc::would_block);
   member_in_round peer;
   s.work(1, &peer);

@@ -195,7 +195,7 @@ TEST_CASE_FIXTURE(many_tables, "run search: an old table stays in memory while i
   work(1);
   const auto all = log->streams()->tables();
   CHECK(all->files.front()->memory_bytes() > 0);
-  CHECK(all->files.at(5)->memory_bytes() == 0);
+  CHECK(all->files[5]->memory_bytes() == 0);
 }
 
 }  // namespace cairn::testing::table_cache_test
