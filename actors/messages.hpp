@@ -315,13 +315,16 @@ struct list_alarm {
   std::uint64_t list = 0;
 };
 
-struct ask_log {};
+struct ask_log {
+  bool lists_segments = true;
+};
 struct log_report {
   log_range range;
   std::uint64_t size_bytes = 0;
   term_id term;
   std::vector<segment_info> segments;  ///< the cleaned ones first
   streams_summary streams{};
+  unlisted_segments unlisted{};
 };
 
 /// The log takes no more writes because the disk's state is unknown; the node must exit.

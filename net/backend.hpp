@@ -117,6 +117,7 @@ struct log_description {
   erasure_description erasure{};
   std::optional<history_description> history{};
   compaction_description compaction{};
+  unlisted_segments unlisted{};
 };
 
 /// A membership change or a leadership transfer.
@@ -182,7 +183,7 @@ public:
   /// error of check_patch(). Errors: unsupported (the cluster's version), unavailable, overloaded.
   virtual request_id describe_settings(bool linearizable, completion<settings_report> done) = 0;
 
-  virtual request_id describe_log(completion<log_description> done) = 0;
+  virtual request_id describe_log(bool lists_segments, completion<log_description> done) = 0;
   /// Asks this node, or the member that the question names. Fills in its `id`, `forwarded` and
   /// `deadline_ms`. Completes no later than shortly after `deadline` (at most two minutes). Errors:
   /// not_found (no such node or actor), unavailable (the target node does not answer, or this one

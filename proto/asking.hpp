@@ -14,4 +14,11 @@ template <class Ask>
   return question;
 }
 
+/// The state of the log, without the list of its segments.
+[[nodiscard]] inline inspect_request asking_log_totals() {
+  inspect_request question;
+  question.mutable_log_state()->set_without_segments(true);
+  return question;
+}
+
 }  // namespace cairn

@@ -133,7 +133,7 @@ private:
   void actors(std::uint64_t ticket, const v1::AskActors& ask);
   void members(std::uint64_t ticket);
   void raft(std::uint64_t ticket);
-  void log_state(std::uint64_t ticket);
+  void log_state(std::uint64_t ticket, const v1::AskLog& ask);
   void catch_up(std::uint64_t ticket);
   void streams(std::uint64_t ticket);
   void events(std::uint64_t ticket, open_question& question);

@@ -64,6 +64,8 @@ void fill_log(const log_report& report, const segment_directory* segments, v1::L
   out.set_size_bytes(report.size_bytes);
   out.set_term(report.term.value());
   out.set_streams(report.streams.streams);
+  out.set_more_segments(report.unlisted.count);
+  out.set_dead_bytes(report.unlisted.dead_bytes);
   for (const auto& segment : report.segments) {
     auto& one = *out.add_segments();
     one.set_base_offset(segment.base_offset.value());

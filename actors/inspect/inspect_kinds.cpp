@@ -22,7 +22,7 @@ void inspect_state::answer_here(std::uint64_t ticket) {
     case v1::InspectRequest::kRaft:
       return raft(ticket);
     case v1::InspectRequest::kLogState:
-      return log_state(ticket);
+      return log_state(ticket, open.what.log_state());
     case v1::InspectRequest::kCatchUp:
       return catch_up(ticket);
     case v1::InspectRequest::kStreams:
@@ -194,10 +194,11 @@ void inspect_state::raft(std::uint64_t ticket) {
                          });
 }
 
-void inspect_state::log_state(std::uint64_t ticket) {
+void inspect_state::log_state(std::uint64_t ticket, const v1::AskLog& ask) {
   if (needs_log(ticket)) return;
   ask_actor<log_report>(
-      ticket, config_.raft, "the log", ask_log{}, [this](const log_report& report) {
+      ticket, config_.raft, "the log", ask_log{!ask.without_segments()},
+      [this](const log_report& report) {
         answer what;
         auto& state = *what.mutable_log_state();
         state = config_.log_limits;

@@ -89,9 +89,9 @@ caf::behavior log_state::make_behavior() {
         self_->make_response_promise().delegate(next, std::move(wanted));
         return caf::delegated<read_outcome>{};
       },
-      [this](ask_log) {
+      [this](ask_log asked) {
         const auto busy = stats_.enter();
-        return report();
+        return asked.lists_segments ? report() : report_totals();
       },
       [this](close_log) { return close(); },
       [this](describe) {
@@ -372,6 +372,28 @@ log_report log_state::report() const {
           .term = store_->term(),
           .segments = std::move(segments),
           .streams = store_->streams()->summary()};
+}
+
+// Only the dead bytes need a look at each segment. The more there are, the less often it is taken.
+log_report log_state::report_totals() {
+  constexpr std::uint64_t k_few_segments = 256;
+  constexpr std::uint64_t k_pause_ns_per_segment = 1'000'000;
+  const auto cleaned = store_->streams()->tables()->files.cleaned();
+  const std::uint64_t count = cleaned.segments + store_->log().segment_count();
+  const std::uint64_t bytes = cleaned.file_bytes + store_->log().size_bytes();
+  const std::uint64_t now_ns = store_->env().monotonic_ns();
+  if (count <= k_few_segments || now_ns - dead_bytes_ns_ >= count * k_pause_ns_per_segment) {
+    dead_bytes_ = 0;
+    dead_bytes_ns_ = now_ns;
+    for (const segment_info& segment : report().segments)
+      dead_bytes_ += segment.dead_bytes;
+  }
+  return {.range = store_->range(),
+          .size_bytes = bytes,
+          .term = store_->term(),
+          .segments = {},
+          .streams = store_->streams()->summary(),
+          .unlisted = {count, std::min(dead_bytes_, bytes), cleaned.saved_bytes}};
 }
 
 std::string log_state::state_line() const {

@@ -83,6 +83,7 @@ private:
 
   void start_chores();
   [[nodiscard]] log_report report() const;
+  [[nodiscard]] log_report report_totals();
   [[nodiscard]] std::string state_line() const;
 
   caf::event_based_actor* self_;
@@ -105,6 +106,8 @@ private:
   damaged_segments log_damage_;
   damaged_segments cleaned_damage_;
   std::vector<caf::response_promise> awaiting_restart_;  // at most one for each cold read or repair
+  std::uint64_t dead_bytes_ = 0;                         // see report_totals()
+  std::uint64_t dead_bytes_ns_ = 0;
   std::uint64_t writes_ = 0;
   std::uint64_t loads_ = 0;
 };

@@ -78,7 +78,7 @@ caf::message_handler raft_state::client_handlers() {
         replica_.barrier(self_->id(), last_request_, request.deadline_ns);
         return promise;
       },
-      [this](ask_log) { return self_->delegate(config_.log, ask_log{}); },
+      [this](ask_log asked) { return self_->delegate(config_.log, asked); },
       [this](close_log) { return close(); },
       [this](describe) {
         stats_.count();

@@ -66,7 +66,9 @@ result<shared_bytes> backup_link::read(const read_request& request) {
 }
 
 result<backup_link::history_view> backup_link::history() {
-  const auto answer = ask({{.target = "/v1/log"}, net::node_choice::leader});
+  auto answer = ask({{.target = "/v1/log?segments=false"}, net::node_choice::leader});
+  if (answer.code() == errc::invalid_argument)  // an older node
+    answer = ask({{.target = "/v1/log"}, net::node_choice::leader});
   if (!answer) return answer.error();
   const auto log = net::answer_object(answer->body);
   const auto& facts = net::object_of(log, "history");

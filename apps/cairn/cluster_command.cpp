@@ -64,7 +64,7 @@ void print_members(const json::object& cluster, const json::object& log) {
 /// the node of `client`. Empty if neither answers.
 json::object leaders_log(net::log_client& client, const json::object& cluster,
                          const global_options& global) {
-  const auto log = client.get("/v1/log");
+  const auto log = client.log_totals();
   if (const auto& refused = client.failure().refused; !log && refused && refused->status == 403) {
     print_error("ROLE and LAG need the permission 'observe'");
   }
@@ -77,7 +77,7 @@ json::object leaders_log(net::log_client& client, const json::object& cluster,
     const auto other = open_member(client_options_of(global), client, text_in(member, "http"),
                                    std::chrono::seconds(2));
     if (!other) break;
-    if (const auto told = (*other)->get("/v1/log"))
+    if (const auto told = (*other)->log_totals())
       return parse_object(*told).value_or(json::object());
   }
   return own;

@@ -66,7 +66,7 @@ int await_takeover(net::log_client& client, std::uint64_t position, const histor
   const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(options.wait_s);
   std::string cause;
   while (!interrupted().load() && std::chrono::steady_clock::now() < deadline) {
-    const auto body = client.get("/v1/log");
+    const auto body = client.log_totals();
     const auto log = net::answer_object(body ? *body : "");
     auto history = net::object_of(log, "history");
     if (net::number_of(log, "next_position") > position && history["taking_over"] == false)
@@ -99,7 +99,7 @@ int run_history_takeover(const history_options& options, const global_options& g
 }
 
 result<std::uint64_t> count_unknown_packs(net::log_client& client) {
-  const auto body = client.get("/v1/log");
+  const auto body = client.log_totals();
   if (!body) return body.error();
   const auto log = net::answer_object(*body);
   return net::number_of(net::object_of(log, "history"), "unknown").value_or(0);

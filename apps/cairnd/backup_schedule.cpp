@@ -135,8 +135,8 @@ private:
     if (!keep) return keep.error();
     if (keep->newest == 0) return backup::prune_summary{};
     // This may be a copy of the cluster, whose backups must not push out the original's.
-    const auto log =
-        await<net::log_description>(port, [&](auto done) { return port.describe_log(done); });
+    const auto log = await<net::log_description>(
+        port, [&](auto done) { return port.describe_log(false, done); });
     if (!log) return log.error();
     if (log->history && !log->history->foreign.empty()) return backup::prune_summary{};
     backup::pacer pace{stop_, config_.rate_bytes};

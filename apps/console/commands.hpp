@@ -44,6 +44,7 @@ struct option {
 struct arguments {
   std::vector<std::string> words;
   std::map<std::string, std::string, std::less<>> options;
+  bool wants_json = false;  ///< which has the whole answer
 
   [[nodiscard]] bool has(std::string_view option) const { return options.contains(option); }
   /// Empty if not given.

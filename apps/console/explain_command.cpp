@@ -44,9 +44,9 @@ result<situation> look(asker& ask) {
   seen.members = std::move(*members.answer.mutable_members());
   const auto whom = ask.members();
   if (!whom) return whom.error();
-  auto said = ask.ask_together(
-      *whom, {asking(&inspect_request::mutable_node_facts), asking(&inspect_request::mutable_raft),
-              asking(&inspect_request::mutable_log_state)});
+  auto said =
+      ask.ask_together(*whom, {asking(&inspect_request::mutable_node_facts),
+                               asking(&inspect_request::mutable_raft), asking_log_totals()});
   for (std::size_t i = 0; i < whom->size(); ++i) {
     if (ask.interrupted()) return error{errc::unavailable, "interrupted"};
     seen.nodes.push_back(look_at(ask, (*whom)[i].id, std::move(said[i])));

@@ -14,7 +14,9 @@ using align = table::align;
 constexpr std::size_t k_segments_shown_max = 40;
 
 result<document> ask_log(asker& ask, const arguments& given) {
-  return ask.from_all("log", given.value("--node"), asking(&inspect_request::mutable_log_state));
+  return ask.from_all(
+      "log", given.value("--node"),
+      given.wants_json ? asking(&inspect_request::mutable_log_state) : asking_log_totals());
 }
 
 std::string print_log(const document& learned, const arguments& /*given*/, const screen& on) {
@@ -34,10 +36,11 @@ std::string print_log(const document& learned, const arguments& /*given*/, const
     }
     const auto& log = one.answer.log_state();
     if (settings == nullptr) settings = &log;
-    list.add({one.node, count_text(log.streams()), count_text(log.lowest_offset()),
-              count_text(log.next_offset()), bytes_text(log.size_bytes()),
-              bytes_text(log.dead_bytes()), bytes_text(log.freed_bytes()),
-              std::to_string(log.segments_size())});
+    list.add(
+        {one.node, count_text(log.streams()), count_text(log.lowest_offset()),
+         count_text(log.next_offset()), bytes_text(log.size_bytes()), bytes_text(log.dead_bytes()),
+         bytes_text(log.freed_bytes()),
+         std::to_string(static_cast<std::uint64_t>(log.segments_size()) + log.more_segments())});
   }
   std::string text;
   if (settings != nullptr) {

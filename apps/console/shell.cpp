@@ -132,7 +132,9 @@ int shell::fail_of(const error& why, const command& what) {
 }
 
 int shell::run_once(const command& what, const arguments& given) {
-  auto learned = what.ask(ask_, given);
+  arguments asked = given;
+  asked.wants_json = options_.json;
+  auto learned = what.ask(ask_, asked);
   // After Ctrl-C the answers are incomplete, and would blame nodes that had no time to answer.
   if (ask_.interrupted()) return cli::exit_interrupted;
   if (!learned) return fail_of(learned.error(), what);

@@ -40,7 +40,7 @@ constexpr double k_backup_intervals_max = 1.5;
 constexpr double k_upload_delay_s_max = 3600;
 
 result<json::object> get_object(net::log_client& client, const std::string& target) {
-  const auto body = client.get(target);
+  const auto body = target == "/v1/log" ? client.log_totals() : client.get(target);
   if (!body) return body.error();
   if (auto object = cli::parse_object(*body)) return *std::move(object);
   return error{errc::corruption,

@@ -39,7 +39,7 @@ public:
   request_id coordinate(std::shared_ptr<const v1::GroupCall> call,
                         net::completion<net::group_answer> done) override;
   request_id describe_settings(bool linearizable, net::completion<settings_report> done) override;
-  request_id describe_log(net::completion<net::log_description> done) override;
+  request_id describe_log(bool lists_segments, net::completion<net::log_description> done) override;
   request_id inspect(v1::InspectRequest question, std::chrono::milliseconds deadline,
                      net::completion<net::inspect_answer> done) override;
   request_id change_cluster(net::cluster_change change,

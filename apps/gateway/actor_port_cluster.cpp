@@ -141,13 +141,17 @@ auto on_response(auto done, auto then) {
 
 }  // namespace
 
-request_id actor_port::describe_log(net::completion<net::log_description> done) {
+request_id actor_port::describe_log(bool lists_segments,
+                                    net::completion<net::log_description> done) {
   const auto id = next_id_++;
   if (auto missing = missing_log()) return fail_later(id, std::move(done), *std::move(missing));
-  const auto ask_storage = [this, id, done](const actors::raft_report& group) {
+  const auto ask_storage = [this, id, done, lists_segments](const actors::raft_report& group) {
     const auto answer = [this, done, group](const actors::log_report& log) {
       const auto cluster = backend_.actors().cluster_view()->get();
       const auto counts = backend_.actors().admission()->stream_counts.get();
+      unlisted_segments unlisted = log.unlisted;
+      if (unlisted.count != 0)
+        unlisted.dead_bytes = std::min(unlisted.dead_bytes + counts->undo_bytes, log.size_bytes);
       done(net::log_description{
           .streams = log.streams.streams,
           .streams_max = log.streams.streams_max,
@@ -160,9 +164,10 @@ request_id actor_port::describe_log(net::completion<net::log_description> done) 
           .erasure = erasure_of(counts->erasure, *cluster, backend_.node_id(), log.range.next,
                                 log.streams.settings.erase_within_ms),
           .history = history_of(backend_.actors(), counts->history),
-          .compaction = compaction_of(counts->compaction)});
+          .compaction = compaction_of(counts->compaction),
+          .unlisted = unlisted});
     };
-    ask(backend_.actors().writer(), caf::make_message(actors::ask_log{}), id,
+    ask(backend_.actors().writer(), caf::make_message(actors::ask_log{lists_segments}), id,
         on_response<actors::log_report>(done, answer));
   };
   return ask(backend_.actors().writer(), caf::make_message(actors::ask_raft{}), id,

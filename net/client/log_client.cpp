@@ -463,6 +463,11 @@ result<std::string> log_client::get(std::string target) {
   return change("GET", std::move(target), {});
 }
 
+result<std::string> log_client::log_totals() {
+  auto body = get("/v1/log?segments=false");
+  return body.code() == errc::invalid_argument ? get("/v1/log") : body;
+}
+
 result<std::string> log_client::change(std::string_view method, std::string target,
                                        std::string_view body) {
   cluster_call call{.request = {method,

@@ -218,6 +218,8 @@ public:
   status set_log_cursor(std::string_view name, const log_cursor_change& change);
   status remove_log_cursor(std::string_view name);
 
+  /// The body of GET /v1/log. It lacks the segments, unless the node is too old to leave them out.
+  result<std::string> log_totals();
   /// Any other request of the HTTP API, to the first node that answers; `target` must be escaped.
   /// They return the body of the response. A change has an optional JSON body, and is not repeated
   /// after an unknown outcome.

@@ -100,6 +100,7 @@ struct request_parameters {
   /// Replaces the stream's end in Cairn-Next-Offset, if an open transaction stops the read.
   std::optional<record_offset> readable_end;
   bool has_prefix = false;  ///< a read of the log names one
+  bool lists_segments = true;
   consumer_page consumers;
   content_class content;
   std::optional<proto::append_identity> identity;

@@ -131,8 +131,8 @@ public:
           service_->now + wait + service_->limits.read_deadline);
   }
   template <class Done>
-  void describe_log(Done done) {
-    await(service_->port_->describe_log(settling<log_description>(std::move(done))),
+  void describe_log(bool lists_segments, Done done) {
+    await(service_->port_->describe_log(lists_segments, settling<log_description>(std::move(done))),
           service_->now + service_->limits.read_deadline);
   }
   template <class Done>

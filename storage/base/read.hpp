@@ -378,4 +378,11 @@ struct segment_info {
   std::uint64_t saved_bytes = 0;  ///< by compressing its records
 };
 
+/// Sums over the segments that a description of the log does not list.
+struct unlisted_segments {
+  std::uint64_t count = 0;
+  std::uint64_t dead_bytes = 0;
+  std::uint64_t saved_bytes = 0;
+};
+
 }  // namespace cairn

@@ -155,7 +155,7 @@ TEST_CASE("describe: the tree is complete and every parent is in it") {
   CHECK(kinds["segment"] == world.node->directory()->size());
 
   answer<net::log_description> log;
-  world.port->describe_log(log.completion());
+  world.port->describe_log(true, log.completion());
   world.run();
   REQUIRE(log.ok());
   CHECK(log.value().segments.size() == kinds["segment"]);

@@ -58,7 +58,7 @@ public:
 
   [[nodiscard]] net::log_description log() {
     answer<net::log_description> got;
-    port->describe_log(got.completion());
+    port->describe_log(true, got.completion());
     run();
     REQUIRE(got.ok());
     return got.value();

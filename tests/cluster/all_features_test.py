@@ -29,6 +29,7 @@ BATCH = 100  # records of one append, which is stored as several runs
 PAGES = ("/readyz?check=in-sync", "/metrics?node=NODE", "/v1/quotas", "/v1/usage",
          "/metrics", "/v1/explain", "/v1/actors", "/v1/cluster", "/v1/streams", "/v1/subscriptions", "/v1/samples",
          "/v1/log/records?from=0&limit=20&where=value.n^=1&where=key!=0&where=header.a!=b",
+         "/v1/log?segments=false",
          "/v1/log/records?from=0&limit=20", "/v1/log/last", "/v1/log", "/v1/node", "/v1/settings", "/v1/removals")
 
 

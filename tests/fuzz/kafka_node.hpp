@@ -63,7 +63,9 @@ public:
   // Kafka's handlers use none of these.
   request_id pull(pull_request, net::completion<leases>) override { std::abort(); }
   request_id describe_settings(bool, net::completion<settings_report>) override { std::abort(); }
-  request_id describe_log(net::completion<net::log_description>) override { std::abort(); }
+  request_id describe_log(bool /*lists_segments*/, net::completion<net::log_description>) override {
+    std::abort();
+  }
   request_id inspect(v1::InspectRequest, std::chrono::milliseconds,
                      net::completion<net::inspect_answer>) override {
     std::abort();

@@ -73,7 +73,7 @@ public:
   request_id describe_settings(bool, completion<settings_report> done) override {
     return answer(outcome<settings_report>(settings_report{}), done);
   }
-  request_id describe_log(completion<net::log_description> done) override {
+  request_id describe_log(bool /*lists_segments*/, completion<net::log_description> done) override {
     return answer(outcome<net::log_description>(describe()), done);
   }
   request_id inspect(v1::InspectRequest question, std::chrono::milliseconds deadline,

@@ -219,7 +219,7 @@ const steps = {
     const log = await node.ask("/v1/log");
     const trouble = "<img src=x onerror=alert(1)>";
     const history = { packs: 1200, bytes: 3 * 2 ** 30, cache_bytes: 2 ** 20, delay_ms: 90_000, trouble };
-    await page.route("**/v1/log", (route) => route.fulfill({ json: log, headers: { "Cairn-Node": "n1" } }));
+    await page.route(/\/v1\/log(\?|$)/, (route) => route.fulfill({ json: log, headers: { "Cairn-Node": "n1" } }));
     for (const path of ["/", "/log"]) {
       log.history = history;
       await page.goto(`${node.url}/ui/#${path}`);

@@ -61,15 +61,15 @@ void append_history(std::string& out, const std::optional<history_description>& 
   out += '}';
 }
 
-void append_log(std::string& out, const log_description& log) {
+void append_log(std::string& out, const log_description& log, bool lists_segments) {
   out += '{';
   member(out, "streams", log.streams);
   member(out, "streams_max", log.streams_max);
   member(out, "first_position", log.bounds.lowest.value());
   member(out, "next_position", log.bounds.next.value());
   member(out, "bytes", log.size_bytes);
-  std::uint64_t live_bytes = log.size_bytes;
-  std::uint64_t saved_bytes = 0;
+  std::uint64_t live_bytes = log.size_bytes - log.unlisted.dead_bytes;
+  std::uint64_t saved_bytes = log.unlisted.saved_bytes;
   for (const segment_info& segment : log.segments) {
     live_bytes -= segment.dead_bytes;
     saved_bytes += segment.saved_bytes;
@@ -82,16 +82,20 @@ void append_log(std::string& out, const log_description& log) {
   member(out, "term", log.term.value());
   append_json_key(out, "leader");
   append_or_null(out, log.leader);
-  list_member(out, "segments", log.segments, [&](const segment_info& segment) {
-    out += '{';
-    member(out, "base_position", segment.base_offset.value());
-    member(out, "next_position", segment.next_offset.value());
-    member(out, "bytes", segment.size_bytes);
-    member(out, "live_bytes", segment.size_bytes - segment.dead_bytes);
-    member(out, "sealed", segment.sealed);
-    member(out, "compressed", segment.compressed);
-    out += '}';
-  });
+  if (lists_segments) {
+    list_member(out, "segments", log.segments, [&](const segment_info& segment) {
+      out += '{';
+      member(out, "base_position", segment.base_offset.value());
+      member(out, "next_position", segment.next_offset.value());
+      member(out, "bytes", segment.size_bytes);
+      member(out, "live_bytes", segment.size_bytes - segment.dead_bytes);
+      member(out, "sealed", segment.sealed);
+      member(out, "compressed", segment.compressed);
+      out += '}';
+    });
+  } else {
+    member(out, "segment_count", log.unlisted.count);
+  }
   list_member(out, "replicas", log.replicas, [&](const replica_info& replica) {
     out += '{';
     member(out, "node", replica.node);
@@ -113,10 +117,17 @@ void append_log(std::string& out, const log_description& log) {
 
 }  // namespace
 
+std::optional<problem> check_describe_log(exchange& x, check_input& in) {
+  const std::string_view lists = in.query.take("segments").value_or("true");
+  if (lists != "true" && lists != "false") return bad_argument("segments: expected true or false");
+  x.parameters.lists_segments = lists == "true";
+  return check_json_only(x, in);
+}
+
 void run_describe_log(exchange& x, const request_head&, std::string_view) {
-  x.describe_log([&x](const log_description& log) {
+  x.describe_log(x.parameters.lists_segments, [&x](const log_description& log) {
     std::string text;
-    append_log(text, log);
+    append_log(text, log, x.parameters.lists_segments);
     x.answer(200, k_json_type, text + '\n');
   });
 }

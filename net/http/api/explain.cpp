@@ -84,9 +84,9 @@ std::string trace_json(const v1::Trace& trace) {
 }  // namespace
 
 void run_explain(exchange& x, const request_head&, std::string_view) {
-  std::vector questions{
-      asking(&inspect_request::mutable_node_facts), asking(&inspect_request::mutable_raft),
-      asking(&inspect_request::mutable_log_state), asking(&inspect_request::mutable_events)};
+  std::vector questions{asking(&inspect_request::mutable_node_facts),
+                        asking(&inspect_request::mutable_raft), asking_log_totals(),
+                        asking(&inspect_request::mutable_events)};
   answer_from_all(x, std::move(questions), [&x](std::string& out, const cluster_answers& all) {
     append_explanation(out, x.service().node.node_id(), all);
   });

@@ -118,7 +118,7 @@ void answer_log(exchange& x, const stream_info& stream, std::string_view more_me
 // Reads the stream before the log, so that no replica seems to have records that it lacks.
 void describe_stream_and_log(exchange& x, const v1::LogState& limits) {
   x.read(stream_query{x.stream}, [&x, limits](const stream_reply& reply) {
-    x.describe_log([&x, limits, stream = reply.info](const log_description& log) {
+    x.describe_log(true, [&x, limits, stream = reply.info](const log_description& log) {
       std::string members;
       append_log_settings(members, effective_settings(stream, x.service().node), log, limits);
       append_log_storage(members, stream, log);
@@ -135,11 +135,9 @@ void describe_as_log(exchange& x, const request_head&, std::string_view) {
                   [&x](const stream_reply& reply) { answer_log(x, reply.info, {}); });
   }
   v1::InspectRequest question;
-  question.mutable_log_state();
+  question.mutable_log_state()->set_without_segments(true);
   x.inspect(std::move(question), k_inspect_deadline, [&x](const inspect_answer& answer) {
-    v1::LogState limits = answer.what->log_state();
-    limits.clear_segments();
-    describe_stream_and_log(x, limits);
+    describe_stream_and_log(x, answer.what->log_state());
   });
 }
 

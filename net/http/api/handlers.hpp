@@ -78,6 +78,7 @@ void run_ui_without_slash(exchange& x, const request_head& head, std::string_vie
 
 // describe.cpp
 
+std::optional<problem> check_describe_log(exchange& x, check_input& in);
 void run_describe_log(exchange& x, const request_head& head, std::string_view body);
 std::optional<problem> check_inspection(exchange& x, check_input& in);
 void run_describe_cluster(exchange& x, const request_head& head, std::string_view body);

@@ -97,7 +97,7 @@ constexpr auto k_routes = std::to_array<route>({
     {get, "/v1/cluster", subject, check_inspection, run_describe_cluster},
     {post, "/v1/cluster/members", admin, check_change_with_body, run_add_member},
     {del, "/v1/cluster/members/{id}", admin, check_remove_member, run_remove_member},
-    {get, "/v1/log", observe, check_json_only, run_describe_log},
+    {get, "/v1/log", observe, check_describe_log, run_describe_log},
     {post, "/v1/log/leader", admin, check_change_with_body, run_move_leader},
     {get, "/v1/log/raft", observe, check_inspection, run_describe_raft},
     {post, "/v1/log/history/takeover", admin, check_change_with_body, run_takeover},

@@ -47,6 +47,7 @@ export type History = Record<"packs" | "bytes" | "cache_bytes" | "delay_ms", num
 export type Log = Record<"streams" | "next_position" | "bytes" | "live_bytes", number> & {
   leader: string | null;
   segments: Segment[];
+  segment_count?: number;
   history?: History | null;
 };
 export type Stream = {

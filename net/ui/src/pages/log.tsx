@@ -1,4 +1,4 @@
-import { through } from "../api";
+import { get, problemOf, through } from "../api";
 import { count, counted, duration, size } from "../format";
 import { useLoad } from "../hooks";
 import { nodes } from "../live";
@@ -7,6 +7,33 @@ import { change, go, route } from "../route";
 import type { Log, Segment } from "../types";
 
 const ROWS = 30;
+const FEW_SEGMENTS = 1000;
+
+/** Leaves `segments` empty, unless the node is too old for that. */
+export async function loadTotals(path: string, stop: AbortSignal): Promise<Log> {
+  try {
+    return { segments: [], ...(await get<Omit<Log, "segments">>(`${path}?segments=false`, stop)) };
+  } catch (error) {
+    if (problemOf(error).status !== 400) throw error;
+    return get<Log>(path, stop);
+  }
+}
+
+/** Has the segments only if they are few. */
+export async function loadOutline(path: string, stop: AbortSignal) {
+  const log = await loadTotals(path, stop);
+  return log.segment_count && log.segment_count <= FEW_SEGMENTS ? get<Log>(path, stop) : log;
+}
+
+/** Renews a long list less often. */
+function patientLoader() {
+  let last: Log | undefined;
+  let turn = 0;
+  return async (path: string, stop: AbortSignal) => {
+    if (!last || ++turn % Math.ceil((last.segments.length + 1) / FEW_SEGMENTS) === 0) last = await get<Log>(path, stop);
+    return last;
+  };
+}
 
 export function logSentence(log: Log) {
   const free = nodes.value.find((one) => one.id === through.value)?.sample?.disk_free_bytes;
@@ -148,7 +175,7 @@ function Segments({ log }: { log: Log }) {
 }
 
 export function LogPage() {
-  const { data: log, problem } = useLoad<Log>("/v1/log", 2000);
+  const { data: log, problem } = useLoad<Log>("/v1/log", 2000, patientLoader());
   return (
     <>
       <Headline>

@@ -6,7 +6,7 @@ import { Headline, Num, Pending, Stone, Table, Wrong } from "../parts";
 import { AppendForm } from "../stream/append";
 import type { Finding, Log, NodeEvent } from "../types";
 import { EventList } from "./events";
-import { Bucket, logSentence, Strata } from "./log";
+import { Bucket, loadOutline, logSentence, Strata } from "./log";
 import { JoinCommand, statusOf } from "./nodes";
 import { Plots } from "./plots";
 import { OpenTransactions } from "./transactions";
@@ -129,7 +129,7 @@ function News() {
 }
 
 export function Overview() {
-  const log = useLoad<Log>("/v1/log", 5000);
+  const log = useLoad<Log>("/v1/log", 5000, loadOutline);
   const empty = log.data?.next_position === 0;
   // The form stays after the first append, to show its receipt.
   const firstVisit = useRef(false);
@@ -160,8 +160,8 @@ export function Overview() {
           <p>
             <a href="#/log">The log</a>{" "}
             <span class="mute">
-              holds {counted(log.data.streams, "stream")} in {counted(log.data.segments.length, "segment")}.{" "}
-              {logSentence(log.data)}
+              holds {counted(log.data.streams, "stream")} in{" "}
+              {counted(log.data.segment_count ?? log.data.segments.length, "segment")}. {logSentence(log.data)}
             </span>
           </p>
           <Bucket log={log.data} />

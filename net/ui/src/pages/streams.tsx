@@ -8,6 +8,7 @@ import { Value } from "../stream/list";
 import { Removals } from "../stream/removals";
 import { topicOf } from "../stream/topic";
 import type { Log, StreamList } from "../types";
+import { loadTotals } from "./log";
 import { totalsOf, useDetails, type Details, type Entry, type Totals } from "./stream_details";
 import { Largest, useUsage, type Used } from "./usage";
 
@@ -119,7 +120,7 @@ export function Streams() {
   const usage = useUsage(prefix);
   const parts = new Map(usage.problem ? [] : usage.data?.parts.map((one) => [one.name, one]));
   const { data, last, before, seconds, problem } = useLoad<StreamList>(listPath(prefix, PAGE_NAMES, after), 2000);
-  const log = useLoad<Log>(explanation.value && "/v1/log", 10_000).data;
+  const log = useLoad<Log>(explanation.value && "/v1/log", 10_000, loadTotals).data;
   // The row of a topic stands for its partitions.
   const isFolded = (name: string) => last?.streams.some((one) => one.partitions && one.stream === topicOf(name));
   const entries = entriesOf(last).filter((one) => !isFolded(one.name));
