@@ -36,8 +36,8 @@ status stream_store::load(const std::function<bool(raft::log_position, bool)>& f
     return error{errc::corruption,
                  fmt::format("{}: the checkpoint at entry {} does not match the log",
                              disk.directory(), last.index.value())};
-  if (auto mended = files_.check_manifest(); !mended) return mended;
   files_.resume(*found);
+  if (auto mended = files_.check_manifest(); !mended) return mended;
   scrubber_.after_read(found->intact);
   eraser_.resume();
   cleaner_.resume();

@@ -105,6 +105,7 @@ actors::log_store_config world::store_config(std::uint64_t index) const {
   config.history.key_table_bytes = swarm_.key_table_bytes;
   config.history.table_block_bytes = index * 32 * k_kib_bytes;  // none, or a few blocks
   config.history.open_tables_max = 2 * index;
+  config.history.listed_tables_max = 2 + 4 * index;
   return config;
 }
 

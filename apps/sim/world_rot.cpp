@@ -70,7 +70,8 @@ void world::rot_file() {
   const auto tables = m.store->streams()->tables();
   const auto table = std::ranges::find(tables->files, path, &storage::run_file::path);
   const bool is_table = table != tables->files.end();
-  if (!is_table && name != "manifest" && !name.ends_with(".state")) return;
+  if (!is_table && name != "manifest" && !name.ends_with(".state") && !name.ends_with(".tables"))
+    return;
   const std::uint64_t start = is_table ? (*table)->info.table_at() : 0;
   const auto bytes = m.disk.bytes(path);
   const auto copy = m.disk.durable_bytes(storage::copy_path(path));

@@ -1,5 +1,6 @@
 // The files of a checkpoint, with correct checksums. The input is texts: the manifest, and then the
 // rows of state files. They load or are refused, and a state that has loaded can be saved.
+// The second text is also the manifest's base.
 #include "actors/state/stream_state.hpp"
 #include "actors/streams/files/stream_files.hpp"
 #include "storage/sim/sim_env.hpp"
@@ -18,6 +19,9 @@ extern "C" int checkpoint_fuzz(const std::uint8_t* data, std::size_t size) {
     return block.size();
   };
   put("manifest");
+  const varint_reader rest = from;
+  put(actors::table_base{1}.name());
+  from = rest;
   if (const auto found = files.read_manifest()) {
     CAIRN_CHECK(files.write_manifest(*found).ok(), "the manifest is not written");
     env.erase_file(files.path("manifest"));

@@ -1,6 +1,7 @@
 #include "actors/streams/files/file_set.hpp"
 
 #include "actors/state/stream_state.hpp"
+#include "proto/cluster_version.hpp"
 
 namespace cairn::actors {
 namespace {
@@ -54,7 +55,7 @@ result<manifest> file_set::after(const file_edit& edit) const {
     return error{errc::corruption, "cleaned records cannot return to the log"};
   if (edit.saved && edit.saved->entry.index < saved_.entry.index)
     return error{errc::corruption, "the checkpoint is older than the last one"};
-  if (!gone.empty() || !edit.added.empty()) next.tables.splice(first, gone.size(), edit.added);
+  if (!gone.empty() || !edit.added.empty()) next.splice(first, gone.size(), edit.added);
   if (edit.replaces_states) next.states.clear();
   if (edit.state) next.states.push_back(*edit.state);
   if (edit.copied) next.copied = *edit.copied;
@@ -98,8 +99,26 @@ void file_set::apply(const file_edit& edit) {
     changed(first, edit.removed, edit.added);
 }
 
+void file_set::set_base(table_base next) {
+  if (manifest_.base.number != 0) old_states_.push_back(disk_.path(manifest_.base.name()));
+  manifest_.base = std::move(next);
+}
+
+// Without room for a new base the manifest just grows, so a full disk needs none.
+status file_set::renew_base() {
+  if (readers_ == nullptr || readers_->summary().rules < proto::k_cluster_version_scale) return {};
+  if (tables().size() <= listed_max_ / 2) set_base({});
+  if ((manifest_.base.number == 0 ? tables().size() : manifest_.base.weight) <= listed_max_)
+    return {};
+  const table_base next{new_number()};
+  const status written = disk_.write_base(next, tables());
+  if (written) set_base(next);
+  return written.code() == errc::disk_full ? status() : written;
+}
+
 status file_set::commit() {
   if (committed_) return {};
+  if (auto renewed = renew_base(); !renewed) return renewed;
   if (auto written = disk_.write_manifest(manifest_); !written) return written;
   committed_ = true;
   ++changes_.commits;
@@ -108,6 +127,14 @@ status file_set::commit() {
 }
 
 status file_set::check_manifest() {
+  if (manifest_.base.number != 0) {
+    status base = disk_.mend_base(manifest_.base);
+    if (base.code() == errc::io_error) return base;
+    if (base.code() == errc::corruption) {
+      set_base({});
+      committed_ = false;
+    }
+  }
   const status mended = disk_.mend_manifest();
   if (mended.code() == errc::corruption) committed_ = false;
   return mended.code() == errc::io_error ? mended : status();

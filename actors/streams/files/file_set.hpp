@@ -53,9 +53,11 @@ public:
   };
 
   /// Empty. `readers` see each change, and must outlive this; null on a stopped node.
+  /// A manifest that would list more than `listed_max` tables gets a new table_base.
   file_set(storage::env& env, const std::string& log_directory, applied_streams* readers = nullptr,
-           std::shared_ptr<storage::table_cache> cache = nullptr)
-      : disk_(env, log_directory, std::move(cache)), readers_(readers) {}
+           std::shared_ptr<storage::table_cache> cache = nullptr,
+           std::uint64_t listed_max = UINT64_MAX)
+      : disk_(env, log_directory, std::move(cache)), readers_(readers), listed_max_(listed_max) {}
 
   /// Told that tables from number `first` on have been replaced. It must not edit the set.
   using watcher =
@@ -75,7 +77,8 @@ public:
   void apply(const file_edit& edit);
   /// disk_full: the edits stay in effect; try again. io_error: the node must stop.
   [[nodiscard]] status commit();
-  /// Mends the manifest or its copy, or has commit() write both. Fails only with io_error.
+  /// Mends the manifest, its base and their copies, or has commit() write them. Fails only with
+  /// io_error.
   [[nodiscard]] status check_manifest();
   /// For a state file that no edit will add.
   void discard(const state_file_info& state) { old_states_.push_back(disk_.path(state.name())); }
@@ -101,13 +104,16 @@ public:
 
 private:
   [[nodiscard]] std::size_t place_of(const file_edit& edit) const;
+  [[nodiscard]] status renew_base();
+  void set_base(table_base next);
 
   const stream_files disk_;
   applied_streams* const readers_;
+  const std::uint64_t listed_max_;
   manifest manifest_;
   applied_point saved_;
   bool committed_ = true;
-  std::vector<std::string> old_states_;  // paths
+  std::vector<std::string> old_states_;  // paths, also of bases
   run_files old_tables_;
   change_counts changes_;
   std::vector<watcher> watchers_;

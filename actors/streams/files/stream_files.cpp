@@ -17,6 +17,8 @@ constexpr std::uint64_t k_streams_version = 1;
 constexpr std::uint64_t k_compressed_version = 2;
 /// Likewise only after a round, or for gap rows.
 constexpr std::uint64_t k_gaps_version = 3;
+/// Likewise only with a table_base.
+constexpr std::uint64_t k_base_version = 4;
 
 template <class Info, class Use>
 void with_fields(Info& i, std::uint64_t version, Use use) {
@@ -90,6 +92,18 @@ std::string state_file_info::name() const {
   return fmt::format("{:010}.state", number);
 }
 
+std::string table_base::name() const {
+  return fmt::format("{:010}.tables", number);
+}
+
+void manifest::splice(std::size_t first, std::size_t count, const run_files& added) {
+  tables.splice(first, count, added);
+  if (base.number == 0) return;
+  put_numbers(base.edits, first, count);
+  put_run_files(base.edits, k_base_version, added);
+  base.weight += std::max<std::size_t>(added.size(), 1);
+}
+
 stream_files::stream_files(storage::env& env, const std::string& log_directory,
                            std::shared_ptr<storage::table_cache> cache)
     : env_(env),
@@ -112,17 +126,57 @@ result<shared_bytes> stream_files::manifest_content(const std::string& file_path
   return storage::block_reader(env_, file_path).block(0, *size);
 }
 
-result<manifest> stream_files::read_manifest() const {
-  auto bytes = manifest_content(path(k_manifest_name));
+result<shared_bytes> stream_files::either_content(const std::string& name) const {
+  auto bytes = manifest_content(path(name));
   if (bytes.code() == errc::not_found || bytes.code() == errc::corruption) {
-    auto copy = manifest_content(storage::copy_path(path(k_manifest_name)));
+    auto copy = manifest_content(storage::copy_path(path(name)));
     if (copy || bytes.code() == errc::not_found) bytes = std::move(copy);
   }
+  return bytes;
+}
+
+status stream_files::read_base(varint_reader& from, manifest& to) const {
+  to.base.number = from.number();
+  const auto bytes = either_content(to.base.name());
+  if (bytes.code() == errc::not_found) return error{errc::corruption, bytes.error().detail};
+  if (!bytes) return bytes.error();
+  varint_reader listed(bytes->text());
+  bool fits = listed.number() == to.base.number;
+  to.tables.splice(0, 0, take_run_files(listed, k_base_version, *this));
+  for (varint_reader edits(from.text()); fits && !edits.empty();) {
+    const std::uint64_t first = edits.number();
+    const std::uint64_t count = edits.number();
+    const run_files added = take_run_files(edits, k_base_version, *this);
+    fits = edits.ok() && first <= to.tables.size() && count <= to.tables.size() - first;
+    if (fits) to.splice(first, count, added);
+  }
+  if (fits && listed.ok()) return {};
+  return error{errc::corruption, path(to.base.name()) + ": does not fit the manifest"};
+}
+
+status stream_files::write_base(const table_base& base, const table_files& tables) const {
+  std::string bytes;
+  put_numbers(bytes, base.number);
+  put_run_files(bytes, k_base_version, tables.all());
+  const std::string own = path(base.name());
+  status written = storage::check_room_for_copy(env_, own, 2 * (bytes.size() + 4 * k_kib_bytes), 0);
+  for (const std::string& file : {own, storage::copy_path(own)}) {
+    if (!written) break;
+    storage::block_writer to(env_, file);
+    to.add_block(bytes);
+    written = to.finish();
+  }
+  if (written.code() == errc::disk_full) static_cast<void>(remove(own));
+  return written;
+}
+
+result<manifest> stream_files::read_manifest() const {
+  const auto bytes = either_content(k_manifest_name);
   if (bytes.code() == errc::not_found) return manifest{};
   if (!bytes) return bytes.error();
   varint_reader from(bytes->text());
   const std::uint64_t version = from.number();
-  if (version < k_streams_version || version > k_gaps_version)
+  if (version < k_streams_version || version > k_base_version)
     return error{errc::unsupported, path(k_manifest_name) + ": another version of Cairn wrote it"};
   manifest found;
   found.last_number = from.number();
@@ -130,7 +184,11 @@ result<manifest> stream_files::read_manifest() const {
     state_file_info& state = found.states.emplace_back();
     from.numbers(state.number, state.bytes, state.index);
   }
-  found.tables.splice(0, 0, take_run_files(from, version, *this));
+  if (version < k_base_version) {
+    found.tables.splice(0, 0, take_run_files(from, version, *this));
+  } else if (auto read = read_base(from, found); !read) {
+    return read.error();
+  }
   found.copied = take_run_files(from, version, *this);
   if (!from.empty()) from.numbers(found.whole_at, found.copied_origin);
   if (erased_point& erased = found.erased; !from.empty())
@@ -146,17 +204,23 @@ status stream_files::write_manifest(const manifest& content) const {
   std::string bytes;
   std::uint64_t version = content.local_from != 0 ? k_compressed_version : k_streams_version;
   if ((content.round | content.copied_round) != 0) version = k_gaps_version;
-  const run_files tables = content.tables.all();
+  const run_files tables = content.base.number == 0 ? content.tables.all() : run_files{};
   for (const run_files* list : {&tables, &content.copied}) {
     for (const auto& file : *list) {
       if (file->info.compressed()) version = std::max(version, k_compressed_version);
       if (file->info.gap_span != 0) version = k_gaps_version;
     }
   }
+  if (content.base.number != 0) version = k_base_version;
   put_numbers(bytes, version, content.last_number, content.states.size());
   for (const state_file_info& state : content.states)
     put_numbers(bytes, state.number, state.bytes, state.index.value());
-  put_run_files(bytes, version, tables);
+  if (version < k_base_version) {
+    put_run_files(bytes, version, tables);
+  } else {
+    put_numbers(bytes, content.base.number);
+    put_text(bytes, content.base.edits);
+  }
   put_run_files(bytes, version, content.copied);
   put_numbers(bytes, content.whole_at.value(), content.copied_origin);
   put_numbers(bytes, content.erased.index.value(), content.erased.position.value(),
@@ -172,7 +236,17 @@ status stream_files::write_manifest(const manifest& content) const {
 }
 
 status stream_files::mend_manifest() const {
-  const std::string own = path(k_manifest_name);
+  const status mended = mend(k_manifest_name);
+  return mended.code() == errc::not_found ? status() : mended;
+}
+
+status stream_files::mend_base(const table_base& base) const {
+  const status mended = mend(base.name());
+  return mended.code() == errc::not_found ? error{errc::corruption, mended.error().detail} : mended;
+}
+
+status stream_files::mend(const std::string& name) const {
+  const std::string own = path(name);
   const auto bytes = manifest_content(own);
   if (bytes) {
     std::string block;
@@ -181,7 +255,7 @@ status stream_files::mend_manifest() const {
   }
   if (bytes.code() != errc::not_found && bytes.code() != errc::corruption) return bytes.error();
   if (manifest_content(storage::copy_path(own))) return storage::restore_from_copy(env_, own);
-  return bytes.code() == errc::not_found ? status() : bytes.error();
+  return bytes.error();
 }
 
 status stream_files::write_state(state_file_info& state, const state_rows& rows) const {
@@ -222,6 +296,7 @@ status stream_files::remove(const std::string& file_path) const {
 void stream_files::remove_others(const manifest& content) const {
   std::set<std::string> kept;
   if (content.last_number != 0) kept.insert(k_manifest_name);
+  if (content.base.number != 0) kept.insert(content.base.name());
   for (const state_file_info& state : content.states)
     kept.insert(state.name());
   const run_files tables = content.tables.all();
@@ -296,6 +371,8 @@ std::vector<error> stream_files::verify() const {
   if (!found) return {found.error()};
   std::vector<error> damage;
   if (const auto own = manifest_content(path(k_manifest_name)); !own && found->last_number != 0)
+    damage.push_back(own.error());
+  if (const auto own = manifest_content(path(found->base.name())); !own && found->base.number != 0)
     damage.push_back(own.error());
   if (const auto state = read_state(found->states); !state) {
     damage.push_back(state.error());

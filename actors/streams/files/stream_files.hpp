@@ -24,6 +24,15 @@ struct cluster_erasure {
   unix_ms lags_since_ms = 0;  ///< by this node's wall clock
 };
 
+/// A file that lists the tables as they once were, so that the manifest needs only the later edits.
+struct table_base {
+  std::uint64_t number = 0;  ///< 0: there is none, and the manifest lists all tables
+  std::string edits{};       ///< encoded
+  std::uint64_t weight = 0;  ///< the tables in `edits`, and at least 1 for each edit
+
+  [[nodiscard]] std::string name() const;
+};
+
 /// Lists the files in use. Any others are left over from an interrupted change.
 struct manifest {
   std::uint64_t last_number = 0;
@@ -40,6 +49,10 @@ struct manifest {
   /// Likewise for `copied`. Without those: if it is above `round`, a table from a later round may
   /// follow an older one.
   std::uint64_t copied_round = 0;
+  table_base base{};
+
+  /// Changes `tables`, and notes that in `base`.
+  void splice(std::size_t first, std::size_t count, const run_files& added);
 };
 
 /// What is wrong with the order and coverage of the files, see file_set. Empty: nothing. Of the
@@ -61,6 +74,10 @@ public:
   /// Writes the manifest or its copy again if one is damaged, missing or outdated. corruption: both
   /// are damaged.
   [[nodiscard]] status mend_manifest() const;
+  /// Likewise, but corruption also if both are missing.
+  [[nodiscard]] status mend_base(const table_base& base) const;
+  /// With its copy. Durable on return. disk_full also if they would take much of the free space.
+  [[nodiscard]] status write_base(const table_base& base, const table_files& tables) const;
   /// Sets `state.bytes`. Durable on return.
   [[nodiscard]] status write_state(state_file_info& state, const state_rows& rows) const;
   /// Writes the copy of a state file, unless it has a good one. corruption: the file is damaged.
@@ -94,8 +111,12 @@ public:
   [[nodiscard]] storage::env& env() const { return env_; }
 
 private:
-  /// The content of the manifest or its copy. not_found, or as block_reader.
+  /// The content of the manifest, its base, or a copy. not_found, or as block_reader.
   [[nodiscard]] result<shared_bytes> manifest_content(const std::string& file_path) const;
+  /// From the copy if the file is damaged or missing.
+  [[nodiscard]] result<shared_bytes> either_content(const std::string& name) const;
+  [[nodiscard]] status mend(const std::string& name) const;
+  [[nodiscard]] status read_base(varint_reader& from, manifest& to) const;
 
   storage::env& env_;
   const std::string directory_;

@@ -45,7 +45,8 @@ struct store_context {
   const std::shared_ptr<const storage::log_reader> log;
   file_set files{env, config.log_directory, streams.get(),
                  std::make_shared<storage::table_cache>(config.history.open_tables_max,
-                                                        config.history.table_block_bytes)};
+                                                        config.history.table_block_bytes),
+                 config.history.listed_tables_max};
   cluster_settings settings = streams->settings();  ///< as of the start of the turn
   std::vector<raft::node_id> peers{};
   std::uint64_t last_request = env.random_u64();
