@@ -93,6 +93,7 @@ cairn_library(streams
     streams/upkeep/round_ledger.cpp
     streams/upkeep/round_recall.cpp
     streams/upkeep/scrubber.cpp
+    streams/upkeep/table_census.cpp
     streams/upkeep/undo_room.cpp
     streams/upkeep/usage_meter.cpp
   PLANTED

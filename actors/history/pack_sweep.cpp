@@ -55,9 +55,23 @@ std::optional<pack_span> choose_packs(std::span<const pack_row> packs, record_of
 pack_sweep::pack_sweep(const history_context& node, const cluster_settings& settings)
     : node_(node), erases_(settings.erase_within_ms != 0), schedule_(deadline_ms(settings)) {}
 
-bool pack_sweep::is_settled(const v1::PackRow& pack, std::uint64_t deaths) const {
-  const auto found = settled_.find(pack.job());
-  return pack.file_bytes() == 0 || (found != settled_.end() && found->second == deaths);
+bool pack_sweep::is_settled(const v1::PackRow& pack) const {
+  const auto found = settled_.find(pack.begin());
+  return pack.file_bytes() == 0 || (found != settled_.end() && found->second.job == pack.job());
+}
+
+void pack_sweep::follow_deaths() {
+  const std::vector<death> all = node_.streams->deaths_since(followed_);
+  if (all.empty()) return;
+  const expiry_point now =
+      node_.with_state([](const stream_state& state) { return liveness(state).clocks(); });
+  std::erase_if(settled_, [&](const auto& known) {
+    const settled_pack& pack = known.second;
+    return pack.due.is_reached(now) || std::ranges::any_of(all, [&](const death& lost) {
+             return known.first < lost.end && lost.from < pack.end &&
+                    pack.streams.meets(lost.streams);
+           });
+  });
 }
 
 // The report takes an entry, after which the next sweep is due. Erasure needs that, because it
@@ -70,7 +84,7 @@ bool pack_sweep::begin_if_due(unix_ms wall_ms, std::uint64_t now_ns) {
     if (history.head().last_job() == 0 ||
         !schedule_.is_due({{}, {}, history.head().swept_ms()}, at, wall_ms, now_ns))
       return;
-    const auto settled = [&](const auto& row) { return is_settled(*row.second, state.deaths()); };
+    const auto settled = [&](const auto& row) { return is_settled(*row.second); };
     if (!erases_ && trouble_.empty() && std::ranges::all_of(history.packs(), settled)) {
       rest_until_ns_ = now_ns + k_sweep_pause_ms_min * 1'000'000;
       return;
@@ -80,12 +94,12 @@ bool pack_sweep::begin_if_due(unix_ms wall_ms, std::uint64_t now_ns) {
                    erases_ ? state.compaction().round() : 0};
     round_->awaits_removals = erases_;
     schedule_.begin(now_ns);
-    std::erase_if(settled_, [&](const auto& known) { return known.second != state.deaths(); });
   });
   return round_.has_value();
 }
 
 search_step pack_sweep::advance(unix_ms wall_ms, std::uint64_t now_ns, bool rounds_are_stuck) {
+  follow_deaths();
   if (!round_ && !begin_if_due(wall_ms, now_ns)) return {};
   CAIRN_CHECK(round_.has_value(), "no sweep is running");
   if (round_->compaction != 0) {
@@ -106,18 +120,19 @@ search_step pack_sweep::advance(unix_ms wall_ms, std::uint64_t now_ns, bool roun
     });
     if (now.awaits_removals) return {};
   }
+  follow_deaths();  // up to the round's entry, and the end of its removals
   for (round& now = *round_;;) {
-    const auto [pack, deaths, waits] = node_.with_state([&](const stream_state& state) {
-      return std::tuple(state.history().object_after(now.next), state.deaths(),
+    const auto [pack, waits] = node_.with_state([&](const stream_state& state) {
+      return std::tuple(state.history().object_after(now.next),
                         state.history().has_undeleted(now.last_job));
     });
     if (!pack)
       return erases_ && waits && !now.has_skipped ? search_step{} : finish(round(now), now_ns);
-    if (pack->job() > now.last_job || is_settled(*pack, deaths)) {
+    if (pack->job() > now.last_job || is_settled(*pack)) {
       now.next = pack->end();
       continue;
     }
-    const auto rewrites = needs_rewrite(*pack, deaths);
+    const auto rewrites = needs_rewrite(*pack);
     if (rewrites && *rewrites) return {.job = span_of(*pack)};
     if (!rewrites) skip(pack->end(), rewrites.error());
     now.next = pack->end();
@@ -132,12 +147,14 @@ void pack_sweep::skip(std::uint64_t position, const error& why) {
   trouble_ = "cannot remove dead records from the bucket: " + why.detail;
 }
 
-result<bool> pack_sweep::needs_rewrite(const v1::PackRow& pack, std::uint64_t deaths) {
+result<bool> pack_sweep::needs_rewrite(const v1::PackRow& pack) {
   live_scan scan = node_.scan_of(pack);
   if (const status scanned = scan.finish(); !scanned) return scanned.error();
   const std::uint64_t dead_bytes = scan.totals().dead_bytes();
   if (erases_ ? dead_bytes > 0 : worth_rewriting(dead_bytes, pack.run_bytes())) return true;
-  if (!scan.totals().can_expire) settled_[pack.job()] = deaths;
+  settled_.erase(settled_.lower_bound(pack.begin()), settled_.lower_bound(pack.end()));
+  if (const live_totals& live = scan.totals(); !live.can_expire)
+    settled_[pack.begin()] = {pack.job(), pack.end(), live.streams, live.due};
   return false;
 }
 

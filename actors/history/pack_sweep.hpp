@@ -40,9 +40,18 @@ private:
     std::optional<log_index> removals{};  // as in the eraser
   };
 
+  /// A pack that needs no rewrite until a death concerns it.
+  struct settled_pack {
+    std::uint64_t job = 0;
+    std::uint64_t end = 0;
+    stream_filter streams;
+    expiry_point due;  // of its events
+  };
+
+  void follow_deaths();
   [[nodiscard]] bool begin_if_due(unix_ms wall_ms, std::uint64_t now_ns);
-  [[nodiscard]] bool is_settled(const v1::PackRow& pack, std::uint64_t deaths) const;
-  [[nodiscard]] result<bool> needs_rewrite(const v1::PackRow& pack, std::uint64_t deaths);
+  [[nodiscard]] bool is_settled(const v1::PackRow& pack) const;
+  [[nodiscard]] result<bool> needs_rewrite(const v1::PackRow& pack);
   [[nodiscard]] search_step finish(const round& ended, std::uint64_t now_ns);
 
   const history_context& node_;
@@ -51,8 +60,8 @@ private:
   std::uint64_t rest_until_ns_ = 0;
   std::optional<round> round_;
   std::string trouble_;
-  /// By job: no run of the pack dies while stream_state::deaths() has this value.
-  std::map<std::uint64_t, std::uint64_t> settled_;
+  std::map<std::uint64_t, settled_pack> settled_;  // by first position, as of followed_
+  log_index followed_;
 };
 
 }  // namespace cairn::actors

@@ -40,6 +40,7 @@ applied_streams::~applied_streams() = default;
 void applied_streams::start_table(run_tables tables) {
   unsaved_ = {.begin = state_->applied().next_position.value()};
   unsaved_commands_ = 0;
+  unsaved_streams_ = {};
   live_at_deaths_ = state_->deaths();
   checkpoint_due_ = false;
   unsaved_dead_ = 0;
@@ -49,6 +50,7 @@ void applied_streams::start_table(run_tables tables) {
 
 status applied_streams::apply(const raft::entry& e, std::vector<append_outcome>& outcomes) {
   constexpr std::size_t k_changes_max = 64 * 1024;
+  constexpr std::size_t k_deaths_max = 4096;
   outcomes.clear();
   const std::lock_guard lock(mutex_);
   const applied_point before = state_->applied();
@@ -71,6 +73,12 @@ status applied_streams::apply(const raft::entry& e, std::vector<append_outcome>&
     changes_.emplace_back(e.base_offset, name);
   for (; changes_.size() > k_changes_max; changes_.pop_front())
     changes_from_ = changes_.front().first.next();
+  for (const death& one : state_->tables().doomed)
+    deaths_.emplace_back(e.index, one);
+  for (; deaths_.size() > k_deaths_max; deaths_.pop_front())
+    deaths_after_ = deaths_.front().first;
+  for (const storage::run& r : last_->runs)
+    unsaved_streams_.add(stream_filter::of(r.stream));
 
   unsaved_.log_bytes += e.size_bytes();
   unsaved_.void_bytes += last_->void_bytes;
@@ -272,6 +280,16 @@ std::optional<std::vector<std::size_t>> applied_streams::changed_since(
   return names;
 }
 
+std::vector<death> applied_streams::deaths_since(log_index& seen) const {
+  const std::lock_guard lock(mutex_);
+  const log_index after = std::exchange(seen, state_->applied().entry.index);
+  if (after < deaths_after_) return {death{}};
+  std::vector<death> found;
+  for (auto it = deaths_.rbegin(); it != deaths_.rend() && it->first > after; ++it)
+    found.push_back(it->second);
+  return found;
+}
+
 std::vector<segment_info> applied_streams::all_segments(
     const std::vector<segment_info>& of_log) const {
   const auto now = tables();
@@ -332,7 +350,8 @@ checkpoint applied_streams::take_checkpoint(bool complete, const std::function<v
   unsaved_.end = state_->applied().next_position.value();
   checkpoint taken{state_->applied(), state_->take_changes(false),
                    complete,          tables_->recent.back(),
-                   unsaved_,          live_at_deaths_};
+                   unsaved_,          live_at_deaths_,
+                   unsaved_streams_};
   start_table(*tables_);
   lock.unlock();
   for (; !slices.empty(); slices.pop_back())
@@ -380,6 +399,8 @@ bool applied_streams::replace(std::unique_ptr<stream_state> state, table_files f
   renew_settings();
   may_limit_records_ = state_->may_limit_records();
   changes_.clear();
+  deaths_.clear();
+  deaths_after_ = state_->applied().entry.index;
   changes_from_ = state_->applied().next_position;
   start_table({std::move(files), {}, tables_->local_from, tables_->history});
   return true;

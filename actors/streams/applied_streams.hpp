@@ -3,6 +3,7 @@
 #pragma once
 
 #include "actors/state/rows/state_table.hpp"
+#include "actors/state/streams/death.hpp"
 #include "actors/state/streams/log_control.hpp"
 #include "actors/state/subscriptions/subscription_tasks.hpp"
 #include "actors/streams/fair_mutex.hpp"
@@ -91,6 +92,7 @@ struct checkpoint {
   storage::run_file_info info;  ///< its positions and log bytes
   /// If set, all runs of the table are live while streams_summary::deaths has this value.
   std::optional<std::uint64_t> live_at_deaths;
+  stream_filter streams;  ///< of its runs
 };
 
 /// Thread-safe. No function waits for the disk.
@@ -176,6 +178,10 @@ public:
   /// changed.
   [[nodiscard]] std::optional<std::vector<std::size_t>> changed_since(
       record_offset& position) const;
+  /// What the entries after `seen` may have killed: everything, if that is too long ago. Advances
+  /// `seen` to the last one.
+  [[nodiscard]] std::vector<death> deaths_since(log_index& seen) const;
+
   /// Puts the cleaned segments in front of the log's own, and estimates the dead bytes of all.
   [[nodiscard]] std::vector<segment_info> all_segments(
       const std::vector<segment_info>& of_log) const;
@@ -258,11 +264,14 @@ private:
   gone_watch gone_;
   applied_point saved_;
   storage::run_file_info unsaved_;
+  stream_filter unsaved_streams_;
   std::uint64_t unsaved_commands_ = 0;
   std::optional<std::uint64_t> live_at_deaths_;  // see checkpoint
   std::uint64_t replays_ = 0;
   std::deque<std::pair<record_offset, std::size_t>> changes_;  // with their entry's position
   record_offset changes_from_;
+  std::deque<std::pair<log_index, death>> deaths_;
+  log_index deaths_after_;  // none of a later entry is missing
 };
 
 }  // namespace cairn::actors

@@ -93,6 +93,7 @@ stream_effects stream_store::work() {
     store_.fence_if(scrubber_.keep_second_copies());
   if (store_.writable && files_.is_committed()) release();
   packs_.follow();
+  meter_.follow();
   if (store_.writable) usage_.step();
   if (store_.writable) eraser_.report(packs_.erased(), last.copying);
   if (store_.writable) {
@@ -187,7 +188,7 @@ result<pace> stream_store::run(upkeep_job job, const upkeep_facts& now) {
     case upkeep_job::clean:
       return cleaner_.step(eraser_.needs_log_now());
     case upkeep_job::scrub:
-      if (const auto* table = scrubber_.scrub()) meter_.forget(*table);  // events expire unnoticed
+      if (const auto* table = scrubber_.scrub()) meter_.forget(*table);  // damage may have expired
       break;
     case upkeep_job::merge:
       done = checkpoints_.merge();
@@ -267,8 +268,7 @@ void stream_store::after_catch_up() {
   packs_.follow(true);
   checkpoints_.start_over(eraser_.after_copy());
   usage_.start_over();
-  for (const auto& table : files_.tables())
-    meter_.forget(*table);  // the new state counts its deaths anew
+  meter_.start_over();
 }
 
 status stream_store::receive(raft::node_id from, peer_kind kind, const shared_bytes& head,
@@ -335,11 +335,10 @@ stream_store_counts stream_store::counts() const {
   counts.erasure.erased_to = eraser_.durably_erased_to();
   counts.compaction = compactor_.ledger.status();
   counts.state_bytes = files_.state_bytes();
-  for (const auto& table : files_.tables()) {
-    counts.table_bytes += table->info.file_bytes;
-    counts.dead_bytes += table->dead_bytes();
-    counts.saved_bytes += table->info.saved_bytes();
-  }
+  const table_sums& tables = meter_.tables().total();
+  counts.table_bytes += tables.file_bytes;
+  counts.dead_bytes += tables.dead_bytes;
+  counts.saved_bytes += tables.saved_bytes;
   counts.undo_bytes = meter_.used().undo_bytes;
   counts.damaged_files = damage().size();
   return counts;

@@ -75,6 +75,8 @@ public:
 
   [[nodiscard]] stream_store_counts counts() const;
   [[nodiscard]] damaged_segments damage() const;
+  /// See live_meter::audit().
+  [[nodiscard]] std::string audit() { return meter_.audit(); }
 
 private:
   [[nodiscard]] upkeep_facts facts() const;

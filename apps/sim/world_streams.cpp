@@ -30,6 +30,9 @@ void world::drive_streams(std::uint64_t index) {
     copies_ += event.what == actors::stream_event::kind::copied;
   }
   m.store->admission().stream_counts.set(m.streams->counts());
+  if (m.streams->applied().value() % 4 == 0) {
+    if (const std::string missed = m.streams->audit(); !missed.empty()) fail(index, missed);
+  }
   check_dead_records(index);
   check_erased(index, m.store->admission().stream_counts.get()->erasure.erased_to);
   if (out.copied || (out.cleaned_changed && cleanings_ % 8 == 0)) check_holes(index);

@@ -54,6 +54,7 @@ stream_row& create_stream(state_tables& state, std::string_view name,
 void configure_stream(state_tables& state, const stream_row& s, const stream_settings& settings) {
   const stream_settings before = s.settings();
   if (!state.streams.configure(s, settings)) return;
+  state.doom(s);
   state.retention.configured(s, before);
   state.compaction.follow(s.id);
 }
@@ -62,6 +63,7 @@ void trim_stream(state_tables& state, const stream_row& s, std::uint64_t before_
                  const write_step& at) {
   CAIRN_CHECK(state.streams.floor_of(s).offset < before_offset && before_offset <= s.next_offset,
               "stream {} cannot be trimmed at {}", s.id, before_offset);
+  state.doom(s, state.streams.floor_of(s).offset, before_offset);
   state.streams.edit(s).ensure_limits().floor.offset = before_offset;
   state.compaction.follow(s.id);
   state.subscriptions.removed(s.name, s.id, before_offset, false, at.out.changed);
@@ -70,6 +72,7 @@ void trim_stream(state_tables& state, const stream_row& s, std::uint64_t before_
 
 void remove_stream(state_tables& state, const stream_row& s, const write_step& at) {
   const std::uint64_t id = s.id;
+  state.doom(s);
   add_event(state, s, at);
   const bool held_readers = state.transactions.first_open_position(id).has_value();
   state.journal.removes(s, last_facts_of(state, s));
@@ -90,6 +93,7 @@ void remove_stream(state_tables& state, const stream_row& s, const write_step& a
 void remove_import_mark(state_tables& state, const stream_row& s) {
   const auto mark = state.cursors.all().lower_bound({s.id, std::string(proto::k_restore_mark)});
   s.importing = false;
+  state.doom(s);
   if (s.is_counted()) state.retention.stored(s);
   state.compaction.follow(s.id);
   ++state.revisions;

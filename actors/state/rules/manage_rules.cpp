@@ -36,6 +36,8 @@ append_outcome change_settings(state_tables& state, const stream_row& s,
       topic && (proto::drop_overruled(row, change, before) || opts_in)) {
     row.set_revision(row.revision() + 1);
     state.streams.put_topic(s.id, std::move(row));
+    for (const stream_row* const partition : state.streams.partitions_of(s))
+      state.doom(*partition);
   }
   if (changed(before) == before) {
     removal.finish();  // its topic may no longer be spared

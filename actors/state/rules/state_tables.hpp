@@ -29,6 +29,14 @@ struct state_tables {
     ++counted_deaths;
   }
 
+  /// Call it whenever a command changes which of these records are live, kept or spared.
+  void doom(const stream_row& s, std::uint64_t first_offset = 0,
+            std::uint64_t end_offset = UINT64_MAX) {
+    if (s.next_offset != 0)
+      doomed.push_back({stream_filter::of(s.id), 0, s.last_position + 1, first_offset, end_offset});
+  }
+
+  std::vector<death> doomed;  ///< by the last entry
   table_list all;
   access_table access{all};
   settings_table settings{all};
@@ -50,7 +58,7 @@ struct state_tables {
   quota_relief relief{all, streams, quotas, compaction};
   retention_table retention{all, streams, transactions, compaction};
   stream_facts view{streams, cursors, transactions, compaction};
-  removal_table kept{all, streams};
+  removal_table kept{all, streams, doomed};
   subscription_table subscriptions{all, view};  // last, because each slice looks at all of them
 
   // For this node's readers, since loading. See stream_state.

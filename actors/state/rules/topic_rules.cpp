@@ -124,8 +124,10 @@ append_outcome put_topic(state_tables& state, const v1::KafkaCommand::Topic& to,
     }
   }
   state.streams.put_topic(state.streams.find(to.stream())->id, std::move(row));
-  for (const stream_row* const s : state.streams.partitions_of(*state.streams.find(to.stream())))
+  for (const stream_row* const s : state.streams.partitions_of(*state.streams.find(to.stream()))) {
     state.compaction.follow(s->id);
+    state.doom(*s);
+  }
   removal.finish();
   if (!creates) ++state.deaths;
   return {};

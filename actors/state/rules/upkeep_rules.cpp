@@ -7,8 +7,10 @@ namespace {
 append_outcome apply_count(state_tables& state, const v1::RetentionCount& count) {
   if (!state.retention.accept(count)) return {.replayed = true};
   const stream_row& s = *state.streams.find(count.stream_id());
-  if (count.before_offset() > s.limited->floor.offset)
+  if (count.before_offset() > s.limited->floor.offset) {
+    state.doom(s, s.limited->floor.offset, count.before_offset());
     state.streams.edit(s).limited->floor.offset = count.before_offset();
+  }
   if (s.settings().compact != 0) state.compaction.counted(count);
   return {};
 }
@@ -37,9 +39,13 @@ void apply_control(state_tables& state, const log_control& control) {
   const auto reaches = [&](std::uint64_t version) {
     return rules_before < version && version <= control.rules;
   };
-  if (control.begin > state.streams.applied().first_position) ++state.deaths;
+  if (const record_offset first = state.streams.applied().first_position; control.begin > first) {
+    ++state.deaths;
+    state.doomed.push_back({.from = first.value(), .end = control.begin.value()});
+  }
   state.streams.follow(control);
   state.identities.use_rules(state.rules());
+  if (state.rules() != rules_before) state.doomed.emplace_back();
   if (reaches(proto::k_cluster_version_settings) && state.streams.topics().spares_any())
     ++state.deaths;                                    // the cap must count again
   if (reaches(proto::k_cluster_version_whole_copies))  // each member has had its own

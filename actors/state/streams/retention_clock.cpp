@@ -59,6 +59,13 @@ std::uint64_t retention_clock::oldest_kept_ms(std::uint64_t age_ms) const {
   return oldest_ms;
 }
 
+std::uint64_t retention_clock::latest_ms() const {
+  unix_ms latest = std::max(known_.settled_ms, known_.control_ms);
+  for (const auto& [since_ms, until_ms] : known_.ahead_before)
+    latest = std::max(latest, until_ms);
+  return static_cast<std::uint64_t>(latest);
+}
+
 void retention_clock::watch(unix_ms timestamp_ms, unix_ms age_ms) {
   std::size_t i = k_time_pauses_ms.size() - 1;
   while (i > 0 && age_ms < 10 * k_time_pauses_ms[i])

@@ -38,6 +38,8 @@ public:
   [[nodiscard]] const times& known() const { return known_; }
   /// With this retention, records with an earlier timestamp have expired.
   [[nodiscard]] std::uint64_t oldest_kept_ms(std::uint64_t age_ms) const;
+  /// A record that has expired is older than its retention at this time.
+  [[nodiscard]] std::uint64_t latest_ms() const;
   /// For the leader: true if a control entry with this log time may let records expire.
   /// `is_awaited`: something else waits for the next entry.
   [[nodiscard]] bool wants_time(unix_ms log_ms, bool is_awaited) const;

@@ -31,6 +31,9 @@ public:
   /// The cluster version whose rules apply. Never falls. Above 2, every member knows that version.
   [[nodiscard]] std::uint64_t rules() const { return rules_; }
   [[nodiscard]] const retention_clock& clock() const { return clock_; }
+  /// What was appended to streams with limits, since loading.
+  [[nodiscard]] std::uint64_t limited_records() const { return limited_records_; }
+  [[nodiscard]] std::uint64_t limited_bytes() const { return limited_bytes_; }
   [[nodiscard]] const stream_index& index() const { return index_; }
   [[nodiscard]] const topic_table& topics() const { return topics_; }
   [[nodiscard]] const floor_steps& steps() const { return steps_; }
@@ -88,6 +91,10 @@ public:
   /// Notes an append of `count` records, after which the stream has had `total_bytes`.
   void grow(stream_row& s, std::uint64_t count, std::uint64_t total_bytes) {
     if (s.limited && !s.limited->is_counted) watch_size(s, total_bytes);
+    if (s.limited) {
+      limited_records_ += count;
+      limited_bytes_ += total_bytes - s.total_bytes;
+    }
     s.next_offset += count;
     s.total_bytes = total_bytes;
     s.last_append_ms = applied_.timestamp_ms;
@@ -128,6 +135,8 @@ private:
   applied_point applied_;
   std::uint64_t rules_ = proto::k_cluster_version_restore;  // versions 1 and 2 have the same
   std::uint64_t last_id_ = 0;
+  std::uint64_t limited_records_ = 0;
+  std::uint64_t limited_bytes_ = 0;
   std::uint64_t event_bytes_ = 0;  // of all events, live or not
   std::uint64_t streams_max_ = k_streams_max_default;
   retention_clock clock_;

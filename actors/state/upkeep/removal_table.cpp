@@ -184,12 +184,28 @@ void removal_table::add(v1::RemovalRow row) {
     end(*shares_.at(by_weight_.rbegin()->second).numbers.begin());
 }
 
+void removal_table::doom(const v1::RemovalRow& ended) {
+  if (ended.streams().empty()) doomed_.emplace_back();
+  for (const v1::KeptStream& s : ended.streams()) {
+    death& lost = doomed_.emplace_back(death{stream_filter::of(s.id())});
+    if (has_deleted_streams(ended)) {
+      lost.end = s.last_position() + 1;
+    } else if (auto now = floor_of(s.id())) {
+      lost.first_offset = s.floor_offset();
+      // Retention may have raised the floor in other ways meanwhile.
+      const std::uint64_t offset = std::exchange(now->offset, s.floor_offset());
+      if (*now == floor_before(s)) lost.end_offset = offset;
+    }
+  }
+}
+
 void removal_table::end(std::uint64_t number) {
   for (std::set<std::uint64_t> ending{number}; !ending.empty();) {
     number = ending.extract(ending.begin()).value();
     const row_ptr row = rows_.at(number);
     rows_.erase(number);
     index_row(number, *row, false);
+    doom(*row);
     std::set<std::uint64_t> oldest;  // of what is left of its streams
     for (const v1::KeptStream& s : row->streams()) {
       for (const auto& other : rows_of(s.id())) {

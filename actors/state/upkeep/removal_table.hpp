@@ -3,6 +3,7 @@
 #pragma once
 
 #include "actors/state/kafka/transaction_ranges.hpp"
+#include "actors/state/streams/death.hpp"
 #include "actors/state/streams/stream_table.hpp"
 #include "proto/cairn/v1/removal.pb.h"
 
@@ -25,10 +26,11 @@ public:
   using row_ptr = std::shared_ptr<const v1::RemovalRow>;
   using by_number = std::map<std::uint64_t, row_ptr>;
 
-  /// Both outlive it.
-  removal_table(table_list& tables, const stream_table& streams)
+  /// All outlive it. `doomed` gets what it stops keeping.
+  removal_table(table_list& tables, const stream_table& streams, std::vector<death>& doomed)
       : state_table(tables, {row_subkind::removals}),
         streams_(streams),
+        doomed_(doomed),
         rows_(tables, row_subkind::removal) {}
 
   [[nodiscard]] const v1::RemovalsRow& head() const { return head_; }
@@ -88,8 +90,10 @@ private:
   void index_row(std::uint64_t number, const v1::RemovalRow& row, bool adds);
   /// Also ends the rows that are of no use without it.
   void end(std::uint64_t number);
+  void doom(const v1::RemovalRow& ended);
 
   const stream_table& streams_;
+  std::vector<death>& doomed_;
   std::uint64_t rows_max_ = k_rows_max;
   v1::RemovalsRow head_;
   row_table<format> rows_;

@@ -141,10 +141,17 @@ void live_scan::choose_live(std::uint64_t bytes_max, std::uint64_t& end) {
       if (!range.needs_row() || (wanted_ && !wanted_(r))) continue;
       runs_.push_back({r, range, state.topics().spared_from(r.stream).has_value()});
       if (has_kept) note_kept(state, shown, runs_.back());
-      totals_.can_expire = totals_.can_expire || live.can_expire(r);
+      const bool is_event = r.stream == storage::k_event_stream;
+      const bool can_expire = live.can_expire(r);
+      totals_.can_expire |= can_expire;
+      if (is_event || can_expire) live.note_expiry(r, range, totals_.due);
+      // Only the deaths of all streams concern events, and any bit meets those.
+      totals_.streams.add(is_event ? stream_filter{.bits = 1} : stream_filter::of(r.stream));
       if (!range) continue;
-      if (!runs_.back().spared && may_yet_die(state, r, streams_.files_round()))
+      if (!runs_.back().spared && may_yet_die(state, r, streams_.files_round())) {
         runs_.back().spared = totals_.can_expire = true;
+        totals_.due.lower(expiry_point::entry, 0);
+      }
       bytes += r.size;
       append_end = r.end_position() + r.rest_count;
     }

@@ -34,6 +34,8 @@ struct live_totals {
   std::uint64_t stored_bytes = 0;  ///< with the dead records
   std::uint64_t thinned_runs = 0;  ///< lost purged or replaced records, in steps with bytes
   bool can_expire = false;         ///< see liveness
+  expiry_point due{};              ///< until then, only a death changes these sums
+  stream_filter streams{};         ///< of the runs, without events
 
   [[nodiscard]] std::uint64_t live_bytes() const { return spared.bytes + unspared.bytes; }
   [[nodiscard]] std::uint64_t dead_bytes() const { return stored_bytes - live_bytes(); }

@@ -102,6 +102,37 @@ bool liveness::can_expire(const storage::run& r) const {
   return s != nullptr && has_retention(s->settings());
 }
 
+expiry_point liveness::clocks() const {
+  const stream_table& streams = state_.tables().streams;
+  const storage::run_floor events = state_.floor_of_events();
+  return {{state_.applied().entry.index.value(), streams.clock().latest_ms(),
+           streams.limited_records(), streams.limited_bytes(), events.time_ms, events.bytes}};
+}
+
+// Mirrors stream_table::floor_of(), and assumes that all further appends go to this stream.
+void liveness::note_expiry(const storage::run& r, live_range range, expiry_point& due) const {
+  if (r.stream == storage::k_event_stream) {
+    if (!of(r)) due.lower(expiry_point::entry, 0);  // the end of any removal may take it
+    due.lower(expiry_point::event_ms, r.time_ms + 1);
+    due.lower(expiry_point::event_bytes, r.append_end_bytes());
+    return;
+  }
+  const stream_table& streams = state_.tables().streams;
+  const stream_row& s = *streams.find(r.stream);
+  const stream_settings& keep = s.settings();
+  if (s.importing) due.lower(expiry_point::entry, 0);
+  if (keep.retention_ms != 0) due.lower(expiry_point::time_ms, r.time_ms + keep.retention_ms + 1);
+  if (s.is_counted()) return;
+  if (keep.retention_records != 0)
+    due.lower(expiry_point::records,
+              streams.limited_records() +
+                  all_but(range.first + 1 + keep.retention_records, s.next_offset));
+  if (keep.retention_bytes != 0)
+    due.lower(expiry_point::bytes,
+              streams.limited_bytes() +
+                  all_but(r.append_end_bytes() + keep.retention_bytes, s.total_bytes));
+}
+
 bool liveness::may_lack(const stream_row& s, std::uint64_t local_from) const {
   return s.next_offset != 0 && (local_from != 0 || state_.compaction().may_have_gaps(s.id) ||
                                 state_.floor_of(s) != storage::run_floor{});

@@ -2,10 +2,10 @@
 // all reads ask here.
 //
 // A new reason for a record to be dead is stored in the applied state, which then raises
-// stream_state::deaths(). If it takes the oldest records of a stream, it becomes part of
-// stream_table::floor_of(), and that is all. One that takes whole runs goes into next_dead(), and
-// leaves gaps. Replaced records are the exception: the state has no keys, so see
-// live_scan::remove_if().
+// stream_state::deaths() and calls state_tables::doom(). If it takes the oldest records of a
+// stream, it becomes part of stream_table::floor_of(), and that is all. One that takes whole runs
+// goes into next_dead(), and leaves gaps. Replaced records are the exception: the state has no
+// keys, so see live_scan::remove_if().
 //
 // A dead record is *kept* while its removal can be undone. Files hold it, but no reader sees it.
 //
@@ -17,6 +17,8 @@
 #include "proto/record_codec.hpp"
 #include "storage/base/bytes.hpp"
 #include "storage/runs/run.hpp"
+
+#include <array>
 
 namespace cairn::actors {
 
@@ -53,6 +55,22 @@ struct stream_liveness {
   [[nodiscard]] std::uint64_t past_dead(std::uint64_t offset) const;
 };
 
+/// A value for each of the clocks by which runs expire. By default, none is ever reached.
+struct expiry_point {
+  enum clock : std::uint8_t { entry, time_ms, records, bytes, event_ms, event_bytes };
+  std::array<std::uint64_t, 6> at{UINT64_MAX, UINT64_MAX, UINT64_MAX,
+                                  UINT64_MAX, UINT64_MAX, UINT64_MAX};
+
+  void lower(clock which, std::uint64_t to) { at.at(which) = std::min(at.at(which), to); }
+  void lower(const expiry_point& to) {
+    std::ranges::transform(at, to.at, at.begin(), std::ranges::min);
+  }
+  /// By any clock.
+  [[nodiscard]] bool is_reached(const expiry_point& now) const {
+    return !std::ranges::equal(at, now.at, std::greater{});
+  }
+};
+
 /// Pure, and cheap to make. Use it only while `state` does not change.
 class liveness {
 public:
@@ -81,6 +99,11 @@ public:
                                                      std::uint64_t offset = 0) const;
   /// True if the stream's retention may take the run without a rise of stream_state::deaths().
   [[nodiscard]] bool can_expire(const storage::run& r) const;
+  /// The values mean nothing for another state, except those of events.
+  [[nodiscard]] expiry_point clocks() const;
+  /// Lowers `due`, so that only a death changes this `range` of the run before that is reached.
+  /// @pre it is an event, or can_expire().
+  void note_expiry(const storage::run& r, live_range range, expiry_point& due) const;
   /// False: all that was ever appended to the stream is live, and not below this position.
   [[nodiscard]] bool may_lack(const stream_row& s, std::uint64_t local_from) const;
 

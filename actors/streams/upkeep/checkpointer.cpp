@@ -64,8 +64,7 @@ status checkpointer::write() {
   if (info.log_bytes != 0) edit.added = {files_.disk().open(info)};
   files_.apply(edit);
   if (taken.complete) states_hold.work_is_done();
-  if (taken.live_at_deaths && !edit.added.empty())
-    meter_.assume_live(*edit.added[0], taken.table->size(), *taken.live_at_deaths);
+  if (!edit.added.empty()) meter_.assume_live(taken);
   unwritten_.reset();
   ++store_.counts.checkpoints;
   return {};

@@ -31,10 +31,8 @@ bool cleaner::should_free_compacted() const {
   const std::uint64_t end = end_of_segment(*store_.log, last).value_or(UINT64_MAX);
   std::uint64_t moved_bytes =
       end > files_.saved().next_position.value() ? store_.streams->summary().unsaved_bytes : 0;
-  for (const auto& table : files_.tables()) {
-    if (!table->info.cleaned && table->begin < end)
-      moved_bytes += meter_.facts_of(*table).kept_bytes();
-  }
+  moved_bytes +=
+      meter_.tables().sum(files_.cleaned_count(), files_.tables().count_below(end)).log_kept_bytes;
   const std::uint64_t freed_bytes = held_bytes - std::min(held_bytes, moved_bytes);
   const disk_space space = store_.space();
   return freed_bytes > store_.file_bytes_max() / 64 &&
@@ -68,7 +66,8 @@ result<pace> cleaner::step(bool hurries) {
 }
 
 table_layout cleaner::layout() const {
-  table_layout now{.in_log = files_.cleaned_count(),
+  table_layout now{.tables = meter_.tables(),
+                   .in_log = files_.cleaned_count(),
                    .space = store_.space(),
                    .segment_bytes = store_.config.segment_bytes,
                    .file_bytes_max = store_.file_bytes_max(),
@@ -80,18 +79,15 @@ table_layout cleaner::layout() const {
                    .damaged_to = damaged_to_};
   if (store_.streams->summary().rules >= proto::k_cluster_version_history)
     now.old_ms = store_.ago(store_.config.history.compress_after_ms);
-  now.tables.reserve(files_.tables().size());
-  for (const auto& table : files_.tables())
-    now.tables.push_back(meter_.facts_of(*table));
   return now;
 }
 
 status cleaner::rewrite(const table_layout& now, const rewrite_choice& choice,
                         const dead_search* dead) {
-  CAIRN_CHECK(now.tables.size() == files_.tables().size(), "the choice is outdated");
+  CAIRN_CHECK(now.in_log == files_.cleaned_count(), "the choice is outdated");
   CAIRN_CHECK(choice.first < now.tables.size(), "there is no table {}", choice.first);
   if (!choice) {
-    const status& health = scrubber_.health(*files_.tables()[choice.first]);
+    const status health = scrubber_.health(*files_.tables()[choice.first]);
     if (!health) return error{errc::unavailable, health.error().detail};
     return error{errc::disk_full, "the disk has no room for the live records of a segment"};
   }
@@ -178,15 +174,11 @@ void cleaner::release_log(bool hurries) {
 bool cleaner::keeps_log(bool hurries) {
   return log_hold.postpones(store_.now_ns(), [&] {
     const table_layout now = layout();
-    std::uint64_t live_bytes = 0;
-    std::uint64_t held_bytes = 0;
-    for (const table_facts& table : now.tables) {
-      live_bytes += table.kept_bytes();
-      if (!table.cleaned) held_bytes += table.dead_bytes;
-    }
+    const table_sums& all = now.tables.total();
     const std::uint64_t limit =
-        std::max(4 * now.segment_bytes, live_bytes / 4) + 2 * files_.state_bytes();
-    return hurries || held_bytes > limit || now.space.is_short || now.dead_above_cap();
+        std::max(4 * now.segment_bytes, (all.disk_bytes - all.dead_bytes) / 4) +
+        2 * files_.state_bytes();
+    return hurries || all.log_dead_bytes > limit || now.space.is_short || now.dead_above_cap();
   });
 }
 

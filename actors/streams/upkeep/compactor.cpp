@@ -164,8 +164,9 @@ status compactor::rewrite(dead_search& search, std::size_t first) {
     bytes += (1 - share) * static_cast<double>(table.kept_bytes());
     if (dead == 0 || bytes > static_cast<double>(now.space.room_bytes)) break;
   }
+  const std::uint64_t rewritten_to = choice ? now.tables[choice.end - 1].end : 0;
   if (auto written = cleaner_.rewrite(now, choice, &search); !written) return written;
-  search.rewritten(now.tables[choice.end - 1].end);
+  search.rewritten(rewritten_to);
   return {};
 }
 

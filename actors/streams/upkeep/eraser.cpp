@@ -110,18 +110,20 @@ result<eraser::progress> eraser::advance(round& now) {
 
 // Goes on until it has measured or rewritten one table.
 result<eraser::progress> eraser::clear_next_table(round& now) {
-  const streams_summary summary = store_.streams->summary();
+  meter_.follow();
   const std::uint64_t end = now.at.position.value();
   bool worked = false;
   for (std::size_t i = files_.index_of(now.searched_to);
        !worked && i < files_.tables().size() && now.searched_to < end; ++i) {
+    const std::size_t last = files_.tables().count_below(end) - 1;
+    i = std::min(meter_.tables().next(i, &table_sums::may_have_dead), last);
     const auto table = files_.tables()[i];
     now.searched_to = table->info.end;
     const bool cleaned = table->info.cleaned;
     // A newer file was written without what is to be erased.
     if (cleaned ? table->info.number > now.last_number : now.clears_log) continue;
     status done = scrubber_.health(*table);
-    worked = done && !meter_.is_current(*table, summary);
+    worked = done && !meter_.is_current(i);
     if (worked) done = meter_.measure(*table);
     if (!done) done = error{errc::unavailable, done.error().detail};  // it was only a read
     const bool has_dead = !done || table->live_bytes < table->info.run_bytes;
@@ -156,9 +158,7 @@ result<eraser::progress> eraser::clear_log(round& now) {
     if (!now.sealed_ns) now.sealed_ns = store_.now_ns();
     // After a copy, the edge may lie in uncommitted entries of the old log, which no table has.
     const std::size_t first = files_.cleaned_count();
-    std::size_t end = first;
-    while (end < files_.tables().size() && files_.tables()[end]->begin < edge->offset.value())
-      ++end;
+    const std::size_t end = files_.tables().count_below(edge->offset.value());
     if (end > first) {
       now.trim_asked_ns.reset();
       if (store_.now_ns() - *now.sealed_ns < schedule_.grace_ns() && !is_urgent())

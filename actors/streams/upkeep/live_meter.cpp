@@ -27,18 +27,125 @@ std::uint64_t position_at(live_scan scan, double share) {
   return !scan.outcome() || found == positions.end() ? begin : found->second;
 }
 
+disk_usage usage_on_disk(const live_totals& live, std::uint64_t disk_bytes) {
+  const double factor =
+      static_cast<double>(disk_bytes) / std::max(static_cast<double>(live.live_bytes()), 1.0);
+  const auto on_disk = [factor](std::uint64_t bytes) {
+    return static_cast<std::uint64_t>(factor * static_cast<double>(bytes));
+  };
+  return {on_disk(live.unspared.bytes), on_disk(live.undo_bytes), on_disk(live.capped_undo_bytes),
+          on_disk(live.imported_bytes)};
+}
+
+table_facts facts_of_table(const storage::run_file& table, const live_totals& live) {
+  table_facts facts{table.info, table.live_bytes, table.dead_bytes(),
+                    live.spared.runs + live.unspared.runs};
+  const std::uint64_t bytes = facts.capped_bytes();
+  const std::uint64_t spared = with_rows(live.spared);
+  // In doubt it counts too little, so that spared runs cost no other stream a record.
+  facts.counted_bytes =
+      spared == 0 ? bytes : std::min(with_rows(live.unspared), bytes - std::min(bytes, spared));
+  facts.used = usage_on_disk(live, bytes);
+  facts.can_expire = live.can_expire;
+  facts.due = live.due;
+  facts.streams = live.streams;
+  return facts;
+}
+
 }  // namespace
+
+live_meter::live_meter(store_context& store, scrubber& scrubs) : store_(store), scrubber_(scrubs) {
+  store_.files.watch([this](std::size_t first, const run_files& removed, const run_files& added) {
+    std::vector<table_facts> facts;
+    for (const auto& table : added)
+      facts.emplace_back(facts_of_table(*table, {})).stale = table->live_bytes != 0;
+    tables_.splice(first, removed.size(), facts);
+  });
+  scrubber_.watch([this](const storage::run_file& table) { forget(table); });
+}
+
+void live_meter::forget(const storage::run_file& table) {
+  const std::size_t i = files_.tables().place_of(table);
+  if (i == tables_.size()) return;
+  table_facts& facts = tables_.edit(i);
+  facts.damaged = !scrubber_.health(table);
+  facts.stale = facts.damaged || facts.live_bytes != 0;
+}
+
+void live_meter::start_over() {
+  mark({});
+  unsaved_.deaths.reset();  // the new state counts them anew
+}
+
+expiry_point live_meter::clocks() const {
+  return store_.streams->with_state(
+      [](const stream_state& state, const auto&) { return liveness(state).clocks(); });
+}
+
+void live_meter::follow() {
+  constexpr int k_searches_max = 32;
+  int searches = 0;
+  for (death& lost : store_.streams->deaths_since(followed_)) {
+    const bool has_offsets = lost.first_offset != 0 || lost.end_offset != UINT64_MAX;
+    if (has_offsets && ++searches <= k_searches_max) narrow(lost);
+    mark(lost);
+  }
+  if (const std::uint64_t end = files_.content().local_from; end != local_from_)
+    mark({.from = std::exchange(local_from_, end), .end = end});
+  const table_census::test is_due = [now = clocks()](const table_sums& some) {
+    return some.due.is_reached(now);
+  };
+  for (std::size_t i = 0; (i = tables_.next(i, is_due)) < tables_.size(); ++i)
+    tables_.edit(i).stale = true;
+}
+
+// Finds positions for its offsets by bisection, because a trim takes little of a long stream. Only
+// a row proves a bound. A table without one just steers the search.
+void live_meter::narrow(death& lost) const {
+  const auto may_have = [&lost](const table_sums& some) {
+    return some.streams.meets(lost.streams);
+  };
+  for (const std::uint64_t offset : {lost.first_offset + 1, lost.end_offset}) {
+    std::size_t high = files_.tables().count_below(lost.end);
+    for (std::size_t low = files_.index_of(lost.from); low < high;) {
+      const std::size_t middle = (low + high) / 2;
+      const std::size_t i = tables_.next(middle, may_have);
+      std::vector<storage::run> first;
+      if (i < high && !files_.tables()[i]->find(lost.streams.lowest, {}, 1, false, first)) return;
+      if (!first.empty() && !first[0].is_gap()) {
+        if (first[0].offset <= lost.first_offset) lost.from = std::max(lost.from, tables_[i].begin);
+        if (first[0].offset >= lost.end_offset) lost.end = std::min(lost.end, tables_[i].begin);
+      }
+      if (i < high && (first.empty() || first[0].offset < offset)) {
+        low = i + 1;
+      } else {
+        high = middle;
+      }
+    }
+  }
+}
+
+void live_meter::mark(const death& lost) {
+  const auto is_hit = [&lost](const table_sums& some) {
+    return some.rows_end > lost.from && some.streams.meets(lost.streams);
+  };
+  const std::size_t end = files_.tables().count_below(lost.end);
+  for (std::size_t i = 0; (i = tables_.next(i, is_hit)) < end; ++i)
+    tables_.edit(i).stale = true;
+}
 
 bool live_meter::advance() {
   const streams_summary now = store_.streams->summary();
+  follow();
   if (next_ == 0) round_end_ = now.applied.next_position.value();
   std::uint64_t bytes = 0;
-  for (const auto& table : files_.tables().slice(files_.index_of(next_), files_.tables().size())) {
+  for (auto i = files_.index_of(next_); (i = tables_.next(i, &table_sums::stale)) < tables_.size();
+       ++i) {
     if (bytes >= applied_streams::k_checkpoint_bytes_max / 4) return true;
-    next_ = table->info.end;
-    if (is_current(*table, now) || !scrubber_.health(*table)) continue;
-    bytes += table->info.plain_bytes() + 64 * k_kib_bytes;
-    if (!measure(*table)) round_end_ = 0;
+    next_ = tables_[i].end;
+    if (tables_[i].damaged) continue;
+    bytes += tables_[i].plain_bytes() + 64 * k_kib_bytes;
+    if (!measure(*files_.tables()[i])) round_end_ = 0;
   }
   next_ = 0;
   measure_unsaved(now);
@@ -46,79 +153,88 @@ bool live_meter::advance() {
   return false;
 }
 
+// An entry that is applied during the scan is after `followed_`, so its deaths are not missed.
 status live_meter::measure(storage::run_file& table, std::uint64_t read_bytes) {
-  const streams_summary now = store_.streams->summary();
+  const expiry_point now = clocks();
   live_scan scan = store_.scan(table.begin, table.info.end);
   scrubber_.after_read(table, scan.finish(read_bytes));
   if (!scan.outcome()) return scan.outcome();
   table.live_bytes = scan.totals().live_bytes();
-  notes_[table] = {now.deaths, now.applied.entry.index, files_.content().local_from, scan.totals(),
-                   true};
+  table_facts facts = facts_of_table(table, scan.totals());
+  facts.knows_spared = true;
+  facts.stale = facts.damaged = !scrubber_.health(table);
+  const log_index applied(now.at[expiry_point::entry]);
+  if (facts.due.is_reached(now)) {  // but nothing changes without an entry
+    facts.due = {};
+    facts.due.lower(expiry_point::entry, applied.next().value());
+  }
+  tables_.edit(files_.tables().place_of(table)) = facts;
+  notes_[table] = {applied};
   return {};
 }
 
 rewrite_choice live_meter::find_healed() {
   const streams_summary now = store_.streams->summary();
-  for (std::size_t i = 0; i < files_.tables().size(); ++i) {
+  for (std::size_t i = 0; (i = tables_.next(i, &table_sums::damaged)) < tables_.size(); ++i) {
+    if (!tables_[i].stale) continue;
     storage::run_file& table = *files_.tables()[i];
-    if (scrubber_.health(table) || is_current(table, now)) continue;
     if (measure(table, k_mib_bytes)) return {i, i + 1};
-    const bool had_live_damage = notes_[table].had_live_damage;
-    notes_[table] = {now.deaths, {}, files_.content().local_from, notes_[table].totals};
-    notes_[table].met_damage = true;
+    table_facts& facts = tables_.edit(i);  // it is tried again after a death in any stream
+    facts.stale = false;
+    facts.due = {};
+    facts.streams = stream_filter::all();
     live_scan shown = store_.scan(table.begin, table.info.end);
     shown.skip_kept();
     const bool is_intact = now.kept_removals > 0 && shown.finish(k_mib_bytes).ok();
-    notes_[table].had_live_damage = had_live_damage || !is_intact;
-    notes_[table].would_heal = had_live_damage && is_intact;
+    note& known = notes_[table];
+    known.would_heal = known.had_live_damage && is_intact;
+    known.had_live_damage |= !is_intact;
   }
   return {};
 }
 
-void live_meter::assume_live(const storage::run_file& table, std::uint64_t runs,
-                             std::uint64_t deaths) {
+void live_meter::assume_live(const checkpoint& taken) {
+  const storage::run_file& table = *files_.tables().back();
   CAIRN_CHECK(table.live_bytes == table.info.run_bytes, "{} has dead records", table.path);
-  notes_[table] = {deaths, {}, 0, {.unspared = {table.info.run_bytes, runs}}};
+  if (taken.live_at_deaths != store_.streams->summary().deaths ||
+      table.begin < files_.content().local_from)
+    return;
+  tables_.edit(tables_.size() - 1) = facts_of_table(
+      table, {.unspared = {table.info.run_bytes, taken.table->size()}, .streams = taken.streams});
 }
 
-bool live_meter::is_current(const storage::run_file& table, const streams_summary& now) const {
-  const measurement& last = notes_[table];
-  const bool damaged = !scrubber_.health(table);
-  if (!damaged && table.live_bytes == 0) return true;
-  return last.holds(now) && last.met_damage == damaged &&
-         files_.content().local_from <= std::max(last.local_from, table.begin);
+bool live_meter::is_current(std::size_t table) const {
+  return !tables_[table].stale &&
+         (!tables_[table].can_expire || notes_[*files_.tables()[table]].measured_at >= followed_);
+}
+
+std::string live_meter::audit() {
+  follow();
+  for (std::size_t i = 0; i < tables_.size(); ++i) {
+    const table_facts& known = tables_[i];
+    if (known.stale || known.damaged) continue;
+    live_scan scan = store_.scan(known.begin, known.end);
+    if (!scan.finish()) continue;
+    const std::uint64_t undo_bytes = usage_on_disk(scan.totals(), known.capped_bytes()).undo_bytes;
+    if (scan.totals().live_bytes() < known.live_bytes || undo_bytes > known.used.undo_bytes)
+      return fmt::format(
+          "{} has {} live bytes, of which {} are only kept; the meter says {} and {}", known.name(),
+          scan.totals().live_bytes(), undo_bytes, known.live_bytes, known.used.undo_bytes);
+  }
+  return {};
 }
 
 bool live_meter::is_idle() const {
   const streams_summary now = store_.streams->summary();
-  const auto is_done = [&](const auto& t) { return is_current(*t, now); };
-  return unsaved_.holds(now) && std::ranges::all_of(files_.tables(), is_done) &&
+  return unsaved_.holds(now) && followed_ == now.applied.entry.index &&
+         local_from_ == files_.content().local_from && !tables_.total().stale &&
          (capped_at_ == version_at(now.applied) || !above_cap());
 }
 
-table_facts live_meter::facts_of(const storage::run_file& table) const {
-  const live_totals& live = notes_[table].totals;
-  return {table.info, table.live_bytes, table.dead_bytes(), live.spared.runs + live.unspared.runs,
-          !scrubber_.health(table)};
-}
-
-live_meter::usage live_meter::used() const {
-  usage all;
-  const auto add = [&all](const live_totals& live, std::uint64_t disk_bytes) {
-    const double factor =
-        static_cast<double>(disk_bytes) / std::max(static_cast<double>(live.live_bytes()), 1.0);
-    const auto on_disk = [factor](std::uint64_t bytes) {
-      return static_cast<std::uint64_t>(factor * static_cast<double>(bytes));
-    };
-    all.unspared_bytes += on_disk(live.unspared.bytes);
-    all.undo_bytes += on_disk(live.undo_bytes);
-    all.capped_undo_bytes += on_disk(live.capped_undo_bytes);
-    all.imported_bytes += on_disk(live.imported_bytes);
-  };
+disk_usage live_meter::used() const {
+  disk_usage all = tables_.total().used;
   if (unsaved_from_ >= files_.saved().next_position.value())
-    add(unsaved_.totals, unsaved_.totals.live_bytes());
-  for (const auto& table : files_.tables())
-    add(notes_[*table].totals, facts_of(*table).capped_bytes());
+    all.add(usage_on_disk(unsaved_.totals, unsaved_.totals.live_bytes()));
   return all;
 }
 
@@ -129,7 +245,7 @@ void live_meter::measure_unsaved(const streams_summary& now) {
   live_scan scan = store_.scan(begin, now.applied.next_position.value());
   if (!scan.finish()) return;
   unsaved_from_ = begin;
-  unsaved_ = {now.deaths, now.applied.entry.index, 0, scan.totals()};
+  unsaved_ = {now.deaths, now.applied.entry.index, scan.totals()};
   store_.streams->set_unsaved_dead(static_cast<double>(scan.totals().dead_bytes()) /
                                    std::max(static_cast<double>(scan.totals().stored_bytes), 1.0));
 }
@@ -137,10 +253,8 @@ void live_meter::measure_unsaved(const streams_summary& now) {
 // Allows for the entries after the checkpoint, and for the log's padding.
 bool live_meter::above_cap() const {
   if (store_.settings.retention_bytes == 0) return false;
-  std::uint64_t bytes = 2 * store_.file_bytes_max();
-  for (const auto& table : files_.tables())
-    bytes += table->info.disk_bytes();
-  return bytes > store_.settings.retention_bytes;
+  return 2 * store_.file_bytes_max() + files_.tables().disk_bytes() >
+         store_.settings.retention_bytes;
 }
 
 live_meter::cap_version live_meter::version_at(const applied_point& applied) const {
@@ -148,20 +262,16 @@ live_meter::cap_version live_meter::version_at(const applied_point& applied) con
           store_.streams->settings_changes()};
 }
 
-// Leaves out spared runs. In doubt it counts too little, so that they cost no other stream a
-// record.
-std::uint64_t live_meter::counted_bytes(storage::run_file& table) {
-  const measurement& last = notes_[table];
-  if (!scrubber_.health(table)) return 0;
+// A table that was only assumed to be live may have spared runs.
+void live_meter::find_spared() {
   const auto may_spare = [](const stream_state& state, const auto&) {
     return state.topics().spares_any() || state.transactions().was_used() ||
            state.compaction().any_may_have_gaps();
   };
-  if (!last.knows_spared && store_.streams->with_state(may_spare) && !measure(table)) return 0;
-  const std::uint64_t bytes = facts_of(table).capped_bytes();
-  const std::uint64_t spared = with_rows(last.totals.spared);
-  if (spared == 0) return bytes;
-  return std::min(with_rows(last.totals.unspared), bytes - std::min(bytes, spared));
+  if (!store_.streams->with_state(may_spare)) return;
+  for (std::size_t i = 0; (i = tables_.next(i, &table_sums::hides_spared)) < tables_.size(); ++i) {
+    if (!measure(*files_.tables()[i])) tables_.edit(i).counted_bytes = 0;
+  }
 }
 
 // Counts only records that existed when the round began, and were live at some time after that.
@@ -173,17 +283,23 @@ void live_meter::measure_cap() {
   const applied_point applied = store_.applied();
   const cap_version version = version_at(applied);
   if (capped_at_ == version) return;
-  std::size_t i = files_.index_of(round_end_);
+  const std::size_t i = files_.index_of(round_end_);
   std::uint64_t begin = i == 0 ? 0 : files_.tables()[i - 1]->info.end;
   std::uint64_t end = round_end_;
   live_scan newest = store_.scan(begin, end);
   if (!newest.finish()) return;
   std::uint64_t bytes = with_rows(newest.totals().unspared);  // in [begin, end)
   std::uint64_t later_bytes = 0;
-  while (later_bytes + bytes <= cap_bytes && i > 0) {
-    storage::run_file& older = *files_.tables()[--i];
-    later_bytes += std::exchange(bytes, counted_bytes(older));
-    end = std::exchange(begin, older.begin);
+  if (bytes <= cap_bytes) {
+    find_spared();
+    later_bytes = std::exchange(bytes, 0) + tables_.sum(0, i).counted_bytes;
+  }
+  for (std::size_t oldest = 0; later_bytes > cap_bytes; ++oldest) {
+    oldest = tables_.next(oldest, [](const table_sums& some) { return some.counted_bytes > 0; });
+    bytes = tables_[oldest].counted_bytes;
+    later_bytes -= bytes;
+    begin = tables_[oldest].begin;
+    end = tables_[oldest].end;
   }
   std::uint64_t below = 0;
   if (later_bytes + bytes > cap_bytes) {

@@ -26,14 +26,6 @@ std::uint64_t kept_rows(const table_facts& table) {
 
 }  // namespace
 
-// For a compressed table, assume that its dead records did not shrink at all.
-std::uint64_t table_facts::capped_bytes() const {
-  if (compressed())
-    return std::min(kept_bytes(), file_bytes - std::min(file_bytes, run_bytes - live_bytes));
-  if (cleaned || live_bytes == run_bytes) return kept_bytes();
-  return std::min(kept_bytes(), live_bytes + k_row_bytes_min * live_runs);
-}
-
 rewrite_choice table_layout::choose(bool frees_log) const {
   rewrite_choice best = choose_cleaned();
   if (!best && frees_log) best = choose_in_log();
@@ -75,40 +67,36 @@ rewrite_choice table_layout::if_room(rewrite_choice of) const {
 
 // What is compressed stays so whatever the settings say, because it may not fit otherwise.
 bool table_layout::compresses(const rewrite_choice& choice) const {
-  const auto chosen = std::span(tables).subspan(choice.first, choice.end - choice.first);
-  return std::ranges::any_of(chosen, &table_facts::compressed) ||
-         std::ranges::all_of(chosen, [this](const auto& table) { return table.last_ms <= old_ms; });
+  bool are_old = true;
+  for (std::size_t i = choice.first; i < choice.end; ++i) {
+    if (tables[i].compressed()) return true;
+    are_old = are_old && tables[i].last_ms <= old_ms;
+  }
+  return are_old;
 }
 
 bool table_layout::dead_above_cap() const {
-  std::uint64_t disk_bytes = 0;
-  std::uint64_t live_bytes = 0;
-  for (const table_facts& table : tables) {
-    disk_bytes += table.disk_bytes();
-    live_bytes += table.capped_bytes();
-  }
-  return cap_bytes != 0 && disk_bytes > cap_bytes && 10 * live_bytes <= 9 * disk_bytes;
+  const table_sums& all = tables.total();
+  return cap_bytes != 0 && all.disk_bytes > cap_bytes &&
+         10 * all.capped_bytes <= 9 * all.disk_bytes;
 }
 
 // Chooses the cleaned segment with the most dead bytes, or small neighbours to merge.
 rewrite_choice table_layout::choose_cleaned() const {
-  const bool capped = dead_above_cap();
-  const std::uint64_t urgency = capped || space.is_short ? 3 : 1;
+  const auto urgency = dead_above_cap() ? table_sums::above_cap
+                       : space.is_short ? table_sums::short_of_space
+                                        : table_sums::usual;
+  if (const std::uint64_t most = tables.total().best_gain_bytes.at(urgency); most > 0) {
+    const std::size_t i = tables.next(
+        0, [&](const table_sums& some) { return some.best_gain_bytes.at(urgency) == most; });
+    return {i, i + 1};
+  }
+  const auto is_small = [this](const table_sums& some) {
+    return some.merged_bytes < file_bytes_max / 4;
+  };
   rewrite_choice best;
-  std::uint64_t most = 0;
-  for (std::size_t i = 0; i < tables.size(); ++i) {
-    const table_facts& table = tables[i];
-    if (!table.cleaned) continue;
-    const std::uint64_t dead = capped ? table.file_bytes - table.capped_bytes() : table.dead_bytes;
-    if (dead > most && worth_rewriting(urgency * dead, table.file_bytes) && !table.damaged) {
-      best = {i, i + 1};
-      most = dead;
-    }
-    // Merge only if the older one is not much larger, so that no record is copied often.
-    const bool merges = most == 0 && i + 1 < tables.size() && tables[i + 1].cleaned &&
-                        tables[i + 1].plain_bytes() < file_bytes_max / 4 &&
-                        table.plain_bytes() <= 2 * tables[i + 1].plain_bytes();
-    if (merges && one_segment({i, i + 2}).end == i + 2) best = {i, i + 2};
+  for (std::size_t i = 0; (i = tables.next(i, is_small)) < tables.size(); ++i) {
+    if (one_segment({i - 1, i + 1}).end == i + 1) best = {i - 1, i + 1};
   }
   return best;
 }
@@ -119,9 +107,17 @@ rewrite_choice table_layout::choose_in_log() const {
   std::uint64_t disk_bytes = 0;
   std::uint64_t dead_bytes = 0;
   const bool capped = dead_above_cap();
-  for (std::size_t i = in_log; i < tables.size(); ++i) {
+  const std::size_t reach = one_segment({in_log, tables.size()}).end;
+  for (std::size_t i = in_log; i < tables.size() && all.end <= reach; ++i) {
+    if (tables[i].live_bytes > 0 && all && all.end == i && dead_bytes == disk_bytes) break;
+    if (!capped && !space.is_short && !worth_rewriting(tables.total().dead_bytes, disk_bytes))
+      break;
+    const std::size_t from = std::exchange(i, tables.next(i, &table_sums::may_gain));
+    if (i == tables.size()) break;
+    const table_sums passed = tables.sum(from, i);
+    disk_bytes += passed.disk_bytes;
+    dead_bytes += capped ? passed.disk_bytes - passed.capped_bytes : passed.dead_bytes;
     const table_facts& table = tables[i];
-    if (table.live_bytes > 0 && all && all.end == i && dead_bytes == disk_bytes) break;
     const std::uint64_t size = table.disk_bytes();
     const std::uint64_t dead = capped ? size - table.capped_bytes() : table.dead_bytes;
     disk_bytes += size;
@@ -132,11 +128,11 @@ rewrite_choice table_layout::choose_in_log() const {
     if (gains && dead_bytes >= segment_bytes / (dead_bytes == disk_bytes ? 2 : 1)) all.end = i + 1;
   }
   if (!all && in_log < tables.size() && tables[in_log].begin < damaged_to &&
-      std::ranges::none_of(tables, &table_facts::damaged))
+      !tables.total().damaged)
     ++all.end;
   if (all || dead_to == expired_to) return one_segment(all);
   // The log can drop its expired segments only after the spared topics have left them.
-  while (all.end < tables.size() && tables[all.end].end <= expired_to)
+  while (all.end < reach && tables[all.end].end <= expired_to)
     ++all.end;
   return if_room(all);
 }
@@ -146,17 +142,18 @@ rewrite_choice table_layout::choose_in_log() const {
 rewrite_choice table_layout::choose_old() const {
   if (!old_ms) return {};
   rewrite_choice all{in_log, in_log, rewrite_choice::aim::compress};
-  for (std::size_t i = 0; i < in_log; ++i) {
-    if (tables[i].compressed() || tables[i].run_bytes == 0 || tables[i].last_ms > *old_ms) continue;
+  const auto is_old = [&](const table_sums& some) { return some.plain_ms <= old_ms; };
+  for (std::size_t i = 0; (i = tables.next(i, is_old)) < in_log; ++i) {
     if (const rewrite_choice one = if_room({i, i + 1, all.why})) return one;
   }
+  const std::size_t reach = one_segment({in_log, tables.size()}).end;
   for (std::size_t i = in_log; i < tables.size() && tables[i].begin < sealed_to; ++i) {
     const table_facts& table = tables[i];
     if (table.run_bytes == 0) continue;  // it has no time
     // A table from before the span was set would expire much later than its segments in the log.
     const bool too_wide = span_ms != 0 && table.first_ms != 0 &&
                           table.last_ms - table.first_ms > span_ms + k_checkpoint_delay_ms;
-    if (too_wide || table.last_ms > *old_ms) break;
+    if (too_wide || table.last_ms > *old_ms || all.end >= reach) break;
     all.end = i + 1;
   }
   return if_room(all);

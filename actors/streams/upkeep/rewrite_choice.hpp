@@ -4,26 +4,11 @@
 #pragma once
 
 #include "actors/streams/upkeep/budget.hpp"
-#include "storage/runs/run_table.hpp"
+#include "actors/streams/upkeep/table_census.hpp"
 
 #include <optional>
 
 namespace cairn::actors {
-
-/// The least that a run takes in a run table that is not compressed.
-inline constexpr std::uint64_t k_row_bytes_min = 32;
-
-/// A table as it was last measured.
-struct table_facts : storage::run_file_info {
-  std::uint64_t live_bytes = 0;  ///< part of run_bytes
-  std::uint64_t dead_bytes = 0;  ///< part of disk_bytes()
-  std::uint64_t live_runs = 0;
-  bool damaged = false;
-
-  [[nodiscard]] std::uint64_t kept_bytes() const { return disk_bytes() - dead_bytes; }
-  /// What it counts against the cap: its size if it is all live, or else what cleaning leaves.
-  [[nodiscard]] std::uint64_t capped_bytes() const;
-};
 
 /// The tables [first, end) become one cleaned segment. False: there are none.
 struct rewrite_choice {
@@ -37,8 +22,8 @@ struct rewrite_choice {
 
 /// Invariants: choose() takes no damaged table, and those in the log only from the first one on.
 struct table_layout {
-  std::vector<table_facts> tables{};
-  std::size_t in_log = 0;  ///< the first table that is not cleaned
+  const table_census& tables;  ///< once they change, the other fields are outdated
+  std::size_t in_log = 0;      ///< the first table that is not cleaned
   disk_space space{};
   std::uint64_t segment_bytes = 0;
   std::uint64_t file_bytes_max = 0;       ///< of a cleaned segment, before compression

@@ -5,9 +5,26 @@
 #include "storage/files/second_copy.hpp"
 #include "storage/runs/table_mending.hpp"
 
-#include <ranges>
-
 namespace cairn::actors {
+
+scrubber::scrubber(store_context& store) : store_(store) {
+  files_.watch([this](std::size_t, const run_files& removed, const run_files& added) {
+    for (const auto& table : removed) {
+      damage_.erase(table->info.number);
+      unchecked_.erase(table->info.number);
+    }
+    for (const auto& table : added)
+      unchecked_[table->info.number] = table.get();
+  });
+}
+
+void scrubber::set_checked(const storage::run_file& table, bool is_checked) {
+  if (is_checked) {
+    unchecked_.erase(table.info.number);
+  } else if (files_.tables().place_of(table) < files_.tables().size()) {
+    unchecked_[table.info.number] = &table;
+  }
+}
 
 const storage::run_file* scrubber::scrub() {
   constexpr std::uint64_t k_pause_ns_max = 600'000'000'000;
@@ -21,7 +38,7 @@ const storage::run_file* scrubber::scrub() {
   const storage::run_file* const table = i + 1 < steps ? files_.tables()[i].get() : nullptr;
   if (table != nullptr) {
     after_read(*table, table->verify());
-    notes_[*table].checked = false;
+    set_checked(*table, false);
   } else {
     after_read(files_.disk().check_rows(files_.content().states));
     checked_states_.clear();
@@ -44,19 +61,17 @@ status scrubber::keep_second_copies() {
     after_read(kept);
     if (kept || kept.code() == errc::corruption) checked_states_.insert(state.number);
   }
-  bool again = checked_states_.size() < files_.content().states.size();
+  const bool again = checked_states_.size() < files_.content().states.size();
   std::uint64_t bytes = 0;
-  for (const auto& table : std::views::reverse(files_.tables())) {
-    if (notes_[*table].checked) continue;
-    if (bytes >= k_step_bytes) break;
+  for (auto next = unchecked_.begin(); next != unchecked_.end() && bytes < k_step_bytes;) {
+    const storage::run_file* const table = (next++)->second;
     bytes += table->info.file_bytes - table->info.table_at() + 64 * k_kib_bytes;
     const auto mended = mend(*table);
     if (mended.code() == errc::io_error) return mended.error();
     if (mended.code() == errc::corruption) note_damage(*table, mended.error());
-    again = again || !notes_[*table].checked;
   }
   commits_seen_ = files_.changes().commits;
-  check_at_ns_ = again || bytes >= k_step_bytes ? store_.now_ns() + k_look_again_ns : k_never_ns;
+  check_at_ns_ = again || !unchecked_.empty() ? store_.now_ns() + k_look_again_ns : k_never_ns;
   return {};
 }
 
@@ -82,8 +97,9 @@ status scrubber::drop_second_copies() {
 
 void scrubber::check_again() {
   checked_states_.clear();
-  for (const auto& table : files_.tables())
-    notes_[*table].checked &= !health(*table);
+  for (const auto& table : files_.tables()) {
+    if (health(*table)) unchecked_[table->info.number] = table.get();
+  }
   check_at_ns_ = 0;
 }
 
@@ -100,12 +116,13 @@ result<bool> scrubber::mend(const storage::run_file& table) {
     if (good) {
       store_.tell(stream_event::kind::damaged, checked.error().detail);
       store_.tell(stream_event::kind::repaired, "rebuilt the table of " + table.path);
-      notes_[table] = {};  // its copy may be damaged too
+      set_checked(table, false);  // its copy may be damaged too
+      if (damage_.erase(table.info.number) != 0) changed_(table);
       return true;
     }
   }
-  notes_[table].checked = good.code() != errc::disk_full;
-  if (!notes_[table].checked) check_at_ns_ = 0;
+  set_checked(table, good.code() != errc::disk_full);
+  if (good.code() == errc::disk_full) check_at_ns_ = 0;
   if (good || checked.code() == errc::disk_full) return false;
   return good.error();
 }
@@ -157,8 +174,8 @@ void scrubber::note_damage(const storage::run_file& table, error why) {
   if (!health(table)) return;
   if (store_.peers.empty()) why.detail += fmt::format(". {}", k_accept_loss_advice);
   store_.tell(stream_event::kind::damaged, why.detail);
-  has_found_damage_ = true;
-  notes_[table].health = std::move(why);
+  damage_.emplace(table.info.number, std::move(why));
+  changed_(table);
 }
 
 }  // namespace cairn::actors

@@ -13,7 +13,7 @@ namespace cairn::actors {
 /// Its functions fail only with io_error.
 class scrubber {
 public:
-  explicit scrubber(store_context& store) : store_(store) {}
+  explicit scrubber(store_context& store);
 
   [[nodiscard]] std::uint64_t scrub_due_ns() const {
     return store_.config.scrub_interval_ns == 0 ? k_never_ns : scrub_at_ns_;
@@ -35,22 +35,23 @@ public:
   /// Likewise for state files.
   void after_read(const status& read);
   /// An error: only another member can repair it.
-  [[nodiscard]] const status& health(const storage::run_file& table) const {
-    return notes_[table].health;
+  [[nodiscard]] status health(const storage::run_file& table) const {
+    const auto found = damage_.find(table.info.number);
+    return found == damage_.end() ? status() : found->second;
   }
-  /// In any table since the start. Saves a healthy node the search.
-  [[nodiscard]] bool has_found_damage() const { return has_found_damage_; }
+  /// `changed` is called when health() has changed.
+  void watch(std::function<void(const storage::run_file&)> changed) {
+    changed_ = std::move(changed);
+  }
+  /// In any table. Saves a healthy node the search.
+  [[nodiscard]] bool has_found_damage() const { return !damage_.empty(); }
   /// True until all state files are replaced.
   [[nodiscard]] bool states_are_damaged() const {
     return !files_.content().states.empty() && files_.content().states[0].number == damaged_states_;
   }
 
 private:
-  struct note {
-    status health;
-    bool checked = false;  // it has a good copy, or cannot get one
-  };
-
+  void set_checked(const storage::run_file& table, bool is_checked);
   void check_again();
   [[nodiscard]] result<bool> mend(const storage::run_file& table);
   [[nodiscard]] result<storage::packed_runs> replay_runs(const storage::run_file& table) const;
@@ -58,8 +59,10 @@ private:
 
   store_context& store_;
   file_set& files_ = store_.files;
-  table_notes<note> notes_{files_};
-  bool has_found_damage_ = false;
+  // By their numbers; only tables that are in the set.
+  std::map<std::uint64_t, error> damage_;
+  std::map<std::uint64_t, const storage::run_file*, std::greater<>> unchecked_;  // may lack a copy
+  std::function<void(const storage::run_file&)> changed_ = [](const auto&) {};
   std::set<std::uint64_t> checked_states_;
   std::uint64_t damaged_states_ = 0;  // the number of the oldest state file at that time
   std::uint64_t commits_seen_ = 0;

@@ -9,19 +9,16 @@ std::uint64_t undo_room::excess_bytes(const disk_space& space) const {
   const auto above = [](std::uint64_t bytes, std::uint64_t most) {
     return bytes - std::min(bytes, most);
   };
-  std::uint64_t file_bytes = store_.files.state_bytes() + store_.streams->summary().unsaved_bytes;
-  std::uint64_t freed_soon = 0;
-  for (const auto& table : store_.files.tables()) {
-    file_bytes += table->info.disk_bytes();
-    if (worth_rewriting(table->dead_bytes(), table->info.disk_bytes()))
-      freed_soon += table->dead_bytes();
-  }
+  const std::uint64_t file_bytes = store_.files.state_bytes() +
+                                   store_.streams->summary().unsaved_bytes +
+                                   store_.files.tables().disk_bytes();
+  const std::uint64_t freed_soon = meter_.tables().total().freed_soon_bytes;
   // What is freed also shrinks the files, so four fifths of the shortfall are enough.
   const std::uint64_t spare_bytes = above(space.room_bytes, store_.reserve_bytes());
   const std::uint64_t on_disk = above(above(file_bytes / 4, spare_bytes) / 5 * 4, freed_soon);
   const std::uint64_t cap_bytes = store_.streams->with_state(
       [](const stream_state& state, const auto&) { return state.kept().unchanged_cap_bytes(); });
-  const live_meter::usage used = meter_.used();
+  const disk_usage used = meter_.used();
   // A log at its cap is always a little above it, and ending small removals would not change that.
   const bool is_small = used.capped_undo_bytes < std::min(store_.file_bytes_max(), cap_bytes / 16);
   const std::uint64_t in_cap = cap_bytes == 0 || is_small

@@ -76,8 +76,8 @@ TEST_CASE("planner: small records between large dead ones do not all go to one f
   table.live_bytes = k_mib_bytes;
   table.dead_bytes = 63 * k_mib_bytes;
   table.live_runs = 100'000;
-  const actors::table_layout now{.tables = std::vector(50, table),
-                                 .file_bytes_max = 64 * k_mib_bytes};
+  const actors::table_census census(std::vector(50, table));
+  const actors::table_layout now{.tables = census, .file_bytes_max = 64 * k_mib_bytes};
   CHECK(now.one_segment({0, 50}).end == 5);
 }
 

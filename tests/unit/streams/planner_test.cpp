@@ -85,7 +85,8 @@ struct measured_tables {
   }
 
   std::string choose(script_args& args) const {
-    actors::table_layout now{.tables = tables, .segment_bytes = 1000, .file_bytes_max = 2000};
+    const actors::table_census census(tables);
+    actors::table_layout now{.tables = census, .segment_bytes = 1000, .file_bytes_max = 2000};
     for (const actors::table_facts& table : tables)
       now.in_log += table.cleaned;
     now.space = {args.number_option("room", UINT64_MAX), args.flag("short")};
