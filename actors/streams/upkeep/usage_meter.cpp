@@ -6,6 +6,11 @@ namespace cairn::actors {
 namespace {
 
 constexpr std::uint64_t k_after_damage_ns = 5'000'000'000;
+constexpr std::size_t k_fronts_max = 4096;
+
+stream_usage usage_before(const storage::run& r, live_range range) {
+  return {r.end_bytes() - bytes_in(r, range), range.first};
+}
 
 std::uint64_t unmeasured_deaths(const stream_state& state) {
   return state.deaths() - state.tables().counted_deaths;
@@ -47,6 +52,7 @@ bool usage_meter::is_idle() const {
 void usage_meter::start_over() {
   running_.reset();
   last_.reset();
+  fronts_.clear();
   due_ns_ = 0;
 }
 
@@ -72,6 +78,7 @@ void usage_meter::step() {
     for (int i = 0; i < k_looks_at_once && goes_on; ++i)
       goes_on = advance(*running_);
     running_->work_ns += store_.now_ns() - begun_ns;
+    if (!goes_on && running_->met_damage) fronts_.clear();
     if (!goes_on) last_ = std::exchange(running_, std::nullopt);
   }
   bool is_counting = now.is_counting;
@@ -89,6 +96,10 @@ void usage_meter::step() {
 bool usage_meter::advance(pass& now) {
   if (now.next_id <= now.begun.last_id) {
     choose_some(now);
+  } else if (!now.known.empty()) {
+    const auto [i, last_position] = now.known.back();
+    now.known.pop_back();
+    if (!follow_front(now.streams[i])) add_lead(now, last_position);
   } else if (now.position < now.end) {
     scan_some(now);
   } else if (!now.leads.empty()) {
@@ -125,9 +136,41 @@ void usage_meter::choose_some(pass& now) const {
                              {s->total_bytes, s->next_offset},
                              state.compaction().may_have_gaps(s->id)});
       now.from = std::max(now.from, s->last_position + 1);
-      add_lead(now, s->last_position);
+      if (fronts_.contains(s->id)) {
+        now.known.emplace_back(now.streams.size() - 1, s->last_position);
+      } else {
+        add_lead(now, s->last_position);
+      }
     }
   });
+}
+
+bool usage_meter::follow_front(candidate& s) {
+  constexpr std::size_t k_searched_tables_max = 256;
+  auto known = fronts_.extract(s.id);
+  auto floor = store_.streams->with_state([&](const stream_state& state, const auto&) {
+    const stream_row* const row = state.find(s.id);
+    return row == nullptr ? std::nullopt : std::optional(state.floor_of(*row));
+  });
+  if (!floor || s.may_be_thinned) return false;
+  const auto tables = store_.streams->tables();
+  storage::run& row = known.mapped().row;
+  floor->position = std::max({floor->position, tables->local_from, row.position});
+  if (!floor->keeps(row) || records_below(row, floor->offset) > 0) {
+    std::vector<storage::run> found;
+    const std::size_t first = tables->find(floor->position);
+    for (std::size_t i = first; found.empty(); ++i) {
+      if (i == std::min(tables->size(), first + k_searched_tables_max) ||
+          !(*tables)[i].find(s.id, *floor, 1, false, found))
+        return false;
+    }
+    row = found[0];
+    if (row.offset >= s.end_offset) return false;
+  }
+  s.absent = known.mapped().absent = usage_before(row, liveness::of(row, *floor));
+  s.end_offset = 0;  // so that the scans of other streams pass it by
+  fronts_.insert(std::move(known));
+  return true;
 }
 
 void usage_meter::add_lead(pass& now, std::uint64_t position) const {
@@ -139,7 +182,7 @@ void usage_meter::add_lead(pass& now, std::uint64_t position) const {
 }
 
 // Each step has a scan of its own, because that would keep a replaced file on the disk.
-void usage_meter::scan_some(pass& now) const {
+void usage_meter::scan_some(pass& now) {
   live_scan scan = store_.scan(now.position, now.end);
   scan.skip_kept();
   while (scan.next()) {
@@ -157,11 +200,20 @@ void usage_meter::scan_some(pass& now) const {
   if (now.from > 0) add_lead(now, now.from - 1);
 }
 
-void usage_meter::take_run(pass& now, const live_scan& scan, const live_run& r) const {
+void usage_meter::take_run(pass& now, const live_scan& scan, const live_run& r) {
   const auto s = std::ranges::lower_bound(now.streams, r.stream, {}, &candidate::id);
   if (s == now.streams.end() || s->id != r.stream || r.offset >= s->end_offset) return;
-  if (r.offset > 0 && r.range.first == r.offset && r.previous < now.from) add_lead(now, r.previous);
+  if (r.offset > 0 && r.range.first == r.offset && r.previous < now.from) {
+    add_lead(now, r.previous);
+    ++s->tables;
+  }
   if (!r.range || r.position < now.position) return;
+  if (s->tables > 2 && !s->may_be_thinned) {
+    const auto known = fronts_.find(s->id);
+    if (known == fronts_.end() ? fronts_.size() < k_fronts_max
+                               : r.offset < known->second.row.offset)
+      fronts_[s->id] = {static_cast<const storage::run&>(r), usage_before(r, r.range)};
+  }
   const std::uint64_t records =
       s->may_be_thinned ? count_thinned(now, scan, r) : r.range.end - r.range.first;
   s->absent.bytes -= std::min(s->absent.bytes, bytes_in(r, r.range));
@@ -192,18 +244,24 @@ std::uint64_t usage_meter::count_thinned(pass& now, const live_scan& scan, live_
 }
 
 void usage_meter::store_some(pass& now) {
-  store_.streams->edit_usage(
-      [&](const stream_state& state, usage_table& usage, quota_table& quotas) {
-        for (std::size_t i = 0; i < k_look_rows / 2 && !now.streams.empty(); ++i) {
-          if (const stream_row* const s = state.find(now.streams.back().id)) {
-            const std::uint64_t before_bytes = usage.of(*s).bytes;
-            usage.set_absent(*s, now.streams.back().absent);
-            quotas.resize(*s, before_bytes, usage.of(*s).bytes);
-          }
-          now.streams.pop_back();
-        }
-        if (now.streams.empty()) usage.set_measured();
-      });
+  store_.streams->edit_usage([&](const stream_state& state, usage_table& usage,
+                                 quota_table& quotas) {
+    for (std::size_t i = 0; i < k_look_rows / 2 && !now.streams.empty(); ++i) {
+      if (const stream_row* const s = state.find(now.streams.back().id)) {
+        const std::uint64_t before_bytes = usage.of(*s).bytes;
+        usage.set_absent(*s, now.streams.back().absent);
+        quotas.resize(*s, before_bytes, usage.of(*s).bytes);
+      }
+      // They differ if records were lost behind the front.
+      if (const auto known = fronts_.find(now.streams.back().id);
+          known != fronts_.end() && known->second.absent.bytes != now.streams.back().absent.bytes)
+        fronts_.erase(known);
+      now.streams.pop_back();
+    }
+    if (!now.streams.empty()) return;
+    usage.set_measured();
+    std::erase_if(fronts_, [&](const auto& one) { return state.find(one.first) == nullptr; });
+  });
 }
 
 }  // namespace cairn::actors

@@ -3,7 +3,8 @@
 //
 // A *pass* notes the ends of the streams that may lack records, scans their runs up to those ends,
 // and stores the differences. So appends during a pass do not disturb it. It scans the newest
-// table first, and an older one only if a run leads there.
+// table first, and an older one only if a run leads there. A long stream without gaps is scanned
+// only once: from then on, its *front*, the first live run, tells what is absent.
 #pragma once
 
 #include "actors/state/streams/usage_table.hpp"
@@ -42,12 +43,19 @@ private:
     std::uint64_t end_offset = 0;
     stream_usage absent{};  // all below `end_offset`, less the live runs so far
     bool may_be_thinned = false;
+    std::uint32_t tables = 0;  // that its trail has left
+  };
+  struct front {
+    storage::run row;
+    stream_usage absent;  // all before its live part
   };
   struct pass {
     facts begun{};
     bool is_full = true;  // false: only of the streams with a retention
     std::uint64_t next_id = 0;
     std::vector<candidate> streams{};  // by id
+    // Those with a front that is still to be followed: their place there, and their last position.
+    std::vector<std::pair<std::size_t, std::uint64_t>> known{};
     // The tables that have runs of those streams: from their end to their first position.
     std::map<std::uint64_t, std::uint64_t> leads{};
     // The one that is being scanned. All positions from `end` on are done.
@@ -66,15 +74,18 @@ private:
   /// False: the pass has ended.
   [[nodiscard]] bool advance(pass& now);
   void choose_some(pass& now) const;
-  void scan_some(pass& now) const;
+  void scan_some(pass& now);
   void add_lead(pass& now, std::uint64_t position) const;
-  void take_run(pass& now, const live_scan& scan, const live_run& r) const;
+  void take_run(pass& now, const live_scan& scan, const live_run& r);
+  /// False: the stream needs a scan.
+  [[nodiscard]] bool follow_front(candidate& s);
   [[nodiscard]] std::uint64_t count_thinned(pass& now, const live_scan& scan, live_run r) const;
   void store_some(pass& now);
 
   store_context& store_;
   std::optional<pass> running_;
   std::optional<pass> last_;
+  std::map<std::uint64_t, front> fronts_;  // by stream id
   load_gauge load_;
   std::uint64_t due_ns_ = k_never_ns;
 };
