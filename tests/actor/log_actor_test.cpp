@@ -193,6 +193,18 @@ TEST_CASE("log actor: loading trimmed entries is reported as an error") {
   CHECK(answer.entries.empty());
 }
 
+TEST_CASE("log actor: a long trim lets other messages in, and a flush waits for its end") {
+  log_world world;
+  CHECK(world.write(100, 3000).code == errc::none);
+  REQUIRE(world.publisher->publish(log_index(101)).ok());
+  world.raft->send(world.log, trim_log{record_offset(99), raft::k_index_limit});
+  world.raft->send(world.log, caf::flush_atom_v);
+  CHECK(world.ask<log_report>(ask_log{}).segments.size() > 50);
+  world.take<caf::ok_atom>();
+  CHECK(world.count<log_trimmed>() == 0);
+  CHECK(world.directory->size() == 1);
+}
+
 TEST_CASE("log actor: after a roll it tells the RaftActor what has expired") {
   log_world world({.bytes = 5'000});
   CHECK(world.write(10, 700).code == errc::none);
