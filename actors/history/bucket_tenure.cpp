@@ -61,10 +61,10 @@ bool bucket_tenure::look(scope at) {
   const std::uint64_t begun_ns = now_ns();
   if (!looking_.is_due(begun_ns)) return false;
   command_.reset();
-  const log_index applied = node_.streams->summary().applied.entry.index;
   const status looked = try_to_look(begun_ns >= list_all_at_ns_ ? scope::all_objects : at);
   is_current_ = looked.ok();
-  if (may_write()) sure_at_ = applied;
+  if (looked && std::exchange(was_sure_, may_write()))
+    doubts_after_ = node_.streams->summary().applied.entry.index;
   if (!looked) look_again();
   if (looked.code() == errc::would_block) return false;
   if (looked.code() == errc::locked || looked.code() == errc::invalid_argument) writes_ = false;
@@ -262,7 +262,7 @@ bool bucket_tenure::may_delete() const {
 
 bool bucket_tenure::may_miss_kept() const {
   return !may_write() && node_.with_state([this](const stream_state& state) {
-    return state.kept().has_any_through(sure_at_);
+    return state.kept().has_any_through(doubts_after_);
   });
 }
 

@@ -112,7 +112,8 @@ private:
   bucket_difference found_;
   std::map<std::string, v1::Catalog> foreign_;  // the content of found_.foreign
   std::string obstacle_;                        // why this leader may not write
-  log_index sure_at_{UINT64_MAX};  // applied before the last look without an obstacle, if any
+  bool was_sure_ = false;                       // the last look that succeeded found no obstacle
+  log_index doubts_after_{UINT64_MAX};          // applied when it found one, if it was ever sure
   bool has_other_owner_ = false;
   bool must_answer_ = false;
   maybe_command command_;
