@@ -34,12 +34,19 @@ std::size_t guess_table(const table_view& tables, const stream_view& s, const ru
                   tables.guess_by_time(goal.time_ms));
 }
 
+/// False for a busy stream, which has many rows in a table.
+bool is_sparse(const stream_view& s, const table_view& tables) {
+  return s.info.bounds.next.value() <= k_scattered_table_runs_max * tables.size();
+}
+
 /// A walk back from table `last` learns of each table from the one before, so it would wait for the
 /// disk at each. If most tables have the stream, the disk can begin with all of them.
 void announce_tables(const table_view& tables, const stream_view& s, const run_floor& from,
                      const read_page& page, std::size_t last) {
   const std::size_t first = guess_table(tables, s, from);
-  if (first + k_scattered_tables_min > last) return;
+  last = std::min(last,
+                  guess_table(tables, s, last_of_page(s, from, page)) + k_scattered_tables_min / 2);
+  if (!is_sparse(s, tables) || first + k_scattered_tables_min > last) return;
   const std::uint64_t records =
       std::min<std::uint64_t>(page.max_records, s.info.bounds.next.value() - from.offset);
   if (last - first <= 4 * std::min<std::uint64_t>(records, k_scattered_runs_max))
@@ -251,9 +258,8 @@ result<run_chain> run_search::locate(const stream_view& s, const run_floor& from
 
 status run_search::visit(const stream_view& s, std::size_t table, bool keeps, run_chain& chain) {
   const table_view tables(*s.tables);
-  // A busy stream has many rows in a table, and its first one may need no read.
-  const bool is_sparse = s.info.bounds.next.value() <= k_scattered_table_runs_max * tables.size();
-  if (keeps && is_sparse && table >= tables.pack_count() && chain.rows.size() < k_look_rows) {
+  if (keeps && is_sparse(s, tables) && table >= tables.pack_count() &&
+      chain.rows.size() < k_look_rows) {
     status found = find(s, table, {}, k_scattered_table_runs_max + 1);
     if (found && runs_.size() <= k_scattered_table_runs_max) chain.rows[table] = runs_;
     if (found.code() != errc::corruption) return found;  // the page may not need that block
