@@ -24,6 +24,9 @@ void answer_watch::add(v1::ConsumerCommand returns, std::shared_ptr<const answer
   open_answer answer{std::move(returns), std::move(fate), log_.now_ns() + k_hold_after_ns};
   if (settle(answer)) return;
   if (open_.empty()) look_soon();
+  // Most are sent at once. Freeing them costs less while the processor still has them in its cache.
+  while (!open_.empty() && settle(open_.back()))
+    open_.pop_back();
   open_.push_back(std::move(answer));
 }
 

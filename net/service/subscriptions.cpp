@@ -190,19 +190,35 @@ std::optional<failure> check_acks(const ack_request& what) {
 }
 
 /// Keeps only what applying needs, so that a client cannot fill the log with long texts.
-v1::ConsumerCommand command_of(const subscription_key& key, const v1::AckList& acks) {
-  v1::ConsumerCommand c = proto::command_for(key);
-  for (const v1::Ack& given : acks.acks()) {
-    v1::Ack& ack = *c.mutable_acknowledge()->add_acks() = given;
-    if (given.lease().size() > proto::lease_id::k_text_bytes_max ||
-        !proto::lease_id::parse(given.lease()))
+v1::ConsumerCommand command_of(const subscription_key& key, v1::AckList acks) {
+  for (v1::Ack& ack : *acks.mutable_acks()) {
+    if (ack.lease().size() > proto::lease_id::k_text_bytes_max ||
+        !proto::lease_id::parse(ack.lease()))
       ack.clear_lease();
-    if (given.error().empty()) continue;
-    const bool is_silent = given.action() == v1::Ack::EXTEND || given.action() == v1::Ack::DELAY;
-    ack.set_error(is_silent ? "" : proto::short_error(given.error()));
+    if (ack.error().empty()) continue;
+    const bool is_silent = ack.action() == v1::Ack::EXTEND || ack.action() == v1::Ack::DELAY;
+    ack.set_error(is_silent ? "" : proto::short_error(ack.error()));
   }
+  v1::ConsumerCommand c = proto::command_for(key);
+  c.mutable_acknowledge()->mutable_acks()->Swap(acks.mutable_acks());
   return c;
 }
+
+/// The lease ids of a request in one piece, because they wait for the commit and are rarely used.
+class sent_leases {
+public:
+  explicit sent_leases(const v1::AckList& acks) {
+    for (const v1::Ack& ack : acks.acks())
+      borders_.push_back(text_.append(ack.lease()).size());
+  }
+  [[nodiscard]] std::string at(std::size_t number) const {
+    return text_.substr(borders_.at(number), borders_.at(number + 1) - borders_.at(number));
+  }
+
+private:
+  std::string text_;
+  std::vector<std::size_t> borders_{0};
+};
 
 }  // namespace
 
@@ -365,15 +381,16 @@ void acknowledge(request& from, const std::string& name, ack_request what,
   if (auto wrong = check_acks(what)) return from.fail(*wrong);
   authorize(from, name, action::read,
             [&from, what = std::move(what), done = std::move(done)](const auto& key) mutable {
-              const v1::ConsumerCommand c = command_of(key, what.acks);
+              sent_leases ids(what.acks);
+              const v1::ConsumerCommand c = command_of(key, std::move(what.acks));
               if (what.appends.empty()) {
-                return send_command(
-                    from, c, [acks = std::move(what.acks), done](const auto& answer, bool) {
-                      ack_result got;
-                      for (const std::uint32_t number : answer.lost())
-                        got.lost.push_back(acks.acks().at(static_cast<int>(number)).lease());
-                      done(got);
-                    });
+                return send_command(from, c,
+                                    [sent = std::move(ids), done](const auto& answer, bool) {
+                                      ack_result got;
+                                      for (const std::uint32_t number : answer.lost())
+                                        got.lost.push_back(sent.at(number));
+                                      done(got);
+                                    });
               }
               const std::string body = c.SerializeAsString();
               std::vector<proto::command> parts = commands_of(what.appends);
