@@ -7,6 +7,7 @@
 #include "storage/base/text.hpp"
 
 #include <deque>
+#include <set>
 
 namespace cairn::actors {
 namespace {
@@ -91,11 +92,17 @@ struct lease_reader::reading {
     v1::ConsumerCommand::Acknowledge acks;
     if (survey) survey->report(acks);
     if (acks.gaps().empty()) return;
-    for (const auto& [number, lease] : std::exchange(delivered, {}))
-      in_gap.emplace(number, 0);
-    for (const auto& [number, end] : std::exchange(in_gap, {}))
-      (*acks.add_acks() = ack_of(granted.leases(number), v1::Ack::DONE))
-          .set_next_offset(granted.leases(number).offset());
+    if (memory) memory->shrink(std::exchange(paid_bytes, 0));
+    std::set<std::uint64_t> reported;
+    for (const v1::StreamGaps& found : acks.gaps())
+      reported.insert(found.stream_id());
+    for (int number = 0; number < granted.leases_size(); ++number) {
+      const v1::Grant& grant = granted.leases(number);
+      // A lease in a gap that the survey has not reached expires as far as its own read has shown.
+      const bool is_reported = reported.contains(grant.stream_id());
+      if (delivered.erase(number) > 0 || (is_reported && in_gap.erase(number) > 0))
+        (*acks.add_acks() = ack_of(grant, v1::Ack::DONE)).set_next_offset(grant.offset());
+    }
     *surveyed.mutable_acknowledge() = std::move(acks);
   }
 
