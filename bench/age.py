@@ -9,10 +9,13 @@ The figures are each node's processor time. docs/internals/performance.md has re
   segment     one more segment, and its checkpoint
   deletion    the same, and a small stream is deleted
   compaction  a round of compaction for one key
+  trim        one more segment, and the oldest record of a long stream is trimmed
+  retention   one more segment, after all streams have got a retention of a year
 """
 
 import argparse
 import contextlib
+import itertools
 import json
 import random
 import tempfile
@@ -28,6 +31,7 @@ from harness.node import Node
 
 SEGMENT = json.dumps(random.Random(1).randbytes(32 * 1024).hex()).encode()
 PATIENCE_S = 1800
+STREAMS = 2
 
 
 class Store:
@@ -35,6 +39,7 @@ class Store:
 
     def __init__(self, node: Any) -> None:
         self.node = node
+        self.turns = itertools.count()
         self.client = node.start(PATIENCE_S).client(PATIENCE_S)
 
     def call(self, method: str, target: str, body: bytes | None = None) -> bytes:
@@ -45,11 +50,15 @@ class Store:
     def fill(self, segments: int) -> None:
         """Waits for each checkpoint, because a real segment has a run table of its own."""
         log = next(self.node.directory.rglob("streams"))
-        for i in range(len(list(log.parent.glob("*.store"))), segments):
+        had = len(list(log.parent.glob("*.store")))
+        actors = json.loads(self.call("GET", "/v1/actors"))["actors"] if had < segments else []
+        upkeep = [f"/v1/actors/{one['id']}" for one in actors if one["kind"] == "streams"]
+        for i in range(had, segments):
             before = log.stat().st_mtime_ns
-            self.call("POST", f"/v1/streams/data%2F{i % 100}/records", SEGMENT)
+            self.call("POST", f"/v1/streams/data%2F{i % STREAMS}/records", SEGMENT)
             while log.stat().st_mtime_ns == before:
                 time.sleep(0.0005)
+            self.call("GET", upkeep[0])  # it answers after its turn
         self.node.wait_idle(PATIENCE_S)
         print(f"{len(list(log.parent.glob('*.store')))} segments, {len(list(log.glob('*.runs')))} tables", flush=True)
 
@@ -74,6 +83,17 @@ class Store:
         self.segment()
         self.call("DELETE", "/v1/streams/scrap")
 
+    def trim(self) -> None:
+        self.segment()
+        stream = f"/v1/streams/data%2F{next(self.turns) % STREAMS}"
+        now = json.loads(self.call("GET", stream))
+        self.call("POST", stream + "/trim", b'{"before_offset":%d}' % min(now["lowest_offset"] + 1, now["next_offset"]))
+
+    def retention(self) -> None:
+        for i in range(STREAMS):
+            self.call("PATCH", f"/v1/streams/data%2F{i}", b'{"retention_ms":31536000000}')
+        self.segment()
+
     def compaction(self) -> None:
         self.call("PUT", "/v1/streams/keyed", b'{"compact":true,"compact_within_ms":1000}')
         self.call("POST", "/v1/append", b'{"appends":[{"stream":"keyed","records":[{"key":"k","value":1}]}]}')
@@ -84,7 +104,8 @@ class Store:
 # Each with the times that it is repeated in a round.
 SHAPES: dict[str, tuple[Callable[[Store], None], int]] = {
     "idle": (Store.idle, 3), "watched": (Store.watched, 3), "segment": (Store.segment, 20),
-    "deletion": (Store.deletion, 20), "compaction": (Store.compaction, 2)}
+    "deletion": (Store.deletion, 20), "compaction": (Store.compaction, 2), "trim": (Store.trim, 10),
+    "retention": (Store.retention, 20)}
 
 
 def cost(shape: str, store: Store) -> float:
@@ -104,6 +125,7 @@ def main() -> None:
     parser.add_argument("--segments", type=int, default=500, help="of the smaller node")
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--keep", type=Path, help="keep the data in this folder, and use what it has")
+    parser.add_argument("--flags", default="", help="for the nodes, such as --flags='--undo-ms 0'")
     parser.add_argument("--smoke", action="store_true", help="only check that it runs")
     options = parser.parse_args()
     few, rounds = (5, 1) if options.smoke else (options.segments, options.rounds)
@@ -112,7 +134,8 @@ def main() -> None:
         folder.mkdir(exist_ok=True)
         stores = []
         for segments in (10 * few, few):
-            node = Node(folder / str(segments), args=["--segment-bytes", "64KiB"], prefill=None)
+            node = Node(folder / str(segments), args=["--segment-bytes", "64KiB", *options.flags.split()],
+                        prefill=None)
             stores.append(Store(stack.enter_context(node)))
             stores[-1].fill(segments)
         pool = stack.enter_context(ThreadPoolExecutor())
