@@ -4,6 +4,7 @@
 import json
 import re
 import threading
+from concurrent.futures import ThreadPoolExecutor
 
 from harness.case import Case, long, main, wait_until
 from harness.history import OK, REJECTED, UNKNOWN, History, check
@@ -132,6 +133,19 @@ class SyncIsSlow(Case):
             self.assertTrue(ready.status == 200 or re.search(rb"not returned for ([5-9]|\d\d+) s", ready.body), ready)
             self.assertEqual(client.get("/livez").status, 200)
             self.assertEqual(client.get(f"{RECORDS}/0").status, 200)
+
+    def test_a_single_node_keeps_its_leadership_and_its_append_through_a_stuck_write(self):
+        shim = Shim(self.dir)
+        with ShimmedNode(self.dir / "n1", shim).start() as node, node.client(90) as client:
+            pool = self.enterContext(ThreadPoolExecutor())
+            append(client, History(), ["warm"])
+            node.wait_idle()
+            shim.say("hold .store 1")
+            held = pool.submit(append, client, History(), ["held"], timeout_ms=60000)
+            wait_until(lambda: "a disk write is stuck" in node.output(), 60, node.output)
+            shim.say("ok")
+            entry, response = held.result()
+            self.assertEqual(entry.outcome, OK, response)
 
     def test_a_deadline_passes_as_unknown_and_the_record_may_come_later(self):
         shim = Shim(self.dir)

@@ -154,7 +154,7 @@ TEST_CASE_FIXTURE(old_log, "manifest: a running node replaces a base that is los
 TEST_CASE_FIXTURE(old_log, "manifest: checkpoints go on without room for a new base") {
   const std::string before = base();
   for (int i = 0; i < 12; ++i) {
-    env.fail(sim_op::open, 1, errc::disk_full, ".tables");
+    env.fail(sim_op::create, 1, errc::disk_full, ".tables");
     fill(1, 1);
     REQUIRE(store->save().ok());
     env.clear_faults();
