@@ -17,6 +17,13 @@ groups:
         annotations:
           summary: "There is no leader: appends are refused"
           what_to_do: "Run `cairn console -c 'explain leader'`, and start the missing nodes. If you cannot, see docs/runbooks/majority_lost.md."
+      - alert: CairnLeaderNotReady
+        expr: cairn_log_unready == 1 and on (instance, log) cairn_raft_leads == 1
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} leads, but is not ready"
+          what_to_do: "Its /readyz has the reason. The only voter also leads while its disk is stuck."
       - alert: CairnLeaderChanges
         expr: max by (log) (increase(cairn_raft_term[15m])) > 5
         labels: {severity: warning}

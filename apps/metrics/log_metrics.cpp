@@ -235,6 +235,8 @@ void collect_log(const node_metric_sources& from, metric_families& to) {
             from.reader->end_offset().value());
   log.gauge("cairn_log_fenced", "1 after a failed write or sync; the log then rejects all writes",
             admission.fenced() ? 1 : 0);
+  log.gauge("cairn_log_unready", "1 while the log makes /readyz fail, as with a stuck write",
+            admission.unready_reasons(from.env->monotonic_ns()).empty() ? 0 : 1);
   log.gauge("cairn_log_disk_full", "1 while appends are refused because the disk is full",
             admission.disk_full() ? 1 : 0);
   const auto free = from.env->free_bytes(from.data_dir);

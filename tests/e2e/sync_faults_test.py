@@ -143,6 +143,11 @@ class SyncIsSlow(Case):
             shim.say("hold .store 1")
             held = pool.submit(append, client, History(), ["held"], timeout_ms=60000)
             wait_until(lambda: "a disk write is stuck" in node.output(), 60, node.output)
+            node.wait_metric('cairn_log_unready{log="default"}', 1)
+            with node.client() as other:
+                ready = other.get("/readyz")
+                self.assertEqual((ready.status, b"has not returned" in ready.body), (503, True), ready)
+                self.assertIn(append(other, History(), ["late"], timeout_ms=200)[1].status, (503, 504))
             shim.say("ok")
             entry, response = held.result()
             self.assertEqual(entry.outcome, OK, response)
