@@ -63,14 +63,11 @@ bool pack_sweep::is_settled(const v1::PackRow& pack) const {
 void pack_sweep::follow_deaths() {
   const std::vector<death> all = node_.streams->deaths_since(followed_);
   if (all.empty()) return;
-  const expiry_point now =
-      node_.with_state([](const stream_state& state) { return liveness(state).clocks(); });
   std::erase_if(settled_, [&](const auto& known) {
     const settled_pack& pack = known.second;
-    return pack.due.is_reached(now) || std::ranges::any_of(all, [&](const death& lost) {
-             return known.first < lost.end && lost.from < pack.end &&
-                    pack.streams.meets(lost.streams);
-           });
+    return std::ranges::any_of(all, [&](const death& lost) {
+      return known.first < lost.end && lost.from < pack.end && pack.streams.meets(lost.streams);
+    });
   });
 }
 
@@ -84,6 +81,9 @@ bool pack_sweep::begin_if_due(unix_ms wall_ms, std::uint64_t now_ns) {
     if (history.head().last_job() == 0 ||
         !schedule_.is_due({{}, {}, history.head().swept_ms()}, at, wall_ms, now_ns))
       return;
+    std::erase_if(settled_, [now = liveness(state).clocks()](const auto& known) {
+      return known.second.due.is_reached(now);
+    });
     const auto settled = [&](const auto& row) { return is_settled(*row.second); };
     if (!erases_ && trouble_.empty() && std::ranges::all_of(history.packs(), settled)) {
       rest_until_ns_ = now_ns + k_sweep_pause_ms_min * 1'000'000;

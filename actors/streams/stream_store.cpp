@@ -188,7 +188,7 @@ result<pace> stream_store::run(upkeep_job job, const upkeep_facts& now) {
     case upkeep_job::clean:
       return cleaner_.step(eraser_.needs_log_now());
     case upkeep_job::scrub:
-      if (const auto* table = scrubber_.scrub()) meter_.forget(*table);  // damage may have expired
+      if (const auto* table = scrubber_.scrub()) meter_.forget(*table);
       break;
     case upkeep_job::merge:
       done = checkpoints_.merge();

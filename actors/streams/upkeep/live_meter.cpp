@@ -37,6 +37,13 @@ disk_usage usage_on_disk(const live_totals& live, std::uint64_t disk_bytes) {
           on_disk(live.imported_bytes)};
 }
 
+/// Nothing expires without an entry.
+expiry_point due_after(const expiry_point& now, const expiry_point& due) {
+  expiry_point next;
+  next.lower(expiry_point::entry, now.at[expiry_point::entry] + 1);
+  return due.is_reached(now) ? next : due;
+}
+
 table_facts facts_of_table(const storage::run_file& table, const live_totals& live) {
   table_facts facts{table.info, table.live_bytes, table.dead_bytes(),
                     live.spared.runs + live.unspared.runs};
@@ -164,10 +171,7 @@ status live_meter::measure(storage::run_file& table, std::uint64_t read_bytes) {
   facts.knows_spared = true;
   facts.stale = facts.damaged = !scrubber_.health(table);
   const log_index applied(now.at[expiry_point::entry]);
-  if (facts.due.is_reached(now)) {  // but nothing changes without an entry
-    facts.due = {};
-    facts.due.lower(expiry_point::entry, applied.next().value());
-  }
+  facts.due = due_after(now, facts.due);
   tables_.edit(files_.tables().place_of(table)) = facts;
   notes_[table] = {applied};
   return {};
@@ -178,10 +182,13 @@ rewrite_choice live_meter::find_healed() {
   for (std::size_t i = 0; (i = tables_.next(i, &table_sums::damaged)) < tables_.size(); ++i) {
     if (!tables_[i].stale) continue;
     storage::run_file& table = *files_.tables()[i];
+    const expiry_point begun = clocks();
+    live_scan rows = store_.scan(table.begin, table.info.end);
+    static_cast<void>(rows.finish());  // only for when the damaged records may expire
     if (measure(table, k_mib_bytes)) return {i, i + 1};
     table_facts& facts = tables_.edit(i);  // it is tried again after a death in any stream
     facts.stale = false;
-    facts.due = {};
+    facts.due = due_after(begun, rows.totals().due);
     facts.streams = stream_filter::all();
     live_scan shown = store_.scan(table.begin, table.info.end);
     shown.skip_kept();
@@ -262,11 +269,11 @@ live_meter::cap_version live_meter::version_at(const applied_point& applied) con
           store_.streams->settings_changes()};
 }
 
-// A table that was only assumed to be live may have spared runs.
+// A table that is new, or was only assumed to be live, may have spared or kept runs.
 void live_meter::find_spared() {
   const auto may_spare = [](const stream_state& state, const auto&) {
     return state.topics().spares_any() || state.transactions().was_used() ||
-           state.compaction().any_may_have_gaps();
+           state.compaction().any_may_have_gaps() || !state.kept().all().empty();
   };
   if (!store_.streams->with_state(may_spare)) return;
   for (std::size_t i = 0; (i = tables_.next(i, &table_sums::hides_spared)) < tables_.size(); ++i) {

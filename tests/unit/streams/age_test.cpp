@@ -123,6 +123,18 @@ TEST_CASE_FIXTURE(old_log, "meter: a stream's retention costs only the tables th
   CHECK(store->audit() == "");
 }
 
+TEST_CASE_FIXTURE(old_log, "meter: a table heals when retention takes its damaged record") {
+  limit(&stream_settings::retention_records, k_tables);
+  const std::string_view first = "                    0";
+  env.flip_bit(k_first_store, as_text(env.bytes(k_first_store)).find(first), 1);
+  REQUIRE(!store->repair({}).ok());
+  work(3);
+  REQUIRE(store->counts().damaged_files == 1);
+  fill(1, 1);
+  work(3);
+  CHECK(store->counts().damaged_files == 0);
+}
+
 TEST_CASE_FIXTURE(old_log, "manifest: it stays small, and one good copy of its base is enough") {
   CHECK(env.bytes("/log/streams/manifest").size() < 8 * k_tables);
   const std::string path = base();
