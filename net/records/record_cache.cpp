@@ -72,8 +72,8 @@ status format_log(record_text& to, read_format format, const records_reply& repl
     if (to.ends.size() >= records_max || to.text.size() >= bytes_max) return {};
     if (format == read_format::json) to.text += ',';
     if (format == read_format::events) to.text += fmt::format("id: {}\ndata: ", position.value());
-    fmt::format_to(std::back_inserter(to.text), R"({{"position":{},"stream":"{}")",
-                   position.value(), frame.stream);
+    to.text.append(R"({"position":)").append(fmt::format_int(position.value()).c_str());
+    to.text.append(R"(,"stream":")").append(frame.stream) += '"';
     if (walk.is_event()) {
       append_stream_event(to.text, frame);
     } else if (found) {
@@ -127,7 +127,14 @@ status format_reply(record_text& to, read_format format, const records_reply& re
 std::size_t record_text::number_of(record_offset offset) const {
   if (offset < first) return ends.size();
   if (positions.empty()) return offset.since(first);
-  return static_cast<std::size_t>(std::ranges::lower_bound(positions, offset) - positions.begin());
+  if (offset <= positions.front()) return 0;
+  if (offset > positions.back()) return positions.size();
+  // Only the gaps leave it in doubt, and a replay has few.
+  const std::size_t last = positions.size() - 1;
+  const std::size_t low = last - std::min(last, positions.back().since(offset));
+  const auto open = std::span(positions).subspan(
+      low, std::clamp(offset.since(positions.front()), low, last) - low);
+  return low + static_cast<std::size_t>(std::ranges::lower_bound(open, offset) - open.begin());
 }
 
 record_offset record_text::exact(record_offset offset) const {
