@@ -104,22 +104,23 @@ void record_compressor::flush() {
   block_.clear();
 }
 
+// A run at the start of a block mostly continues a read, and that block may be a small one.
 std::uint64_t compressed_blocks_of(std::span<const run> runs) {
-  std::uint64_t blocks = 0;
+  std::uint64_t jumps = 0;
+  std::uint64_t bytes = 0;
   std::uint64_t last_start = UINT64_MAX;
   for (const run& r : runs) {
     if (r.size == 0) continue;
-    const std::uint64_t start = r.at >> k_place_bits;
-    blocks += (start == last_start ? 0 : 1) +
-              ((r.at & k_place_mask) + r.size - 1) / k_compressed_block_bytes;
-    last_start = start;
+    const bool is_new = std::exchange(last_start, r.at >> k_place_bits) != r.at >> k_place_bits;
+    if (is_new && (r.at & k_place_mask) > r.size) ++jumps;
+    bytes += r.size;
   }
-  return blocks;
+  return std::max(jumps, (bytes + k_compressed_block_bytes - 1) / k_compressed_block_bytes);
 }
 
 // Their size is not known, so this asks for as much as they have before compression.
 void will_read_compressed(block_reader& file, const run& r) {
-  const std::uint64_t blocks = compressed_blocks_of({&r, 1});
+  const std::uint64_t blocks = ((r.at & k_place_mask) + r.size) / k_compressed_block_bytes + 1;
   file.will_read(r.at >> k_place_bits, blocks * (k_compressed_block_bytes + k_kib_bytes));
 }
 

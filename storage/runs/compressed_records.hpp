@@ -31,7 +31,7 @@ private:
   std::string block_;  // always smaller than k_compressed_block_bytes between calls
 };
 
-/// An upper bound for the number of blocks that these runs touch. @pre positions rise.
+/// About how many full blocks a read of these runs decompresses. @pre positions rise.
 [[nodiscard]] std::uint64_t compressed_blocks_of(std::span<const run> runs);
 
 /// Lets the disk begin to read the blocks of this run.

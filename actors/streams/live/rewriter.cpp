@@ -11,6 +11,17 @@ namespace {
 constexpr std::size_t k_largest_pack_bytes =
     applied_streams::k_checkpoint_bytes_max + 20 * k_mib_bytes;
 
+/// A reader of a scattered run wants nothing else of its block. Such blocks end early, but not so
+/// early that they have too few runs to compress well.
+constexpr std::uint64_t k_small_block_bytes = 4 * k_kib_bytes;
+constexpr std::uint64_t k_small_block_runs = 32;
+
+/// True if several blocks lie between the run and its stream's previous one.
+bool is_scattered(const storage::run& r) {
+  return r.offset > 0 &&
+         (r.position - r.previous) / r.count > 4 * storage::k_compressed_block_bytes / (r.size + 1);
+}
+
 // The planted bug: a skip at the front of a run is written at its end.
 void add_with_late_skip(rewriter& to, live_run r) {
   std::string bytes(r.bytes.text());
@@ -47,6 +58,10 @@ void rewriter::add(const storage::run& r, std::string_view bytes) {
   if (compressor_) {
     stored.at = compressor_->add(bytes);
     stored.checksum = 0;
+    if (files_ != nullptr && is_scattered(r) &&
+        compressor_->unwritten_bytes() >=
+            std::max(k_small_block_bytes, k_small_block_runs * r.size))
+      compressor_->flush();
   } else {
     stored.at = to_.size_bytes();
     to_.add_bytes(bytes);

@@ -1,4 +1,5 @@
 // Compressed segments: when they are written, and that reads, copies and repairs work on them.
+#include "actors/streams/live/rewriter.hpp"
 #include "actors/streams/upkeep/loss_acceptor.hpp"
 #include "tests/unit/streams/stored_streams.hpp"
 
@@ -36,6 +37,33 @@ TEST_CASE("compression: old records take less space, and are found as before") {
               s.kept.substr(500 * i, 500));
     CHECK(actors::stream_files(s.env, "/log").verify().empty());
   }
+}
+
+TEST_CASE("compression: scattered records get small blocks, and a replay of them is still quick") {
+  stored_streams s;
+  const actors::stream_files files(s.env, "/log");
+  const auto blocks_with = [&](std::uint64_t distance) {
+    const auto text_of = [](std::uint64_t position) { return fmt::format("{:128}", position); };
+    actors::rewriter to(files, 1000 + distance, distance, true);
+    for (std::uint64_t i = distance; i < distance + 1024; ++i)
+      to.add({.stream = 1 + i % distance,
+              .offset = i / distance,
+              .count = 1,
+              .position = i,
+              .previous = i - distance,
+              .size = 128},
+             text_of(i));
+    const auto file = *to.finish(distance + 1024);
+    std::vector<storage::run> runs;
+    std::vector<shared_bytes> bytes;
+    REQUIRE(file->scan_rows(0, 1024, runs).ok());
+    REQUIRE(file->read(runs, true, bytes).ok());
+    for (std::uint64_t i = 0; i < 1024; ++i)
+      REQUIRE(bytes.at(i).text() == text_of(distance + i));
+    return std::ranges::count_if(runs, [](const storage::run& r) { return r.at % 65'536 == 0; });
+  };
+  CHECK(blocks_with(100) == 4);
+  CHECK(blocks_with(10'000) == 32);
 }
 
 TEST_CASE("compression: it waits for the cluster version, and leaves the active segment alone") {
