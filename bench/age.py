@@ -111,6 +111,8 @@ SHAPES: dict[str, tuple[Callable[[Store], None], int]] = {
 def cost(shape: str, store: Store) -> float:
     """Includes the upkeep that the work has made due."""
     work, count = SHAPES[shape]
+    store.client.close()  # the node ends a connection that was idle for long
+    store.client = store.node.client(PATIENCE_S)
     before = store.seconds()
     for _ in range(count):
         work(store)
