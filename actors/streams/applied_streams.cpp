@@ -219,6 +219,16 @@ bool applied_streams::is_stale(const stream_state& state) const {
   return files_round_ < state.compaction().finished_round();
 }
 
+void applied_streams::set_whole_at(log_index entry) {
+  const std::lock_guard lock(mutex_);
+  whole_at_ = entry;
+}
+
+bool applied_streams::files_are_ahead() const {
+  const std::lock_guard lock(mutex_);
+  return state_->applied().entry.index < whole_at_;
+}
+
 bool applied_streams::is_whole(raft::node_id member) const {
   const std::lock_guard lock(mutex_);
   return rounds.is_whole(*state_, member);

@@ -197,6 +197,10 @@ public:
   /// True if the files have missed a finished round. They may have aborted or deleted records that
   /// the state no longer hides. Call it inside with_state().
   [[nodiscard]] bool is_stale(const stream_state& state) const;
+  /// See manifest::whole_at.
+  void set_whole_at(log_index entry);
+  /// True while copied files may lack records that the applied state still takes for live.
+  [[nodiscard]] bool files_are_ahead() const;
   /// See round_driver::is_whole().
   [[nodiscard]] bool is_whole(raft::node_id member) const;
 
@@ -263,6 +267,7 @@ private:
   log_index early_removal_;  // no later entry has a row; 0: none has
   gone_watch gone_;
   applied_point saved_;
+  log_index whole_at_;
   storage::run_file_info unsaved_;
   stream_filter unsaved_streams_;
   std::uint64_t unsaved_commands_ = 0;

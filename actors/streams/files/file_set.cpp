@@ -38,6 +38,7 @@ void file_set::resume(const stored_checkpoint& found) {
   for (const watcher& changed : watchers_)
     changed(0, {}, tables().all());
   if (readers_ != nullptr) readers_->set_files_round(manifest_.round);
+  if (readers_ != nullptr) readers_->set_whole_at(manifest_.whole_at);
   if (readers_ != nullptr) readers_->set_saved(saved_);
 }
 
@@ -89,6 +90,7 @@ void file_set::apply(const file_edit& edit) {
     static_cast<void>(disk_.env().remove((*file)->path));
   }
   if (readers_ != nullptr) readers_->set_files_round(manifest_.round);
+  if (readers_ != nullptr) readers_->set_whole_at(manifest_.whole_at);
   if (!edit.saved && edit.removed.empty() && edit.added.empty()) return;
   old_tables_.insert(old_tables_.end(), edit.removed.begin(), edit.removed.end());
   ++changes_.tables;
