@@ -72,6 +72,20 @@ sim::swarm with_many_backups(const sim::swarm& drawn, std::uint64_t seed) {
   return s;
 }
 
+// Few drawn swarms have workers that are behind in streams with gaps.
+void with_workers_among_gaps(sim::swarm& s) {
+  sim::swarm chosen;
+  for (const auto kept : {&sim::swarm::power_cut_ms, &sim::swarm::transfer_ms,
+                          &sim::swarm::segment_bytes, &sim::swarm::poison_one_in})
+    chosen.*kept = s.*kept;
+  s = chosen;
+  s.clients = 1;
+  s.transactors = s.workers = s.subscriptions = 3;
+  s.keys = 40;
+  s.keyed_ms = 60;
+  s.subscribe_ms = s.work_ms = s.think_ms = 400;
+}
+
 // Few drawn swarms change the cluster's retention, or delete a topic that has records.
 void with_many_undos(sim::swarm& s, std::uint64_t seed) {
   s = {};
@@ -117,7 +131,7 @@ TEST_CASE("cluster: all invariants hold for every seed") {
   std::uint64_t copies = 0;
   std::uint64_t packs = 0;
   std::uint64_t cuts = 0;
-  std::array<std::uint64_t, 11> deliveries{};
+  std::array<std::uint64_t, 10> deliveries{};
   std::array<std::uint64_t, 7> kafka{};
   for (std::uint64_t seed = only; seed <= last; ++seed) {  // 0 stands for a chosen swarm
     const sim::seed_result result =
@@ -131,11 +145,10 @@ TEST_CASE("cluster: all invariants hold for every seed") {
     packs += result.report.packs;
     cuts += result.report.cuts_read;
     const sim::delivery_counts& d = result.report.deliveries;
-    std::ranges::transform(
-        deliveries,
-        std::array{d.done, d.dead_letters, d.resumed, d.timeouts, d.lost_acks, d.appends, d.seeks,
-                   d.redriven, d.delays, d.not_due, d.spanned},
-        deliveries.begin(), std::plus());
+    std::ranges::transform(deliveries,
+                           std::array{d.done, d.dead_letters, d.resumed, d.timeouts, d.lost_acks,
+                                      d.appends, d.seeks, d.redriven, d.delays, d.not_due},
+                           deliveries.begin(), std::plus());
     const sim::kafka_counts& k = result.report.kafka;
     std::ranges::transform(kafka,
                            std::array{k.generations, k.replacements, k.commits, k.refused_commits,
@@ -149,7 +162,7 @@ TEST_CASE("cluster: all invariants hold for every seed") {
                   appends, replays, leaders, restarts, cleanings, copies, packs, cuts));
   MESSAGE(
       fmt::format("done, dead letters, resumed, timeouts, lost acks, acks with appends, seeks, "
-                  "redriven, delays, not due, spanned gaps: {}",
+                  "redriven, delays, not due: {}",
                   fmt::join(deliveries, ", ")));
   MESSAGE(fmt::format("generations, replacements, commits, refused, batches, replays, wraps: {}",
                       fmt::join(kafka, ", ")));
@@ -160,6 +173,17 @@ TEST_CASE("cluster: all invariants hold for every seed") {
   if (only == 0) CHECK(std::min({cleanings, copies, packs, cuts}) > 0);
   if (only == 0) CHECK(std::ranges::min(deliveries) > 0);
   if (only == 0) CHECK(std::ranges::min(kafka) > 0);
+}
+
+TEST_CASE("cluster: leases span the gaps of compaction and of aborts") {
+  std::uint64_t spanned = 0;
+  for (std::uint64_t seed = 1; seed <= std::max<std::uint64_t>(seed_count() / 10, 5); ++seed) {
+    const sim::seed_result result = sim::run_seed(seed, 0, with_workers_among_gaps);
+    CHECK_MESSAGE(result.ok(), sim::failure_text(seed, 0, result));
+    spanned += result.report.deliveries.spanned;
+  }
+  MESSAGE(fmt::format("{} gaps in leases", spanned));
+  CHECK(spanned > 0);
 }
 
 TEST_CASE("cluster: packs get lost, copies outlive their wait, and survivors are recovered") {
