@@ -8,6 +8,7 @@ from harness.case import main, wait_until
 from harness.kafka.batch import Record
 from harness.kafka.case import WireCase
 from harness.kafka.transactions import Transactor
+from harness.node import Node
 from harness.streams import Streams, path
 from harness.subscriptions import PATIENCE_S, Subscription
 
@@ -111,6 +112,16 @@ class LeaseGaps(WireCase):
         work.ack(lease)
         work.call("PATCH", body={"span_gaps": True})
         self.assertEqual(self.work_off(work, records=10), [[4, 6]])
+
+    def test_an_upgrade_does_not_change_a_subscription(self):
+        with Node(self.dir / "old", args=("--max-cluster-version", "13")).start() as node:
+            Subscription(node).create(501, stream="s", span_gaps=True).create(stream="s")
+            self.assertEqual(node.stop(), 0)
+            node.args = []
+            api = Streams(node.start())
+            wait_until(lambda: api.get("/v1/cluster")["cluster_version"] > 13, PATIENCE_S, "the upgrade")
+            work = Subscription(node).create(200, stream="s")
+            self.assertIsNone(work.describe()["settings"]["span_gaps"])
 
 
 if __name__ == "__main__":
