@@ -21,7 +21,7 @@ struct history_config {
   std::uint64_t table_memory_bytes = 64 * k_mib_bytes;  ///< for the run tables of older records
   std::uint64_t key_table_bytes = 64 * k_mib_bytes;     ///< for a round of compaction
   std::uint64_t table_block_bytes = 16 * k_mib_bytes;   ///< for decoded blocks of run tables
-  std::uint64_t open_tables_max = 1024;   ///< run tables and cleaned segments that stay open
+  std::uint64_t open_tables_max = 128;    ///< run tables and cleaned segments that stay open
   std::uint64_t listed_tables_max = 256;  ///< see file_set
 };
 
