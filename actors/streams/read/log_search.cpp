@@ -13,6 +13,7 @@ public:
       : run_search(source.disk, out), source_(source), query_(query) {}
 
   status answer() {
+    const bool was_ahead = source_.streams.files_are_ahead();
     source_.streams.with_state([this](const stream_state& state, const auto& now) {
       reply_.bounds = {state.dead_below(), state.applied().next_position};
       reply_.stable = std::max(stable_position(state, query_.prefix), reply_.bounds.lowest);
@@ -23,6 +24,11 @@ public:
     });
     out_.applied_to = reply_.bounds.next;
     if (auto set = set_start(); !set) return set;
+    // The state would not tell the reader what has expired. Only copied files can lack records.
+    if (const table_view tables(*held_);
+        tables.cleaned(tables.number_of(reply_.searched_to.value())) &&
+        (was_ahead || source_.streams.files_are_ahead()))
+      return files_ahead();
     const status found = search();
     const status read = read_chosen();
     return read ? found : read;

@@ -113,6 +113,11 @@ error stale_files() {
           "another node"};
 }
 
+error files_ahead() {
+  return {errc::unavailable,
+          "this node is still catching up, and may lack records; try another node"};
+}
+
 error hole_at(std::uint64_t offset) {
   return {
       errc::unavailable,

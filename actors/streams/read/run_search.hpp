@@ -40,6 +40,8 @@ struct run_chain {
 [[nodiscard]] error hole_at(std::uint64_t offset);
 /// The error of a node whose files may have records that the cluster has removed: unavailable.
 [[nodiscard]] error stale_files();
+/// The error of a node whose files may lack records that its state takes for live: unavailable.
+[[nodiscard]] error files_ahead();
 
 [[nodiscard]] stream_view view_of(const stream_state& state, const stream_state::stream& s,
                                   std::shared_ptr<const run_tables> tables);

@@ -370,7 +370,7 @@ status route_query(const read_source& source, [[maybe_unused]] const Query& quer
     return error{errc::would_block, "the read may be slow"};
   // These would take a missing record for a removed one. A copy may add a file during the read.
   const auto may_miss_records = [&source] {
-    return k_is_query_of<Query, saved_streams_query, saved_runs_query, removed_query> &&
+    return k_is_query_of<Query, last_query, saved_streams_query, saved_runs_query, removed_query> &&
            source.streams.files_are_ahead();
   };
   const bool has_missed = may_miss_records();
@@ -383,9 +383,7 @@ status route_query(const read_source& source, [[maybe_unused]] const Query& quer
     consumer_search consumers(source.streams, source.disk, out, now_ms);
     done = answer_query(consumers, query);
   }
-  if (has_missed || may_miss_records())
-    return error{errc::unavailable,
-                 "this node is still catching up, and may lack records; try another node"};
+  if (has_missed || may_miss_records()) return files_ahead();
   CAIRN_CHECK(!done || std::holds_alternative<typename Query::reply>(out.reply),
               "a reply of kind {} does not fit its query", out.reply.index());
   return done;

@@ -406,6 +406,29 @@ TEST_CASE("store: a copy of a checkpoint has holes where the sender has trimmed 
   CHECK(s.store->counts().unready.empty());
 }
 
+TEST_CASE("store: files that are ahead of the state give no list, backup or log with holes") {
+  stored_streams leader;
+  leader.fill(20, 1);
+  REQUIRE(leader.store->save().ok());
+  const record_offset end = leader.log->log().next_offset();
+  leader.write(append_of("\x0a\x03\x0a\x01x", "kept"));  // a list decodes the last record
+  leader.write({.stream = "kept", .what = proto::op::trim{20}});
+  stored_streams s;
+  s.store->catch_up(offer_of(leader));
+  s.work(10, &leader);
+  REQUIRE(s.copied);
+  const auto code_of = [](const stored_streams& node, const read_request& request) {
+    return actors::stream_reader(node.log->streams(), node.log->reader()).read(request, false).code;
+  };
+  for (const read_request& request :
+       {read_request{last_query{}}, read_request{log_query{.page = {record_offset(0)}}},
+        read_request{saved_streams_query{}}, read_request{saved_runs_query{.to = end.value()}}}) {
+    CHECK(code_of(leader, request) == errc::none);
+    CHECK(code_of(s, request) == errc::unavailable);
+  }
+  CHECK(code_of(s, {log_query{.page = {end}}}) == errc::none);  // a tail goes on
+}
+
 TEST_CASE("store: a copy takes the deletion of a stream whose id is above every position") {
   stored_streams leader;
   const std::string page =
