@@ -138,7 +138,8 @@ result<shared_bytes> stream_files::either_content(const std::string& name) const
 status stream_files::read_base(varint_reader& from, manifest& to) const {
   to.base.number = from.number();
   const auto bytes = either_content(to.base.name());
-  if (bytes.code() == errc::not_found) return error{errc::corruption, bytes.error().detail};
+  if (bytes.code() == errc::not_found)
+    return error{errc::corruption, path(to.base.name()) + " and its copy are missing"};
   if (!bytes) return bytes.error();
   varint_reader listed(bytes->text());
   bool fits = listed.number() == to.base.number;
