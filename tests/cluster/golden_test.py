@@ -3,6 +3,7 @@
 
 `golden_test.py --write [RELEASE]` adds the archive for the cluster version of the programs in CAIRN_BIN_DIR.
 It has a data directory, its bucket, a backup, and the answers of those programs.
+`golden_test.py --write-many-tables` adds one with so many run tables that a file of its own lists them.
 """
 
 import contextlib
@@ -29,6 +30,7 @@ ARGS = ("--segment-bytes", "16KiB", "--kafka", "127.0.0.1:0")
 KINDS = ("meta.toml", "hard_state", "durable.mark", "log.start", "log.configs", "*.store", "*.index", "manifest",
          "*.state", "*.runs", "*.cleaned")
 PLACES = {"packed": "pack", "cleaned": "compressed", "checkpoint": "plain", "log": "plain"}  # by prefix
+MANY_TABLES, JUNK = 300, range(1, 101)
 PRODUCER = {"Cairn-Producer-Id": "p", "Cairn-Producer-Epoch": "1", "Cairn-Producer-Seq": "0"}
 
 
@@ -322,6 +324,26 @@ def write_archive(folder, *release):
                 archive.add(folder / part, part)
 
 
+def segment_filler(number):
+    return f"{number:016}" * 1024
+
+
+def write_many_tables(folder):
+    """The manifest names a list of the tables, and has later edits of it: new tables, and cleaned ones."""
+    with node_in(folder) as node:
+        api = Streams(node.start())
+        api.call("PATCH", "/v1/settings", {"undo_ms": 0}, 200)
+        for number in range(MANY_TABLES):
+            api.append("junk" if number in JUNK else "many", segment_filler(number))
+            node.wait_idle()
+        api.call("DELETE", path("junk"), status=204)
+        wait_until(lambda: list(folder.rglob("*.cleaned")), 60, "the cleaner")
+        version = api.get("/v1/cluster")["cluster_version"]
+        node.wait_idle().kill()
+        with tarfile.open(GOLDEN / f"many_tables_v{version}.tar.xz", "x:xz") as archive:
+            archive.add(folder / "data", "data")
+
+
 def known_part(now, then):
     """`now` without the fields that later versions have added."""
     if isinstance(now, dict) and isinstance(then, dict):
@@ -485,10 +507,27 @@ class Golden(Case):
     def test_every_backup_restores_whole_and_work_goes_on(self):
         self.each_archive("cluster_v*.tar.xz", self.check_backup, without="cluster_v[1-6].tar.xz")  # those have none
 
+    def test_a_directory_with_many_tables_opens_whole(self):
+        written = [segment_filler(number) for number in range(MANY_TABLES) if number not in JUNK]
+        archives = sorted(GOLDEN.glob("many_tables_v*.tar.xz"))
+        self.assertTrue(archives)
+        for name in archives:
+            with tarfile.open(name) as archive:
+                archive.extractall(folder := self.dir / name.name)
+            self.assertTrue(list(folder.rglob("*.tables")))
+            self.run_cairn("verify", folder / "data")
+            with node_in(folder) as node:
+                api = Streams(node.start())
+                self.assertEqual(api.values("many"), written)
+                self.assertEqual(api.append("many", "more")["offset"], len(written))
+
 
 if __name__ == "__main__":
     if sys.argv[1:2] == ["--write"]:
         with tempfile.TemporaryDirectory() as scratch:
             write_archive(Path(scratch), *sys.argv[2:])
+    elif sys.argv[1:] == ["--write-many-tables"]:
+        with tempfile.TemporaryDirectory() as scratch:
+            write_many_tables(Path(scratch))
     else:
         main()
