@@ -210,6 +210,8 @@ int read_whole_log(net::log_client& client, const read_options& options, const s
     call.limit = std::min(left, k_page_records);
     const auto page = client.read_log(place->prefix, call, [&](const net::stored_record& record) {
       printer.print(record);
+      // Deletions and trims pass every filter, but are not what it looks for.
+      if (left > 0 && (options.where.empty() || record.event.empty())) --left;
       return true;
     });
     out.flush();
@@ -222,7 +224,6 @@ int read_whole_log(net::log_client& client, const read_options& options, const s
         return report_failure(*saver, moved.error(), global);
       saved = page->next_position;
     }
-    left -= std::min(left, page->count);
     if (!end) end = page->end_position;
     if (!options.follow && page->next_position >= end) break;
     // A start time holds until a record has reached it.
@@ -290,6 +291,12 @@ std::string_view slip_in(std::string_view condition) {
   if (text.starts_with('"') || text.starts_with('\'')) return "the quotes are part of the text";
   if (text.ends_with('*')) return "'*' is no wildcard; use ^= for a prefix";
   if (field.find('[') != std::string_view::npos) return "a path cannot look into arrays";
+  if (field.ends_with("!^") || field.ends_with("^!") || field.ends_with('*') ||
+      field.ends_with('$'))
+    return "the only operators are =, != and ^=";
+  if (text.find(" AND ") != std::string_view::npos ||
+      text.find("&value.") != std::string_view::npos)
+    return "this is one condition; repeat --where for each";
   return {};
 }
 
@@ -445,6 +452,9 @@ int run_tail(const tail_options& options, const global_options& global) {
   if (!start) return report_tail_failure(*client, start.error(), options, global);
   if (!global.quiet) mention_unseen_records(*client, options.stream);
   if (options.follow) return follow(*client, options, *start, global);
+  if (!options.where.empty() && !has_start && !global.quiet)
+    print_error(fmt::format("searching only the last {}; 'cairn read --where' searches all",
+                            count_of(options.count.value_or(k_tail_records), "offset")));
   return reading(*client, global, options.format)
       .run(options.stream, *start, k_no_limit, options.where);
 }

@@ -140,10 +140,26 @@ class Filters(ClientCase, FilterCase):
 
     def test_the_command_warns_of_habits_from_other_languages(self):
         self.fill(2, {1})
-        for condition in (HIT, "key==ada", "value.to = DE", 'key="ada"', "key=ad*", "value.items[0]=7"):
+        for condition in (HIT, "key==ada", "value.to = DE", 'key="ada"', "key=ad*", "value.items[0]=7", "value.id*=7",
+                          "value.id!^=7", "key=ada AND value.id=7"):
             said = cairn("--server", self.node.ports["http"], "read", "--stream", self.name, "--where", condition,
                          text=True, check=True).stderr
             self.assertEqual(f"warning: --where {condition}: " in said, condition != HIT, said)
+
+    def test_a_tail_says_how_little_it_searches(self):
+        self.fill(20, {1})
+        done = cairn("--server", self.node.ports["http"], "tail", "--stream", self.name, "--where", HIT,
+                     text=True, check=True)
+        self.assertEqual(done.stdout, "")
+        self.assertIn("last 10 offsets", done.stderr)
+
+    def test_a_trim_does_not_count_as_a_match_of_the_command(self):
+        self.fill(2)
+        self.send("POST", self.stream + "/trim", {"before_offset": 1})
+        self.fill(2, {0, 1})
+        done = cairn("--server", self.node.ports["http"], "read", "--all", "--prefix", self.name, "--where", HIT,
+                     "-n", 1, "--format", "raw", text=True, check=True)
+        self.assertEqual([json.loads(line)["hit"] for line in done.stdout.splitlines()], [True])
 
     def test_bad_conditions_and_other_routes_are_refused(self):
         self.fill(1)
