@@ -14,7 +14,7 @@ from harness.node import Node, cairn, clean_environment
 from harness.streams import Streams, path
 from harness.subscriptions import Subscription
 from harness.terminal import Terminal
-from harness.uploads import DirectoryTarget, MinioTarget, store, wait_moved
+from harness.uploads import DirectoryTarget, MinioTarget, store, wait_history, wait_moved
 
 PATIENCE_S = 120
 
@@ -243,6 +243,15 @@ class MovedRecords(UndoCase):
     def test_the_clusters_retention_is_undone_from_the_bucket(self):
         self.tiered(DirectoryTarget(self.dir / "history"))
         self.check_clusters_retention(self.upload)
+
+    def test_no_undo_is_promised_while_packs_are_missing(self):
+        self.tiered(bucket := DirectoryTarget(self.dir / "history"))
+        wait_moved([self.node], store(self.node, {"a": [1], "b": [2]}))
+        self.assertNotIn("final", self.said("streams", "delete", "a"))
+        for pack in bucket.packs():
+            bucket.delete(pack)
+        wait_history(self.node, missing=lambda count: count > 0)
+        self.assertIn("this is final", self.said("streams", "delete", "b"))
 
     def test_a_deletion_is_undone_after_compression(self):
         self.begin("--compress-after-ms", "1s")
