@@ -87,7 +87,7 @@ int run_history_takeover(const history_options& options, const global_options& g
   const char* const question =
       "After a takeover, this cluster DELETES the packs that it no longer needs, even if a stopped "
       "cluster needs them.\nIf you want that cluster's records, run 'cairn restore --history' "
-      "first.";
+      "first.\nA takeover can also make recent removals final: run any 'cairn undo' first.";
   if (const int code = options.confirmed ? 0 : confirm(question); code != exit_ok) return code;
   const auto answer = client->change("POST", "/v1/log/history/takeover", "{}");
   if (!answer) return report_failure(*client, answer.error(), global);

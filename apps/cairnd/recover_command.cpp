@@ -230,7 +230,8 @@ void print_remains(const node_identity& node, const remains& found) {
   // Also if it knows no pack: the others may have begun to upload while it was down.
   fmt::print(
       "- With --history-target, a takeover of the bucket must follow. Packs may have been\n"
-      "  rewritten while this node was down; it cannot read their records until then.\n");
+      "  rewritten while this node was down; it cannot read their records until then.\n"
+      "  If the lost nodes return before the takeover, they can DELETE packs that it needs.\n");
   if (found.context.version < proto::k_cluster_version_settings) {
     fmt::print("  Packs that were rewritten below cluster version {} are LOST to it.\n",
                proto::k_cluster_version_settings);
