@@ -95,6 +95,9 @@ public:
   [[nodiscard]] virtual status make_directories(const std::string& path) = 0;
   /// Entries without "." and "..", in no order. not_found when there is no such directory.
   [[nodiscard]] virtual result<std::vector<directory_entry>> list(const std::string& path) = 0;
+  /// The entries of list() whose names begin with `prefix`. The others cost no look-up.
+  [[nodiscard]] virtual result<std::vector<directory_entry>> list_with_prefix(
+      const std::string& path, std::string_view prefix) = 0;
   /// Makes created, renamed and removed names in `path` durable.
   [[nodiscard]] virtual status sync_directory(const std::string& path) = 0;
   /// errc::locked when another process (or another lock of this one) has it.

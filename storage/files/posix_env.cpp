@@ -113,6 +113,11 @@ public:
   }
 
   result<std::vector<directory_entry>> list(const std::string& path) override {
+    return list_with_prefix(path, "");
+  }
+
+  result<std::vector<directory_entry>> list_with_prefix(const std::string& path,
+                                                        std::string_view prefix) override {
     const std::unique_ptr<DIR, directory_closer> open(::opendir(path.c_str()));
     if (!open) return errno == ENOENT ? no_such(path) : system_error("list", path, errno);
     std::vector<directory_entry> entries;
@@ -121,7 +126,7 @@ public:
       const dirent* next = ::readdir(open.get());
       if (next == nullptr) break;
       const std::string_view name(next->d_name);
-      if (name == "." || name == "..") continue;
+      if (name == "." || name == ".." || !name.starts_with(prefix)) continue;
       struct stat info {};
       if (::fstatat(::dirfd(open.get()), next->d_name, &info, 0) != 0) {
         if (errno == ENOENT) continue;  // removed since, or a dangling symbolic link

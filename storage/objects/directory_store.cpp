@@ -31,12 +31,11 @@ result<shared_bytes> directory_store::get_range(const std::string& name, std::ui
 
 result<object_list> directory_store::list(const std::string& prefix) {
   object_list found;
-  const auto entries = env_->list(path_);
+  const auto entries = env_->list_with_prefix(path_, prefix);
   if (entries.code() == errc::not_found) return found;
   if (!entries) return entries.error();
   for (const directory_entry& entry : *entries) {
-    if (!entry.is_directory && entry.name.starts_with(prefix))
-      found[entry.name].size_bytes = entry.size_bytes;
+    if (!entry.is_directory) found[entry.name].size_bytes = entry.size_bytes;
   }
   return found;
 }

@@ -129,6 +129,14 @@ result<std::vector<storage::directory_entry>> sim_env::list(const std::string& p
   return entries;
 }
 
+result<std::vector<storage::directory_entry>> sim_env::list_with_prefix(const std::string& path,
+                                                                        std::string_view prefix) {
+  auto entries = list(path);
+  if (entries)
+    std::erase_if(*entries, [&](const auto& one) { return !one.name.starts_with(prefix); });
+  return entries;
+}
+
 status sim_env::sync_directory(const std::string& path) {
   const std::lock_guard guard(state_->mutex);
   const auto node = state_->find(path);

@@ -58,6 +58,8 @@ public:
   [[nodiscard]] status make_directories(const std::string& path) override;
   [[nodiscard]] result<std::vector<storage::directory_entry>> list(
       const std::string& path) override;
+  [[nodiscard]] result<std::vector<storage::directory_entry>> list_with_prefix(
+      const std::string& path, std::string_view prefix) override;
   [[nodiscard]] status sync_directory(const std::string& path) override;
   [[nodiscard]] result<std::unique_ptr<storage::directory_lock>> lock_directory(
       const std::string& path) override;

@@ -176,6 +176,9 @@ TEST_CASE("posix env: list tells files, directories and sizes") {
   CHECK_FALSE((*entries)[0].is_directory);
   CHECK((*entries)[1].name == "sub");
   CHECK((*entries)[1].is_directory);
+  entries = env->list_with_prefix(dir.path(), "su");
+  REQUIRE(entries->size() == 1);
+  CHECK(entries->front().name == "sub");
   CHECK(env->list(dir.file("missing")).code() == errc::not_found);
   CHECK(env->list(dir.file("a")).code() == errc::io_error);
 }
