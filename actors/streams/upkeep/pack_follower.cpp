@@ -58,9 +58,9 @@ void pack_follower::follow(bool anew) {
 
 void pack_follower::show(std::span<const std::shared_ptr<const v1::PackRow>> rows) {
   const auto before = store_.streams->tables()->history;
-  std::map<std::uint64_t, std::shared_ptr<storage::run_file>> known;  // they keep their directories
-  for (const auto& pack : before ? before->packs : run_files{})
-    known[pack->info.number] = pack;
+  // They keep their directories. Like the rows, they are in the order of their positions.
+  std::span<const std::shared_ptr<storage::run_file>> known;
+  if (before) known = before->packs;
 
   auto shown = std::make_shared<pack_list>(pack_list{{}, packs_});
   std::set<std::uint64_t> tokens;
@@ -71,9 +71,11 @@ void pack_follower::show(std::span<const std::shared_ptr<const v1::PackRow>> row
     counts_.record_bytes += row->run_bytes();
     tokens.insert(row->token());
     if (row->begin() >= local_from()) continue;
-    const auto found = known.find(row->token());
-    const bool is_same = found != known.end() && found->second->shift.bytes == row->bytes_shift();
-    shown->packs.push_back(is_same ? found->second : packs_->open(*row));
+    while (!known.empty() && known.front()->info.end < row->end())
+      known = known.subspan(1);
+    const bool is_same = !known.empty() && known.front()->info.number == row->token() &&
+                         known.front()->shift.bytes == row->bytes_shift();
+    shown->packs.push_back(is_same ? known.front() : packs_->open(*row));
   }
   const std::uint64_t end = shown->packs.empty() ? 0 : shown->packs.back()->info.end;
   if (end < local_from()) shown->packs.push_back(packs_->open_unknown(end, local_from()));
