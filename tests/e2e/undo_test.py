@@ -3,6 +3,7 @@
 
 import json
 import signal
+import socket
 import subprocess
 
 from harness.backups import BackupCase, cursors, fill
@@ -176,6 +177,26 @@ class OneNode(UndoCase):
         self.api.get(path("a"), 404)
         self.assertEqual(len(self.removals()), 1)
         self.cairn("undo", "a", "--force", "--dry-run")
+
+    @long
+    def test_the_newest_of_a_million_deletions_can_be_undone(self):
+        self.node = self.enterContext(Node(self.dir / "n1"))
+        self.api = self.start()
+        links = [self.enterContext(socket.create_connection(self.node.http_address, PATIENCE_S)) for _ in range(250)]
+        for first in range(0, 1_000_000, len(links)):
+            names = [f"s/{first + i}" for i in range(len(links))]
+            self.api.append_many({name: [name] for name in names})
+            for link, name in zip(links, names, strict=True):
+                link.sendall(f"DELETE {path(name)} HTTP/1.1\r\nHost: localhost\r\n\r\n".encode())
+            for link in links:
+                self.assertRegex(link.recv(4096), rb"(?s)^HTTP/1.1 204 .*\r\n\r\n$")
+        self.node.kill()
+        self.api = self.start()
+        self.node.wait_metric('cairn_undo_removals{log="default"}', lambda count: count == 100_000)
+        self.assertIn("too late", self.said("undo", "s/899999", code=1))
+        for name in ("s/900000", "s/999999"):
+            self.cairn("undo", name)
+            self.assertEqual(self.api.values(name), [name])
 
     def test_an_undo_does_not_read_the_rest_of_the_log(self):
         self.begin()
