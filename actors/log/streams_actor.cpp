@@ -75,10 +75,11 @@ caf::result<repair_result> streams_actor_state::repair(const await_repair& reque
 }
 
 void streams_actor_state::receive(const peer_envelope& envelope) {
-  const auto from = peers_.number_of(envelope.sender);
-  if (!from || envelope.cluster_id != config_.cluster_id)
+  if (envelope.cluster_id != config_.cluster_id)
     return report_ignored_message(events_, envelope.sender, "unknown sender");
-  if (closed_ || config_.admission->reads_fenced()) return;
+  // A node that has just joined is asked by members that it does not know yet. They ask again.
+  const auto from = peers_.number_of(envelope.sender);
+  if (!from || closed_ || config_.admission->reads_fenced()) return;
   if (auto taken = store_->receive(*from, envelope.kind, envelope.head, envelope.body); !taken) {
     return report_ignored_message(events_, envelope.sender, taken.error().detail);
   }
