@@ -10,11 +10,19 @@ constexpr std::uint64_t k_day_ms = 86'400'000;
 constexpr std::size_t k_deletions_at_once = 100;
 /// A stalled node may still write an object after its deletion, so that is repeated much later.
 constexpr std::uint64_t k_graces_to_second_deletion = 7;
+constexpr const char* k_waits_for_standby =
+    "cannot delete old packs: a standby has not answered since the last election. If it was "
+    "recovered, it needs them: stop this cluster. Otherwise start the standby, or remove it";
 
 struct due_object {
   std::uint64_t job = 0;
   std::string name;
   bool for_good = false;
+};
+
+struct due_trash {
+  std::vector<due_object> objects;
+  bool has_spared_packs = false;  // they are due too
 };
 
 /// Members that lag, and reads that have begun, may still use a replaced pack for this long.
@@ -48,11 +56,11 @@ std::set<std::uint64_t> needed_catalogs(const stream_state& state, const cluster
   return jobs;
 }
 
-std::vector<due_object> find_due_trash(const stream_state& state, const bucket_difference& found,
-                                       const cluster_settings& settings, unix_ms wall_ms) {
+due_trash find_due_trash(const stream_state& state, const bucket_difference& found,
+                         const cluster_settings& settings, unix_ms wall_ms, bool spares_packs) {
   const history_table& history = state.history();
   const std::set<std::uint64_t> needed = needed_catalogs(state, settings, wall_ms);
-  std::vector<due_object> due;
+  due_trash due;
   std::uint64_t last_missing = 0;  // a job
   for (const pack_row& pack : found.missing)
     last_missing = std::max(last_missing, pack->job());
@@ -73,9 +81,13 @@ std::vector<due_object> find_due_trash(const stream_state& state, const bucket_d
     // A clock that is wrong in either direction must not keep the object for ever.
     const auto age_ms = static_cast<std::uint64_t>(std::abs(wall_ms - row.since_ms()));
     const bool is_old = age_ms >= (row.deleted() ? k_graces_to_second_deletion : 1) * grace_ms;
-    if (is_old || found.returned.contains(job))
-      due.push_back({job, name_of(job, row), is_old && row.deleted()});
-    if (due.size() == k_deletions_at_once) break;
+    if (!is_old && !found.returned.contains(job)) continue;
+    if (spares_packs && row.name().empty()) {
+      due.has_spared_packs = true;
+      continue;
+    }
+    due.objects.push_back({job, name_of(job, row), is_old && row.deleted()});
+    if (due.objects.size() == k_deletions_at_once) break;
   }
   return due;
 }
@@ -90,19 +102,23 @@ std::uint64_t bucket_interval_ms(const cluster_settings& settings) {
 maybe_command collect_trash(history_context& node, bucket_tenure& tenure,
                             const cluster_settings& settings, backoff& deleting) {
   if (!deleting.is_due(node.now_ns()) || !tenure.may_delete()) return std::nullopt;
+  // This may be a lost site that has come back. Its standby may be a cluster of its own by now, and
+  // shows that in the bucket only with its takeover.
+  const term_id heard_in = node.streams->rounds.progress().standbys_heard_in;
   const auto [due, catalog_job] = node.with_state([&](const stream_state& state) {
     const unix_ms wall_ms = std::max<unix_ms>(node.env.now_ms(), 0);
-    return std::pair(find_due_trash(state, tenure.found(), settings, wall_ms),
+    const bool spares_packs = heard_in < state.applied().entry.term;
+    return std::pair(find_due_trash(state, tenure.found(), settings, wall_ms, spares_packs),
                      state.history().head().catalog().job());
   });
-  if (due.empty()) deleting = {};
+  if (due.objects.empty()) deleting = {.trouble = due.has_spared_packs ? k_waits_for_standby : ""};
   const std::vector<pack_row> missing = tenure.found().missing;
-  if (due.empty() || !tenure.look(bucket_tenure::scope::catalogs) || !tenure.may_delete() ||
+  if (due.objects.empty() || !tenure.look(bucket_tenure::scope::catalogs) || !tenure.may_delete() ||
       tenure.found().missing != missing)
     return std::nullopt;
   v1::HistoryCommand c;
   status removed;
-  for (const due_object& one : due) {
+  for (const due_object& one : due.objects) {
     removed = node.bucket.objects().remove(one.name);
     if (!removed) break;
     one.for_good ? c.mutable_deleted()->add_twice(one.job) : c.mutable_deleted()->add_once(one.job);

@@ -1,4 +1,5 @@
-// Deletes the objects that the committed state calls trash, when their grace has passed.
+// Deletes the objects that the committed state calls trash, when their grace has passed. Packs
+// stay until each standby has answered this node in its term.
 #pragma once
 
 #include "actors/history/bucket_tenure.hpp"

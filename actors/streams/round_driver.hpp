@@ -33,6 +33,9 @@ struct round_progress {
   /// A standby lacks the last round. If `begun` has gone on without it, packs lose only aborted
   /// records.
   bool standby_is_behind = false;
+  /// Each standby has spoken since this node applied an entry of this term. Without standbys, it is
+  /// above every term.
+  term_id standbys_heard_in{};
 };
 
 /// Thread-safe. Nothing here is durable.

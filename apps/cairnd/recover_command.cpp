@@ -5,6 +5,7 @@
 
 #include "actors/cluster/roster.hpp"
 #include "actors/replica/announced_flags.hpp"
+#include "actors/replica/promotion.hpp"
 #include "actors/replica/survivor.hpp"
 #include "actors/state/kafka/transaction_table.hpp"
 #include "actors/state/stream_state.hpp"
@@ -231,7 +232,9 @@ void print_remains(const node_identity& node, const remains& found) {
   fmt::print(
       "- With --history-target, a takeover of the bucket must follow. Packs may have been\n"
       "  rewritten while this node was down; it cannot read their records until then.\n"
-      "  If the lost nodes return before the takeover, they can DELETE packs that it needs.\n");
+      "  If the other nodes {} before the takeover, they can DELETE packs that it needs.\n",
+      raft::holds(actors::standbys_of(found.members), raft::node_id(node.number)) ? "still run"
+                                                                                  : "return");
   if (found.context.version < proto::k_cluster_version_settings) {
     fmt::print("  Packs that were rewritten below cluster version {} are LOST to it.\n",
                proto::k_cluster_version_settings);

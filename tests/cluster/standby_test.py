@@ -42,11 +42,13 @@ class Standby(Case):
         replicas = Streams(self.cluster.wait_leader()).get("/v1/log")["replicas"]
         return next(one for one in replicas if one["node"] == node.node_id)
 
-    def recover(self, far):
+    def recover(self, far, takes_over=True):
         recover = [far.cairnd, "recover", "--data-dir", far.directory]
         preview = subprocess.check_output(recover, text=True, stderr=subprocess.STDOUT)
         subprocess.check_output([*recover, "--confirm", re.search(r"--confirm (\w+)", preview)[1]])
-        cairn("-s", far.start().url, "history", "takeover", "--yes", check=True)
+        far.start()
+        if takes_over:
+            cairn("-s", far.url, "history", "takeover", "--yes", check=True)
 
     def abort_ranges(self, kafka, thousands=501):
         """The limit is a million."""
@@ -179,6 +181,26 @@ class Standby(Case):
         api = Streams(far.start())
         self.assertEqual(api.log_by_stream(), {"orders": ["old", "new"], "users": ["ada"]})
         self.assertEqual(api.values("orders", "cursor:mailer"), ["new"])
+
+    def test_a_first_site_that_returns_before_the_takeover_deletes_no_pack(self):
+        target = DirectoryTarget(self.dir / "bucket")
+        first = self.start(1, *SMALL, "--history-target", target.name, "--undo-ms", "0")
+        far = self.add_standby()
+        wait_moved(self.cluster, store(first, {"orders": ["old"]}))
+        packs = target.packs()
+        first.kill()
+        far.stop()
+        self.recover(far, takes_over=False)
+
+        api = Streams(first.start())
+        api.call("PATCH", "/v1/settings", {"erase_within_ms": 3000}, status=200)
+        api.call("DELETE", path("orders"), status=204)
+        wait_trouble(first, "a standby has not answered")
+        self.assertLessEqual(packs, target.packs())
+        first.stop()
+        cairn("-s", far.url, "history", "takeover", "--yes", check=True)
+        far.stop()
+        self.assertEqual(Streams(far.start()).values("orders"), ["old"])
 
     @long
     def test_aborted_ranges_are_forgotten_while_it_is_away_but_the_bucket_keeps_its_keys(self):

@@ -180,6 +180,7 @@ void compactor::report(std::uint64_t in_packs, bool copying, log_index unwanted)
         own.obstacle = obstacle_of_rounds(state);
         own.round = own.report.begun = state.compaction().round();
         own.finished = state.compaction().finished_round();
+        own.term = state.applied().entry.term;
         own.is_pressing =
             2 * transactions.aborted().size() >= transactions.limits().aborted_ranges_max;
         own.is_critical =

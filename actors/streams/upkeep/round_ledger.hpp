@@ -4,6 +4,7 @@
 //
 // A standby delays no new round, and its lack of room counts for nothing. The end of a round waits
 // for it, so that its files stay fit for a recovery, but not once that would stop writes.
+// It is also asked until it has spoken in each term: see round_progress::standbys_heard_in.
 #pragma once
 
 #include "actors/streams/round_driver.hpp"
@@ -22,13 +23,14 @@ public:
 
   using messages = std::vector<std::pair<raft::node_id, wire::copy_request>>;
   struct own_facts {
-    wire::round_report report;
+    wire::round_report report{};
     std::uint64_t round = 0;
     std::uint64_t finished = 0;
     bool is_pressing = false;  ///< aborted ranges pile up
     bool has_passed = false;   ///< the files, `round`
     std::string obstacle{};    ///< what rounds leave undone, and why; follows the node's name
     bool is_critical = false;  ///< aborted ranges are near their limit
+    term_id term{};            ///< of the last applied entry
   };
 
   /// All members, with learners. Until they include `self`, no round counts as passed.
@@ -53,6 +55,7 @@ private:
     wire::round_report report{};
     std::uint64_t at_ns = 0;
     std::uint64_t ask_at_ns = 0;
+    term_id spoke_in{};
   };
 
   [[nodiscard]] bool goes_on_without(const heard& standby, const own_facts& own, bool needs_room,
@@ -61,6 +64,7 @@ private:
   [[nodiscard]] messages talk(const own_facts& own, std::uint64_t now_ns);
 
   raft::node_id self_;
+  term_id term_;  // at the last update()
   std::map<raft::node_id, heard> members_;
   std::vector<raft::node_id> standbys_;
   std::uint64_t tell_at_ns_ = 0;

@@ -69,6 +69,33 @@ struct twins {
   std::vector<std::string> packs;
 };
 
+TEST_CASE("tenure: a leader deletes no pack until each standby has answered in its term") {
+  const raft::node_id self(1);
+  const raft::node_id far(2);
+  tiered s;
+  s.fill(100, 1);
+  s.run();
+  const std::vector<std::string> packs = s.target->packs();
+  s.expire();
+  s.store->set_members(self, {self, far}, {far});
+  s.run();
+  CHECK(has_all(*s.target, packs));
+  CHECK(says(s, "a standby has not answered"));
+  CHECK(s.status.writes);
+
+  SUBCASE("it answers, and is silent again") {
+    stored_streams standby;
+    standby.store->set_members(far, {});  // so it tells nothing unasked
+    s.work(1, &standby);
+  }
+  SUBCASE("it is removed") {
+    s.store->set_members(self, {self});
+  }
+  s.run();
+  CHECK(s.target->packs().empty());
+  CHECK(s.status.trouble == "");
+}
+
 TEST_CASE("tenure: a running original beats its copy") {
   twins t;
   SUBCASE("after its wait") {}

@@ -38,6 +38,23 @@ TEST_CASE("standby: it holds up only the end of a round, and not if that would s
   }
 }
 
+TEST_CASE("standby: it is asked in each term until it answers") {
+  actors::round_ledger ledger;
+  ledger.set_members(k_near, std::vector{k_near, k_far}, std::vector{k_far});
+  std::uint64_t now_ns = 0;
+  for (const term_id term : {term_id(1), term_id(2)}) {
+    const auto questions = [&] {
+      return ledger.update({.term = term}, now_ns += k_second_ns).size();
+    };
+    CHECK(questions() == 1);
+    CHECK(questions() == 1);
+    CHECK(ledger.progress().standbys_heard_in < term);
+    ledger.hear_answer(k_far, 0);
+    CHECK(questions() == 0);
+    CHECK(ledger.progress().standbys_heard_in == term);
+  }
+}
+
 TEST_CASE("standby: a copy takes several portions in a round trip, whatever becomes of them") {
   stored_streams leader;
   std::string all;
