@@ -39,6 +39,9 @@ def read(node, count):
     print(f"ConsumeStream, 100 B: {count / (time.monotonic() - start):,.0f}/s")
 
 
+if {"-h", "--help"} & set(sys.argv):
+    print(__doc__, end="")
+    sys.exit()
 flags = [word for word in sys.argv[1:] if word != "--smoke"]
 scale = 2 if "--smoke" in sys.argv else 1000
 with tempfile.TemporaryDirectory() as folder, Cluster(Path(folder), 3, flags, prefill=None) as cluster:
