@@ -5,16 +5,29 @@
 
 namespace cairn::actors {
 
+bool loss_watch::schedule::has_rested(const history_context& node) {
+  const auto is_trimmed = [this](const stream_state& state) {
+    // The stream's own retention may get there first. The trim then counts as no removal.
+    const auto* const s = state.find(first_trim.first);
+    return s == nullptr || state.floor_of(*s).offset >= first_trim.second;
+  };
+  // Whoever follows the advice waits for the result, and the rest grows with the number of packs.
+  if (!first_trim.first.empty() && node.with_state(is_trimmed)) {
+    first_trim = {};
+    was_followed = true;
+    at_ns = std::min(at_ns, node.now_ns() + k_pause_ns_min);
+  }
+  return is_due(node.now_ns());
+}
+
 bool loss_watch::schedule::begin(const history_context& node, bool has_news) {
   // Finds a pack that was put back, and records that have expired.
   constexpr std::uint64_t k_again_ns = 600'000'000'000;
   const std::uint64_t now_ns = node.now_ns();
-  const bool is_outdated = node.with_state([this](const stream_state& state) {
-    // The stream's own retention may get there first. The trim then counts as no removal.
-    const auto* const s = state.find(first_trim.first);
-    return std::exchange(deaths, state.deaths()) != state.deaths() ||
-           (s != nullptr && state.floor_of(*s).offset >= first_trim.second);
-  });
+  const std::uint64_t deaths_now =
+      node.with_state([](const stream_state& state) { return state.deaths(); });
+  const bool is_outdated = std::exchange(deaths, deaths_now) != deaths_now || was_followed;
+  was_followed = false;
   if (!has_news && !trouble.empty() && !is_outdated && now_ns < begun_ns + k_again_ns) return false;
   begun_ns = now_ns;
   return true;
@@ -32,8 +45,8 @@ search_step loss_watch::advance(const std::vector<pack_row>& missing, const v1::
   notice(missing);
   CAIRN_CHECK(!loss_search_ || missing_at_, "a search runs, but no pack is missing");
   search_step out;
-  if (missing_at_ && losses_.is_due(node_.now_ns())) search_losses(out);
-  if (!out.job && missing.empty() && head.may_have_holes() && holes_.is_due(node_.now_ns()))
+  if (missing_at_ && losses_.has_rested(node_)) search_losses(out);
+  if (!out.job && missing.empty() && head.may_have_holes() && holes_.has_rested(node_))
     search_holes(head, out);
   return out;
 }

@@ -30,8 +30,11 @@ private:
   struct schedule : backoff {
     std::uint64_t begun_ns = 0;
     std::uint64_t deaths = 0;                          // of the state, at begun_ns
-    std::pair<std::string, std::uint64_t> first_trim;  // of the advice
+    std::pair<std::string, std::uint64_t> first_trim;  // of the advice, until it is done
+    bool was_followed = false;                         // that trim is done, and no search has begun
 
+    /// The rest after a search ends early once the first trim of its advice is done.
+    [[nodiscard]] bool has_rested(const history_context& node);
     /// False: a search could find nothing new.
     [[nodiscard]] bool begin(const history_context& node, bool has_news);
     void end(std::uint64_t now_ns, const trim_list& trims, std::string advice);

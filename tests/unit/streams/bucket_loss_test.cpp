@@ -62,6 +62,28 @@ TEST_CASE("bucket: the search for a lost pack's streams ends although uploads go
   CHECK(s.target->packs().size() < 2 * packs);
 }
 
+TEST_CASE("bucket: whoever follows the advice waits for one search, not for the rest before it") {
+  tiered s;
+  s.fill(1800, 1);
+  s.run(240);
+  s.target->bucket.lose(s.target->packs().at(0));
+  s.restart();
+  int search_s = 0;
+  for (; search_s < 240 && s.status.trouble.find("'kept'") == std::string::npos; ++search_s)
+    s.run(1);
+  REQUIRE(s.status.trouble.find("'kept' before offset") != std::string::npos);
+  REQUIRE(search_s >= 5);
+  const std::uint64_t after = std::stoull(s.status.trouble.substr(s.status.trouble.rfind(' ')));
+  SUBCASE("by a trim") {
+    s.write({.stream = "kept", .what = proto::op::trim{after}});
+  }
+  SUBCASE("by a deletion") {
+    s.write({.stream = "kept", .what = proto::op::remove{}});
+  }
+  s.run(2 * search_s + 2);
+  CHECK(s.status.trouble.find("'kept'") == std::string::npos);
+}
+
 TEST_CASE("bucket: a lost pack is given up once its stream's retention has passed it") {
   tiered s;
   s.fill(100, 1);
