@@ -109,19 +109,23 @@ class Store:
     def fill_small_segment(self) -> None:
         self.call("POST", "/v1/streams/filler/records", json.dumps(NOISE[:16 * 1024]))
 
-    def restart(self, *flags: str) -> None:
-        """Afterwards no case gains from what the appends left in memory, or pays for their upkeep."""
+    def start_again(self, *flags: str) -> None:
         self.client.close()
         expect("exit code", self.node.wait_idle().stop(120), 0)
         self.node.args += flags
-        self.client = self.node.start().wait_idle().client(120)
+        self.client = self.node.start().client(120)
+
+    def restart(self, *flags: str) -> None:
+        """Afterwards no case gains from what the appends left in memory, or pays for their upkeep."""
+        self.start_again(*flags)
+        self.node.wait_idle()
 
     def compress(self) -> None:
-        """Erasure makes the node rewrite its log at once. Without it, the node would wait a minute."""
+        """Erasure makes the node rewrite its log at once. Without it, the node would rest between the segments."""
         end = self.call("GET", "/v1/log")["next_position"]
         self.append("scrap", 0, 1)
         self.call("DELETE", "/v1/streams/scrap")
-        self.restart("--compress-after-ms", "1")
+        self.start_again("--compress-after-ms", "1")
         self.call("PATCH", "/v1/settings", '{"erase_within_ms":3000}')
         wait_until(lambda: all(one["compressed"] for one in self.call("GET", "/v1/log")["segments"]
                                if one["base_position"] < end), 240, "compression")
