@@ -63,7 +63,7 @@ class BadBucket(Case):
         """All records move. Then the node has an empty cache, keeps new records, and meets `fault` at each pack."""
         self.wait_moved()
         self.assertEqual(self.node.stop(), 0)
-        self.front.fault = lambda request, _: ".pack" in request.path and fault(request.path)
+        self.front.fault = lambda request, _: request.path.endswith(".pack") and fault(request.path)
         self.start("1h")
 
     def silence(self, _):
@@ -232,11 +232,10 @@ class BadBucket(Case):
         for number in range(5):
             self.api.append(f"s/{number}", whole_pack())
         self.reached(prefix="s/")
-        packs = []
-        self.spoil(packs.append)
-        self.api.values("s/2")
-        lost = packs[0]
-        self.spoil(lambda pack: pack == lost and LOST)
+        self.wait_moved()
+        packs = sorted(key for key in self.minio.keys(self.bucket) if key.endswith(".pack"))
+        self.assertEqual(len(packs), 5)  # one for each record, and their names count up
+        self.spoil(lambda pack: pack.endswith(packs[2]) and LOST)
         work, late = Subscription(self.node), Subscription(self.node, "late").create(prefix="s/")
         for one, numbers in ((work, (0, 1, 3, 4)), (late, (0, 1))):
             leases = [self.next_leases(one)[0] for _ in numbers]
@@ -252,7 +251,7 @@ class BadBucket(Case):
         self.spoil(self.silence)
         self.assertTrue(self.api.get(path("s"))["estimated"])
         self.assertNotIn("cannot read old", self.api.get("/v1/log")["history"]["trouble"] or "")
-        self.front.fault = lambda request, _: ".pack" in request.path and LOST
+        self.front.fault = lambda request, _: request.path.endswith(".pack") and LOST
         fork = {"Stream-Forked-From": "/v1/stream/s"}
         self.api.call("PUT", "/v1/stream/fork", None, 503, **fork)
         self.api.get(path("fork"), 404)
