@@ -37,7 +37,7 @@ sys.dont_write_bytecode = True
 
 from compare import clusters
 from compare.clusters import Trouble
-from compare.rounds import ratio, show
+from compare.rounds import cache_files, ratio, show
 from harness.case import wait_until
 from harness.node import Node
 
@@ -158,6 +158,7 @@ class Case:
 
     def cost(self) -> Cost:
         self.prepare()
+        cache_files(self.store.node.directory)
         before, end, count = self.store.used(), time.monotonic() + options.seconds, 0
         while count == 0 or (count < self.reads_max and time.monotonic() < end):
             self.read()
@@ -239,6 +240,7 @@ def cold_delays(store: Store, streams: list[str]) -> str:
     control, times_ms = store.node.directory.parent / "cold", []
     store.node.env.update(LD_PRELOAD=str(options.bin.resolve() / "slow_disk.so"), CAIRN_SLOW_DISK=str(control))
     store.restart()
+    cache_files(store.node.directory)  # so that only slow_disk.so adds delays
     for size in range(1 + 4 * options.rounds):
         control.write_bytes(bytes(size))
         begun = time.monotonic()

@@ -6,11 +6,11 @@ Both systems serve these reads from one replica, so each has one node. NATS does
 """
 
 import json
-from contextlib import suppress
 from functools import partial
 from typing import Any
 
 from compare import clusters, report
+from compare.rounds import cache_files
 
 Row = dict[str, Any]
 CONNECTIONS = 16
@@ -43,16 +43,6 @@ def fill(run: Any, cluster: Any, records: int, entities: int) -> None:
     cluster.members[0].wait_listening().wait_idle()
 
 
-def cache_files(cluster: Any) -> None:
-    """Some kernels drop idle pages within a minute. That would slow down only the system that was filled first."""
-    for path in cluster.work.rglob("*"):
-        if not path.is_file():
-            continue
-        with suppress(FileNotFoundError), path.open("rb") as file:
-            while file.read(1 << 20):
-                pass
-
-
 def measure_row(run: Any, what: str, records: int, entities: int) -> None:
     each = ENTITY_RECORDS if entities else 1
     names = [name for name in ("cairn", "baseline", "nats-lazy") if name in run.peers]
@@ -70,9 +60,10 @@ def measure_row(run: Any, what: str, records: int, entities: int) -> None:
 
     def warm_up(name: str) -> int:
         """Returns about how many reads fit into a round."""
-        cache_files(run.clusters[name])
+        cache_files(run.clusters[name].work)
         reads = 2 * CONNECTIONS
-        one(name, reads)  # the first reads may load files
+        # NATS loads a whole file for one record. Until it has loaded all, its rate says nothing about the later one.
+        one(name, reads if entities else max(reads, records // 2000))
         while one(name, reads)["seconds"] < 0.7 * run.options.seconds:
             reads *= 2
         return reads
@@ -82,7 +73,7 @@ def measure_row(run: Any, what: str, records: int, entities: int) -> None:
     counts = {name: warm_up(name) for name in names}
     rounds: dict[str, list[Row]] = {name: [] for name in names}
     for name in names * run.options.rounds:
-        cache_files(run.clusters[name])
+        cache_files(run.clusters[name].work)
         rounds[name].append(one(name, counts[name]))
     run.add_rows("lookups", what, rounds)
     run.stop_all()

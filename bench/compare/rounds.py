@@ -2,10 +2,22 @@
 
 import statistics
 from collections.abc import Callable, Mapping
+from contextlib import suppress
+from pathlib import Path
 
 
 def show(what: str, value: str) -> None:
     print(f"{what:<62}{value}", flush=True)
+
+
+def cache_files(folder: Path) -> None:
+    """Some kernels drop idle pages within a minute. That would slow down only the case that was filled first."""
+    for path in folder.rglob("*"):
+        if not path.is_file():
+            continue
+        with suppress(FileNotFoundError), path.open("rb") as file:
+            while file.read(1 << 20):
+                pass
 
 
 def measure(cases: Mapping[str, Callable[[], float]], rounds: int) -> dict[str, list[float]]:
