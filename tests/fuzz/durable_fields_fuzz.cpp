@@ -3,6 +3,7 @@
 #include "net/http/durable/fields.hpp"
 #include "net/text/scan.hpp"
 #include "storage/base/check.hpp"
+#include "storage/base/topic.hpp"
 #include "tests/support/parsed_request.hpp"
 
 namespace durable_fields_fuzzer {
@@ -30,7 +31,8 @@ void check_offset(std::string_view text) {
 void check_fields(const durable_fields& fields) {
   CAIRN_CHECK(fields.content_type.find_first_of("\r\n") == std::string::npos,
               "a line end has passed");
-  CAIRN_CHECK(fields.source.empty() || is_stream_name(fields.source), "a bad source has passed");
+  CAIRN_CHECK(fields.source.empty() || is_stream_name(first_partition_of(fields.source)),
+              "a bad source has passed");
   CAIRN_CHECK(!fields.expiry.ttl_s || fields.expiry.at_ms == 0, "two expiries have passed");
   CAIRN_CHECK(fields.sub_offset == 0 || fields.fork_offset, "a sub-offset has no offset");
   // A command that other nodes cannot read would stop them.
