@@ -59,7 +59,8 @@ std::optional<std::vector<lease>> parse_leases(std::string_view body) {
   simdjson::ondemand::parser parser;
   simdjson::ondemand::document document;
   simdjson::ondemand::array items;
-  if (parser.iterate(text).get(document) || document["leases"].get(items)) return std::nullopt;
+  if (parser.iterate(text).get(document) || document.find_field("leases").get(items))
+    return std::nullopt;
   std::vector<lease> leases;
   for (auto item : items) {
     simdjson::ondemand::object object;

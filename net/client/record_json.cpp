@@ -60,18 +60,54 @@ std::string json_quoted(std::string_view text) {
   return boost::json::serialize(boost::json::string_view(text));
 }
 
-/// Passes on a page's record objects until `take` returns false, which sets `stopped`.
-bool take_page_records(ondemand::document& page, const std::function<bool(std::string_view)>& take,
-                       bool& stopped) {
+/// What a page says beside its records.
+struct page_facts {
+  bool has_records = false;
+  bool stopped = false;  ///< `take` has returned false
+  std::optional<std::uint64_t> next_position;
+  std::optional<std::uint64_t> end_position;
+  std::optional<std::uint64_t> expired_before;
+  std::string next;
+};
+
+using record_taker = std::function<bool(std::string_view)>;
+
+bool take_page_member(std::string_view name, ondemand::value value, const record_taker& take,
+                      page_facts& into) {
+  if (name == "next_position") return !value.get_uint64().get(into.next_position.emplace());
+  if (name == "end_position") return !value.get_uint64().get(into.end_position.emplace());
+  if (name == "expired_before") return !value.get_uint64().get(into.expired_before.emplace());
+  if (name == "next") return take_string(value, false, into.next);
+  if (name != "records") return true;
   ondemand::array records;
-  if (page["records"].get(records)) return false;
+  if (std::exchange(into.has_records, true) || value.get_array().get(records)) return false;
   for (auto item : records) {
     ondemand::object record;
     std::string_view raw;
     if (item.get(record) || record.raw_json().get(raw)) return false;
-    stopped = stopped || !take(raw.substr(0, raw.rfind('}') + 1));
+    into.stopped = into.stopped || !take(raw.substr(0, raw.rfind('}') + 1));
   }
   return true;
+}
+
+// One pass over the members. A lookup by name may go back in the text, and simdjson then assumes
+// that this text is valid.
+std::optional<page_facts> take_page(std::string_view page, const record_taker& take) {
+  const simdjson::padded_string text(page);
+  ondemand::parser parser;
+  ondemand::document document;
+  ondemand::object object;
+  if (parser.iterate(text).get(document) || document.get_object().get(object)) return std::nullopt;
+  page_facts facts;
+  for (auto field : object) {
+    std::string_view name;
+    ondemand::value value;
+    if (field.unescaped_key().get(name) || field.value().get(value) ||
+        !take_page_member(name, value, take, facts))
+      return std::nullopt;
+  }
+  if (!facts.has_records) return std::nullopt;
+  return facts;
 }
 
 }  // namespace
@@ -143,33 +179,24 @@ status parse_record_object(std::string_view line, stored_record& into) {
 bool parse_log_page(std::string_view page, const std::function<bool(std::string_view)>& take,
                     std::uint64_t& next_position, std::optional<std::uint64_t>& end_position,
                     std::uint64_t* expired_before) {
-  const simdjson::padded_string text(page);
-  ondemand::parser parser;
-  ondemand::document document;
-  bool stopped = false;
-  if (parser.iterate(text).get(document) || !take_page_records(document, take, stopped))
-    return false;
-  if (!stopped && (document["next_position"].get(next_position) ||
-                   document["end_position"].get(end_position.emplace())))
-    return false;
-  if (expired_before == nullptr) return true;
-  const auto found = document.find_field("expired_before").get(*expired_before);
-  return found == simdjson::SUCCESS || found == simdjson::NO_SUCH_FIELD;
+  const auto facts = take_page(page, take);
+  if (!facts) return false;
+  if (!facts->stopped) {
+    if (!facts->next_position || !facts->end_position) return false;
+    next_position = *facts->next_position;
+    end_position = facts->end_position;
+  }
+  if (expired_before != nullptr && facts->expired_before) *expired_before = *facts->expired_before;
+  return true;
 }
 
 bool parse_last_page(std::string_view page, const std::function<bool(std::string_view)>& take,
                      std::uint64_t& next_position, std::string& next) {
-  const simdjson::padded_string text(page);
-  ondemand::parser parser;
-  ondemand::document document;
-  bool stopped = false;
-  if (parser.iterate(text).get(document) || !take_page_records(document, take, stopped) ||
-      document["next_position"].get(next_position))
-    return false;
-  std::string_view place;
-  const auto found = stopped ? simdjson::NO_SUCH_FIELD : document["next"].get(place);
-  next = place;
-  return found == simdjson::SUCCESS || found == simdjson::NO_SUCH_FIELD;
+  const auto facts = take_page(page, take);
+  if (!facts || !facts->next_position) return false;
+  next_position = *facts->next_position;
+  next = facts->stopped ? "" : facts->next;
+  return true;
 }
 
 }  // namespace cairn::net

@@ -1,5 +1,5 @@
 // What a node, or something that is not one, answers to a client. Cutting the bytes anywhere must
-// not change the result. The bytes are also read as the body of a pull, and as last records.
+// not change the result. The bytes are also read as the body of a pull, and as pages.
 #include "net/client/lease_json.hpp"
 #include "net/client/record_json.hpp"
 #include "net/client/response_reader.hpp"
@@ -53,6 +53,9 @@ extern "C" int http_response_fuzz(const std::uint8_t* data, std::size_t size) {
   std::string next;
   const auto take = [](std::string_view object) { return object.size() > 2; };
   static_cast<void>(parse_last_page(bytes, take, position, next));
+  std::optional<std::uint64_t> end;
+  std::uint64_t expired = 0;
+  static_cast<void>(parse_log_page(bytes, take, position, end, &expired));
   return 0;
 }
 

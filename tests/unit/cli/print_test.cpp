@@ -82,3 +82,30 @@ TEST_CASE("record object: bytes of any length, key and headers come back") {
            got.headers == sent.headers));
   }
 }
+
+TEST_CASE("page of records: its parts are found in any order, and anything else is an error") {
+  std::vector<std::string> taken;
+  const auto take = [&](std::string_view object) {
+    taken.emplace_back(object);
+    return true;
+  };
+  std::uint64_t position = 0;
+  std::optional<std::uint64_t> end;
+  std::uint64_t expired = 0;
+  std::string next;
+  REQUIRE(net::parse_log_page(
+      R"({"expired_before":2,"end_position":9,"records":[{"a":1} ,{}],"next_position":4})", take,
+      position, end, &expired));
+  CHECK(taken == std::vector<std::string>{R"({"a":1})", "{}"});
+  CHECK((position == 4 && end == 9U && expired == 2));
+  REQUIRE(
+      net::parse_last_page(R"({"next":"b","next_position":5,"records":[]})", take, position, next));
+  CHECK((position == 5 && next == "b"));
+  for (const std::string_view bad :
+       {"", "[]", R"({"records":[]})", R"({"next_position":1,"end_position":1})",
+        R"({"records":[],"records":[],"next_position":1,"end_position":1})",
+        R"({"a":1,"records":[{M]})"}) {
+    CHECK_MESSAGE(!net::parse_log_page(bad, take, position, end), bad);
+    CHECK_MESSAGE(!net::parse_last_page(bad, take, position, next), bad);
+  }
+}
