@@ -38,7 +38,9 @@ inline constexpr std::uint32_t k_cluster_version_undo = 12;
 inline constexpr std::uint32_t k_cluster_version_access = 13;
 /// Leases span gaps; new forms of a node's own files.
 inline constexpr std::uint32_t k_cluster_version_scale = 14;
+/// Copies of a disk retire; an undo holds its rows; leases span gaps only where that was asked for.
+inline constexpr std::uint32_t k_cluster_version_one_history = 15;
 /// This program supports all versions up to this one.
-inline constexpr std::uint32_t k_cluster_version_max = 14;
+inline constexpr std::uint32_t k_cluster_version_max = 15;
 
 }  // namespace cairn::proto
