@@ -405,6 +405,7 @@ void lease_reader::finish(const job_ptr& job) {
   job->start_again();
   for (const auto& [number, end] : job->in_gap)
     job->expire(number, end);
+  if (!job->in_gap.empty()) job->expired.mutable_acknowledge()->set_in_gap(true);
   if (job->expired.has_acknowledge()) job->expired.mutable_acknowledge()->set_expired(true);
   hand_over(job);
 }

@@ -56,6 +56,13 @@ std::vector<health_case> find_expired_cursors(const node_metric_sources& from) {
   return expired;
 }
 
+bool gaps_slow(const node_metric_sources& from, const v1::Subscription& about) {
+  return from.streams->with_state([&](const actors::stream_state& state, const auto&) {
+    const actors::subscription* const s = state.subscriptions().find({about.name(), about.id()});
+    return s != nullptr && s->is_slowed_by_gaps();
+  });
+}
+
 double share_of_retention(const health_case& one) {
   if (one.retention_ms() == 0) return 0;
   return static_cast<double>(one.lag_ms()) / static_cast<double>(one.retention_ms());
@@ -140,6 +147,7 @@ void subscription_watch::search(const std::stop_token& stop) {
   std::vector<health_case> blocked;
   std::vector<health_case> parked;
   std::vector<health_case> doomed;
+  std::vector<health_case> slowed;
   auto doomed_before = std::exchange(doomed_, {});
   for (const v1::Subscription& about : all) {
     if (stop.stop_requested()) return;
@@ -155,6 +163,7 @@ void subscription_watch::search(const std::stop_token& stop) {
     if (about.schedule_full()) one.set_scheduled(about.delayed());
     if (about.blocked() || about.schedule_full()) blocked.push_back(one);
     if (about.parked() > 0) parked.push_back(one);
+    if (about.expired() > 0 && gaps_slow(from_, about)) slowed.push_back(one);
     if (about.delayed() == 0) continue;
     doomed_jobs& jobs = doomed_[about.id()] = doomed_before[about.id()];
     jobs.update(from_, about.name());
@@ -168,6 +177,7 @@ void subscription_watch::search(const std::stop_token& stop) {
   keep_worst(std::move(blocked), &health_case::lag_ms, *summary.mutable_blocked());
   keep_worst(std::move(parked), &health_case::parked, *summary.mutable_parked());
   keep_worst(std::move(doomed), &health_case::doomed, *summary.mutable_doomed());
+  keep_worst(std::move(slowed), &health_case::lag_ms, *summary.mutable_slowed_by_gaps());
   keep_worst(find_expired_cursors(from_), &health_case::lag_ms, *summary.mutable_expired_cursors());
   if (keeper_) *summary.mutable_unpermitted() = find_unpermitted(from_, *keeper_);
   lags_.set(std::move(found));

@@ -150,7 +150,8 @@ void delivery_checker::create(const v1::ConsumerCommand& c, const v1::Subscripti
   account& a = accounts_[c.name()];
   a.key = {c.name(), created.id()};
   a.settings = c.create().settings();
-  a.settings.set_span_gaps(has_spans());
+  if (!a.settings.has_span_gaps())
+    a.settings.set_span_gaps(state_.rules() == proto::k_cluster_version_scale);
   start(a, proto::start_of(a.settings));
 }
 

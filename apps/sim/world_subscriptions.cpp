@@ -81,6 +81,7 @@ void world::manage_subscription() {
       settings.set_from(v1::SubscriptionSettings::LATEST);
     }
     if (random_.one_in(3)) settings.set_order(v1::SubscriptionSettings::NONE);
+    if (checker_->has_spans() && choice % 4 != 0) settings.set_span_gaps(true);
   } else if (known->settings().paused() || choice == 1) {
     c.mutable_change()->mutable_settings()->set_paused(!known->settings().paused());
   } else if (choice == 2) {

@@ -22,6 +22,16 @@ void explain_cursors(const v1::SubscriptionHealth::Cases& expired, std::vector<f
                   "See 'cairn streams cursors --all'."});
 }
 
+finding advice_on_gaps(const std::string& name) {
+  return {k_topic_subscriptions, weight::note,
+          fmt::format("Gaps slow subscription {}: without span_gaps, a lease ends at each record "
+                      "that compaction or an abort has removed.",
+                      name),
+          fmt::format("If its workers do not rely on consecutive offsets, run 'cairn subscriptions "
+                      "set {} --span-gaps'.",
+                      name)};
+}
+
 }  // namespace
 
 void explain_subscriptions(const situation& seen, std::vector<finding>& into) {
@@ -84,6 +94,9 @@ void explain_subscriptions(const situation& seen, std::vector<finding>& into) {
                     "skip them."});
   }
   add_rest(health.parked(), weight::note);
+  for (const auto& one : health.slowed_by_gaps().worst())
+    into.push_back(advice_on_gaps(one.name()));
+  add_rest(health.slowed_by_gaps(), weight::note);
   explain_cursors(health.expired_cursors(), into);
 }
 

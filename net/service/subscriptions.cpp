@@ -91,19 +91,37 @@ void complete_description(request& from, const v1::Subscription& stored,
       });
 }
 
+void answer_definition(request& from, const v1::Subscription& stored, bool created,
+                       const defined_subscription& done) {
+  complete_description(from, stored, [&from, created, done](v1::Subscription about) {
+    const webhook_rules* const rules = from.service().config.webhooks.get();
+    if (rules != nullptr && about.settings().has_webhook())
+      about.set_secret(rules->secret_for(about.salt()));
+    proto::hide_secrets(about);
+    done(about, created);
+  });
+}
+
+/// k_cluster_version_scale turns `span_gaps` on unasked. The creation cannot say false instead: it
+/// would then be refused if the subscription exists with true.
+void turn_off_span_gaps(request& from, const v1::Subscription& created,
+                        const defined_subscription& done) {
+  from.outcome = write_outcome::unknown;  // it is stored, whatever ends the request from here on
+  v1::ConsumerCommand c = proto::command_for({created.name(), created.id()});
+  c.mutable_change()->mutable_settings()->set_span_gaps(false);
+  send_command(from, c, [&from, done](const v1::ConsumerAnswer& answer, bool) {
+    answer_definition(from, answer.subscription(), true, done);
+  });  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): std::function frees it
+}
+
 void send_definition(request& from, const v1::ConsumerCommand& c, defined_subscription done) {
   send_command(from, c,
-               [&from, creates = c.has_create(), done = std::move(done)](
-                   const v1::ConsumerAnswer& answer, bool existed) {
-                 complete_description(
-                     from, answer.subscription(),
-                     [&from, created = creates && !existed, done](v1::Subscription about) {
-                       const webhook_rules* const rules = from.service().config.webhooks.get();
-                       if (rules != nullptr && about.settings().has_webhook())
-                         about.set_secret(rules->secret_for(about.salt()));
-                       proto::hide_secrets(about);
-                       done(about, created);
-                     });
+               [&from, creates = c.has_create(), asks = c.create().settings().span_gaps(),
+                done = std::move(done)](const v1::ConsumerAnswer& answer, bool existed) {
+                 const bool created = creates && !existed;
+                 if (created && !asks && answer.subscription().settings().span_gaps())
+                   return turn_off_span_gaps(from, answer.subscription(), done);
+                 answer_definition(from, answer.subscription(), created, done);
                });  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): std::function frees it
 }
 

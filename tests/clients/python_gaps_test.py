@@ -26,7 +26,8 @@ class Gaps(WireCase):
         for order in ("stream", "none"):
             for selector in ("stream", "prefix"):
                 names.append(f"{stream}-{order}-{selector}{tag}")
-                self.api.create_subscription(names[-1], order=order, span_gaps=tag != "-late", **{selector: stream})
+                self.api.create_subscription(names[-1], order=order, span_gaps=None if tag else True,
+                                             **{selector: stream})
         return names
 
     def work_off(self, name, lag=0):

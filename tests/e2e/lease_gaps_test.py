@@ -2,13 +2,14 @@
 """Leases span the gaps that compaction and aborted transactions leave."""
 
 import itertools
+import re
 from concurrent.futures import ThreadPoolExecutor
 
 from harness.case import main, wait_until
 from harness.kafka.batch import Record
 from harness.kafka.case import WireCase
 from harness.kafka.transactions import Transactor
-from harness.node import Node
+from harness.node import Node, cairn
 from harness.streams import Streams, path
 from harness.subscriptions import PATIENCE_S, Subscription
 
@@ -35,7 +36,8 @@ class LeaseGaps(WireCase):
                    PATIENCE_S, "compaction")
         return [end - 1 for end in itertools.accumulate(gap + 1 for gap in gaps)]
 
-    def subscribe(self, selector="stream", **settings):
+    def subscribe(self, selector="stream", asks=True, **settings):
+        settings |= {"span_gaps": True} if asks else {}
         work = Subscription(self.node, f"work{next(NUMBERS)}").create(**{selector: self.name}, **settings)
         wait_until(lambda: work.describe()["lag_records"] is not None, PATIENCE_S, "the count")
         return work
@@ -104,14 +106,48 @@ class LeaseGaps(WireCase):
             self.assertEqual(self.work_off(work, records=100), pulls)
             self.assertEqual([(row["offset"], row["attempt"]) for row in work.pending("delayed")], [(kept[4], 0)])
 
-    def test_offsets_stay_consecutive_on_request(self):
+    def test_offsets_stay_consecutive_by_default(self):
         self.assertEqual(self.compacted([1, 0, 1, 1]), [1, 2, 4, 6])
-        work = self.subscribe(span_gaps=False).create(200, stream=self.name)
+        work = self.subscribe(asks=False).create(200, stream=self.name, span_gaps=False)
         work.create(409, stream=self.name, span_gaps=True)
         self.assertEqual(offsets_of(lease := work.one(records=10)), [1, 2])
         work.ack(lease)
         work.call("PATCH", body={"span_gaps": True})
+        work.create(200, stream=self.name)
         self.assertEqual(self.work_off(work, records=10), [[4, 6]])
+
+    def test_the_doctor_advises_the_setting_where_gaps_slow_a_subscription(self):
+        def advised():
+            return re.findall(r"set\s+(\S+)\s+--span-gaps", cairn("-s", self.node.url, "doctor", text=True).stdout)
+
+        self.compacted([1] * 20)
+        self.compacted([0] * 20 + [5000] + [0] * 20, ["/one-gap"])
+        rare = Subscription(self.node, "rare").create(stream=f"{self.name}/one-gap")
+        slow = self.subscribe(asks=False)
+        for work in (rare, self.subscribe(), slow):
+            self.work_off(work, records=10, wait_ms=300)
+        self.assertEqual(wait_until(advised, PATIENCE_S, "the advice"), [slow.describe()["name"]])
+        slow.call("PATCH", body={"span_gaps": True})
+        wait_until(lambda: not advised(), PATIENCE_S, advised)
+
+    def test_a_value_is_kept_from_version_14_on_and_through_a_restore(self):
+        def check(node, expected):
+            for name, spans in (("asked", True), ("unasked", False)):
+                Subscription(node, name).create(expected, stream="s", **{"span_gaps": True} if spans else {})
+                self.assertIs(Subscription(node, name).create(200, stream="s").describe()["settings"]["span_gaps"],
+                              spans)
+
+        with Node(self.dir / "held", args=("--max-cluster-version", "14")).start() as node:
+            check(node, 201)
+            self.assertEqual(node.stop(), 0)
+            node.args = []
+            api = Streams(node.start())
+            wait_until(lambda: api.get("/v1/cluster")["cluster_version"] > 14, PATIENCE_S, "the upgrade")
+            check(node, 200)
+            cairn("-s", node.url, "backup", self.dir / "backup", check=True)
+        with Node(self.dir / "restored").start() as node:
+            cairn("-s", node.url, "restore", self.dir / "backup", check=True)
+            check(node, 200)
 
     def test_an_upgrade_does_not_change_a_subscription(self):
         with Node(self.dir / "old", args=("--max-cluster-version", "13")).start() as node:

@@ -39,7 +39,7 @@ class Subscriptions(ConsumerCase):
         self.assertIn(b"paused differs", self.cairn(*create[:-1], "--paused=false", code=FAILED).stderr)
         wanted = {"stream": None, "prefix": "orders/", "from": "latest", "order": "none", "lease_ms": 120_000,
                   "max_attempts": 1000, "retry_ms": 250, "retry_max_ms": 3_600_000, "dead_letter": "dead/mail",
-                  "span_gaps": True,
+                  "span_gaps": False,
                   "paused": True, "webhook": None, "from_position": None, "from_time": None, "due_header": "at"}
         self.assertEqual(self.subscriptions("describe", "team/mail")["settings"], wanted)
         page = self.cairn("subscriptions", "describe", "team/mail").stdout.decode()

@@ -35,7 +35,7 @@ class Managing(OneNode):
         self.assertEqual(created["settings"], {
             "stream": None, "prefix": "orders/", "from": "earliest", "order": "stream", "lease_ms": 30000,
             "max_attempts": 10, "retry_ms": 1000, "retry_max_ms": 600000, "dead_letter": None, "paused": False,
-            "span_gaps": True, "webhook": None, "from_position": None, "from_time": None, "due_header": None})
+            "span_gaps": False, "webhook": None, "from_position": None, "from_time": None, "due_header": None})
         self.work.call("PUT", "", created["settings"], 200)
         for other in ({"prefix": "o"}, {"from": "latest"}, {"order": "none"}, {"lease_ms": 5000}, {"max_attempts": 1},
                       {"retry_ms": 1}, {"retry_max_ms": 1}, {"dead_letter": "dead"}, {"paused": True}):

@@ -356,6 +356,7 @@ std::uint64_t subscription::pass_done(range& r, std::uint64_t offset) {
   const std::uint64_t done = pass(r, offset) - gone;
   row_.set_expired(row_.expired() + gone);
   row_.set_done(row_.done() + done);
+  gap_cost_ -= std::min(gap_cost_, done);
   return done;
 }
 

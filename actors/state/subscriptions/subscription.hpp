@@ -74,6 +74,9 @@ public:
   [[nodiscard]] bool is_counted() const { return row_.counted(); }
   /// Its description without `lag_ms` and `oldest`. `log_end`: the applied end of the log.
   [[nodiscard]] v1::Subscription describe(std::uint64_t log_end) const;
+  /// Its recent leases have often ended at gaps, which they may not span. Only for advice: a node
+  /// forgets it when it restarts.
+  [[nodiscard]] bool is_slowed_by_gaps() const;
   /// Its state without the ranges. Equal on all replicas.
   [[nodiscard]] v1::SubscriptionRow saved() const;
 
@@ -196,7 +199,8 @@ private:
   const selected_appends& appends_;
   std::uint64_t appends_seen_;  // the part of appends_.records that row_ includes
   range_table ranges_;
-  std::string saved_;  // the row in the last checkpoint
+  std::uint64_t gap_cost_ = 0;  // rises with each gap, and falls with each record that is done
+  std::string saved_;           // the row in the last checkpoint
 };
 
 }  // namespace cairn::actors

@@ -13,6 +13,11 @@ namespace {
 
 using v1::PendingRow;
 
+/// A gap that ends a lease costs a pull, which could have brought about this many records.
+constexpr std::uint64_t k_gap_cost = 100;
+constexpr std::uint64_t k_slowing_gap_cost = 5 * k_gap_cost;
+constexpr std::uint64_t k_gap_cost_max = 100 * k_gap_cost;
+
 // Applying depends on these, so changing one needs a new cluster version.
 
 /// One command looks at no more ranges, so that it does not delay the appends behind it.
@@ -280,7 +285,16 @@ void subscription::acknowledge(const v1::ConsumerCommand::Acknowledge& acks,
       end_lease(std::move(held), lease, acks, i, at);
     }
   }
-  if (spans_gaps()) learn_gaps(acks);
+  if (spans_gaps()) {
+    learn_gaps(acks);
+  } else if (acks.in_gap()) {
+    gap_cost_ = std::min(gap_cost_ + k_gap_cost, k_gap_cost_max);
+  }
+}
+
+bool subscription::is_slowed_by_gaps() const {
+  return gap_cost_ >= k_slowing_gap_cost && !settings().span_gaps() &&
+         streams_.rules() >= proto::k_cluster_version_scale;
 }
 
 void subscription::end_lease(range r, const proto::lease_id& lease,

@@ -195,9 +195,9 @@ append_outcome subscription_table::create(const ConsumerCommand& c, subject_id w
 
   if (const status good = start_at(proto::start_of(settings), row, at); !good)
     return outcome_of(good);
-  // The workers of older subscriptions may rely on consecutive offsets, so those stay as they are.
+  // Workers may rely on consecutive offsets. Only one cluster version has the default true.
   if (!settings.has_span_gaps() && streams_.rules() >= proto::k_cluster_version_scale)
-    row.mutable_settings()->set_span_gaps(true);
+    row.mutable_settings()->set_span_gaps(streams_.rules() < proto::k_cluster_version_one_history);
   row.set_name(c.name());
   if (settings.has_webhook()) row.set_salt(c.create().salt());
   row.set_owner(who);

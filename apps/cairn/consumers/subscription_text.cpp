@@ -92,7 +92,7 @@ std::string subscription_page(const net::subscription_summary& about) {
   page += "settings\n";
   line("  from", start_text(settings));
   line("  order", settings.ordered == false ? "none" : "stream");
-  if (settings.span_gaps != true) line("  span_gaps", "false");
+  line("  span_gaps", settings.span_gaps.value_or(false));
   if (settings.due_header) line("  due_header", one_line(*settings.due_header));
   line("  lease_ms", settings.lease_ms.value_or(0));
   line("  max_attempts", settings.max_attempts.value_or(0));

@@ -332,7 +332,7 @@ void add_changeable_settings(CLI::App& command, net::subscription_settings& to) 
       "Deliver nothing; --paused=false continues");
   command.add_flag_function(
       "--span-gaps", [&to](std::int64_t count) { to.span_gaps = count > 0; },
-      "A lease goes on behind removed records; =false keeps its offsets consecutive");
+      "Let the offsets in a lease jump over removed records");
   add_clearable(
       "--webhook", to.webhook.url, "URL",
       "Post each record to this URL, instead of letting workers pull; 'none' removes the webhook");
