@@ -20,11 +20,13 @@ cairn_library(node KIND cold
   SRCS
     cairnd/accept_loss_command.cpp
     cairnd/client_ports.cpp
+    cairnd/departure.cpp
     cairnd/end_signal.cpp
     cairnd/file_shares.cpp
     cairnd/first_release_start.cpp
     cairnd/memory_shares.cpp
     cairnd/node.cpp
+    cairnd/node_hub.cpp
     cairnd/node_parts.cpp
     cairnd/node_lifecycle.cpp
     cairnd/node_security.cpp

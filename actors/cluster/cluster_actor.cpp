@@ -281,12 +281,10 @@ void cluster_state::tell_member() {
 
 void cluster_state::set_removed(const std::string& why) {
   removed_ = why;
+  config_.retirement.begin(retirement_cause::removed, {});
   events_.warning(event_kind::node)
       .field("state", "removed")
-      .say(
-          "this node was removed from its cluster. It still serves reads of its existing records; "
-          "stop it when you no longer need them. {}",
-          why);
+      .say("this node was removed from its cluster");
   config_.view->unready.set(proto::k_unready_removed);
   for (const auto& [node, address] : connected_)
     config_.hub->forget(node);

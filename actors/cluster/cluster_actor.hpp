@@ -17,6 +17,7 @@
 #include "actors/events/node_events.hpp"
 #include "actors/messages.hpp"
 #include "actors/type_ids.hpp"
+#include "storage/base/retirement.hpp"
 
 #include <caf/event_based_actor.hpp>
 #include <caf/response_promise.hpp>
@@ -50,6 +51,7 @@ struct cluster_actor_config {
   version_settings versions{};
   /// See applied_streams::is_whole(). Must not block.
   std::function<bool(raft::node_id)> is_whole = [](raft::node_id) { return true; };
+  shared_retirement retirement{};  ///< begins when this node learns of its removal
   std::chrono::milliseconds tick{200};
   std::chrono::milliseconds answer_timeout{2'000};
   /// After this long without a leader, ask the other members.

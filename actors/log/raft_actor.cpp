@@ -206,6 +206,8 @@ void raft_state::flush() {
   flush_queued_ = false;
   now_ns_ = config_.env->monotonic_ns();
   replica_.set_time({now_ns_, config_.env->now_ms()});
+  if (config_.admission->retirement.is_retired() && !std::exchange(retired_, true))
+    replica_.retire(config_.admission->retirement.reason());
   replica_effects out = replica_.take();
   share_time();
   time_taken(out, now_ns_);

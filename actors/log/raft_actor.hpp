@@ -149,6 +149,7 @@ private:
   std::uint32_t report_due_ticks_ = 0;
   bool awaiting_repair_ = false;
   bool fence_reported_ = false;
+  bool retired_ = false;  // the replica has been told
   caf::actor_clock::time_point next_tick_;
   std::uint32_t ticks_due_ = 1;  // at that time
   log_index ticked_index_;       // the end of the log at the last tick

@@ -7,11 +7,12 @@
 
 namespace cairn::actors {
 
-admission_control::admission_control(const log_limits& limits)
+admission_control::admission_control(const log_limits& limits, shared_retirement of_node)
     : waiting_readers(limits.waiting_readers_max),
       cold_reads(limits.cold_reads_max),
       segment_reads_max(limits.segment_reads_max),
       disk_turns(limits.disk_turns),
+      retirement(std::move(of_node)),
       appends_(limits.queued_appends_max),
       bytes_(limits.queued_bytes_max) {}
 
@@ -38,6 +39,7 @@ void admission_control::fence(std::string reason, bool reads_too) {
 }
 
 std::string admission_control::closed_reason() const {
+  if (retirement.is_retired()) return retirement.reason();
   if (fenced()) {
     const std::lock_guard lock(mutex_);
     return fence_reason_;

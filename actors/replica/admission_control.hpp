@@ -5,6 +5,7 @@
 #include "actors/streams/stream_messages.hpp"
 #include "storage/base/ids.hpp"
 #include "storage/base/latest.hpp"
+#include "storage/base/retirement.hpp"
 #include "storage/base/units.hpp"
 
 #include <atomic>
@@ -58,7 +59,7 @@ private:
 /// Thread-safe.
 class admission_control {
 public:
-  explicit admission_control(const log_limits& limits);
+  explicit admission_control(const log_limits& limits, shared_retirement of_node = {});
 
   /// Reserves room in the append queue. Returns false if the queue is full. An append that is
   /// larger than the whole queue is admitted if the queue is empty.
@@ -81,6 +82,7 @@ public:
   bounded_count cold_reads;
   const std::uint32_t segment_reads_max;
   const std::size_t disk_turns;
+  const shared_retirement retirement;
 
   /// Stops all writes. Only the first reason is kept. `reads_too` also stops reads, for a log that
   /// may differ from the cluster's.
@@ -91,6 +93,8 @@ public:
   [[nodiscard]] bool disk_full() const { return disk_full_.load(std::memory_order_relaxed); }
   [[nodiscard]] bool fenced() const { return fenced_.load(std::memory_order_acquire); }
   [[nodiscard]] bool reads_fenced() const { return reads_fenced_.load(std::memory_order_acquire); }
+  /// Fenced or retired: nothing more may be written, to the log, its files or the bucket.
+  [[nodiscard]] bool halted() const { return fenced() || retirement.is_retired(); }
   [[nodiscard]] bool closing() const { return closing_.load(std::memory_order_acquire); }
 
   /// Marks the start and end of a write, so that other threads can detect a hung disk.

@@ -44,7 +44,11 @@ replica::replica(const replica_config& config, const raft::boot_state& boot,
   follow_flags();
   access_at_ = last_unapplied_access();
   follow_access();
-  elect_sole_voter();
+  if (config_.starts_retired) {
+    static_cast<void>(take_ready());  // an only voter shows all that it has stored
+  } else {
+    elect_sole_voter();
+  }
 }
 
 // The only voter does not need to wait for an election timeout.
@@ -359,6 +363,12 @@ void replica::abandon(const std::string& reason) {
   for (held_answer& held : std::exchange(held_, {}))
     answer(held.item, held.facts);
   end_all_barriers(reason);
+}
+
+// To the core, this is like a disk that stores nothing more.
+void replica::retire(const std::string& reason) {
+  core_.step(raft::persist_failed{});
+  abandon(reason);
 }
 
 }  // namespace cairn::actors

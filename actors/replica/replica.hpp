@@ -79,6 +79,8 @@ struct replica_config {
   std::shared_ptr<applied_streams> streams;
   /// Records all inputs of the core. May be null.
   std::shared_ptr<flight_recorder> recorder;
+  /// The driver calls retire() first, so an only voter must not elect itself.
+  bool starts_retired = false;
 };
 
 /// The outcome of appends of one client.
@@ -214,6 +216,8 @@ public:
   [[nodiscard]] bool drained() const;
   /// Answers all remaining requests, with outcome_unknown for those that may have been stored.
   void abandon(const std::string& reason);
+  /// Abandons all requests, and never again leads, votes, stores or applies anything.
+  void retire(const std::string& reason);
 
   [[nodiscard]] const raft::core& core() const { return core_; }
   [[nodiscard]] applied_streams& streams() const { return *streams_; }

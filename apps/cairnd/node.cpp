@@ -3,11 +3,13 @@
 #include "actors/cluster/roster.hpp"
 #include "actors/type_ids.hpp"
 #include "apps/cairnd/backup_schedule.hpp"
+#include "apps/cairnd/departure.hpp"
 #include "apps/cairnd/disk_fit.hpp"
 #include "apps/cairnd/end_signal.hpp"
 #include "apps/cairnd/file_shares.hpp"
 #include "apps/cairnd/first_release_start.hpp"
 #include "apps/cairnd/memory_shares.hpp"
+#include "apps/cairnd/node_hub.hpp"
 #include "apps/cairnd/node_lifecycle.hpp"
 #include "apps/cairnd/node_parts.hpp"
 #include "apps/cairnd/node_security.hpp"
@@ -34,7 +36,6 @@
 #include "storage/files/posix_env.hpp"
 
 #include <algorithm>
-#include <caf/scoped_actor.hpp>
 #include <caf/send.hpp>
 #include <chrono>
 #include <csignal>
@@ -50,7 +51,6 @@ using clock = std::chrono::steady_clock;
 constexpr const char* k_log_name = "default";
 
 // Shutdown takes at most the sum of these and node_log's timeouts; we promise 10 s.
-constexpr milliseconds k_transfer_ms{2'000};
 constexpr milliseconds k_drain_ms{4'000};
 constexpr milliseconds k_close_ms{3'500};
 /// Interval for readiness checks and for retries of ports.json.
@@ -68,37 +68,6 @@ int failed(const char* what, const error& why) {
       .field("code", to_string(why.code))
       .say("{}: {}", what, why.detail);
   return why.code == errc::invalid_argument ? k_exit_bad_configuration : k_exit_failed;
-}
-
-result<std::unique_ptr<node_peer_hub>> start_hub(
-    const node_config& config, const data_directory& data,
-    std::shared_ptr<const latest<std::string>> cluster_id, std::shared_ptr<node_registry> registry,
-    const node_security& security, const std::atomic<std::uint32_t>& cluster_version,
-    std::shared_ptr<actors::strand_pool> threads, const latest<std::string>& http_url) {
-  peer_hub_config hub;
-  hub.http_url = [&http_url] { return *http_url.get(); };
-  hub.on_dial_failed = [](const std::string&, std::string_view why, const std::string& reason) {
-    if (why == "not-a-peer") log_warning(log_component::peer).sparsely().say("{}", reason);
-  };
-  hub.threads = std::move(threads);
-  hub.node_id = config.node_id;
-  hub.data_id = data.identity().data_id;
-  hub.cluster_id = [cluster_id] { return *cluster_id->get(); };
-  hub.cluster_version_max = config.max_cluster_version;
-  hub.refuse = [&cluster_version](const peer_identity& peer) {
-    // The leader refuses a node that wants to join, which then exits with the reason.
-    if (peer.cluster_id.empty()) return std::string();
-    const auto fits =
-        actors::check_version(peer.node_id, peer.cluster_version_max, cluster_version);
-    return fits ? std::string() : fits.error().detail;
-  };
-  hub.listen_host = config.peer.host;
-  hub.listen_port = config.peer.port;
-  if (!config.advertise_host.empty()) hub.advertise = advertised(config, config.peer);
-  hub.tls = security.tls;
-  hub.keeper = security.keeper;
-  hub.registry = std::move(registry);
-  return make_peer_hub(std::move(hub));
 }
 
 node_actors_config actors_config(const node_config& config, const data_directory& data,
@@ -136,53 +105,6 @@ node_actors_config actors_config(const node_config& config, const data_directory
   _exit(code);
 }
 
-std::string departure_failed(bool leaving, const std::string& why) {
-  return leaving ? fmt::format(
-                       "could not leave the cluster: {}. This node is stopping but is still a "
-                       "member; remove it with 'cairn cluster remove' if it will not return.",
-                       why)
-                 : fmt::format(
-                       "could not transfer leadership: {}. This node is stopping anyway; the other "
-                       "nodes will elect a leader after the election timeout.",
-                       why);
-}
-
-/// Before shutdown: transfers leadership, or leaves the cluster with --leave. Bounded by
-/// k_transfer_ms; if it fails, the other nodes elect a leader.
-void depart_from_cluster(const node_config& config, node_actors& actors) {
-  const auto report = actors.cluster_view()->get();
-  if (!actors.cluster() || report->members.size() < 2) return;
-  const bool leads = report->leader == config.node_id;
-  const bool has_successor =
-      std::ranges::count(report->members, false, &proto::cluster_member::standby) > 1;
-  if (!config.leave && !(leads && has_successor)) return;
-  actors::change_cluster wish;
-  wish.what = config.leave ? actors::change_cluster::action::remove_member
-                           : actors::change_cluster::action::move_leader;
-  if (config.leave) wish.node = config.node_id;
-  wish.log = k_log_name;
-  wish.timeout_ms = static_cast<std::uint32_t>(k_transfer_ms.count());
-  caf::scoped_actor self{actors.system()};
-  self->request(actors.cluster(), k_transfer_ms, std::move(wish))
-      .receive(
-          [&](const actors::cluster_change_done& done) {
-            if (done.code != errc::none) {
-              log_warning(log_component::node)
-                  .field("code", to_string(done.code))
-                  .say("{}", departure_failed(config.leave, done.detail));
-            } else if (config.leave) {
-              log_info(log_component::node).say("left the cluster");
-            } else {
-              log_info(log_component::node)
-                  .field("peer", done.leader)
-                  .say("transferred leadership to node {}", done.leader);
-            }
-          },
-          [&](const caf::error&) {
-            log_warning(log_component::node).say("{}", departure_failed(config.leave, "timed out"));
-          });
-}
-
 /// The parts of a running node, destroyed in reverse order. Exception: the hub's threads stop
 /// before the actor system, which owns their receivers.
 struct running_node {
@@ -207,6 +129,7 @@ struct running_node {
   node_log& log;
   clock::time_point begun = clock::now();
   end_signal end;
+  shared_retirement retirement{[this] { end.wake(); }};
   std::atomic<bool> has_entries = false;  ///< from now on, an empty log means lost data
   std::atomic<std::uint32_t> cluster_version = proto::k_cluster_version_first;
   std::unique_ptr<storage::env> env = storage::make_posix_env();
@@ -325,6 +248,7 @@ status start_gateway(running_node& node, const data_directory& data) {
   http.keeper = node.security.keeper;
   http.webhooks = node.security.webhooks;
   http.cluster_id = node.cluster_id;
+  http.retirement = node.retirement;
   http.excluded = {node.actors->cluster_view(), &node.actors->cluster_view()->unready};
   if (const auto& endpoint = node.config.trace_endpoint) {
     http.tracer =
@@ -360,6 +284,7 @@ void start_actors(running_node& node, const data_directory& data) {
   parts.inspect = inspect_of(node, member_of(node.config, data, *node.hub, http_address(node)));
   parts.events = node.events;
   parts.threads = node.threads;
+  parts.retirement = node.retirement;
   parts.on_member = [&node] {
     node.has_entries = true;
     node.end.wake();
@@ -497,6 +422,7 @@ int serve(running_node& node, data_directory& data) {
     keep_pushing(node.webhooks, node.config, node.security.webhooks, *node.backend, *node.registry);
   };
   for (push(); node.end.wait_for_wake(k_look_ms); push()) {
+    if (node.retirement.is_retired()) node.hub->stop();
     node.subscriptions.tick();
     node.clients->set(node.gateway->clients());
     node.lifecycle.check_settings(actors.streams()->report_settings());

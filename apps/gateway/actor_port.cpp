@@ -153,12 +153,18 @@ void actor_port::flush() {
 void actor_port::receive_appends(append_outcomes& outcomes) {
   const auto now_ns = backend_.actors().env().monotonic_ns();
   auto& total = stages_->of(actors::append_stage::total);
+  const shared_retirement& retirement = backend_.actors().admission()->retirement;
   for (auto& outcome : outcomes.items) {
     if (!queue_shares_.empty()) queue_shares_.erase(outcome.id);
     auto pending = appends_.extract(outcome.id);
     if (pending.empty()) continue;  // cancelled
     ++completed_;
     const auto& done = pending.mapped().done;
+    // The receipt may have left the RaftActor before it knew.
+    if (outcome.code == errc::none && retirement.is_retired()) {
+      done(make_failure(errc::outcome_unknown, retirement.reason()));
+      continue;
+    }
     if (outcome.code == errc::none) {
       total.add(now_ns - pending.mapped().received_ns);
       done(net::append_receipt{std::move(outcome), outcomes.durable_on, outcomes.replicas});

@@ -71,6 +71,13 @@ result<node_identity> parse_meta(const std::string& path, std::string_view text)
   identity.cluster_version = table["cluster_version"].value<std::uint32_t>().value_or(0);
   if (identity.cluster_version == 0) return damaged("cluster_version is missing or invalid");
   identity.recovering = table["recovering"].value<bool>().value_or(false);
+  identity.recovered_from = text_at("recovered_from");
+  if (const toml::array* const replaced = table["replaced_clusters"].as_array()) {
+    for (const toml::node& one : *replaced) {
+      identity.replaced_clusters.push_back(one.value_or(std::string()));
+      if (identity.replaced_clusters.back().empty()) return damaged("replaced_clusters is invalid");
+    }
+  }
   return identity;
 }
 
@@ -101,6 +108,10 @@ status write_meta(storage::env& env, const std::string& path, const node_identit
   }
   if (!version_1) text += fmt::format("cluster_version = {}\n", identity.cluster_version);
   if (identity.recovering) text += "recovering = true\n";
+  if (!identity.recovered_from.empty())
+    text += fmt::format("recovered_from = \"{}\"\n", identity.recovered_from);
+  if (const auto& replaced = identity.replaced_clusters; !replaced.empty())
+    text += fmt::format("replaced_clusters = [\"{}\"]\n", fmt::join(replaced, "\", \""));
   return write_meta_file(env, path + k_meta_name, std::move(text));
 }
 

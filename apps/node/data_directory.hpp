@@ -13,6 +13,7 @@
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <vector>
 
 namespace cairn::apps {
 
@@ -29,6 +30,10 @@ struct node_identity {
   std::uint32_t cluster_version = proto::k_cluster_version_first;
   /// `cluster_id` comes from begin_recovery(), and the log may still name the old members.
   bool recovering = false;
+  /// The cluster id before the latest recovery; empty: there was none.
+  std::string recovered_from{};
+  /// The clusters that `recover --replace` has declared gone; the oldest first.
+  std::vector<std::string> replaced_clusters{};
 
   [[nodiscard]] bool is_member() const { return number != 0; }
   bool operator==(const node_identity&) const = default;

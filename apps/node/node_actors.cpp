@@ -68,7 +68,7 @@ node_actors::node_actors(caf::actor_system& system, storage::env& env, node_acto
     : system_(system),
       env_(env),
       config_(std::move(config)),
-      admission_(std::make_shared<actors::admission_control>(config_.limits)),
+      admission_(std::make_shared<actors::admission_control>(config_.limits, config_.retirement)),
       directory_(std::make_shared<actors::segment_directory>()) {
   if (!config_.observer) config_.observer = std::make_shared<actors::log_observer>();
   why_no_log_->set(fmt::format("node {} is not a member of a cluster yet", config_.node_id));
@@ -345,6 +345,7 @@ void node_actors::spawn_raft(const storage::log_publisher& publisher, raft::boot
   const auto tick = std::chrono::nanoseconds(config_.heartbeat) / k_heartbeat_ticks;
   raft.replica.tick_ns = static_cast<std::uint64_t>(tick.count());
   raft.replica.streams = streams_;
+  raft.replica.starts_retired = config_.retirement.is_retired();
   raft.replica.clock_set_from_ms = actors::log_clock::k_year_2020_ms;
   auto& core = raft.replica.core;
   core.self = raft::node_id(member_.self.number);
@@ -384,7 +385,8 @@ void node_actors::spawn_cluster() {
                                    .on_member = config_.on_member,
                                    .events = config_.events,
                                    .versions = member_.versions,
-                                   .is_whole = is_whole});
+                                   .is_whole = is_whole,
+                                   .retirement = config_.retirement});
   introduce(cluster_, "cluster", "cluster");
 }
 
@@ -405,7 +407,9 @@ void node_actors::spawn_membership() {
                      .zone = member_.self.zone};
   membership.view = membership_view_;
   membership.events = config_.events;
-  membership.outside = [view = cluster_view_] { return *view->unready.get(); };
+  membership.outside = [view = cluster_view_, retirement = config_.retirement] {
+    return retirement.is_retired() ? retirement.facts().what() : *view->unready.get();
+  };
   membership_ = system_.spawn<actors::membership_actor>(std::move(membership));
   introduce(membership_, "membership", "membership");
 }

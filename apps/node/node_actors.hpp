@@ -83,6 +83,7 @@ struct node_actors_config {
   actors::inspect_actor_config inspect;
   actors::node_events_ptr events;  ///< may be null
   recorder_settings recorder;
+  shared_retirement retirement;
   /// False: no actor gets its own thread, for tests with virtual time.
   bool detached = true;
 };

@@ -199,6 +199,8 @@ failure request::overdue() const {
 }
 
 std::optional<failure> request::excluded() const {
+  const shared_retirement& retirement = service_->config.retirement;
+  if (retirement.is_retired()) return failure{errc::unavailable, retirement.reason()};
   const auto why = service_->config.excluded->get();
   if (why->empty()) return std::nullopt;
   return failure{errc::unavailable, *why};

@@ -9,6 +9,7 @@
 #include "net/service/client_limit.hpp"
 #include "proto/asking.hpp"
 #include "storage/base/latest.hpp"
+#include "storage/base/retirement.hpp"
 
 #include <type_traits>
 #include <unordered_map>
@@ -25,6 +26,7 @@ struct service_config {
   /// Why the node receives no more records, such as its removal; usually empty. Not null.
   std::shared_ptr<const latest<std::string>> excluded = std::make_shared<latest<std::string>>();
   std::shared_ptr<const webhook_rules> webhooks{};  ///< null: they are off
+  shared_retirement retirement{};
 };
 
 /// What the requests of one thread share, whatever their protocol. Owner: that thread.

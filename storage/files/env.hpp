@@ -53,6 +53,9 @@ public:
 
   [[nodiscard]] virtual result<std::uint64_t> size_bytes() = 0;
 
+  /// True if the file is known to have no name left, so that its bytes go when it is closed.
+  [[nodiscard]] virtual bool is_unlinked() { return false; }
+
   /// Advises the kernel that the cached pages of the file will not be needed soon. Best effort.
   virtual void drop_cache() = 0;
 

@@ -156,6 +156,11 @@ public:
     return static_cast<std::uint64_t>(info.st_size);
   }
 
+  bool is_unlinked() override {
+    struct stat facts {};
+    return ::fstat(opened_.number(), &facts) == 0 && facts.st_nlink == 0;
+  }
+
   void drop_cache() override { ::posix_fadvise(opened_.number(), 0, 0, POSIX_FADV_DONTNEED); }
 
   void will_read(std::uint64_t position, std::uint64_t size) override {
