@@ -112,6 +112,12 @@ public:
   [[nodiscard]] std::uint16_t port() const override { return endpoint_->port(); }
   [[nodiscard]] const std::string& address() const override { return endpoint_->address(); }
   [[nodiscard]] std::vector<peer_link_facts> links() const override;
+  void await_members(std::chrono::milliseconds patience) override {
+    (void)endpoint_->members_known().wait_for(patience);
+  }
+  void probe(const std::string& address, std::function<void(net::probe_answer)> done) override {
+    endpoint_->probe(address, std::move(done));
+  }
   void stop() override;
 
 private:
@@ -240,6 +246,7 @@ status hub::begin() {
       config_.on_dial_failed(target, net::to_string(why), reason);
     };
   }
+  endpoint.guard = config_.guard;
   endpoint.log = config_.log;
   endpoint.http_url = config_.http_url;
   auto started = net::peer_endpoint::open(std::move(endpoint));

@@ -4,6 +4,7 @@
 
 #include "actors/peer/peer_hub.hpp"
 #include "actors/threads/strand.hpp"
+#include "net/peer/identity_guard.hpp"
 #include "storage/base/result.hpp"
 
 #include <chrono>
@@ -11,6 +12,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <prometheus/registry.h>
 #include <string>
 #include <string_view>
@@ -84,6 +86,7 @@ struct peer_hub_config {
   std::function<void(std::string_view)> log;  ///< rate-limited; null: the process's log
   std::function<std::string()>
       http_url{};  ///< for clients at another port; any thread; may be null
+  std::optional<net::identity_guard> guard{};
 };
 
 /// A link, as shown to operators.
@@ -103,6 +106,11 @@ public:
   [[nodiscard]] virtual std::uint16_t port() const = 0;
   /// The address announced to others: `advertise`, or that of the listener.
   [[nodiscard]] virtual const std::string& address() const = 0;
+  /// Says that connect() was called for all members; a guard turns other nodes away until then.
+  /// Blocks until each member is linked, has refused or is unreachable, but at most for `patience`.
+  virtual void await_members(std::chrono::milliseconds patience) = 0;
+  /// See peer_endpoint::probe().
+  virtual void probe(const std::string& address, std::function<void(net::probe_answer)> done) = 0;
   /// Ends all links and threads and releases receivers and watchers. Later calls of any function do
   /// nothing. The destructor does the same.
   virtual void stop() = 0;

@@ -96,6 +96,9 @@ void peer_endpoint::impl::stop() {
     if (t->trying) end_attempt(t->trying);
   }
   targets_.clear();
+  for (const auto& one : probes_)
+    if (const auto running = one.lock()) running->cancel();
+  report_first_dials();
   const auto open = std::exchange(half_open_, {});
   for (const auto& c : open)
     c->close();
@@ -137,6 +140,13 @@ peer_endpoint::impl::objection peer_endpoint::impl::object_to(const peer_hello& 
     auto why = config_.refuse_observer(origin_of(c));
     if (!why.empty()) return {peer_refusal::policy, std::move(why)};
   }
+  if (const auto own = config_.cluster_id(); config_.guard && !hello.cluster_id.empty() &&
+                                             hello.cluster_id != own &&
+                                             config_.guard->replaces(hello)) {
+    return {peer_refusal::replaced,
+            fmt::format("node {} was recovered as cluster {}, which replaces cluster {}",
+                        config_.self.node_id, own, hello.cluster_id)};
+  }
   if (hello.node_id == config_.self.node_id) {
     return {peer_refusal::own_id,
             hello.incarnation == incarnation_
@@ -175,6 +185,76 @@ peer_endpoint::impl::objection peer_endpoint::impl::object_to_cluster(
   return {};
 }
 
+peer_endpoint::impl::objection peer_endpoint::impl::object_to_newcomer(const peer_hello& hello) {
+  if (!config_.guard || !config_.guard->is_active()) return {};
+  const auto member = targets_.find(hello.node_id);
+  const bool is_member = member != targets_.end() && !member->second->node.empty();
+  if (!is_member && !members_known_)
+    return {peer_refusal::busy, fmt::format("node {} is starting", config_.self.node_id)};
+  const newcomer_table::question asked{hello.node_id, hello.incarnation,
+                                       is_member ? member->second->address : ""};
+  const auto* const link = table_.find(hello.node_id);
+  if (link != nullptr && link->data_id != hello.data_id) return {};  // link_table refuses it
+  const auto linked = link != nullptr ? std::optional(link->incarnation) : std::nullopt;
+  switch (newcomers_.judge(asked, hello.data_id, linked, clock::now())) {
+    case newcomer_table::verdict::admit:
+      return {};
+    case newcomer_table::verdict::copy:
+      return {peer_refusal::copy,
+              fmt::format("node {} runs at {}, and another process uses a copy of its data "
+                          "directory",
+                          hello.node_id, asked.address)};
+    case newcomer_table::verdict::linked_else:
+      return {peer_refusal::busy,
+              fmt::format("the link to another process of node {} still answers", hello.node_id)};
+    case newcomer_table::verdict::probe:
+      probe_for(asked);
+      break;
+    case newcomer_table::verdict::wait:
+      break;
+  }
+  return {peer_refusal::busy,
+          fmt::format("checking whether node {} still runs at {}", hello.node_id, asked.address)};
+}
+
+void peer_endpoint::impl::probe_for(const newcomer_table::question& asked) {
+  probe(asked.address, [this, asked](probe_answer answer) {
+    auto& holder = answer.hello;
+    // Addresses are reused, so another node or another cluster may answer.
+    if (holder && (holder->node_id != asked.node || holder->cluster_id != config_.cluster_id()))
+      holder.reset();
+    const bool has_restarted = holder && holder->incarnation == asked.incarnation;
+    newcomers_.found(asked, std::move(holder), clock::now());
+    // The usual case. Do not let it wait for its next dial.
+    if (const auto member = targets_.find(asked.node); has_restarted && member != targets_.end()) {
+      member->second->failures = 0;
+      schedule(asked.node, true);
+    }
+  });
+}
+
+void peer_endpoint::impl::probe(const std::string& address,
+                                std::function<void(probe_answer)> done) {
+  if (stopped_) return;
+  const auto fresh = std::make_shared<address_probe>(
+      io_, address_probe::settings{
+               .self = own_hello(0, random_()),
+               .silence = config_.limits.hello,
+               .wrap = [this](peer_socket socket) { return stream_of(std::move(socket), true); },
+               .is_certified =
+                   [this](const peer_hello& hello, const peer_connection& c) {
+                     return objection_to_certificate(hello, c).empty();
+                   },
+               .done = std::move(done)});
+  probes_.remove_if([](const auto& one) { return one.expired(); });
+  probes_.push_back(fresh);
+  fresh->start(lookups_, address);
+}
+
+std::string peer_endpoint::impl::own_refusal(peer_refusal why, std::string reason) const {
+  return encode_refusal({why, std::move(reason), config_.self.node_id, config_.cluster_id()});
+}
+
 peer_hello peer_endpoint::impl::own_hello(std::size_t lane, std::uint64_t session) const {
   peer_hello out = config_.self;
   out.lane = static_cast<std::uint8_t>(lane);
@@ -210,17 +290,23 @@ void peer_endpoint::impl::hand_over(const peer_hello& hello, bool dialled,
   observers_.erase(hello.node_id);
   table_.linked(hello.node_id, {hello.session, hello.incarnation, hello.data_id, clock::now()});
   for (auto& [key, t] : targets_) {
-    if (t->node == hello.node_id || t->met == hello.node_id) t->linked_at = clock::now();
+    if (t->node != hello.node_id && t->met != hello.node_id) continue;
+    t->linked_at = clock::now();
+    t->was_busy = false;
+    t->answered = true;
+    if (!t->node.empty()) newcomers_.trust(t->node, hello.incarnation);
   }
+  report_first_dials();
   config_.on_link(std::move(made));
 }
 
 void peer_endpoint::impl::refused(peer_refusal why, bool inbound, const std::string& line) {
   if (why == peer_refusal::none) return;
-  // `crossed` and `already_linked` occur in normal operation and are not logged.
+  // `crossed`, `already_linked` and empty lines occur in normal operation and are not logged.
   // A wrong address needs more than a line in this log, so on_dial_failed reports it.
   const bool is_told = why == peer_refusal::not_a_peer && !inbound && config_.on_dial_failed;
-  if (why != peer_refusal::crossed && why != peer_refusal::already_linked && !is_told)
+  if (why != peer_refusal::crossed && why != peer_refusal::already_linked && !is_told &&
+      !line.empty())
     log_.add(why, inbound, clock::now(), line);
   if (config_.on_refused) config_.on_refused(why, inbound);
 }
@@ -270,6 +356,18 @@ const std::string& peer_endpoint::address() const {
 
 void peer_endpoint::connect(const std::string& node, const std::string& address) {
   impl_->post([this, node, address] { impl_->connect(node, address); });
+}
+
+std::future<void> peer_endpoint::members_known() {
+  std::promise<void> dialled;
+  auto future = dialled.get_future();
+  impl_->post(
+      [this, promise = std::move(dialled)]() mutable { impl_->members_known(std::move(promise)); });
+  return future;
+}
+
+void peer_endpoint::probe(const std::string& address, std::function<void(probe_answer)> done) {
+  impl_->post([this, address, done = std::move(done)] { impl_->probe(address, done); });
 }
 
 void peer_endpoint::forget(const std::string& node_or_address) {

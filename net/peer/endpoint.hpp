@@ -4,13 +4,16 @@
 
 #include "net/peer/connection.hpp"
 #include "net/peer/hello.hpp"
+#include "net/peer/identity_guard.hpp"
 #include "storage/base/result.hpp"
 
 #include <array>
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <future>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -73,6 +76,7 @@ struct peer_endpoint_config {
   std::function<void(std::string_view)> log;
   std::function<std::string()>
       http_url{};  ///< for clients at another port; any thread; may be null
+  std::optional<identity_guard> guard{};
 };
 
 /// Has its own thread. Thread-safe; only start() and stop() block.
@@ -91,8 +95,15 @@ public:
   /// The address announced to others.
   [[nodiscard]] const std::string& address() const;
 
-  /// Keeps a link to `node` at `address`, with retries. Empty node: any node that answers.
+  /// Keeps a link to `node` at `address`, its stored address, with retries. Empty node: any node
+  /// that answers.
   void connect(const std::string& node, const std::string& address);
+  /// Says that connect() was called for all members. Until then, a guard turns other nodes away.
+  /// The future is ready once each member is linked, has refused, or could not be reached.
+  [[nodiscard]] std::future<void> members_known();
+  /// Asks who listens at `address`. Calls `done` on the endpoint's thread, unless it stops first.
+  /// Only for a guard that is active: an older member takes a probe for a dial.
+  void probe(const std::string& address, std::function<void(probe_answer)> done);
   /// Stops dialling a node or an address. The caller must close an existing link.
   void forget(const std::string& node_or_address);
   /// Reports that a link has ended, so that it is dialled again if wanted.

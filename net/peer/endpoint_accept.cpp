@@ -94,12 +94,13 @@ void peer_endpoint::impl::drop(const connection_ptr& c) {
 
 void peer_endpoint::impl::turn_away(const connection_ptr& c, peer_refusal why, std::string reason,
                                     std::string_view who) {
-  refused(
-      why, true,
+  const auto line =
       fmt::format("refused {}{}{}: {}", who.empty() ? "" : "node ", who,
-                  fmt::format(fmt::runtime(who.empty() ? "{}" : " at {}"), c->remote()), reason));
+                  fmt::format(fmt::runtime(who.empty() ? "{}" : " at {}"), c->remote()), reason);
+  // Every restart meets `busy`. The dialler logs it if it lasts.
+  refused(why, true, why == peer_refusal::busy ? "" : line);
   half_open_.remove(c);
-  c->send_and_close(encode_refusal({why, std::move(reason)}));
+  c->send_and_close(own_refusal(why, std::move(reason)));
 }
 
 void peer_endpoint::impl::on_first_frame(const connection_ptr& c, result<peer_frame> frame) {
@@ -138,12 +139,27 @@ void peer_endpoint::impl::on_first_frame(const connection_ptr& c, result<peer_fr
 }
 
 void peer_endpoint::impl::on_hello(const connection_ptr& c, peer_hello hello) {
+  if ((hello.capabilities & k_peer_probe) != 0 && !is_observer(hello))
+    return answer_probe(c, hello);
   auto against = object_to(hello, *c);
+  if (against.why == peer_refusal::none && hello.lane == 0 && !is_observer(hello))
+    against = object_to_newcomer(hello);
   if (against.why != peer_refusal::none)
     return turn_away(c, against.why, std::move(against.reason), hello.node_id);
   if (hello.lane != 0) return add_lane(c, std::move(hello));
   if (is_observer(hello)) return begin_observer(c, std::move(hello));
   begin_session(c, std::move(hello));
+}
+
+void peer_endpoint::impl::answer_probe(const connection_ptr& c, const peer_hello& hello) {
+  if (auto why = objection_to_certificate(hello, *c); !why.empty())
+    return turn_away(c, peer_refusal::tls, std::move(why), hello.node_id);
+  auto welcome = own_hello(0, hello.session);
+  const auto standing = config_.guard ? config_.guard->standing() : peer_standing::member;
+  if (standing == peer_standing::undecided) welcome.capabilities |= k_peer_undecided;
+  if (standing == peer_standing::resigned) welcome.capabilities |= k_peer_resigned;
+  half_open_.remove(c);
+  c->send_and_close(encode_hello(peer_frame_type::welcome, welcome));
 }
 
 /// Why the observer with this `hello` is refused; empty: it is accepted.
@@ -234,6 +250,7 @@ void peer_endpoint::impl::lane_spoke(const connection_ptr& c) {
     if (!frame || frame->header.type != peer_frame_type::refusal) return;
     const auto note = decode_refusal(frame->body);
     if (!note) return;
+    if (note->why == peer_refusal::busy) return;
     refused(note->why, true, fmt::format("{} refused the link: {}", self->remote(), note->reason));
   });
 }

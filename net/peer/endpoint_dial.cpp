@@ -7,6 +7,13 @@
 
 namespace cairn::net {
 
+namespace {
+
+/// `busy` is normal after a restart, and is logged only after this many dials in a row.
+constexpr unsigned k_quiet_busy_dials = 4;
+
+}  // namespace
+
 void peer_endpoint::impl::connect(const std::string& node, const std::string& address) {
   if (stopped_ || node == config_.self.node_id) return;
   const auto& key = node.empty() ? address : node;
@@ -16,6 +23,7 @@ void peer_endpoint::impl::connect(const std::string& node, const std::string& ad
   slot->node = node;
   slot->address = address;
   slot->failures = 0;
+  slot->answered = false;
   if (slot->trying) {  // it may use the old address
     end_attempt(slot->trying);
     slot->trying = nullptr;
@@ -28,7 +36,22 @@ void peer_endpoint::impl::forget(const std::string& name) {
   if (found == targets_.end()) return;
   found->second->timer.cancel();
   if (found->second->trying) end_attempt(found->second->trying);
+  newcomers_.forget(name);
   targets_.erase(found);
+}
+
+void peer_endpoint::impl::members_known(std::promise<void> dialled) {
+  members_known_ = true;
+  first_dials_ = std::move(dialled);
+  report_first_dials();
+}
+
+void peer_endpoint::impl::report_first_dials() {
+  if (!first_dials_) return;
+  for (const auto& [key, t] : targets_)
+    if (!t->node.empty() && !t->answered && table_.find(t->node) == nullptr) return;
+  first_dials_->set_value();
+  first_dials_.reset();
 }
 
 bool peer_endpoint::impl::satisfied(const target& t) const {
@@ -180,9 +203,7 @@ void peer_endpoint::impl::on_answer(const std::string& key, const attempt_ptr& a
       return fail(key, a, peer_refusal::bad_hello,
                   fmt::format("no link to {}: {}", key, note.error().detail));
     }
-    return fail(
-        key, a, note->why,
-        fmt::format("{} refused the link ({}): {}", key, to_string(note->why), note->reason));
+    return on_refusal(key, a, lane, *note);
   }
   if (frame->header.version != k_peer_version || frame->header.type != peer_frame_type::welcome) {
     return fail(key, a, peer_refusal::version,
@@ -197,6 +218,23 @@ void peer_endpoint::impl::on_answer(const std::string& key, const attempt_ptr& a
                                     : welcome.error().detail.c_str()));
   }
   on_welcome(key, a, lane, std::move(*welcome));
+}
+
+/// Anybody may listen at an address that a member once had, and `copy` and `replaced` stop this
+/// node. So they count only from the member itself, at its stored address.
+void peer_endpoint::impl::on_refusal(const std::string& key, const attempt_ptr& a, std::size_t lane,
+                                     const peer_refusal_note& note) {
+  const std::string member = targets_.at(key)->node;
+  const bool same_cluster = note.cluster_id == config_.cluster_id();
+  const bool disowns = note.why == (same_cluster ? peer_refusal::copy : peer_refusal::replaced);
+  if (disowns && config_.guard && !member.empty() && note.node_id == member) {
+    peer_hello sender;
+    sender.node_id = member;
+    if (objection_to_certificate(sender, *a->lanes.at(lane)).empty())
+      config_.guard->on_disowned(note.why, member, note.reason);
+  }
+  fail(key, a, note.why,
+       fmt::format("{} refused the link ({}): {}", key, to_string(note.why), note.reason));
 }
 
 void peer_endpoint::impl::on_welcome(const std::string& key, const attempt_ptr& a, std::size_t lane,
@@ -219,8 +257,11 @@ void peer_endpoint::impl::on_welcome(const std::string& key, const attempt_ptr& 
                fmt::format("dialled node {} at {}, but node {} answered", t.node, t.address,
                            welcome.node_id)};
   }
+  // Only the stored address vouches for a process.
+  if (against.why == peer_refusal::none && t.node.empty() && !table_.busy(welcome.node_id))
+    against = object_to_newcomer(welcome);
   if (against.why != peer_refusal::none) {
-    a->lanes.at(lane)->send_and_close(encode_refusal({against.why, against.reason}));
+    a->lanes.at(lane)->send_and_close(own_refusal(against.why, against.reason));
     return fail(key, a, against.why, fmt::format("no link to {}: {}", key, against.reason));
   }
   if (t.node.empty()) {
@@ -254,20 +295,25 @@ void peer_endpoint::impl::attempt_done(const std::string& key, const attempt_ptr
 void peer_endpoint::impl::fail(const std::string& key, const attempt_ptr& a, peer_refusal why,
                                const std::string& line) {
   end_attempt(a);
-  refused(why, false, line);
-  const bool in_order = why == peer_refusal::none || why == peer_refusal::crossed ||
-                        why == peer_refusal::already_linked;
-  if (!in_order && config_.on_dial_failed) config_.on_dial_failed(key, why, line);
   const auto found = targets_.find(key);
   if (found == targets_.end() || found->second->trying != a) return;
   auto& t = *found->second;
   t.trying = nullptr;
-  // Another dial takes precedence: check soon whether it succeeded.
+  const bool in_order = why == peer_refusal::none || why == peer_refusal::crossed ||
+                        why == peer_refusal::already_linked;
+  const bool is_busy = why == peer_refusal::busy;
   if (in_order) {
-    t.failures = 1;
+    t.failures = 1;  // another dial takes precedence: check soon whether it succeeded
+  } else if (is_busy && !t.was_busy) {
+    t.failures = 0;  // a probe usually takes one round trip
   } else {
     ++t.failures;
   }
+  t.was_busy = is_busy;
+  t.answered = t.answered || !(in_order || is_busy);
+  refused(why, false, is_busy && t.failures < k_quiet_busy_dials ? "" : line);
+  if (!in_order && config_.on_dial_failed) config_.on_dial_failed(key, why, line);
+  report_first_dials();
   schedule(key, false);
 }
 

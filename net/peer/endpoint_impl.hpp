@@ -1,9 +1,11 @@
 #pragma once
 // Shared by the two parts of the endpoint, endpoint_accept.cpp and endpoint_dial.cpp.
 
+#include "net/peer/address_probe.hpp"
 #include "net/peer/endpoint.hpp"
 #include "net/peer/link_table.hpp"
 #include "net/peer/name_lookups.hpp"
+#include "net/peer/newcomer_table.hpp"
 #include "net/peer/peer_tls.hpp"
 #include "net/peer/refusal_log.hpp"
 
@@ -47,6 +49,8 @@ public:
   void connect(const std::string& node, const std::string& address);
   void forget(const std::string& name);
   void link_lost(const std::string& node, std::uint64_t session);
+  void members_known(std::promise<void> dialled);
+  void probe(const std::string& address, std::function<void(probe_answer)> done);
 
 private:
   using tcp = boost::asio::ip::tcp;
@@ -85,6 +89,8 @@ private:
     std::string met;   ///< the latest node that answered, for a target without a node
     std::string address;
     unsigned failures = 0;
+    bool was_busy = false;  ///< the latest dial ended so
+    bool answered = false;  ///< since connect(): linked, refused or unreachable
     clock::time_point linked_at;
     attempt_ptr trying;
     boost::asio::steady_timer timer;
@@ -96,6 +102,7 @@ private:
   bool make_room();
   void on_first_frame(const connection_ptr& c, result<peer_frame> frame);
   void on_hello(const connection_ptr& c, peer_hello hello);
+  void answer_probe(const connection_ptr& c, const peer_hello& hello);
   void begin_session(const connection_ptr& c, peer_hello hello);
   void open_session(const connection_ptr& c, peer_hello hello);
   void begin_observer(const connection_ptr& c, peer_hello hello);
@@ -116,12 +123,15 @@ private:
   void dial_next_lane(const std::string& key, const attempt_ptr& a, std::size_t lane);
   void on_answer(const std::string& key, const attempt_ptr& a, std::size_t lane,
                  result<peer_frame> frame);
+  void on_refusal(const std::string& key, const attempt_ptr& a, std::size_t lane,
+                  const peer_refusal_note& note);
   void on_welcome(const std::string& key, const attempt_ptr& a, std::size_t lane,
                   peer_hello welcome);
   void attempt_done(const std::string& key, const attempt_ptr& a);
   void fail(const std::string& key, const attempt_ptr& a, peer_refusal why,
             const std::string& line);
   void end_attempt(const attempt_ptr& a);
+  void report_first_dials();
   void give_up_dial(const std::string& node);
   void wake_targets(const std::string& node);
   [[nodiscard]] bool satisfied(const target& t) const;
@@ -137,6 +147,10 @@ private:
                                                      const peer_connection& c) const;
   [[nodiscard]] std::unique_ptr<peer_stream> stream_of(peer_socket socket, bool dialled);
   [[nodiscard]] objection object_to_cluster(const peer_hello& hello) const;
+  /// Why a process may not link as the member that it claims to be. May start a probe.
+  [[nodiscard]] objection object_to_newcomer(const peer_hello& hello);
+  void probe_for(const newcomer_table::question& asked);
+  [[nodiscard]] std::string own_refusal(peer_refusal why, std::string reason) const;
   [[nodiscard]] peer_hello own_hello(std::size_t lane, std::uint64_t session) const;
   void hand_over(const peer_hello& hello, bool dialled,
                  std::array<connection_ptr, k_peer_lane_count>& lanes,
@@ -155,6 +169,10 @@ private:
   std::uint64_t incarnation_ = 0;
   std::mt19937_64 random_;
   link_table table_;
+  newcomer_table newcomers_;
+  std::list<std::weak_ptr<address_probe>> probes_;  // to cancel them in stop()
+  bool members_known_ = false;
+  std::optional<std::promise<void>> first_dials_;
   refusal_log log_;
   std::list<connection_ptr> half_open_;  // oldest first
   std::map<session_key, begun_session> sessions_;

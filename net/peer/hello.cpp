@@ -82,6 +82,10 @@ std::string_view to_string(peer_refusal why) {
       return "observer";
     case peer_refusal::tls:
       return "tls";
+    case peer_refusal::copy:
+      return "copy";
+    case peer_refusal::replaced:
+      return "replaced";
   }
   return "unknown";
 }
@@ -104,6 +108,8 @@ std::string encode_refusal(const peer_refusal_note& note) {
   std::string body;
   put_fixed(body, static_cast<std::uint8_t>(note.why));
   put_short_text(body, std::string_view(note.reason).substr(0, k_reason_bytes_max));
+  put_short_text(body, note.node_id);
+  put_short_text(body, note.cluster_id);
   return frame(peer_frame_type::refusal, body);
 }
 
@@ -155,11 +161,15 @@ result<peer_refusal_note> decode_refusal(std::string_view body) {
   varint_reader in(body);
   const auto why = in.fixed<std::uint8_t>();
   auto reason = take_short_text(in, k_reason_bytes_max);
+  auto node_id = in.empty() ? "" : take_short_text(in, k_id_bytes_max);
+  auto cluster_id = in.empty() ? "" : take_short_text(in, k_id_bytes_max);
   if (!in.ok()) return invalid("truncated refusal");
+  if (!visible(node_id) || !visible(cluster_id)) return invalid("invalid id in a refusal");
   // Codes of later versions are unknown here.
   const bool known = why < k_peer_refusals;
   return peer_refusal_note{known ? static_cast<peer_refusal>(why) : peer_refusal::policy,
-                           clean_text(reason, k_reason_bytes_max)};
+                           clean_text(reason, k_reason_bytes_max), std::move(node_id),
+                           std::move(cluster_id)};
 }
 
 }  // namespace cairn::net

@@ -37,14 +37,16 @@ enum class peer_refusal : std::uint8_t {
   data_directory = 8,   ///< a node with the same id but another data directory is linked
   crossed = 9,          ///< both dialled at the same time, and the other dial wins
   already_linked = 10,  ///< these two processes are already linked
-  busy = 11,            ///< too many unfinished connections
+  busy = 11,            ///< too many unfinished connections, or the sender is being checked
   policy = 12,          ///< rules of this node; see the reason
   too_slow = 13,        ///< no hello in time; not answered
   unreachable = 14,     ///< no answer, or closed
   observer = 15,        ///< observers not supported or not expected; see the reason
   tls = 16,             ///< the handshake failed, or the certificate does not name the peer
+  copy = 17,            ///< another process with this data directory runs at the stored address
+  replaced = 18,        ///< this node was recovered to replace the sender's cluster
 };
-inline constexpr std::size_t k_peer_refusals = 17;
+inline constexpr std::size_t k_peer_refusals = 19;
 
 /// "wrong-cluster" and so on, for metrics.
 [[nodiscard]] std::string_view to_string(peer_refusal why);
@@ -55,6 +57,18 @@ enum peer_capability : std::uint32_t {
   k_peer_observer = 1,
   /// A node that supports observers. Older ones would mistake an observer for a node that joins.
   k_peer_takes_observers = 2,
+  /// Asks only who listens. The receiver sends a welcome and closes, whatever its cluster is.
+  k_peer_probe = 4,
+  /// In the welcome to a probe: see peer_standing.
+  k_peer_undecided = 8,
+  k_peer_resigned = 16,
+};
+
+/// Whether a process that answers a probe claims to be the member that has its data directory.
+enum class peer_standing : std::uint8_t {
+  member,
+  undecided,  ///< it is starting, or its log does not have its address yet
+  resigned,   ///< it is stopping, or has stopped serving
 };
 
 struct peer_hello {
@@ -75,9 +89,18 @@ struct peer_hello {
   return (hello.capabilities & k_peer_observer) != 0;
 }
 
+[[nodiscard]] inline peer_standing standing_of(const peer_hello& welcome) {
+  if ((welcome.capabilities & k_peer_resigned) != 0) return peer_standing::resigned;
+  return (welcome.capabilities & k_peer_undecided) != 0 ? peer_standing::undecided
+                                                        : peer_standing::member;
+}
+
 struct peer_refusal_note {
   peer_refusal why = peer_refusal::none;
   std::string reason;
+  /// Of the node that refuses. Programs before cluster version 15 do not send them.
+  std::string node_id{};
+  std::string cluster_id{};
 };
 
 struct peer_frame_header {

@@ -7,7 +7,8 @@
 //
 // A node does not dial while it has a link. So a hello from a linked process means that it has lost
 // the link, and the new connection replaces the old one. Exception: within `settle` after the link
-// was created the hello is refused, because it may have been sent before.
+// was created the hello is refused, because it may have been sent before. Whether another
+// process may take the link is for newcomer_table to say.
 
 #include "net/peer/hello.hpp"
 

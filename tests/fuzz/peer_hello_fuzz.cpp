@@ -37,7 +37,8 @@ void refusal(std::string_view body) {
   if (!first) return;
   const auto frame = net::encode_refusal(*first);
   const auto again = net::decode_refusal(body_of(frame));
-  CAIRN_CHECK(again.ok() && again->why == first->why && again->reason == first->reason,
+  CAIRN_CHECK(again.ok() && again->why == first->why && again->reason == first->reason &&
+                  again->node_id == first->node_id && again->cluster_id == first->cluster_id,
               "a refusal changed on the way");
 }
 
