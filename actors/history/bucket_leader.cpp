@@ -1,6 +1,5 @@
 #include "actors/history/bucket_leader.hpp"
 
-#include "actors/history/trash_collector.hpp"
 #include "actors/streams/upkeep/budget.hpp"
 #include "storage/base/planted_bug.hpp"
 
@@ -70,7 +69,7 @@ maybe_command bucket_leader::step(const history_facts& now, history_effects& out
     return cancel;
   }
   // First, because the bucket may be full.
-  if (maybe_command deleted = collect_trash(node_, tenure_, settings_, deleting_)) {
+  if (maybe_command deleted = trash_.collect(settings_)) {
     warn_of_versions(now, out);
     return deleted;
   }
@@ -142,10 +141,11 @@ std::string bucket_leader::bucket_trouble() const {
 }
 
 std::string bucket_leader::job_trouble() const {
-  for (const backoff* const one : {&uploads_, &cataloguing_, &deleting_, &tidying_}) {
-    if (!one->trouble.empty()) return one->trouble;
+  for (const std::string* const one : {&uploads_.trouble, &cataloguing_.trouble, &trash_.trouble(),
+                                       &tidying_.trouble, &compactor_.trouble()}) {
+    if (!one->empty()) return *one;
   }
-  return compactor_.trouble().empty() ? sweep_->trouble() : compactor_.trouble();
+  return sweep_->trouble();
 }
 
 // --- choosing a job ------------------------------------------------------------------------------

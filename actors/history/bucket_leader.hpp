@@ -7,6 +7,7 @@
 #include "actors/history/pack_compactor.hpp"
 #include "actors/history/pack_confirmer.hpp"
 #include "actors/history/pack_sweep.hpp"
+#include "actors/history/trash_collector.hpp"
 #include "actors/streams/live/rewriter.hpp"
 
 namespace cairn::actors {
@@ -114,6 +115,7 @@ private:
   const pack_confirmer& confirmer_;
   bucket_tenure tenure_{node_};
   catalog_writer catalogs_{node_, tenure_};
+  trash_collector trash_{node_, tenure_};
   loss_watch losses_{node_};
   pack_compactor compactor_{node_};
   cluster_settings settings_ = node_.streams->settings();
@@ -133,7 +135,6 @@ private:
   backoff cataloguing_;
   backoff uploads_;
   backoff tidying_;
-  backoff deleting_;
 };
 
 }  // namespace cairn::actors

@@ -33,6 +33,7 @@ struct history_context {
   owned_bucket bucket;
   std::uint64_t key_table_bytes = history_config{}.key_table_bytes;
   std::shared_ptr<pack_reader> packs = streams->tables()->history->reader;
+  std::map<raft::node_id, std::string> standbys{};  ///< with their names
 
   auto with_state(auto look) const {
     return streams->with_state([&](const stream_state& state, const auto&) { return look(state); });

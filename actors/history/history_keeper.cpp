@@ -1,7 +1,9 @@
 #include "actors/history/history_keeper.hpp"
 
 #include "actors/replica/log_store.hpp"
+#include "actors/replica/promotion.hpp"
 #include "actors/state/upkeep/compaction_table.hpp"
+#include "proto/cluster_context.hpp"
 
 namespace cairn::actors {
 namespace {
@@ -37,6 +39,15 @@ void history_keeper::set_leading(bool leads) {
 
 void history_keeper::set_voters(raft::node_id self, std::vector<raft::node_id> voters) {
   confirmer_.set_voters(self, std::move(voters));
+}
+
+void history_keeper::set_standbys(const raft::configuration& members) {
+  node_.standbys.clear();
+  const raft::node_set standbys = standbys_of(members);
+  if (standbys.empty()) return;
+  const auto context = proto::decode_cluster_context(members.context.span());
+  for (const raft::node_id node : standbys)
+    node_.standbys[node] = context->by_number(node.value())->node_id;
 }
 
 void history_keeper::command_ended(errc code) {

@@ -8,6 +8,7 @@
 #pragma once
 
 #include "actors/history/bucket_leader.hpp"
+#include "actors/raft/configuration.hpp"
 
 namespace cairn::actors {
 
@@ -34,6 +35,8 @@ public:
 
   void set_leading(bool leads);
   void set_voters(raft::node_id self, std::vector<raft::node_id> voters);
+  /// Call it before set_leading(), and whenever the members change.
+  void set_standbys(const raft::configuration& members);
   /// With any outcome.
   void command_ended(errc code);
   /// Does the work that is due, up to about one pack's worth.

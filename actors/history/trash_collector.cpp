@@ -3,6 +3,8 @@
 #include "actors/state/upkeep/removal_table.hpp"
 #include "storage/base/planted_bug.hpp"
 
+#include <fmt/ranges.h>
+
 namespace cairn::actors {
 namespace {
 
@@ -10,20 +12,8 @@ constexpr std::uint64_t k_day_ms = 86'400'000;
 constexpr std::size_t k_deletions_at_once = 100;
 /// A stalled node may still write an object after its deletion, so that is repeated much later.
 constexpr std::uint64_t k_graces_to_second_deletion = 7;
-constexpr const char* k_waits_for_standby =
-    "cannot delete old packs: a standby has not answered since the last election. If it was "
-    "recovered, it needs them: stop this cluster. Otherwise start the standby, or remove it";
-
-struct due_object {
-  std::uint64_t job = 0;
-  std::string name;
-  bool for_good = false;
-};
-
-struct due_trash {
-  std::vector<due_object> objects;
-  bool has_spared_packs = false;  // they are due too
-};
+/// A standby that runs needs a moment to answer, and the grace may be shorter.
+constexpr std::uint64_t k_standby_patience_ns = 5'000'000'000;
 
 /// Members that lag, and reads that have begun, may still use a replaced pack for this long.
 std::uint64_t trash_grace_ms(const cluster_settings& settings) {
@@ -56,11 +46,18 @@ std::set<std::uint64_t> needed_catalogs(const stream_state& state, const cluster
   return jobs;
 }
 
-due_trash find_due_trash(const stream_state& state, const bucket_difference& found,
-                         const cluster_settings& settings, unix_ms wall_ms, bool spares_packs) {
+/// Of a cluster's own catalogs, a recovery needs only the newest. Those of others may be its own.
+bool may_matter_to_standby(const v1::TrashRow& row) {
+  return !row.deleted() && (row.token() == 0 || !is_catalog(row.name()));
+}
+
+/// `must_stay` gets the job of each object that is otherwise due.
+std::vector<due_object> find_due_trash(const stream_state& state, const bucket_difference& found,
+                                       const cluster_settings& settings, unix_ms wall_ms,
+                                       const std::function<bool(std::uint64_t)>& must_stay) {
   const history_table& history = state.history();
   const std::set<std::uint64_t> needed = needed_catalogs(state, settings, wall_ms);
-  due_trash due;
+  std::vector<due_object> due;
   std::uint64_t last_missing = 0;  // a job
   for (const pack_row& pack : found.missing)
     last_missing = std::max(last_missing, pack->job());
@@ -81,13 +78,9 @@ due_trash find_due_trash(const stream_state& state, const bucket_difference& fou
     // A clock that is wrong in either direction must not keep the object for ever.
     const auto age_ms = static_cast<std::uint64_t>(std::abs(wall_ms - row.since_ms()));
     const bool is_old = age_ms >= (row.deleted() ? k_graces_to_second_deletion : 1) * grace_ms;
-    if (!is_old && !found.returned.contains(job)) continue;
-    if (spares_packs && row.name().empty()) {
-      due.has_spared_packs = true;
-      continue;
-    }
-    due.objects.push_back({job, name_of(job, row), is_old && row.deleted()});
-    if (due.objects.size() == k_deletions_at_once) break;
+    if ((!is_old && !found.returned.contains(job)) || must_stay(job)) continue;
+    due.push_back({job, name_of(job, row), is_old && row.deleted()});
+    if (due.size() == k_deletions_at_once) break;
   }
   return due;
 }
@@ -99,38 +92,81 @@ std::uint64_t bucket_interval_ms(const cluster_settings& settings) {
                                    k_interval_ms_max);
 }
 
-maybe_command collect_trash(history_context& node, bucket_tenure& tenure,
-                            const cluster_settings& settings, backoff& deleting) {
-  if (!deleting.is_due(node.now_ns()) || !tenure.may_delete()) return std::nullopt;
-  // This may be a lost site that has come back. Its standby may be a cluster of its own by now, and
-  // shows that in the bucket only with its takeover.
-  const term_id heard_in = node.streams->rounds.progress().standbys_heard_in;
-  const auto [due, catalog_job] = node.with_state([&](const stream_state& state) {
-    const unix_ms wall_ms = std::max<unix_ms>(node.env.now_ms(), 0);
-    const bool spares_packs = heard_in < state.applied().entry.term;
-    return std::pair(find_due_trash(state, tenure.found(), settings, wall_ms, spares_packs),
-                     state.history().head().catalog().job());
+void trash_collector::watch_trash(const stream_state& state) {
+  if (node_.standbys.empty()) return sightings_.clear();
+  const auto& trash = state.history().trash();
+  std::erase_if(sightings_, [&trash](const auto& seen) {
+    const auto row = trash.find(seen.first);
+    return row == trash.end() || !may_matter_to_standby(row->second);
   });
-  if (due.objects.empty()) deleting = {.trouble = due.has_spared_packs ? k_waits_for_standby : ""};
-  const std::vector<pack_row> missing = tenure.found().missing;
-  if (due.objects.empty() || !tenure.look(bucket_tenure::scope::catalogs) || !tenure.may_delete() ||
-      tenure.found().missing != missing)
+  const sighting now{state.applied().entry.index, node_.now_ns()};
+  for (const auto& [job, row] : trash) {
+    if (may_matter_to_standby(row) && sightings_.try_emplace(job, now).second)
+      newest_ = now.applied;
+  }
+}
+
+std::vector<std::string> trash_collector::who_lacks(const sighting& seen,
+                                                    const round_progress& members) const {
+  std::vector<std::string> names;
+  for (const auto& [node, name] : node_.standbys) {
+    const auto known = members.applied_by.find(node);
+    if (known == members.applied_by.end() || known->second < seen.applied) names.push_back(name);
+  }
+  return names;
+}
+
+std::vector<due_object> trash_collector::find_due(const cluster_settings& settings) {
+  const round_progress members = node_.streams->rounds.progress();
+  std::set<std::string> late;
+  const auto waits_for_standby = [&](std::uint64_t job) {
+    const auto seen = sightings_.find(job);
+    if (seen == sightings_.end() || planted(101)) return false;
+    const std::vector<std::string> names = who_lacks(seen->second, members);
+    if (node_.now_ns() - seen->second.at_ns >= k_standby_patience_ns)
+      late.insert(names.begin(), names.end());
+    return !names.empty();
+  };
+  const unix_ms wall_ms = std::max<unix_ms>(node_.env.now_ms(), 0);
+  std::vector<due_object> due = node_.with_state([&](const stream_state& state) {
+    watch_trash(state);
+    return find_due_trash(state, tenure_.found(), settings, wall_ms, waits_for_standby);
+  });
+  node_.streams->rounds.await_standbys(newest_);
+  if (late.empty()) return due;
+  standby_trouble_ = fmt::format(
+      "cannot delete old packs, so the bucket grows: a standby has not answered that it can do "
+      "without them. If {} has replaced this cluster, it needs them: stop this one. Otherwise "
+      "start the standby, check its link and its disk, or remove it",
+      fmt::join(late, " or "));
+  return due;
+}
+
+maybe_command trash_collector::collect(const cluster_settings& settings) {
+  standby_trouble_.clear();
+  if (!deleting_.is_due(node_.now_ns()) || !tenure_.may_delete()) return std::nullopt;
+  const std::uint64_t catalog_job = node_.history(&history_table::head).catalog().job();
+  const std::vector<due_object> due = find_due(settings);
+  if (due.empty()) deleting_ = {};
+  const std::vector<pack_row> missing = tenure_.found().missing;
+  if (due.empty() || !tenure_.look(bucket_tenure::scope::catalogs) || !tenure_.may_delete() ||
+      tenure_.found().missing != missing)
     return std::nullopt;
   v1::HistoryCommand c;
   status removed;
-  for (const due_object& one : due.objects) {
-    removed = node.bucket.objects().remove(one.name);
+  for (const due_object& one : due) {
+    removed = node_.bucket.objects().remove(one.name);
     if (!removed) break;
     one.for_good ? c.mutable_deleted()->add_twice(one.job) : c.mutable_deleted()->add_once(one.job);
-    if (node.now_ns() >= tenure.due_ns()) break;  // a copy may wait for its answer
+    if (node_.now_ns() >= tenure_.due_ns()) break;  // a copy may wait for its answer
   }
-  deleting.settle(node.now_ns(), "delete an old pack", removed);
+  deleting_.settle(node_.now_ns(), "delete an old pack", removed);
   if (!c.has_deleted()) return std::nullopt;
-  if (tenure.has_waited()) c.mutable_deleted()->set_settled_job(catalog_job);
-  if (!tenure.found().returned.empty()) {
-    tenure.look_again();
+  if (tenure_.has_waited()) c.mutable_deleted()->set_settled_job(catalog_job);
+  if (!tenure_.found().returned.empty()) {
+    tenure_.look_again();
     // A store may list an object for a while after its deletion.
-    deleting.at_ns = node.now_ns() + backoff::k_pause_ns_min;
+    deleting_.at_ns = node_.now_ns() + backoff::k_pause_ns_min;
   }
   return c;
 }

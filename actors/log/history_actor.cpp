@@ -18,6 +18,7 @@ caf::behavior history_state::make_behavior() {
       [this](const raft_changed& changed) {
         leads_ = changed.lead.leader == config_.self;
         keeper_->set_voters(config_.self, changed.members->voters);
+        keeper_->set_standbys(*changed.members);
         keeper_->set_leading(leads_);
         drive();
       },

@@ -27,6 +27,16 @@ round_progress round_driver::progress() const {
   return progress_;
 }
 
+void round_driver::await_standbys(log_index entry) {
+  const std::lock_guard lock(mutex_);
+  awaited_entry_ = entry;
+}
+
+log_index round_driver::awaited_entry() const {
+  const std::lock_guard lock(mutex_);
+  return awaited_entry_;
+}
+
 bool round_driver::wants_bypass(bool is_silent) const {
   const std::lock_guard lock(mutex_);
   return waits_for_packs_ && (packs_stalled_ || is_silent) && progress_.has_passed &&

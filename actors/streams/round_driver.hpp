@@ -33,9 +33,8 @@ struct round_progress {
   /// A standby lacks the last round. If `begun` has gone on without it, packs lose only aborted
   /// records.
   bool standby_is_behind = false;
-  /// Each standby has spoken since this node applied an entry of this term. Without standbys, it is
-  /// above every term.
-  term_id standbys_heard_in{};
+  /// By each standby, as it has last answered. See round_driver::await_standbys().
+  std::map<raft::node_id, log_index> applied_by{};
 };
 
 /// Thread-safe. Nothing here is durable.
@@ -43,6 +42,9 @@ class round_driver {
 public:
   void set_progress(const round_progress& now);
   [[nodiscard]] round_progress progress() const;
+  /// Each standby is asked until it has applied this entry.
+  void await_standbys(log_index entry);
+  [[nodiscard]] log_index awaited_entry() const;
   /// Unless the work on the packs is stalled, the next round waits for it.
   void set_packs_stalled(bool stalled);
   /// True if this node leads, and its round waits for a bucket that is stalled or `is_silent`.
@@ -65,6 +67,7 @@ private:
 
   mutable std::mutex mutex_;  // guards the rest
   round_progress progress_;
+  log_index awaited_entry_;
   bool packs_stalled_ = true;  // a node without a target never works on them
   std::string measure_;
   std::string bypass_;

@@ -278,7 +278,7 @@ status stream_store::receive(raft::node_id from, peer_kind kind, const shared_by
     const auto answer = wire::decode_copy_answer(head, body);
     if (!answer) return answer.error();
     if (answer->id == round_ledger::question().id)
-      compactor_.ledger.hear_answer(from, answer->round);
+      compactor_.ledger.hear_answer(from, answer->round, answer->applied);
     const std::uint64_t changes = files_.changes().tables;
     if (copy_receiver* const copy = running_copy()) copy->receive(from, *answer);
     if (changes != files_.changes().tables) compactor_.start_over();

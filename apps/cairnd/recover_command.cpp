@@ -228,13 +228,17 @@ void print_remains(const node_identity& node, const remains& found) {
   }
   print_risks(found.risks);
   print_changed_settings(node, found);
+  const bool stands_by =
+      raft::holds(actors::standbys_of(found.members), raft::node_id(node.number));
+  const bool is_awaited = found.context.version >= proto::k_cluster_version_one_history;
   // Also if it knows no pack: the others may have begun to upload while it was down.
   fmt::print(
       "- With --history-target, a takeover of the bucket must follow. Packs may have been\n"
       "  rewritten while this node was down; it cannot read their records until then.\n"
       "  If the other nodes {} before the takeover, they can DELETE packs that it needs.\n",
-      raft::holds(actors::standbys_of(found.members), raft::node_id(node.number)) ? "still run"
-                                                                                  : "return");
+      !stands_by   ? "return"
+      : is_awaited ? "remove it"
+                   : "still run");
   if (found.context.version < proto::k_cluster_version_settings) {
     fmt::print("  Packs that were rewritten below cluster version {} are LOST to it.\n",
                proto::k_cluster_version_settings);

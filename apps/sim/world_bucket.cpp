@@ -47,8 +47,15 @@ void world::drive_keeper(std::uint64_t index) {
   if (faults_ && swarm_.bucket_fault_one_in != 0 && random_.one_in(swarm_.bucket_fault_one_in))
     bucket_->lose_unread();
   m.keeper->set_voters(m.node, m.replica->members().voters);
+  m.keeper->set_standbys(m.replica->members());
   if (!faults_ || !random_.one_in(4)) m.keeper->set_leading(m.replica->leads());
+  std::vector<std::string> spared;
+  if (standbys_) spared = standbys_->packs_to_spare(m, bucket_->objects());
   actors::history_effects out = m.keeper->work();
+  for (const std::string& name : spared) {
+    if (bucket_->objects().find(name) == nullptr)
+      return fail(index, fmt::format("deletes {}, which a standby does not know as trash", name));
+  }
   if (m.replica->leads() || out.command) {
     if (auto wrong = bucket_->check(model_); !wrong.empty()) return fail(index, wrong);
   }

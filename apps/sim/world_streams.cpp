@@ -20,6 +20,7 @@ void world::drive_streams(std::uint64_t index) {
   if (m.replica->disk_full() && !m.replica->leads()) m.streams->make_room(m.status.leader);
   watch_cap(m);
   if (undos_) undos_->watch(m);
+  if (standbys_) standbys_->watch(m);
   actors::stream_effects out = m.streams->work();
   if (crashes)
     return end(index, random_.coin() ? testing::crash_keep::at_random : testing::crash_keep::all);

@@ -452,4 +452,14 @@ TEST_CASE("planted bug 100: a quota refuses the retry of a stored append") {
   });
 }
 
+TEST_CASE("planted bug 101: a pack is deleted while a standby is away") {
+  must_be_found(101, [](sim::swarm& s) {
+    with_mishap(s, sim::bucket_mishap::none);
+    s.nodes = 4;
+    s.standbys = 1;
+    s.manage_ms = 200;
+    s.erase_ms = 1000;
+  });
+}
+
 }  // namespace cairn::testing

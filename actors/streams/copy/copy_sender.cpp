@@ -99,7 +99,9 @@ void serve_portion(const store_context& store, scrubber& scrubs, const wire::cop
       answer.other_bytes += store.files.state_bytes();
   }
   if (!served) answer.refusal = served.error().detail;
-  answer.applied = std::max(store.files.content().whole_at, store.applied().entry.index);
+  answer.applied = store.applied().entry.index;
+  // The files may be from a later state. But round_ledger::question() asks about the state.
+  if (request.id != 0) answer.applied = std::max(answer.applied, store.files.content().whole_at);
   answer.origin = byte_origin(*store.streams);
   answer.local_from = store.files.content().local_from;
   answer.round = store.files.content().round;

@@ -180,7 +180,6 @@ void compactor::report(std::uint64_t in_packs, bool copying, log_index unwanted)
         own.obstacle = obstacle_of_rounds(state);
         own.round = own.report.begun = state.compaction().round();
         own.finished = state.compaction().finished_round();
-        own.term = state.applied().entry.term;
         own.is_pressing =
             2 * transactions.aborted().size() >= transactions.limits().aborted_ranges_max;
         own.is_critical =
@@ -190,6 +189,7 @@ void compactor::report(std::uint64_t in_packs, bool copying, log_index unwanted)
   // Twice the reserve, so that the round begins before appends are refused.
   own.report.needs_room = may_have_dead && store_.space().room_bytes < 2 * store_.reserve_bytes();
   own.report.ends_through = unwanted;
+  own.awaited = store_.streams->rounds.awaited_entry();
   own.has_passed = durable_round_ >= own.round;
   if (own.has_passed) {
     failure_.clear();

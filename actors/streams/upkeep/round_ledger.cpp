@@ -29,14 +29,15 @@ void round_ledger::hear(raft::node_id from, wire::round_report report, std::uint
   const auto found = members_.find(from);
   if (found == members_.end()) return;
   if (report.begun == 0) report.begun = found->second.report.begun;
-  found->second = {std::move(report), now_ns, found->second.ask_at_ns, term_};
+  found->second.report = std::move(report);
+  found->second.at_ns = now_ns;
 }
 
 // An answer says nothing about packs, so it finishes no round.
-void round_ledger::hear_answer(raft::node_id from, std::uint64_t files_round) {
+void round_ledger::hear_answer(raft::node_id from, std::uint64_t files_round, log_index applied) {
   const auto found = members_.find(from);
   if (found == members_.end()) return;
-  found->second.spoke_in = term_;
+  found->second.applied = applied;
   wire::round_report& known = found->second.report;
   known.passed = std::max(known.passed, std::min(files_round, status_.finished));
   known.begun = std::max(known.begun, files_round);
@@ -53,7 +54,7 @@ round_ledger::messages round_ledger::talk(const own_facts& own, std::uint64_t no
     if (node == self_) continue;
     if (tells) out.emplace_back(node, wire::copy_request{.compaction = own.report});
     const bool is_known = last.report.passed >= own.finished && last.report.begun >= own.round &&
-                          (last.spoke_in >= term_ || !is_standby(node));
+                          (last.applied >= own.awaited || !is_standby(node));
     if (is_known || now_ns < last.ask_at_ns) continue;
     last.ask_at_ns = now_ns + k_look_again_ns / 5;
     out.emplace_back(node, question());
@@ -77,23 +78,18 @@ round_ledger::messages round_ledger::update(const own_facts& own, std::uint64_t 
   if (status_.finished == status_.round || status_.finished != own.finished)
     waits_since_ns_ = now_ns;
   status_ = {own.round, own.finished, (now_ns - waits_since_ns_) / 1'000'000};
-  term_ = own.term;
   const bool needs_room = progress_.needs_room;
   progress_ = {0, own.finished};
   rests_ = own.finished == own.round || !members_.contains(self_);
   if (!members_.contains(self_)) return {};
 
   messages out = talk(own, now_ns);
-  progress_ = {.passed = own.round,
-               .settled = own.round,
-               .begun = own.round,
-               .has_passed = own.has_passed,
-               .standbys_heard_in = raft::k_term_limit};
+  progress_ = {
+      .passed = own.round, .settled = own.round, .begun = own.round, .has_passed = own.has_passed};
   for (const auto& [node, last] : members_) {
     const bool stands_by = node != self_ && is_standby(node);
     progress_.standby_is_behind |= stands_by && last.report.begun < own.round;
-    if (stands_by)
-      progress_.standbys_heard_in = std::min(progress_.standbys_heard_in, last.spoke_in);
+    if (stands_by) progress_.applied_by[node] = last.applied;
     if (stands_by && goes_on_without(last, own, needs_room, now_ns)) continue;
     if (!stands_by && now_ns - last.at_ns <= k_round_silence_ns) {
       progress_.needs_room |= last.report.needs_room;

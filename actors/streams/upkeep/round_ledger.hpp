@@ -4,7 +4,7 @@
 //
 // A standby delays no new round, and its lack of room counts for nothing. The end of a round waits
 // for it, so that its files stay fit for a recovery, but not once that would stop writes.
-// It is also asked until it has spoken in each term: see round_progress::standbys_heard_in.
+// It is also asked what it has applied, because the trash in the bucket waits for that.
 #pragma once
 
 #include "actors/streams/round_driver.hpp"
@@ -18,7 +18,7 @@ namespace cairn::actors {
 /// Pure. Owner: one thread. Nothing here is durable.
 class round_ledger {
 public:
-  /// Asks for no records. The answer has the round of the member's files.
+  /// Asks for no records. The answer has the round of the member's files, and its applied entry.
   [[nodiscard]] static wire::copy_request question() { return {.sizes = true}; }
 
   using messages = std::vector<std::pair<raft::node_id, wire::copy_request>>;
@@ -30,7 +30,7 @@ public:
     bool has_passed = false;   ///< the files, `round`
     std::string obstacle{};    ///< what rounds leave undone, and why; follows the node's name
     bool is_critical = false;  ///< aborted ranges are near their limit
-    term_id term{};            ///< of the last applied entry
+    log_index awaited{};       ///< standbys are asked until they have applied this entry
   };
 
   /// All members, with learners. Until they include `self`, no round counts as passed.
@@ -40,7 +40,7 @@ public:
   [[nodiscard]] bool is_standby() const { return is_standby(self_); }
   /// Ignores nodes that are not members.
   void hear(raft::node_id from, wire::round_report report, std::uint64_t now_ns);
-  void hear_answer(raft::node_id from, std::uint64_t files_round);
+  void hear_answer(raft::node_id from, std::uint64_t files_round, log_index applied);
   /// Renews the values below, and returns what to send now.
   [[nodiscard]] messages update(const own_facts& own, std::uint64_t now_ns);
 
@@ -55,7 +55,7 @@ private:
     wire::round_report report{};
     std::uint64_t at_ns = 0;
     std::uint64_t ask_at_ns = 0;
-    term_id spoke_in{};
+    log_index applied{};
   };
 
   [[nodiscard]] bool goes_on_without(const heard& standby, const own_facts& own, bool needs_room,
@@ -64,7 +64,6 @@ private:
   [[nodiscard]] messages talk(const own_facts& own, std::uint64_t now_ns);
 
   raft::node_id self_;
-  term_id term_;  // at the last update()
   std::map<raft::node_id, heard> members_;
   std::vector<raft::node_id> standbys_;
   std::uint64_t tell_at_ns_ = 0;

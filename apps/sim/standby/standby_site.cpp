@@ -1,5 +1,7 @@
 #include "apps/sim/standby/standby_site.hpp"
 
+#include "actors/replica/promotion.hpp"
+#include "actors/state/upkeep/history_table.hpp"
 #include "apps/sim/standby/site_loss.hpp"
 
 namespace cairn::sim {
@@ -51,6 +53,7 @@ void standby_site::bring_back(std::uint64_t index, std::uint64_t due_ns, std::ui
 
 void standby_site::apply(const raft::entry& e) {
   committed_.push_back(e);
+  if (world_.config.upload_ms != 0) note_trash(e);
   if (e.kind != raft::entry_kind::config) return;
   const raft::configuration members = *raft::decode_configuration(e.payload);
   for (const raft::node_id node : members.voters) {
@@ -58,6 +61,36 @@ void standby_site::apply(const raft::entry& e) {
     if (world_.flags.is_standby(node.value() - 1))
       world_.fail(node.value() - 1, "is promoted, although it is a standby");
   }
+}
+
+void standby_site::note_trash(const raft::entry& e) {
+  actors::applied_entry applied;
+  const status done = state_.apply(e, applied);
+  CAIRN_CHECK(done.ok(), "{}", done.error().detail);
+  for (const auto& [job, row] : state_.history().trash())
+    trashed_by_.try_emplace(job, e.index);
+}
+
+void standby_site::watch(const machine& m) {
+  log_index& most = applied_by_[m.node];
+  most = std::max(most, m.store->streams()->summary().applied.entry.index);
+}
+
+std::vector<std::string> standby_site::packs_to_spare(const machine& leader,
+                                                      const testing::sim_bucket& bucket) {
+  log_index known(UINT64_MAX);
+  for (const raft::node_id node : actors::standbys_of(leader.replica->members()))
+    known = std::min(known, applied_by_.contains(node) ? applied_by_.at(node) : log_index{});
+  std::vector<std::string> names;
+  for (const auto& [job, row] : state_.history().trash()) {
+    // For good, because a request from before a standby has joined may arrive late.
+    log_index& trashed_by = trashed_by_.at(job);
+    if (trashed_by <= known) trashed_by = {};
+    std::string name = actors::name_of(job, row);
+    if (trashed_by > known && !actors::is_catalog(name) && bucket.find(name) != nullptr)
+      names.push_back(std::move(name));
+  }
+  return names;
 }
 
 bool standby_site::is_settled() const {

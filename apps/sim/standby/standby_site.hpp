@@ -2,9 +2,11 @@
 // them without their flag, and tries recoveries. The member_replacer adds and promotes them.
 #pragma once
 
+#include "actors/state/stream_state.hpp"
 #include "apps/sim/flag_book.hpp"
 #include "apps/sim/machine.hpp"
 #include "apps/sim/model.hpp"
+#include "storage/sim/sim_bucket.hpp"
 
 namespace cairn::sim {
 
@@ -43,6 +45,12 @@ public:
   [[nodiscard]] bool is_settled() const;
   /// A standby must be fit for a recovery. @pre it is ready, and has applied all.
   void check_member(std::uint64_t index);
+  /// The packs in the trash and in the bucket that some standby of `leader` does not know to be
+  /// trash. Its keeper must not delete them.
+  [[nodiscard]] std::vector<std::string> packs_to_spare(const machine& leader,
+                                                        const testing::sim_bucket& bucket);
+  /// Call it whenever a machine may have applied more.
+  void watch(const machine& m);
 
   [[nodiscard]] const standby_counts& counts() const { return counts_; }
 
@@ -50,12 +58,16 @@ private:
   void act_later();
   /// `appends_ok`: as last seen during the faults.
   void bring_back(std::uint64_t index, std::uint64_t due_ns, std::uint64_t appends_ok);
+  void note_trash(const raft::entry& e);
   void recover(std::uint64_t index);
 
   testing::sim_random random_;
   surroundings world_;
   std::vector<raft::entry> committed_;
-  std::set<raft::node_id> unflagged_;  // and not promoted yet
+  actors::stream_state state_;                     // of committed_; only with a bucket
+  std::map<std::uint64_t, log_index> trashed_by_;  // by job
+  std::map<raft::node_id, log_index> applied_by_;  // the most so far
+  std::set<raft::node_id> unflagged_;              // and not promoted yet
   standby_counts counts_;
 };
 

@@ -1,6 +1,7 @@
 // Who may write and delete in a bucket: copies, recoveries, takeovers and unknown packs.
 #include "actors/history/catalog.hpp"
 #include "actors/history/pack_check.hpp"
+#include "proto/cluster_context.hpp"
 #include "tests/unit/streams/tiered_streams.hpp"
 
 namespace cairn::testing::bucket_test::tenure_test {
@@ -69,31 +70,84 @@ struct twins {
   std::vector<std::string> packs;
 };
 
-TEST_CASE("tenure: a leader deletes no pack until each standby has answered in its term") {
-  const raft::node_id self(1);
-  const raft::node_id far(2);
-  tiered s;
-  s.fill(100, 1);
+/// A leader whose standby gets entries and questions only when the test says so.
+struct two_sites : tiered {
+  two_sites() {
+    far.store->set_members(raft::node_id(2), {});  // so it tells nothing unasked
+    set_standby(true);
+    fill(100, 1);
+    run();
+    packs = target->packs();
+    REQUIRE(!packs.empty());
+  }
+
+  void set_standby(bool is_member) {
+    raft::configuration members;
+    members.voters = {raft::node_id(1)};
+    if (is_member) members.learners = {raft::node_id(2)};
+    const proto::cluster_member standby{2, "west", "d", "p", "", "", "", {}, {}, true};
+    members.context = proto::encode(proto::cluster_context{"c1", 3, {standby}});
+    store->set_members(raft::node_id(1), members.members(), members.learners);
+    keeper->set_standbys(members);
+  }
+  [[nodiscard]] log_index applied() const { return log->streams()->summary().applied.entry.index; }
+  /// Only its index counts, so it gets other entries.
+  void answer_with(log_index entry) {
+    while (far.log->log().next_index() <= entry)
+      far.write(append_of("x", "kept"));
+    work(2, &far);
+  }
+
+  stored_streams far;
+  std::vector<std::string> packs;
+};
+
+TEST_CASE("tenure: a pack stays until each standby has applied the entry that has trashed it") {
+  two_sites s;
+  const log_index before = s.applied();
+  s.begin_at(s.counts().next_position);
   s.run();
-  const std::vector<std::string> packs = s.target->packs();
-  s.expire();
-  s.store->set_members(self, {self, far}, {far});
+  s.answer_with(before);
   s.run();
-  CHECK(has_all(*s.target, packs));
-  CHECK(says(s, "a standby has not answered"));
+  CHECK(has_all(*s.target, s.packs));
+  CHECK(says(s, "If west has replaced"));
   CHECK(s.status.writes);
 
-  SUBCASE("it answers, and is silent again") {
-    stored_streams standby;
-    standby.store->set_members(far, {});  // so it tells nothing unasked
-    s.work(1, &standby);
+  SUBCASE("it catches up, and is silent again") {
+    s.answer_with(s.applied());
+  }
+  SUBCASE("a new leader asks again") {
+    s.restart();
+    s.set_standby(true);
+    s.run();
+    CHECK(has_all(*s.target, s.packs));
+    s.answer_with(s.applied());
   }
   SUBCASE("it is removed") {
-    s.store->set_members(self, {self});
+    s.set_standby(false);
   }
   s.run();
   CHECK(s.target->packs().empty());
   CHECK(s.status.trouble == "");
+}
+
+TEST_CASE("tenure: a discarded pack waits for the standby too, but old catalogs do not") {
+  two_sites s;
+  const std::string unknown = actors::pack_name(1, actors::k_pack_token_bit + 7);
+  REQUIRE(s.target->bucket.open()->put(unknown, "of another log").ok());
+  s.run(20);
+  s.answer_with(s.applied());
+  REQUIRE(s.head().findings().unknown_packs() == 1);
+  REQUIRE(discard(s, 1));
+  const std::vector<std::string> catalogs = s.target->catalogs();
+  s.restart();
+  s.set_standby(true);
+  s.run();
+  CHECK(s.target->bucket.find(unknown) != nullptr);
+  CHECK(!std::ranges::includes(s.target->catalogs(), catalogs));
+  s.answer_with(s.applied());
+  s.run(10);
+  CHECK(s.target->bucket.find(unknown) == nullptr);
 }
 
 TEST_CASE("tenure: a running original beats its copy") {

@@ -38,20 +38,22 @@ TEST_CASE("standby: it holds up only the end of a round, and not if that would s
   }
 }
 
-TEST_CASE("standby: it is asked in each term until it answers") {
+TEST_CASE("standby: it is asked until it has applied the awaited entry") {
   actors::round_ledger ledger;
   ledger.set_members(k_near, std::vector{k_near, k_far}, std::vector{k_far});
   std::uint64_t now_ns = 0;
-  for (const term_id term : {term_id(1), term_id(2)}) {
-    const auto questions = [&] {
-      return ledger.update({.term = term}, now_ns += k_second_ns).size();
-    };
-    CHECK(questions() == 1);
-    CHECK(questions() == 1);
-    CHECK(ledger.progress().standbys_heard_in < term);
-    ledger.hear_answer(k_far, 0);
-    CHECK(questions() == 0);
-    CHECK(ledger.progress().standbys_heard_in == term);
+  const auto questions = [&](log_index awaited) {
+    return ledger.update({.awaited = awaited}, now_ns += k_second_ns).size();
+  };
+  CHECK(questions({}) == 0);
+  for (const log_index awaited : {log_index(5), log_index(9)}) {
+    CHECK(questions(awaited) == 1);
+    ledger.hear_answer(k_far, 0, raft::prior(awaited));
+    CHECK(questions(awaited) == 1);
+    ledger.hear_answer(k_far, 0, awaited);
+    ledger.hear(k_far, {}, now_ns);
+    CHECK(questions(awaited) == 0);
+    CHECK(ledger.progress().applied_by.at(k_far) == awaited);
   }
 }
 
