@@ -1,9 +1,10 @@
 """Subscriptions and the worker loop of the Python client, against one node."""
 
-from python_support import LIMIT_S, Background, NodeCase, environment, values, within_limit
+from python_support import LIMIT_S, Background, NodeCase, Relay, environment, values, within_limit
 
 import asyncio
 import json
+import os
 import signal
 import subprocess
 import sys
@@ -13,6 +14,8 @@ from datetime import datetime, timedelta, timezone
 import cairn
 from cairn import Ack, Append
 from harness.case import long, main, wait_until
+from harness.mounts import tmpfs
+from harness.node import Node
 
 
 class Work(NodeCase):
@@ -295,26 +298,83 @@ class Work(NodeCase):
                     process.kill()
             self.assertEqual((values(self.client.read(self.out)), self.rows("leased")), (handled, []))
 
-    def test_a_full_quota_is_not_retried_and_costs_no_attempt(self):
-        self.subscribe([0, 1], max_attempts=1)
-        self.client.append(self.out, "first")
-        http = self.enterContext(self.node.client())
-
-        def limit(bytes_max):
-            body = json.dumps({"prefix": self.out, "bytes_max": bytes_max}).encode()
+    def limit(self, bytes_max):
+        body = json.dumps({"prefix": self.out, "bytes_max": bytes_max}).encode()
+        with self.node.client() as http:
             answer = http.request("PATCH", "/v1/quotas", {"Content-Type": "application/json"}, body)
             self.assertEqual(answer.status, 200)
+            wait_until(lambda: all(one["bytes"] is not None for one in http.get("/v1/quotas").json()["quotas"]),
+                       LIMIT_S, "a measurement")
 
-        limit(1)
-        wait_until(lambda: http.get("/v1/quotas").json()["quotas"][0]["bytes"], LIMIT_S, "a measurement")
+    def copier(self):
+        """A handler, and the values that it has got."""
+        calls = []
+        return lambda job: calls.append(job.value) or Append(self.out, job.value), calls
+
+    def wait_renewals(self, count):
+        ends = set()
+        wait_until(lambda: ends.update(row.due for row in self.client.pending(self.name)) or len(ends) > count,
+                   LIMIT_S, "renewals")
+
+    def test_at_a_full_quota_only_the_ack_is_repeated(self):
+        self.subscribe([0, 1], max_attempts=1, lease_ms=4000)
+        self.limit(0)
         with self.assertRaises(cairn.QuotaExceeded) as raised:
             self.client.append(self.out, 1)
         self.assertEqual((raised.exception.outcome, raised.exception.facts["prefix"]), ("rejected", self.out))
-        worker = Background(self.work, lambda job: Append(self.out, job.value), batch=2)
-        wait_until(lambda: self.rows("delayed"), LIMIT_S, "the delay")
-        limit(None)
-        worker.result()
-        self.assertEqual(values(self.client.read(self.out)), ["first", 0, 1])
+        handle, calls = self.copier()
+        with self.assertLogs("cairn") as logs:
+            worker = Background(self.work, handle, batch=2)
+            self.wait_renewals(4)
+            self.limit(None)
+            worker.result()
+        self.assertEqual((calls, values(self.client.read(self.out))), ([0, 1], [0, 1]))
+        self.assertRegex(logs.output[0], "waits.*quota of the prefix")
+
+    def test_a_worker_that_waits_for_room_stops_and_uses_no_attempt(self):
+        self.subscribe([0], max_attempts=1)
+        self.limit(0)
+        (handle, calls), stop = self.copier(), threading.Event()
+        with self.assertLogs("cairn") as logs:
+            worker = Background(self.work, handle, stop=stop)
+            wait_until(lambda: logs.output, LIMIT_S, "the warning")
+            stop.set()
+            worker.result()
+        self.assertEqual((calls, self.client.pull(self.name)[0].attempt), ([0], 1))
+
+    def test_an_ack_outlasts_retry_for(self):
+        self.subscribe([0], max_attempts=1, lease_ms=600_000)
+        relay, (handle, calls) = Relay(self, self.node), self.copier()
+        relay.lose(b'"appends"', lambda: setattr(relay, "refusing", True))
+        client = self.enterContext(cairn.Client(relay.url, retry_for=0))
+        with self.assertLogs("cairn") as logs:
+            worker = Background(client.work, self.name, handle, until_idle=True)
+            wait_until(lambda: "waits" in str(logs.output), LIMIT_S, "the warning")
+            relay.refusing = False
+            worker.result()
+        self.assertEqual((calls, values(self.client.read(self.out))), ([0], [0]))
+
+    @long
+    def test_on_a_full_disk_only_the_ack_is_repeated(self):
+        disk = self.enterContext(tmpfs(self.dir / "disk", 32))
+        node = self.enterContext(Node(disk / "n1", args=("--segment-bytes", "1MiB"))).start()
+        self.client = self.enterContext(cairn.Client(node.url, retry_for=0))
+        self.subscribe([0], max_attempts=1, lease_ms=4000)
+        calls = []
+
+        def handle(job):
+            calls.append(job.value)
+            with self.assertRaises(cairn.Unavailable):
+                while True:
+                    self.client.append("filling", os.urandom(500_000))
+            return Append(self.out, os.urandom(900_000))
+        with self.assertLogs("cairn") as logs:
+            worker = Background(self.work, handle)
+            wait_until(lambda: logs.output, LIMIT_S, "the warning")
+            self.wait_renewals(6)
+            self.client.delete_stream("filling")
+            worker.result()
+        self.assertEqual((calls, len(list(self.client.read(self.out)))), ([0], 1))
 
 
 if __name__ == "__main__":

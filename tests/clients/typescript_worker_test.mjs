@@ -91,6 +91,51 @@ test("a handler that blocks the event loop is named as the cause of its lost lea
   await worker.stop();
 });
 
+test("at a full quota a worker repeats only the ack, says why, and can be stopped", async () => {
+  const limit = (bytes) => node.ask("/v1/quotas", "PATCH", `{"prefix":"out-full","bytes_max":${bytes}}`);
+  const jobs = await filled("full", 1, 2, { maxAttempts: 1, leaseMs: 4000 });
+  await limit(0);
+  await until(async () => (await node.ask("/v1/quotas")).quotas[0].bytes === 0);
+  const seen = [];
+  const handler = ({ value }, { attempt }) => (seen.push(`${value}.${attempt}`), output("out-full", value));
+  const stopped = start(jobs, handler);
+  await until(() => stopped.errors.length > 0);
+  await stopped.stop();
+  assert.match(`${stopped.errors[0].code} ${stopped.errors[0].message}`, /^quota-exceeded the ack waits.*out-full/);
+
+  const worker = start(jobs, handler);
+  const ends = new Set();
+  await until(async () => {
+    for (const row of await all(jobs.pending({ state: "leased" }))) ends.add(+row.due);
+    return ends.size > 4;
+  });
+  await limit(null);
+  await reaches(jobs, "done", 2);
+  await worker.stop();
+  assert.deepEqual([seen, await values(cairn.stream("out-full").read())], [["0.1", "0.1", "1.1"], range(2)]);
+});
+
+test("an ack outlasts retryForMs while it is refused for now", { concurrency: true }, async (t) => {
+  const refusals = { "disk-full": 503, overloaded: 429, unavailable: 503, "too-many-streams": 409 };
+  const check = async (code, status) => {
+    const jobs = await filled(`refused-${code}`, 1, 1, { maxAttempts: 1 });
+    const problem = JSON.stringify({ code, detail: code, outcome: "rejected" });
+    let [refuses, runs] = [true, 0];
+    const refusing = async (url, init) =>
+      refuses && init.body?.includes('"appends"')
+        ? new Response(problem, { status, headers: { "Cairn-Node": "n1" } })
+        : fetch(url, init);
+    const impatient = new Cairn({ servers: node.url, fetch: refusing, retryForMs: 0 }).subscription(jobs.name);
+    const worker = start(impatient, () => output(`out-${code}`, ++runs));
+    await until(() => worker.errors.length > 0);
+    refuses = false;
+    await reaches(jobs, "done", 1);
+    await worker.stop();
+    assert.deepEqual([await values(cairn.stream(`out-${code}`).read()), worker.errors[0].code], [[1], code]);
+  };
+  await Promise.all(Object.entries(refusals).map(([code, status]) => t.test(code, () => check(code, status))));
+});
+
 test("a worker", { concurrency: true }, async (t) => {
   const cases = [];
   const it = (name, run) => cases.push(t.test(name, run));

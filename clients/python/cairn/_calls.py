@@ -36,18 +36,22 @@ def _encode_acks(acks: Sequence[Ack]) -> bytes:
                          lease_ms=ack.lease_ms) for ack in acks])
 
 
-async def ack(link: Link, name: str, acks: Sequence[Ack], attempt_s: float | None = None) -> list[Lease]:
+async def ack(link: Link, name: str, acks: Sequence[Ack], attempt_s: float | None = None,
+              retry_for: float | None = None) -> list[Lease]:
     """Returns the leases that are lost."""
     body = b'{"acks":%b}' % _encode_acks(acks)
-    call = Call("POST", subscription_path(name) + "/ack", body, kind="repeatable", timeout=attempt_s)
+    call = Call("POST", subscription_path(name) + "/ack", body, kind="repeatable", timeout=attempt_s,
+                retry_for=retry_for)
     lost = set((await link.run(call)).json["lost"])
     return [one.lease for one in acks if one.lease.id in lost]
 
 
 async def ack_and_append(link: Link, name: str, acks: Sequence[Ack], appends: Sequence[Append],
-                         idempotency_key: str | None = None) -> list[Receipt]:
+                         idempotency_key: str | None = None, retry_for: float | None = None) -> list[Receipt]:
     if not appends:
         raise ValueError("appends is empty: use ack()")
     body = b'{"acks":%b,"appends":%b}' % (_encode_acks(acks), encode_appends(appends))
-    answer = await link.run(store(subscription_path(name) + "/ack", body, idempotency_key))
+    call = store(subscription_path(name) + "/ack", body, idempotency_key)
+    call.retry_for = retry_for
+    answer = await link.run(call)
     return [build(Receipt, receipt) for receipt in answer.json["appends"]]

@@ -2,16 +2,17 @@
 
 import asyncio
 import os
+import secrets
 import socket
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import dataclass
 from datetime import timedelta
-from typing import Any
+from typing import Any, TypeVar
 
 from . import _calls
 from ._background import warn
-from ._errors import Error, LeaseLost, QuotaExceeded, Unavailable
+from ._errors import Error, LeaseLost, OutcomeUnknown, Unavailable
 from ._handlers import TimeLimit
 from ._info import PendingRow
 from ._link import Link, get
@@ -19,12 +20,16 @@ from ._reading import Listing
 from ._records import Ack, Append, Job, Lease
 
 Result = Append | Iterable[Append] | None
+_T = TypeVar("_T")
 
 # A pull is never cancelled: its leases could be on their way, and would each lose an attempt. So it must be short.
 _PULL_WAIT_MS = 1000
 _IDLE_WAIT_MS = 100
 _TICK_S = 0.25
-_QUOTA_DELAY_MS = 5000
+_ACK_PAUSE_S_MAX = 4.0
+_WARN_AGAIN_S = 60
+#: These refuse a handler's appends until someone makes room. Running the handler again would not help.
+_NO_ROOM = ("quota-exceeded", "disk-full", "too-many-streams", "overloaded")
 _CONCURRENCY_MAX = 1000  # the leases of one pull, and the acks of one request
 _APPENDS_BYTES_MAX = 4 << 20
 _DELAY_MS_MAX = 30 * 86_400_000  # nodes refuse an ack with a longer delay
@@ -88,6 +93,10 @@ def _failure(lease: Lease, job: Job, error: BaseException) -> Ack:
                error.delay_ms if isinstance(error, Retry) else None)
 
 
+def _is_outage(error: Error) -> bool:
+    return isinstance(error, (Unavailable, OutcomeUnknown)) and error.status in (None, 408, 429, 502, 503, 504)
+
+
 @dataclass
 class _Held:
     lease: Lease
@@ -110,6 +119,7 @@ class Worker:
         self._held: dict[asyncio.Task[None], _Held] = {}
         self._lease_s = 0.0  # from the settings, because our clock may differ from the cluster's
         self._draining = False
+        self._warned: dict[str | None, float] = {}  # when an ack last said that it waits, by the error's code
 
     async def run(self) -> None:
         """The first cancellation drains, and the second one abandons the leases."""
@@ -214,7 +224,7 @@ class Worker:
         lease = held.lease
         ack, results = await self._handle(held)
         try:
-            if held.lost or not await self._commit(ack, results):
+            if held.lost or not await self._commit(held, ack, results):
                 cause = (f": the event loop was blocked for {held.blocked_s:.1f} s, so it could not be renewed. Move "
                          "blocking calls out of the handler, to asyncio.to_thread() or a process, or raise lease_ms")
                 warn("the lease on %s from offset %d had ended%s", lease.stream, lease.records[0].offset,
@@ -243,22 +253,57 @@ class Worker:
                 conditional = any(one.is_conditional for one in appends)
         return Ack(held.lease), results
 
-    async def _commit(self, ack: Ack, results: dict[int, list[Append]]) -> bool:
+    async def _commit(self, held: _Held, ack: Ack, results: dict[int, list[Append]]) -> bool:
         """False if the lease has ended."""
+        link, name, key = self._link, self._subscription, secrets.token_hex(16)
         try:
             if appends := _merged([one for some in results.values() for one in some]):
-                await _calls.ack_and_append(self._link, self._subscription, [ack], appends)
+                await self._insist(held, lambda retry_for: _calls.ack_and_append(
+                    link, name, [ack], appends, key, retry_for), gives_back=True)
                 return True
         except LeaseLost:
             return False
-        except QuotaExceeded as error:  # not the record's fault, so it must not use up its attempts
-            warn("%s from offset %d is delayed: %s", ack.lease.stream, min(results), error)
-            ack = Ack(ack.lease, "delay", min(results), delay_ms=_QUOTA_DELAY_MS)
         except (Error, ValueError, TypeError) as error:
+            if isinstance(error, Error) and error.code in _NO_ROOM:  # not the record's fault, so it uses no attempt
+                warn("%s from offset %d goes back, because the worker stops: %s", ack.lease.stream, min(results), error)
+                return not await _calls.ack(link, name, [Ack(ack.lease, next_offset=min(results))], retry_for=1)
             if isinstance(error, Error) and (error.outcome == "unknown" or isinstance(error, Unavailable)):
                 raise
             text = f"the handler's appends were refused: {error}"
             warn("%s from offset %d: %s", ack.lease.stream, min(results), text)
             # If several records may be the cause, blame none. The subscription then delivers them one at a time.
             ack = Ack(ack.lease, "retry", min(results) if len(results) == 1 else None, text)
-        return not await _calls.ack(self._link, self._subscription, [ack])
+        return not await self._insist(held, lambda retry_for: _calls.ack(link, name, [ack], retry_for=retry_for))
+
+    async def _insist(self, held: _Held, send: Callable[[float | None], Awaitable[_T]], gives_back: bool = False) -> _T:
+        """Repeats an ack while waiting can help. The lease is renewed meanwhile, so its handlers need not run again.
+
+        `send` takes `retry_for`. With `gives_back`, a stop ends the wait for room at once.
+        """
+        is_last, silent_since, pause_s = False, None, _TICK_S
+        while True:
+            try:
+                return await send(None if is_last else 0)
+            except Error as error:
+                lacks_room = gives_back and error.code in _NO_ROOM
+                gives_up = self._stopping() if lacks_room else is_last or not _is_outage(error)
+                if gives_up:
+                    raise
+                silent_since = None if error.status else silent_since or time.monotonic()
+                # If renewals get answers and this does not, something on the way refuses it.
+                is_hopeless = silent_since is not None and held.renewed > silent_since
+                if lacks_room or pause_s > 2 * _TICK_S:
+                    self._warn_of_wait(held.lease, error)
+            due = time.monotonic() + pause_s * secrets.SystemRandom().uniform(0.5, 1)
+            # `stopping` can only be polled.
+            while not self._stopping() and (left_s := due - time.monotonic()) > 0:  # noqa: ASYNC110
+                await asyncio.sleep(min(left_s, _TICK_S))
+            pause_s = min(2 * pause_s, _ACK_PAUSE_S_MAX)
+            is_last = not lacks_room and (is_hopeless or self._stopping())
+
+    def _warn_of_wait(self, lease: Lease, error: Error) -> None:
+        now = time.monotonic()
+        if error.code not in self._warned or now - self._warned[error.code] >= _WARN_AGAIN_S:
+            self._warned[error.code] = now
+            warn("the ack of %s from offset %d waits, and keeps its lease and results: %s", lease.stream,
+                 lease.records[0].offset, error)

@@ -6,7 +6,7 @@ import { CairnError, checkFields, checkRange, hasCode, share } from "./errors.js
 import { randomId } from "./json.js";
 import type { Append } from "./records.js";
 import type { StreamRecord } from "./stream.js";
-import type { Ack, Lease, Subscription, SubscriptionInfo } from "./subscription.js";
+import type { Ack, AckResult, Lease, Subscription, SubscriptionInfo } from "./subscription.js";
 import { TimeLimit } from "./time_limit.js";
 import { onAbort, sleep } from "./waiting.js";
 
@@ -39,7 +39,7 @@ export interface WorkOptions {
   maxTimeMs?: number | undefined;
   /** Shown by pending(). Each process needs its own, so that a suspect record can run alone. Default: a random one. */
   worker?: string;
-  /** Gets what handlers throw, lost leases and failed acks. Default: console.error. If it throws, work ends. */
+  /** Gets what handlers throw, lost leases, and why acks wait or fail. Default: console.error. A throw ends work. */
   onError?: (error: unknown, record?: StreamRecord) => void;
 }
 
@@ -88,13 +88,25 @@ interface Held {
   acking: boolean;
   /** The longest time for which the event loop did not run. */
   blockedMs: number;
+  renewals: number;
 }
 
 /** Short, so that shutdown can wait for the answer. Aborting a pull could lose leases that were just granted. */
 const PULL_WAIT_MS = 1000;
 /** A tenth of the shortest lease. */
 const RENEW_CHECK_MS = 100;
-const QUOTA_DELAY_MS = 5000;
+/** For so long, a call tries again by itself, and nothing is reported. */
+const ACK_RETRY_MS = 1000;
+const ACK_PAUSE_MS_MAX = 4000;
+const REPORT_AGAIN_MS = 60_000;
+
+/** It refuses a handler's appends until someone makes room. Running the handler again would not help. */
+function lacksRoom(error: unknown): boolean {
+  return ["quota-exceeded", "disk-full", "too-many-streams", "overloaded"].some((code) => hasCode(error, code));
+}
+
+const isOutage = ({ code, status }: CairnError) =>
+  code === "unreachable" || [408, 421, 429, 502, 503, 504].includes(status ?? 0);
 
 let processName: string | undefined;
 
@@ -137,6 +149,8 @@ export class Worker<T> {
   readonly #stop = new AbortController();
   #failure: { error: unknown } | undefined;
   #leaseMs = 0;
+  /** When an ack last reported that it waits, by the error's code. */
+  readonly #reportedAt = new Map<string, number>();
   /** Records to ask for in a lease. */
   #records: number;
 
@@ -239,6 +253,7 @@ export class Worker<T> {
         // A node that hangs must not use up the leases.
         const requestTimeoutMs = Math.min(Math.max(leaseMs / 4, 1000), 15_000);
         const { lost } = await this.#subscription.ackWith(acks, { signal }, { requestTimeoutMs });
+        for (const held of acks.map(({ lease }) => this.#held.get(lease))) if (held) ++held.renewals;
         for (const held of lost.map((lease) => this.#held.get(lease))) {
           if (held?.acking === false) held.lost.abort(new CairnError("lease-lost", "the lease has ended"));
         }
@@ -250,7 +265,7 @@ export class Worker<T> {
 
   /** Never rejects. */
   async #hold(lease: Lease<T>): Promise<void> {
-    const held = { lost: new AbortController(), acking: false, blockedMs: 0 };
+    const held = { lost: new AbortController(), acking: false, blockedMs: 0, renewals: 0 };
     this.#held.set(lease.lease, held);
     try {
       await this.#process(lease, held);
@@ -262,12 +277,40 @@ export class Worker<T> {
     this.#held.delete(lease.lease);
   }
 
+  /** Repeats an ack while waiting can help. The lease is renewed meanwhile, so its handlers need not run again. */
+  async #insist(ack: Ack, held: Held, record?: StreamRecord, appends?: readonly Append[]): Promise<AckResult> {
+    const stop = this.#stop.signal;
+    const options = { appends, idempotencyKey: randomId() };
+    let [isLast, inDoubt] = [false, false];
+    let silentSince: number | undefined; // in renewals
+    for (let pauseMs = 250; ; pauseMs = Math.min(2 * pauseMs, ACK_PAUSE_MS_MAX)) {
+      try {
+        const result = await this.#subscription.ackWith(ack, options, isLast ? {} : { retryForMs: ACK_RETRY_MS });
+        return { ...result, repeated: result.repeated || inDoubt };
+      } catch (error) {
+        if (!(error instanceof CairnError)) throw error;
+        const waitsForRoom = appends !== undefined && lacksRoom(error);
+        if (waitsForRoom ? stop.aborted : isLast || !isOutage(error)) throw error;
+        inDoubt ||= error.outcome === "unknown";
+        silentSince = ["unreachable", "bad-answer"].includes(error.code) ? (silentSince ?? held.renewals) : undefined;
+        if (performance.now() - (this.#reportedAt.get(error.code) ?? -Infinity) >= REPORT_AGAIN_MS) {
+          this.#reportedAt.set(error.code, performance.now());
+          const text = `the ack waits, and keeps its lease and results: ${error.message}`;
+          this.#report(new CairnError(error.code, text, error), record);
+        }
+        await sleep(pauseMs * (0.5 + Math.random() / 2), stop);
+        // If renewals get answers and this does not, something on the way refuses it.
+        isLast = !waitsForRoom && (stop.aborted || held.renewals > (silentSince ?? Infinity));
+      }
+    }
+  }
+
   async #process({ lease, records, attempt }: Lease<T>, held: Held): Promise<void> {
     const { signal } = held.lost;
     const settle = async (ack: Omit<Ack, "lease">, appends?: readonly Append[]) => {
       signal.throwIfAborted();
       held.acking = true;
-      const { lost, repeated } = await this.#subscription.ack({ lease, ...ack }, { appends });
+      const { lost, repeated } = await this.#insist({ lease, ...ack }, held, records[0], appends);
       if (lost.length > 0 && !repeated) throw new CairnError("lease-lost", "the lease ended before its ack");
     };
     for (const [index, record] of records.entries()) {
@@ -283,14 +326,17 @@ export class Worker<T> {
         return await settle({ nextOffset: record.offset + 1 }, appends);
       } catch (error) {
         signal.throwIfAborted();
+        if (held.acking && lacksRoom(error)) {
+          // The worker stops. That is not the record's fault, so it goes back without using an attempt.
+          this.#report(error, record);
+          await this.#subscription.ackWith({ lease, nextOffset: record.offset }, {}, { retryForMs: ACK_RETRY_MS });
+          return;
+        }
         if (held.acking && error instanceof CairnError && (error.outcome === "unknown" || error.code === "lease-lost"))
           throw error;
         if (error instanceof Delay)
           return settle({ action: "delay", nextOffset: record.offset, delayMs: error.delayMs });
         this.#report(error, record);
-        // Not the record's fault, so it must not use up its attempts.
-        if (held.acking && hasCode(error, "quota-exceeded"))
-          return settle({ action: "delay", nextOffset: record.offset, delayMs: QUOTA_DELAY_MS });
         const action = error instanceof GiveUp ? "dead" : "retry";
         const delayMs = error instanceof RetryLater ? error.delayMs : undefined;
         return settle({ action, nextOffset: record.offset, delayMs, error: textOf(error) });
