@@ -2,10 +2,12 @@
 """`cairn work`: what its commands get, how they end, signals, and failures of workers and nodes."""
 
 import base64
+import http.server
 import json
 import os
 import signal
 import subprocess
+import threading
 
 from harness.case import bin_dir, main, wait_until
 from harness.cluster import Cluster
@@ -70,6 +72,29 @@ class WorkCase(ConsumerCase):
             offsets = [offset for name, offset, _ in self.runs() if name == stream]
             self.assertEqual((offsets, set(offsets)), (sorted(offsets), set(range(records))), stream)
         self.assertEqual(self.counts("s", "done", "lag_records"), (len(streams) * records, 0))
+
+
+class NoRenewals(http.server.BaseHTTPRequestHandler):
+    """Passes requests on to `server.node`, but refuses renewals as a nearly full disk does."""
+
+    def do_POST(self):
+        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        status, answer = 503, b'{"code":"disk-full","detail":"the disk is full","outcome":"rejected"}'
+        if b"extend" not in body:
+            with self.server.node.client() as client:
+                got = client.request(self.command, self.path, {"Content-Type": "application/json"}, body or None)
+            status, answer = got.status, got.body
+        self.send_response(status)
+        self.send_header("Cairn-Node", "n1")
+        self.send_header("Content-Length", str(len(answer)))
+        self.end_headers()
+        self.wfile.write(answer)
+
+    def do_GET(self):
+        self.do_POST()
+
+    def log_message(self, *_):
+        pass
 
 
 class OneNode(WorkCase):
@@ -199,6 +224,18 @@ class OneNode(WorkCase):
         self.hold.unlink()
         self.ends(worker)
         self.assertEqual(self.runs(), [("jobs/1", 0, 1)])
+
+    def test_a_job_is_acked_although_its_renewal_is_refused(self):
+        self.create("--lease-ms", "6s")
+        self.store({"jobs/1": [1]})
+        front = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), NoRenewals))
+        front.node, self.servers = self.node, f"http://127.0.0.1:{front.server_port}"
+        threading.Thread(target=front.serve_forever, daemon=True).start()
+        self.addCleanup(front.shutdown)
+        worker = self.spawn(NOTE + HOLD, "-n", "1")
+        self.hear(worker, "the disk is full")
+        self.hold.unlink()
+        self.ends(worker)
 
     def test_a_lost_lease_is_told(self):
         self.create("--lease-ms", "2s", "--max-attempts", 1)

@@ -121,6 +121,8 @@ private:
   }
 
   bool tries_again(const error& why) {
+    // A full disk may refuse the renewal, and yet take the ack.
+    if (job_.valid() && job_.wait_for(0ms) == std::future_status::ready) return false;
     if (shared_.stops() && !stopping_since_) stopping_since_ = work_clock::now();
     if (stopping_since_ && work_clock::now() - *stopping_since_ >= patience_) return false;
     if (!shared_.cut_off.exchange(true)) say(why.detail + "; trying again");
@@ -200,12 +202,12 @@ private:
                   job_environment(shared_.environment, options.subscription, lease),
                   job_input(record, options.format)};
     if (options.max_time_ms) call.time_limit = milliseconds(*options.max_time_ms);
-    auto job = std::async(std::launch::async, [&] { return run_job(call, shared_.aborted); });
+    job_ = std::async(std::launch::async, [&] { return run_job(call, shared_.aborted); });
     const milliseconds period = renewal_period(lease);
     bool held = true;
-    while (held && job.wait_for(period) == std::future_status::timeout)
+    while (held && job_.wait_for(period) == std::future_status::timeout)
       held = extend(lease, place);
-    const auto ack = judge(job.get(), lease, place);
+    const auto ack = judge(job_.get(), lease, place);
     if (held) finish(ack.value_or(give_back), place);
   }
 
@@ -265,6 +267,7 @@ private:
 
   work_state& shared_;
   std::unique_ptr<net::log_client> client_;
+  std::future<result<job_end>> job_;  // valid from the start of a command until it is judged
   // Of the current call to insist():
   milliseconds patience_{0};
   std::optional<work_clock::time_point> stopping_since_;
