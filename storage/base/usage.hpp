@@ -30,11 +30,12 @@ struct usage_part {
   std::uint64_t bytes = 0;
   std::uint64_t records = 0;
   std::uint64_t streams = 0;
+  std::uint64_t bucket_bytes = 0;  ///< live, but only in the bucket; not part of `bytes`
 };
 
 struct usage_reply {
   usage_part all{};
-  std::vector<usage_part> parts{};  ///< the largest first, then by name
+  std::vector<usage_part> parts{};  ///< the largest first: on the disk, then in the bucket
 };
 
 /// What is right under a prefix. unavailable: the node has not measured these streams yet.

@@ -19,6 +19,33 @@ bool has_only_tombstones(const proto::op::append& append) {
   return count == append.count;
 }
 
+/// What the stream's retention by size will keep, if this append makes it drop about as much as it
+/// adds. Only an append moves that limit, so a refusal would keep the old records for ever.
+std::optional<std::uint64_t> kept_after(const stream_settings& keep, const stream_usage& now,
+                                        const proto::op::append& append) {
+  const std::uint64_t bytes = append.records.size();
+  if (keep.retention_bytes >= std::max<std::uint64_t>(bytes, 1) &&
+      now.bytes >= keep.retention_bytes)
+    return keep.retention_bytes;
+  const std::uint64_t mean_bytes = (bytes + append.count - 1) / append.count;
+  if (keep.retention_records == 0 || now.records < keep.retention_records ||
+      mean_bytes > now.bytes / now.records)
+    return std::nullopt;
+  return mean_bytes * keep.retention_records;
+}
+
+std::optional<quota_plea> plea_of(const state_tables& state, const proto::command& part) {
+  const stream_row* const s = state.streams.find(part.stream);
+  if (parse_command<v1::ConsumerCommand>(part.acks).acknowledge().with_dead_letter())
+    return quota_plea{};
+  if (has_only_tombstones(part.body()))
+    return quota_plea{.frees = s != nullptr && s->settings().compact != 0};
+  if (s == nullptr) return std::nullopt;
+  const auto kept_bytes = kept_after(s->settings(), state.usage.of(*s), part.body());
+  if (!kept_bytes) return std::nullopt;
+  return quota_plea{.frees = true, .kept_bytes = *kept_bytes};
+}
+
 append_outcome over_quota(const quota_info& quota, std::uint32_t part) {
   v1::Quota facts;
   facts.set_prefix(quota.prefix);
@@ -56,12 +83,18 @@ std::optional<append_outcome> refuse_for_quota(const state_tables& state,
     const proto::command& part = write[i];
     if (part.body().count == 0 || part.stream.starts_with('_')) continue;
     auto quota = state.quotas.reached_by(part.stream);
-    const bool deletes = quota && has_only_tombstones(part.body());
-    if (deletes) quota = state.quotas.reached_by(part.stream, true);
+    const auto plea = quota ? plea_of(state, part) : std::nullopt;
+    if (plea) quota = state.quotas.reached_by(part.stream, plea);
     if (!quota) continue;
-    if (parse_command<v1::ConsumerCommand>(write[0].acks).acknowledge().with_dead_letter()) break;
     append_outcome refusal = over_quota(*quota, i);
-    if (deletes) refusal.detail += ". Tombstones have used up their extra room too";
+    if (plea && plea->kept_bytes > quota->bytes_max) {
+      refusal.detail += ". The stream's retention keeps more than the quota allows";
+    } else if (plea) {
+      refusal.detail += ". The extra room for tombstones and dead letters is used up too";
+    }
+    if (const stream_row* const s = state.streams.find(part.stream);
+        s != nullptr && state.usage.tombstone_bytes(*s) > quota->bytes_max / 2)
+      refusal.detail += ". Tombstones stay for tombstone_ms, and while a member is down";
     return refusal;
   }
   return std::nullopt;

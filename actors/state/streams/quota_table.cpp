@@ -1,7 +1,6 @@
 #include "actors/state/streams/quota_table.hpp"
 
 #include "proto/cairn/v1/quota.pb.h"
-#include "storage/base/units.hpp"
 
 #include <fmt/format.h>
 
@@ -12,7 +11,7 @@ std::vector<quota_info> quota_table::list() const {
   all.reserve(rows_.size());
   for (const auto& [prefix, one] : rows_.all()) {
     all.push_back({prefix, one.bytes_max});
-    if (usage_.is_measured() && !one.uncounted_from) all.back().bytes = one.bytes;
+    if (usage_.is_measured() && !one.uncounted_from) all.back().bytes = one.used_bytes();
   }
   return all;
 }
@@ -29,13 +28,18 @@ const quota_table::entry* quota_table::narrowest_of(std::string_view stream) con
 }
 
 std::optional<quota_info> quota_table::reached_by(std::string_view stream,
-                                                  bool for_tombstones) const {
+                                                  std::optional<quota_plea> plea) const {
   if (!any_is_reached()) return std::nullopt;
   for (const entry* at = narrowest_of(stream); at != nullptr; at = at->second.wider) {
     const quota& one = at->second;
-    // There is room to delete every key, but not to fill the disk with tombstones.
-    if (one.reached_bytes && (!for_tombstones || one.bytes > 2 * *one.reached_bytes + k_mib_bytes))
-      return quota_info{at->first, one.bytes_max, one.bytes};
+    if (!one.reached_bytes) continue;
+    if (plea && plea->kept_bytes <= one.bytes_max) {
+      // There is room to delete every key, but not to fill the disk, nor anew after each restart.
+      const std::uint64_t stopped_bytes =
+          one.was_loaded_full && !plea->frees ? one.bytes_max : *one.reached_bytes;
+      if (one.bytes <= 2 * stopped_bytes + k_mib_bytes) continue;
+    }
+    return quota_info{at->first, one.bytes_max, one.used_bytes()};
   }
   return std::nullopt;
 }
@@ -49,6 +53,24 @@ bool quota_table::is_near(std::string_view stream) const {
   while (at != nullptr && !at->second.is_near())
     at = at->second.wider;
   return at != nullptr;
+}
+
+std::uint64_t quota_table::near_mark() const {
+  std::uint64_t mark = 0;
+  for (const auto& [prefix, one] : rows_.all())
+    mark += one.is_near() ? one.row + 1 : 0;
+  return mark;
+}
+
+tombstone_load quota_table::tombstones() const {
+  tombstone_load most = tombstone_load::light;
+  for (const auto& [prefix, one] : rows_.all()) {
+    if (2 * one.tombstone_bytes < one.tombstone_room_bytes()) continue;
+    if (one.reached_bytes && one.tombstone_bytes > one.tombstone_room_bytes())
+      return tombstone_load::blocking;
+    most = tombstone_load::heavy;
+  }
+  return most;
 }
 
 room_use quota_table::use_of(std::string_view body) const {
@@ -70,6 +92,7 @@ append_outcome quota_table::apply(std::string_view body, std::uint64_t position)
     build_indexes();
   } else if (rows_.contains(c.prefix())) {
     rows_.edit(c.prefix()).bytes_max = c.bytes_max();
+    rows_.at(c.prefix()).was_loaded_full = false;
     note_sum(rows_.at(c.prefix()));
   } else if (rows_.size() >= k_quotas_max) {
     return {.code = errc::limit_reached,
@@ -83,12 +106,13 @@ append_outcome quota_table::apply(std::string_view body, std::uint64_t position)
 }
 
 void quota_table::change_sums(std::string_view stream, std::uint64_t before_bytes,
-                              std::uint64_t bytes) {
+                              std::uint64_t bytes, bool of_tombstones) {
   for (const entry* at = narrowest_of(stream); at != nullptr; at = at->second.wider) {
     const quota& one = at->second;
     if (one.uncounted_from && stream >= *one.uncounted_from) continue;
     // A sum that a bug has left too low must not stop every node, or wrap around.
-    one.bytes = std::max(one.bytes + bytes, before_bytes) - before_bytes;
+    std::uint64_t& sum = of_tombstones ? one.tombstone_bytes : one.bytes;
+    sum = std::max(sum + bytes, before_bytes) - before_bytes;
     note_sum(one);
   }
 }
@@ -113,19 +137,25 @@ void quota_table::count_some(const entry& of) {
       return;
     }
     // As narrowest_of() decides it.
-    if (s.name == shared || s.name.starts_with(prefix)) one.bytes += usage_.of(s).bytes;
+    if (s.name != shared && !s.name.starts_with(prefix)) continue;
+    one.bytes += usage_.of(s).bytes;
+    one.tombstone_bytes += usage_.tombstone_bytes(s);
   }
   std::erase(counting_, &of);
   note_sum(one);
 }
 
 void quota_table::note_sum(const quota& one) {
-  if (one.uncounted_from || one.bytes < one.bytes_max) {
+  if (one.uncounted_from || one.used_bytes() < one.bytes_max) {
+    if (!one.uncounted_from) one.was_loaded_full = false;
     if (std::exchange(one.reached_bytes, {})) --reached_;
     return;
   }
   if (!one.reached_bytes) ++reached_;
-  one.reached_bytes = std::clamp(one.reached_bytes.value_or(one.bytes), one.bytes_max, one.bytes);
+  // Tombstones that are there at first must not earn room for more.
+  const bool goes_on = one.reached_bytes && usage_.is_measured();
+  const std::uint64_t bytes = one.bytes - (goes_on ? 0 : std::min(one.tombstone_bytes, one.bytes));
+  one.reached_bytes = std::max(std::min(one.reached_bytes.value_or(bytes), bytes), one.bytes_max);
 }
 
 void quota_table::build_indexes() {
@@ -160,7 +190,8 @@ bool quota_table::format::load(std::uint64_t number, std::string_view body, std:
   v1::Quota row;
   if (!parse_row(body, row) || !row.has_bytes_max()) return false;
   prefix = row.prefix();
-  one = {.row = number, .bytes_max = row.bytes_max(), .uncounted_from = ""};
+  one = {
+      .row = number, .bytes_max = row.bytes_max(), .uncounted_from = "", .was_loaded_full = true};
   return true;
 }
 

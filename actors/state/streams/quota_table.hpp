@@ -6,11 +6,25 @@
 #include "actors/state/rows/row_table.hpp"
 #include "actors/state/streams/stream_table.hpp"
 #include "actors/state/streams/usage_table.hpp"
+#include "storage/base/units.hpp"
 #include "storage/base/usage.hpp"
 
 namespace cairn::actors {
 
-/// Invariant: a quota's sum is that of usage_table::of() over the streams that it has counted.
+/// Why an append may use the *extra room* of a quota that is used up.
+struct quota_plea {
+  bool frees = false;  ///< it makes older records go, so it gets room however full the prefix was
+  std::uint64_t kept_bytes = 0;  ///< what its stream then keeps; a smaller quota refuses it
+};
+
+/// How much of their own room the tombstones under a quota take.
+enum class tombstone_load : std::uint8_t {
+  light,
+  heavy,     ///< half or more
+  blocking,  ///< more than all, and the quota is used up
+};
+
+/// Invariant: a quota's sums are those of the usage_table over the streams that it has counted.
 /// Pure. Owner: one thread at a time.
 class quota_table final : public state_table {
 public:
@@ -23,13 +37,17 @@ public:
   [[nodiscard]] std::vector<quota_info> list() const;
   /// False: reached_by() finds nothing for any stream.
   [[nodiscard]] bool any_is_reached() const { return reached_ > 0 && usage_.is_measured(); }
-  /// The narrowest quota that is used up and selects this stream. `for_tombstones`: only if the
-  /// room for those is used up too.
+  /// The narrowest quota that is used up and selects this stream. With a `plea`: only if it
+  /// has no extra room for that.
   [[nodiscard]] std::optional<quota_info> reached_by(std::string_view stream,
-                                                     bool for_tombstones = false) const;
+                                                     std::optional<quota_plea> plea = {}) const;
   /// True if three quarters are used: of any quota, or of one that selects this stream.
   [[nodiscard]] bool any_is_near() const;
   [[nodiscard]] bool is_near(std::string_view stream) const;
+  /// Changes when other quotas are near.
+  [[nodiscard]] std::uint64_t near_mark() const;
+  /// Of the quota that has the highest.
+  [[nodiscard]] tombstone_load tombstones() const;
   /// Of an op::quota. A change ranks with deletions: it stops the writer that fills the disk.
   [[nodiscard]] room_use use_of(std::string_view body) const;
   [[nodiscard]] bool is_counting() const { return !counting_.empty(); }
@@ -39,6 +57,10 @@ public:
   /// Call it whenever the bytes of usage_table::of() change. Only the difference matters.
   void resize(const stream_row& s, std::uint64_t before_bytes, std::uint64_t bytes) {
     if (!empty() && bytes != before_bytes) change_sums(s.name, before_bytes, bytes);
+  }
+  /// Likewise for usage_table::tombstone_bytes().
+  void resize_tombstones(const stream_row& s, std::uint64_t before_bytes, std::uint64_t bytes) {
+    if (bytes != before_bytes) change_sums(s.name, before_bytes, bytes, true);
   }
   /// Adds a bounded number of streams to a sum that is not complete. @pre is_counting()
   void count_some();
@@ -52,11 +74,20 @@ private:
     std::uint64_t row = 0;  // the position of the command that created it
     std::uint64_t bytes_max = 0;
     mutable std::uint64_t bytes = 0;
+    mutable std::uint64_t tombstone_bytes = 0;             // part of `bytes`
     mutable std::optional<std::string> uncounted_from{};   // a stream's name
     mutable std::optional<std::uint64_t> reached_bytes{};  // the lowest sum since it was used up
     mutable const entry* wider = nullptr;                  // the longest other prefix of its own
+    mutable bool was_loaded_full = false;  // so it may have been given its extra room before
 
-    [[nodiscard]] bool is_near() const { return bytes >= bytes_max - bytes_max / 4; }
+    [[nodiscard]] bool is_near() const {
+      return uncounted_from || bytes >= bytes_max - bytes_max / 4;
+    }
+    [[nodiscard]] std::uint64_t tombstone_room_bytes() const { return bytes_max + k_mib_bytes; }
+    /// What the limit applies to.
+    [[nodiscard]] std::uint64_t used_bytes() const {
+      return bytes - (is_near() ? std::min({tombstone_bytes, tombstone_room_bytes(), bytes}) : 0);
+    }
   };
   struct format {
     using rows = std::map<std::string, quota, std::less<>>;
@@ -65,7 +96,8 @@ private:
   };
 
   [[nodiscard]] const entry* narrowest_of(std::string_view stream) const;
-  void change_sums(std::string_view stream, std::uint64_t before_bytes, std::uint64_t bytes);
+  void change_sums(std::string_view stream, std::uint64_t before_bytes, std::uint64_t bytes,
+                   bool of_tombstones = false);
   void count_some(const entry& of);
   void note_sum(const quota& one);
   void build_indexes();

@@ -12,6 +12,13 @@ struct stream_usage {
   std::uint64_t records = 0;
 };
 
+/// What a pass of the usage_meter has found in one stream.
+struct stream_measure {
+  stream_usage absent{};
+  stream_usage moved{};  ///< all before its first run on this disk, live or not; 0 without a bucket
+  std::uint64_t tombstone_bytes = 0;  ///< only of a compacted stream whose quota is near
+};
+
 /// Neither replicated nor saved, so no outcome may depend on it. The usage_meter fills it.
 /// Pure. Owner: one thread at a time.
 class usage_table {
@@ -20,24 +27,42 @@ public:
   [[nodiscard]] bool is_measured() const { return is_measured_; }
   /// The last measurement plus later appends.
   [[nodiscard]] stream_usage of(const stream_row& s) const {
-    const stream_usage* const found = absent_.find(s.id);
-    const stream_usage absent = found == nullptr ? stream_usage{} : *found;
+    const stream_usage absent = find(absent_, s);
     const std::uint64_t lowest = s.limited ? s.limited->floor.offset : 0;
     return {s.total_bytes - absent.bytes, s.next_offset - std::max(absent.records, lowest)};
   }
 
-  /// Tell the quota_table of the difference.
-  void set_absent(const stream_row& s, const stream_usage& absent) {
-    CAIRN_CHECK(absent.bytes <= s.total_bytes && absent.records <= s.next_offset,
-                "stream {} lacks more than it has ever had", s.id);
-    if (absent.bytes == 0 && absent.records == 0) return absent_.erase(s.id);
-    absent_[s.id] = absent;
+  [[nodiscard]] stream_usage moved(const stream_row& s) const { return find(moved_, s); }
+  [[nodiscard]] std::uint64_t tombstone_bytes(const stream_row& s) const {
+    return find(tombstones_, s).bytes;
   }
-  void remove(const stream_row& s) { absent_.erase(s.id); }
+
+  /// Tell the quota_table of the differences.
+  void set(const stream_row& s, const stream_measure& found) {
+    CAIRN_CHECK(found.absent.bytes <= s.total_bytes && found.absent.records <= s.next_offset,
+                "stream {} lacks more than it has ever had", s.id);
+    put(absent_, s, found.absent);
+    put(moved_, s, found.moved);
+    put(tombstones_, s, {found.tombstone_bytes});
+  }
+  void remove(const stream_row& s) { set(s, {}); }
   void set_measured() { is_measured_ = true; }
 
 private:
-  id_table<stream_usage> absent_;
+  using figures = id_table<stream_usage>;
+
+  [[nodiscard]] static stream_usage find(const figures& in, const stream_row& s) {
+    const stream_usage* const found = in.find(s.id);
+    return found == nullptr ? stream_usage{} : *found;
+  }
+  static void put(figures& in, const stream_row& s, const stream_usage& value) {
+    if (value.bytes == 0 && value.records == 0) return in.erase(s.id);
+    in[s.id] = value;
+  }
+
+  figures absent_;
+  figures moved_;
+  figures tombstones_;
   bool is_measured_ = false;
 };
 

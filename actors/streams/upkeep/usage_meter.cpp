@@ -1,6 +1,7 @@
 #include "actors/streams/upkeep/usage_meter.hpp"
 
 #include "actors/state/stream_state.hpp"
+#include "actors/state/upkeep/compaction_table.hpp"
 
 namespace cairn::actors {
 namespace {
@@ -16,11 +17,24 @@ std::uint64_t unmeasured_deaths(const stream_state& state) {
   return state.deaths() - state.tables().counted_deaths;
 }
 
+stream_usage usage_before(const storage::run& r) {
+  return {r.bytes_before, r.offset + r.cut};
+}
+
+bool has_tombstones_near_quota(const stream_state& state, const stream_row& s) {
+  if (s.settings().compact == 0 || !state.quotas().is_near(s.name)) return false;
+  const auto found = state.compaction().all().find(s.id);
+  if (found == state.compaction().all().end()) return false;
+  const v1::CompactionRow& row = found->second.row;
+  return (row.has_tombstones_end() ? row.tombstones_end() : s.next_offset) > row.purged_offset();
+}
+
 }  // namespace
 
 usage_meter::facts usage_meter::look() const {
   return store_.streams->with_state([this](const stream_state& state, const auto& tables) {
-    return facts{{unmeasured_deaths(state), tables->local_from, store_.streams->files_round()},
+    return facts{{unmeasured_deaths(state), tables->local_from, store_.streams->files_round(),
+                  state.quotas().near_mark()},
                  store_.files.changes().tables,
                  state.applied(),
                  state.last_stream_id(),
@@ -127,14 +141,19 @@ void usage_meter::choose_some(pass& now) const {
       const bool expires = has_retention(s->settings()) && s->next_offset != 0;
       // After damage, the last figure may be too low although nothing is absent.
       const std::uint64_t bytes = state.usage().of(*s).bytes;
-      const bool is_wanted = now.is_full ? expires || bytes != s->total_bytes ||
+      const bool samples = has_tombstones_near_quota(state, *s);
+      const bool has_changed = bytes != s->total_bytes || state.usage().tombstone_bytes(*s) != 0;
+      const bool is_wanted = now.is_full ? expires || samples || has_changed ||
                                                liveness(state).may_lack(*s, tables->local_from)
                                          : expires && bytes != 0;
       if (!is_wanted) continue;
-      now.streams.push_back({s->id,
-                             s->next_offset,
-                             {s->total_bytes, s->next_offset},
-                             state.compaction().may_have_gaps(s->id)});
+      const stream_usage all{s->total_bytes, s->next_offset};
+      now.streams.push_back(
+          {s->id, s->next_offset, all, all, samples || state.compaction().may_have_gaps(s->id)});
+      // Before the first measurement, `bytes` has all that was ever compacted away.
+      if (samples)
+        now.tombstones[s->id] = {
+            std::min(bytes, state.compaction().stored_bytes(s->id).value_or(bytes))};
       now.from = std::max(now.from, s->last_position + 1);
       if (fronts_.contains(s->id)) {
         now.known.emplace_back(now.streams.size() - 1, s->last_position);
@@ -168,6 +187,7 @@ bool usage_meter::follow_front(candidate& s) {
     if (row.offset >= s.end_offset) return false;
   }
   s.absent = known.mapped().absent = usage_before(row, liveness::of(row, *floor));
+  s.moved = usage_before(row);
   s.end_offset = 0;  // so that the scans of other streams pass it by
   fronts_.insert(std::move(known));
   return true;
@@ -207,7 +227,9 @@ void usage_meter::take_run(pass& now, const live_scan& scan, const live_run& r) 
     add_lead(now, r.previous);
     ++s->tables;
   }
+  if (r.offset < s->moved.records) s->moved = usage_before(r);
   if (!r.range || r.position < now.position) return;
+  if (s->may_be_thinned) sample_tombstones(now, scan, r);
   if (s->tables > 2 && !s->may_be_thinned) {
     const auto known = fronts_.find(s->id);
     if (known == fronts_.end() ? fronts_.size() < k_fronts_max
@@ -221,19 +243,15 @@ void usage_meter::take_run(pass& now, const live_scan& scan, const live_run& r) 
 }
 
 // Only its bytes tell how many records compaction has left in a run. A pass reads few of them.
-std::uint64_t usage_meter::count_thinned(pass& now, const live_scan& scan, live_run r) const {
+std::uint64_t usage_meter::count_thinned(pass& now, const live_scan& scan,
+                                         const live_run& r) const {
   constexpr std::uint64_t k_read_bytes_max = 2 * k_mib_bytes;
   const std::uint64_t offsets = r.range.end - r.range.first;
   if (r.count > 1 && now.read_bytes < k_read_bytes_max) {
     now.read_bytes += r.size + 4 * k_kib_bytes;
-    const storage::run& row = r;
-    const std::span wanted(&row, 1);
-    std::vector<shared_bytes> bytes;
-    if (scan.file() != nullptr ? scan.file()->read(wanted, false, bytes)
-                               : store_.log->read_runs(wanted, false, bytes)) {
-      cut_to(r.range, r, bytes[0]);
+    if (const auto bytes = read_run(scan, r)) {
       std::uint64_t records = 0;
-      proto::batch_reader reader(bytes[0].span());
+      proto::batch_reader reader(bytes->span());
       for (proto::record_view record; reader.next(record);)
         ++records;
       return records;
@@ -243,13 +261,51 @@ std::uint64_t usage_meter::count_thinned(pass& now, const live_scan& scan, live_
   return std::max<std::uint64_t>((offsets * r.size + appended_bytes / 2) / appended_bytes, 1);
 }
 
+void usage_meter::sample_tombstones(pass& now, const live_scan& scan, const live_run& r) const {
+  constexpr std::uint64_t k_reads = 1024;  // for all streams together, but at least four for each
+  const auto found = now.tombstones.find(r.stream);
+  if (found == now.tombstones.end()) return;
+  sampling& s = found->second;
+  const std::uint64_t bytes = bytes_in(r, r.range);
+  if (s.unread_bytes > bytes) {
+    s.unread_bytes -= bytes;
+  } else if (const auto records = read_run(scan, r)) {
+    s.unread_bytes = s.stream_bytes / std::max<std::uint64_t>(k_reads / now.tombstones.size(), 4);
+    std::uint64_t other_bytes = 0;
+    proto::batch_reader reader(records->span());
+    proto::record_view record;
+    for (std::size_t left = records->size(); reader.next(record); left = reader.rest().size())
+      other_bytes += record.tombstone ? 0 : left - reader.rest().size();
+    s.share = 1 - static_cast<double>(std::min(other_bytes, bytes)) /
+                      static_cast<double>(std::max<std::uint64_t>(bytes, 1));
+  }
+  s.found_bytes += s.share * static_cast<double>(bytes);
+}
+
+std::optional<shared_bytes> usage_meter::read_run(const live_scan& scan, live_run r) const {
+  const storage::run& row = r;
+  const std::span wanted(&row, 1);
+  std::vector<shared_bytes> bytes;
+  if (!(scan.file() != nullptr ? scan.file()->read(wanted, false, bytes)
+                               : store_.log->read_runs(wanted, false, bytes)))
+    return std::nullopt;
+  cut_to(r.range, r, bytes[0]);
+  return std::move(bytes[0]);
+}
+
 void usage_meter::store_some(pass& now) {
+  const bool has_bucket = store_.streams->tables()->local_from != 0;
   store_.streams->edit_usage([&](const stream_state& state, usage_table& usage,
                                  quota_table& quotas) {
     for (std::size_t i = 0; i < k_look_rows / 2 && !now.streams.empty(); ++i) {
       if (const stream_row* const s = state.find(now.streams.back().id)) {
+        stream_measure found{now.streams.back().absent};
+        if (has_bucket) found.moved = now.streams.back().moved;
+        if (const auto sampled = now.tombstones.extract(s->id))
+          found.tombstone_bytes = static_cast<std::uint64_t>(sampled.mapped().found_bytes);
         const std::uint64_t before_bytes = usage.of(*s).bytes;
-        usage.set_absent(*s, now.streams.back().absent);
+        quotas.resize_tombstones(*s, usage.tombstone_bytes(*s), found.tombstone_bytes);
+        usage.set(*s, found);
         quotas.resize(*s, before_bytes, usage.of(*s).bytes);
       }
       // They differ if records were lost behind the front.

@@ -26,8 +26,9 @@ public:
   void start_over();
 
 private:
-  /// Changes when records may have gone for a reason other than their stream's retention.
-  using losses = std::array<std::uint64_t, 3>;
+  /// Changes when records may have gone for a reason other than their stream's retention, and when
+  /// other tombstones are to be measured.
+  using losses = std::array<std::uint64_t, 4>;
   struct facts {
     losses lost{};
     std::uint64_t table_changes = 0;
@@ -42,8 +43,16 @@ private:
     std::uint64_t id = 0;
     std::uint64_t end_offset = 0;
     stream_usage absent{};  // all below `end_offset`, less the live runs so far
+    stream_usage moved{};   // all before the lowest run so far
     bool may_be_thinned = false;
     std::uint32_t tables = 0;  // that its trail has left
+  };
+  /// Only the records tell which are tombstones. So a run that is read stands for those after it.
+  struct sampling {
+    std::uint64_t stream_bytes = 0;
+    std::uint64_t unread_bytes = 0;  // until the next read
+    double share = 0;                // of tombstones, in the last read
+    double found_bytes = 0;
   };
   struct front {
     storage::run row;
@@ -53,7 +62,8 @@ private:
     facts begun{};
     bool is_full = true;  // false: only of the streams with a retention
     std::uint64_t next_id = 0;
-    std::vector<candidate> streams{};  // by id
+    std::vector<candidate> streams{};                // by id
+    std::map<std::uint64_t, sampling> tombstones{};  // likewise
     // Those with a front that is still to be followed: their place there, and their last position.
     std::vector<std::pair<std::size_t, std::uint64_t>> known{};
     // The tables that have runs of those streams: from their end to their first position.
@@ -79,7 +89,11 @@ private:
   void take_run(pass& now, const live_scan& scan, const live_run& r);
   /// False: the stream needs a scan.
   [[nodiscard]] bool follow_front(candidate& s);
-  [[nodiscard]] std::uint64_t count_thinned(pass& now, const live_scan& scan, live_run r) const;
+  [[nodiscard]] std::uint64_t count_thinned(pass& now, const live_scan& scan,
+                                            const live_run& r) const;
+  void sample_tombstones(pass& now, const live_scan& scan, const live_run& r) const;
+  /// Its live records. Nothing: they cannot be read.
+  [[nodiscard]] std::optional<shared_bytes> read_run(const live_scan& scan, live_run r) const;
   void store_some(pass& now);
 
   store_context& store_;
