@@ -46,21 +46,27 @@ std::string space_usage_text(const boost::json::object& answer) {
   const std::uint64_t streams = net::number_of(answer, "streams").value_or(0);
   if (streams == 0) return "No stream has this prefix.\n";
   constexpr auto k_right = console::table::align::right;
-  console::table rows({{"NAME"},
-                       {"SIZE", k_right},
-                       {"SHARE", k_right},
-                       {"STREAMS", k_right},
-                       {"RECORDS", k_right}});
+  const std::uint64_t bucket_bytes = net::number_of(answer, "bucket_bytes").value_or(0);
+  std::vector<console::table::column> columns{
+      {"NAME"}, {"SIZE", k_right}, {"SHARE", k_right}, {"STREAMS", k_right}, {"RECORDS", k_right}};
+  if (bucket_bytes > 0) columns.push_back({"IN BUCKET", k_right});
+  console::table rows(columns);
   std::uint64_t shown = 0;
   for (const auto& one : objects_in(answer, "parts")) {
     const auto number = [&](const char* name) { return net::number_of(one, name).value_or(0); };
-    rows.add({text_in(one, "name"), bytes_text(number("bytes")),
-              space_share_text(number("bytes"), bytes), count_text(number("streams")),
-              count_text(number("records"))});
+    std::vector<console::table::cell> cells{
+        text_in(one, "name"), bytes_text(number("bytes")), space_share_text(number("bytes"), bytes),
+        count_text(number("streams")), count_text(number("records"))};
+    if (bucket_bytes > 0) cells.emplace_back(bytes_text(number("bucket_bytes")));
+    rows.add(std::move(cells));
     shown += number("streams");
   }
-  return fmt::format("{}{} in {}: live records before compression, excluding the bucket.\n{}",
+  return fmt::format("{}{} in {}: live records before compression, excluding the bucket.\n{}{}",
                      rows.text({}), bytes_text(bytes), count_of(streams, "stream"),
+                     bucket_bytes == 0
+                         ? ""
+                         : fmt::format("About {} more in the bucket, which no quota counts.\n",
+                                       bytes_text(bucket_bytes)),
                      shown < streams ? "These are the largest; --limit shows more.\n" : "");
 }
 
@@ -115,7 +121,8 @@ void add_quotas_command(CLI::App& app, const global_options& global, int& code) 
   list->require_subcommand(0, 1);
   add_output_option(*list, options->output);
   list->footer(
-      "While a quota is used up, appends to its streams are refused. Nothing is deleted.\n\n"
+      "While a quota is used up, appends to its streams are refused. Nothing is deleted.\n"
+      "Without the permission 'observe', the list has only the quotas of your own prefixes.\n\n"
       "Examples:\n  cairn quotas\n  cairn quotas set team-a/ 1GB\n  cairn quotas reset team-a/\n");
   list->callback([list, options, &global, &code] {
     if (!list->get_subcommands().empty()) return;

@@ -16,7 +16,7 @@ from harness.node import STEADY_LEADER, Node, cairn
 from harness.rpc import RpcCase
 from harness.streams import Streams, path
 from harness.subscriptions import Subscription, result
-from harness.uploads import DirectoryTarget, store, wait_moved
+from harness.uploads import SMALL, DirectoryTarget, store, wait_moved
 
 KB = "x" * 1000
 PATIENCE_S = 120
@@ -210,6 +210,27 @@ class OneNode(ClientCase, RpcCase):
         put(self.api, self.stream, flood)
         self.assert_over(put(self.api, self.stream, flood, 409))
 
+    def test_dead_letters_cannot_fill_the_disk(self):
+        self.fill()
+        self.api.append_many({self.name: [KB * 600] * 3})
+        work = Subscription(self.node, "letters").create(stream=self.name, dead_letter=self.team + "dead")
+        for _ in range(3):
+            work.ack(work.one(), action="dead")
+        parked = wait_until(lambda: self.api.get(work.path + "/pending?state=parked")["rows"], PATIENCE_S, "parking")
+        self.assertIn("quota", parked[0]["last_error"])
+        self.assertEqual(len(self.api.values(self.team + "dead")), 2)
+
+    def test_appends_push_out_what_a_retention_by_size_keeps_too_much(self):
+        for settings in ({"retention_bytes": 2000}, {"retention_records": 2}):
+            self.api.call("PUT", path(self.stream), settings, 201)
+            self.api.append_many({self.stream: [KB * 5] * 2})
+            self.assert_over(self.api.append(self.team + "other", 1, 409))
+            self.assert_over(self.api.append(self.stream, KB * 4, 409))
+            for _ in range(4):
+                self.api.append(self.stream, KB[:700])
+            wait_until(lambda: used(self.api, self.team) < 3000, PATIENCE_S, "retention")
+            self.api.call("DELETE", path(self.stream), status=204)
+
     def test_usage_has_folders_topics_and_streams(self):
         topic = self.stream
         self.kafka.create(topic, 3)
@@ -261,6 +282,91 @@ class Faults(Case):
         check(node for node in cluster if node is not old)
         cluster.restart(old)
         check(cluster)
+
+    def churn(self, api, rounds):
+        """Adds and deletes 100 kB of keys in each round, under a quota of 300 kB."""
+        api.call("PUT", path("a/table"), {"compact": True, "tombstone_ms": 1000}, 201)
+        limit(api, "a/", 300_000)
+        for number in range(rounds):
+            for body in ({"value": 1}, {"tombstone": True}):
+                records = [{"key": f"{number}.{n}.{KB}", **body} for n in range(100)]
+                wait_until(lambda records=records: put(api, "a/table", records, None).status == 201, PATIENCE_S,
+                           f"room in round {number}")
+        wait_until(lambda: put(api, "a/table", [{"key": "last", "value": 1}], None).status == 201, PATIENCE_S, "room")
+
+    def test_tombstones_that_wait_for_a_voter_leave_room_for_records(self):
+        cluster = self.enterContext(Cluster(self.dir, 3, STEADY_LEADER)).start()
+        api = Streams(cluster.wait_leader())
+        limit(api, "a/", 0)  # needs the cluster version, which needs all members
+        cluster.followers()[0].kill()
+        self.churn(api, 4)
+        wait_until(lambda: used(api, "a/") < 100, PATIENCE_S, "compaction")
+        self.assertGreater(api.get("/v1/usage")["bytes"], 400_000)
+        api.append("a/plain", KB * 300)
+        api.append("a/plain", 1, 409)
+        api.call("DELETE", path("a/table"), status=204)
+        wait_kb(api, "a/", 300)
+
+    @long
+    def test_tombstones_do_not_wait_for_a_standby_once_they_stop_appends(self):
+        cluster = self.enterContext(Cluster(self.dir, 1, STEADY_LEADER)).start()
+        api = Streams(cluster.wait_leader())
+        far = cluster.make_standby().start()
+        wait_until(lambda: far.ask("/readyz?check=in-sync"), PATIENCE_S, "the standby")
+        far.kill()
+        self.churn(api, 22)
+        self.assertGreater(api.get(path("a/table"))["purged_offset"], 0)
+        far.start()
+        wait_until(lambda: far.ask("/readyz?check=in-sync"), PATIENCE_S, "the standby")
+
+        def live_keys():
+            page = far.ask(path("a/table", "/records?limit=10000"))
+            return page and [key for key, one in {one["key"]: one for one in page["records"]}.items()
+                             if not one.get("tombstone")]
+        wait_until(lambda: live_keys() == ["last"], PATIENCE_S, "the standby's copy")
+
+    def test_a_restart_gives_no_new_extra_room(self):
+        node = self.enterContext(Node(self.dir / "n1")).start()
+        api = Streams(node)
+        api.call("PUT", path("b/x"), {"compact": True, "compact_lag_ms": 3_600_000}, 201)
+        flood = [{"key": f"{n}{KB}", "tombstone": True} for n in range(1100)]
+        for prefix in ("a/", "b/"):
+            limit(api, prefix, 0)
+            wait_kb(api, prefix, 0)
+            put(api, prefix + "x", flood)
+        node.stop()
+        api = Streams(node.start())
+        for prefix in ("a/", "b/"):
+            wait_until(lambda prefix=prefix: used(api, prefix), PATIENCE_S, "a measurement")
+            put(api, prefix + "x", flood, 409)
+
+    def test_usage_tells_what_is_in_the_bucket(self):
+        args = (*SMALL, "--history-target", DirectoryTarget(self.dir / "bucket").name)
+        node = self.enterContext(Node(self.dir / "n1", args=args)).start()
+        api = Streams(node)
+
+        def wait_in_bucket(**wanted):
+            def found():
+                return {one["name"]: one["bucket_bytes"] // 10_000 for one in api.get("/v1/usage?prefix=t/")["parts"]}
+            wait_until(lambda: found() == {f"t/{name}": tens for name, tens in wanted.items()}, PATIENCE_S, found)
+
+        wait_moved([node], store(node, {f"t/{name}": [KB] * 200 for name in "abc"}))
+        wait_in_bucket(a=20, b=20, c=20)
+        self.assertRegex(said(node, "usage"), r"(?s)IN BUCKET.*t/ +0 B .* 59\d.* KiB")
+        api.call("PATCH", "/v1/settings", {"history_after_ms": 3_600_000}, 200)
+        api.call("POST", path("t/a", "/trim"), {"before_offset": 150}, 200)
+        api.call("PATCH", path("t/b"), {"retention_ms": 1000}, 200)
+        api.append_many({"t/c": [KB] * 100, "t/d": [KB] * 100})
+        api.call("POST", path("t/d", "/trim"), {"before_offset": 50}, 200)
+        wait_in_bucket(a=5, b=0, c=20, d=0)
+        self.assertEqual(api.get("/v1/usage")["bucket_bytes"] // 10_000, 25)
+        api.call("PUT", path("t/e"), {"compact": True}, 201)
+        receipt = put(api, "t/e", [{"key": str(n % 100), "value": KB} for n in range(300)])
+        api.call("PATCH", "/v1/settings", {"history_after_ms": 1000}, 200)
+        wait_moved([node], receipt["appends"][0]["position"] + 300)
+        wait_in_bucket(a=5, b=0, c=30, d=5, e=30)
+        api.call("PATCH", path("t/e"), {"compact_within_ms": 1000}, 200)
+        wait_in_bucket(a=5, b=0, c=30, d=5, e=10)
 
     @long
     def test_compression_frees_nothing_but_the_bucket_does(self):

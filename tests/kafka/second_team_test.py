@@ -44,6 +44,17 @@ class SecondTeam(SecureCase):
                     f"sasl.password={self.token}", f"ssl.ca.location={self.certs.dir / 'ca.crt'}"]
         return run_kcat(self.nodes[0].bootstrap, *(f"-X{one}" for one in settings), *words, data=data)
 
+    def as_team(self, *words):
+        return cairn("--server", f"https://{self.nodes[1].ports['http']}", "--ca", self.certs.dir / "ca.crt", *words,
+                     env={"CAIRN_TOKEN": self.token}, text=True)
+
+    def assert_it_sees_only_its_quotas(self):
+        for prefix in ("", "shop", "shop.orders~", "mill."):
+            self.command("quotas", "set", prefix, "1GiB")
+        listed = json.loads(self.as_team("quotas", "-o", "json").stdout)["quotas"]
+        self.assertEqual([one["prefix"] for one in listed], ["shop.", "shop.orders~"])
+        self.assertRegex(self.as_team("quotas").stdout, r"shop\. .* full")
+
     def test_it_is_added_limited_and_revoked(self):
         issued = json.loads(self.command("tokens", "issue", "--subject", "shop", "--json").stdout)
         self.token = issued["token"]
@@ -54,8 +65,10 @@ class SecondTeam(SecureCase):
         self.assertEqual(self.kcat("-Pt", "shop.orders", data=b"2\n").returncode, 0)
         self.assertIn(b"authorization failed", self.kcat("-Pt", "default", data=b"2\n").stderr)
 
+        self.assertIn("observe", self.as_team("quotas").stderr)
         self.command("quotas", "set", "shop.", "10KiB")
         wait_until(lambda: self.curl("shop.bulk", "1" * 4000) == {409}, 60, "the quota")
+        self.assert_it_sees_only_its_quotas()
         self.assertIn(b"Policy violation", self.kcat("-Pt", "shop.orders", data=b"3\n").stderr)
         self.assertEqual(self.kcat("-Cet", "shop.orders").stdout.split(), [b"1", b"1", b"1", b"2"])
         self.assertEqual(cairn(*self.nodes[0].as_admin(), "append", input=b"1\n").returncode, 0)

@@ -82,7 +82,9 @@ const steps = {
     await sees(page, "tr", /shop\/ folder of 301 streams3042.0\d MiB/);
     await page.getByRole("link", { name: "bob" }).click();
     await sees(page, "h1", "signed in as bob");
-    for (const part of ["quotas", "tokens", "rules"]) await sees(page, `#${part}`, `You may not see the ${part}`);
+    await sees(page, "#quotas p", "1 quota.");
+    await sees(page, "#quotas tr:first-child", /shop\//);
+    for (const part of ["tokens", "rules"]) await sees(page, `#${part}`, `You may not see the ${part}`);
     await audit(page, "access-refused");
   },
 

@@ -16,6 +16,16 @@ void append_quota(std::string& out, const quota_change& quota, std::optional<std
   out += '}';
 }
 
+/// A wider quota would tell what others store.
+bool is_own_quota(const caller& who, std::string_view prefix) {
+  // Partitions have the permissions of their topic.
+  const std::string_view topic = first_partition_of(prefix);
+  return std::ranges::any_of(
+      std::array{action::read, action::append, action::manage}, [&](action what) {
+        return topic == prefix ? who.may_all(what, prefix) : who.may(what, topic);
+      });
+}
+
 // The change is stored, so a failed read only leaves out the bytes.
 void answer_changed_quota(exchange& x, const quota_change& change) {
   x.read(quotas_query{}, [&x, change](const outcome<quotas_reply>& got) {
@@ -34,8 +44,17 @@ void answer_changed_quota(exchange& x, const quota_change& change) {
 
 void run_list_quotas(exchange& x, const request_head&, std::string_view) {
   x.read(quotas_query{}, x.parameters.read.linearizable, [&x](const quotas_reply& reply) {
+    std::vector<quota_info> shown = reply.quotas;
+    if (!x.who.may(action::observe) && !x.who.may(action::admin))
+      std::erase_if(shown,
+                    [&x](const quota_info& one) { return !is_own_quota(x.who, one.prefix); });
+    // An empty list would say that no quota applies, but a wider one may.
+    if (auto refused = shown.empty() ? x.who.require(action::observe) : std::nullopt) {
+      refused->detail += ". It is not needed for a quota on your own prefix, but there is none";
+      return x.fail(*std::move(refused));
+    }
     std::string out = "{";
-    list_member(out, "quotas", reply.quotas, [&](const quota_info& one) {
+    list_member(out, "quotas", shown, [&](const quota_info& one) {
       append_quota(out, {one.prefix, one.bytes_max}, one.bytes);
     });
     x.answer(200, k_json_type, out += "}\n");
@@ -73,11 +92,13 @@ void run_usage(exchange& x, const request_head&, std::string_view) {
     std::string out = "{";
     member(out, "bytes", reply.all.bytes);
     member(out, "streams", reply.all.streams);
+    member(out, "bucket_bytes", reply.all.bucket_bytes);
     list_member(out, "parts", reply.parts, [&](const usage_part& part) {
       member(out += '{', "name", part.name);
       member(out, "bytes", part.bytes);
       member(out, "streams", part.streams);
       member(out, "records", part.records);
+      member(out, "bucket_bytes", part.bucket_bytes);
       out += '}';
     });
     x.answer(200, k_json_type, out += "}\n");

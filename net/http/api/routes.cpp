@@ -56,7 +56,7 @@ constexpr auto k_routes = std::to_array<route>({
      k_always_exists},
     {put, "/v1/limits", admin, check_change_stream, run_change<op::set_streams_max>,
      k_always_exists},
-    {get, "/v1/quotas", observe, check_description, run_list_quotas},
+    {get, "/v1/quotas", subject, check_description, run_list_quotas},
     {patch, "/v1/quotas", admin, check_change_with_body, run_patch_quota},
     {get, "/v1/usage", subject, check_usage, run_usage},
     {get, "/v1/backup/streams", admin, check_backup, run_backup},
