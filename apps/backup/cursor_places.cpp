@@ -44,6 +44,7 @@ void cursor_places::apply(saved_kafka& to, const std::function<bool(std::uint64_
       one.set_stream_id(stream);
       one.set_offset(at->offset());
       one.set_text(at->text());
+      one.set_negative_offset(at->negative_offset());
     }
   }
   std::erase_if(to.groups, [](const auto& row) { return row.second.offsets().empty(); });

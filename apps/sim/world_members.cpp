@@ -177,7 +177,7 @@ void world::commit_offsets(const group_member& m) {
   for (const char partition : m.owned) {
     v1::KafkaCommand::Commit::Offset& to = *c.mutable_commit()->add_offsets();
     to.set_stream(partition_stream(k_topic_names[0], static_cast<std::uint32_t>(partition - '0')));
-    to.set_offset(static_cast<std::int64_t>(m.turn));
+    to.set_offset(m.turn % 5 == 0 ? -2 : static_cast<std::int64_t>(m.turn));
     to.set_text(std::string(1, partition));
   }
   v1::GroupCall call = call_of(m);

@@ -87,9 +87,11 @@ void group_table::set_generation(const group& of, const v1::Generation& generati
 }
 
 void group_table::set_commit(const group& of, std::uint64_t cursor, std::uint64_t stream_id,
-                             const std::string& text) {
+                             const std::string& text, std::int64_t negative_offset) {
+  CAIRN_CHECK(negative_offset <= 0, "offset {} is not negative", negative_offset);
   const v1::CommitRow* const before = commit_of(cursor);
-  if (before != nullptr && before->text() == text) return;
+  if (before != nullptr && before->text() == text && before->negative_offset() == negative_offset)
+    return;
   v1::CommitRow& commit = commits_.edit_or_add(cursor);
   CAIRN_CHECK(before == nullptr || commit.group() == of.number, "cursor {} is in two groups",
               cursor);
@@ -99,6 +101,7 @@ void group_table::set_commit(const group& of, std::uint64_t cursor, std::uint64_
   });
   commit.set_group(of.number);
   commit.set_stream_id(stream_id);
+  commit.set_negative_offset(negative_offset);
   std::string(text).swap(*commit.mutable_text());  // frees a longer one
 }
 
@@ -112,8 +115,10 @@ void group_table::count_pending(const std::string& id, std::uint64_t stream_id,
 }
 
 void group_table::cursor_moved(std::uint64_t cursor, unix_ms now_ms) {
-  if (const v1::CommitRow* const commit = commit_of(cursor))
-    change(commit->group(), [&](group& g) { g.row.set_used_ms(now_ms); });
+  const v1::CommitRow* const commit = commit_of(cursor);
+  if (commit == nullptr) return;
+  change(commit->group(), [&](group& g) { g.row.set_used_ms(now_ms); });
+  if (commit->negative_offset() != 0) commits_.edit(cursor).clear_negative_offset();
 }
 
 void group_table::cursor_removed(std::uint64_t cursor) {
@@ -168,7 +173,7 @@ status group_table::finish_restore() {
   });
   commits_.adopt_or_drop("offsets of groups", [this](std::uint64_t row, const auto& commit) {
     const group* const g = groups_.find(commit.group());
-    if (g == nullptr) return false;
+    if (g == nullptr || commit.negative_offset() > 0) return false;
     const auto* const cursor =
         cursors_.find(commit.stream_id(), proto::cursor_of_group(g->row.id()));
     if (cursor == nullptr || cursor->row != row) return false;

@@ -54,8 +54,9 @@ public:
   /// Notes that the group is used. Creates it, empty, if it is missing.
   const group& use(const std::string& id, subject_id who, std::uint64_t position, unix_ms now_ms);
   void set_generation(const group& of, const v1::Generation& generation);
+  /// `negative_offset`: see CommitRow.
   void set_commit(const group& of, std::uint64_t cursor, std::uint64_t stream_id,
-                  const std::string& text);
+                  const std::string& text, std::int64_t negative_offset = 0);
   /// Counts an offset of an open transaction in or out. It keeps the group, and room for its text.
   /// @pre the group exists.
   void count_pending(const std::string& id, std::uint64_t stream_id, std::size_t text_bytes,

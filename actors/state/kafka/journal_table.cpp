@@ -154,7 +154,10 @@ std::optional<v1::JournalStep::Place> journal_table::place_of(
   if (found == nullptr) return std::nullopt;
   v1::JournalStep::Place place;
   place.set_offset(found->offset.value());
-  if (const auto* const commit = groups_.commit_of(found->row)) place.set_text(commit->text());
+  if (const auto* const commit = groups_.commit_of(found->row)) {
+    place.set_text(commit->text());
+    place.set_negative_offset(commit->negative_offset());
+  }
   return place;
 }
 

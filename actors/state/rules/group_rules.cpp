@@ -61,15 +61,25 @@ append_outcome store_group(state_tables& state, const v1::KafkaCommand::Store& c
   return {};
 }
 
+/// Kafka returns any negative offset as it was committed. Only a bare -1 is the same as none.
+bool removes_offset(const state_tables& state, std::int64_t offset, std::string_view text) {
+  if (state.rules() < proto::k_cluster_version_one_history) return offset < 0;
+  return offset == -1 && text.empty();
+}
+
 /// Cannot fail: commit_offsets() has checked the limits.
 void put_offset(state_tables& state, const stream_row& s, const v1::TransactionPartRow& to,
                 subject_id who, const write_step& at) {
   const std::string name = proto::cursor_of_group(to.group());
-  if (to.offset() < 0) return static_cast<void>(remove_cursor(state, s, name));  // it may have none
-  const auto offset = record_offset(static_cast<std::uint64_t>(to.offset()));
+  if (removes_offset(state, to.offset(), to.text()))
+    return static_cast<void>(remove_cursor(state, s, name));  // it may have none
+  // Other readers of the cursor, and the lag, must pass over nothing.
+  const auto offset = record_offset(to.offset() < 0 ? state.streams.floor_of(s).offset
+                                                    : static_cast<std::uint64_t>(to.offset()));
   state.journal.watch_cursor(s.id, name, [&] {
     state.groups.set_commit(state.groups.use(to.group(), who, at.position, at.entry.timestamp_ms),
-                            state.cursors.put(s, name, offset, who), s.id, to.text());
+                            state.cursors.put(s, name, offset, who), s.id, to.text(),
+                            std::min<std::int64_t>(to.offset(), 0));
   });
 }
 
@@ -88,7 +98,7 @@ append_outcome commit_offsets(state_tables& state, const v1::KafkaCommand::Commi
     const stream_row* const s = state.streams.find(to.stream());
     if (s == nullptr) return errc::not_found;
     if (s->importing) return errc::unavailable;
-    if (open == nullptr && (to.offset() < 0 || c.only_removes())) {
+    if (open == nullptr && (removes_offset(state, to.offset(), to.text()) || c.only_removes())) {
       static_cast<void>(remove_cursor(state, *s, name));  // it may have none
       return errc::none;
     }

@@ -89,8 +89,10 @@ append_outcome import_offsets(state_tables& state, const v1::SavedKafka::Group& 
       empty.set_protocol_type(saved.protocol_type());
       groups.set_generation(group, empty);
     }
+    const bool has_negatives = state.rules() >= proto::k_cluster_version_one_history;
     groups.set_commit(group, state.cursors.put(*s, name, record_offset(one.offset())), s->id,
-                      one.text());
+                      one.text(),
+                      has_negatives ? std::min<std::int64_t>(one.negative_offset(), 0) : 0);
   }
   return {};
 }

@@ -36,6 +36,7 @@ std::size_t kafka_saver::add(const state_tables& state, const stream_row& s) {
     one.set_stream_id(s.id);
     one.set_offset(it->second.offset.value());
     one.set_text(commit->text());
+    one.set_negative_offset(commit->negative_offset());
     bytes += k_row_bytes + one.text().size();
   }
   return bytes;

@@ -148,6 +148,7 @@ status add_offsets(consumer_search& search, const groups_query& query, answer_cl
       one.set_next_offset(s->next_offset);
       const auto* const commit = state.groups().commit_of(cursor->second.row);
       if (commit != nullptr && query.with_texts) one.set_text(commit->text());
+      if (commit != nullptr) one.set_negative_offset(commit->negative_offset());
       streams.push_back(s->id);
     }
     return query.with_uncommitted ? add_uncommitted(state, claim, about, streams) : status();

@@ -367,7 +367,8 @@ private:
           one.error = error_code::unstable_offset;
         const auto found = by_stream.find(stream);
         if (found == by_stream.end() || one.error != error_code::none) continue;
-        one.offset = static_cast<std::int64_t>(found->second->offset());
+        const std::int64_t negative = found->second->negative_offset();
+        one.offset = negative < 0 ? negative : static_cast<std::int64_t>(found->second->offset());
         one.text = found->second->text();
       }
     }
