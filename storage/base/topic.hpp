@@ -60,6 +60,9 @@ struct topic_info {
   std::uint32_t partitions = 1;
   stream_settings settings{};
   std::shared_ptr<const v1::TopicRow> row{};  ///< null: no Kafka client has created or changed it
+  // These two are about `stream` alone, which may also be a later partition.
+  bool is_unfinished = false;                    ///< a restore or an undo is still filling it
+  std::optional<record_offset> lowest_offset{};  ///< nothing: only a stream_query can tell
 };
 
 struct topics_reply {

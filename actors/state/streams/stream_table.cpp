@@ -54,6 +54,9 @@ storage::run_floor stream_table::floor_of_events() const {
 topic_info stream_table::topic_of(const stream_row& first) const {
   topic_info topic{first.name, first.id, 1, first.settings(), topics_.find(first.id)};
   if (topic.row) topic.partitions = topic.row->partitions();
+  topic.is_unfinished = first.importing;
+  if (const auto floor = floor_of(first); floor == storage::run_floor{.offset = floor.offset})
+    topic.lowest_offset = record_offset(floor.offset);
   return topic;
 }
 

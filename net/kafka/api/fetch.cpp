@@ -25,6 +25,7 @@ constexpr std::size_t k_least_read_bytes = 4 * k_kib_bytes;
 constexpr std::size_t k_fetch_row_bytes = 48;
 constexpr std::size_t k_reads_at_once = 128;
 constexpr std::chrono::milliseconds k_bucket_patience{200};
+constexpr std::chrono::milliseconds k_unfinished_patience{500};
 constexpr int k_first_version_with_ids = 13;
 
 struct fetch_request {
@@ -168,19 +169,33 @@ private:
         if (error == error_code::none && !exists) {
           knows_all = false;
           answer.error = lacks_id ? error_code::unknown_topic_id : if_missing;
-        } else if (error == error_code::none && one.offset < 0) {
-          answer.error = error_code::offset_out_of_range;
         } else if (error == error_code::none) {
-          stream_place place{stream_of(name, one.index),
-                             record_offset(static_cast<std::uint64_t>(one.offset)), topic->id};
-          // With the stream's id, its deletion ends the wait, and its successor is not read.
-          if (one.index > 0) place.stream_id = node().topic_of(place.stream).value_or(*topic).id;
-          sources_.push_back({&answer, std::move(place), size_of(one.max_bytes), has_log_time});
+          add_source(stream_of(name, one.index), *topic, one, has_log_time, answer);
+          continue;
         }
         is_due_ = is_due_ || answer.error != error_code::none;
       }
     }
     return knows_all;
+  }
+
+  void add_source(std::string stream, const topic_info& topic, const fetch_request::partition& one,
+                  bool has_log_time, fetch_reply::partition& answer) {
+    const auto later = one.index > 0 ? node().topic_of(stream) : std::nullopt;
+    const topic_info& partition = later ? *later : topic;
+    if (partition.is_unfinished) {  // see is_unfinished()
+      // The request still waits, or some clients would ask without a pause for the whole copy.
+      answer.error = error_code::not_leader;
+      has_unfinished_ = true;
+    } else if (one.offset < 0) {
+      answer.error = error_code::offset_out_of_range;
+      is_due_ = true;
+    } else {
+      // With the stream's id, its deletion ends the wait, and its successor is not read.
+      stream_place place{std::move(stream), record_offset(static_cast<std::uint64_t>(one.offset)),
+                         partition.id};
+      sources_.push_back({&answer, std::move(place), size_of(one.max_bytes), has_log_time});
+    }
   }
 
   /// Drops the sources that the subject may no longer read, with their records. That moves the
@@ -202,13 +217,16 @@ private:
   }
 
   void look() {
+    auto left = std::chrono::ceil<std::chrono::milliseconds>(until_ - service().now);
+    if (has_unfinished_) left = std::min(left, k_unfinished_patience);
+    const bool waits = !is_due_ && asked.min_bytes > 0 && left.count() > 0;
+    if (sources_.empty() && has_unfinished_ && waits)
+      return read(pause_query{left}, [](const outcome<empty_reply>&) {});
     if (sources_.empty()) return;
     set_query query{.uncommitted = !asked.only_committed};
     query.places.reserve(sources_.size());
     for (const source& one : sources_)
       query.places.push_back(one.place);
-    const auto left = std::chrono::ceil<std::chrono::milliseconds>(until_ - service().now);
-    const bool waits = !is_due_ && asked.min_bytes > 0 && left.count() > 0;
     if (waits) query.wait = left;
     read(std::move(query), [this, waits](outcome<set_reply> got) {
       auto* const seen = std::get_if<set_reply>(&got);
@@ -427,7 +445,9 @@ private:
   void fail(const source& from, const failure& what) {
     is_due_ = true;
     if (!from.answer->records.bytes.empty()) return;
-    *from.answer = {from.answer->index, of_read(what)};
+    // The stream 'default' keeps its id when its restore begins.
+    const bool must_wait = is_unfinished(*this, from.place.stream);
+    *from.answer = {from.answer->index, must_wait ? error_code::not_leader : of_read(what)};
     if (from.answer->error != error_code::storage_error) return;
     log_warning(log_component::gateway)
         .sparsely()
@@ -461,6 +481,7 @@ private:
   std::size_t rows_bytes_ = 0;  // the rest of the response, at most
   std::size_t work_bytes_ = 0;
   std::size_t missed_bytes_ = 0;
+  bool has_unfinished_ = false;
   bool is_due_ = false;   // it waits no more
   bool is_full_ = false;  // it reads no more
 };

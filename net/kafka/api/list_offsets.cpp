@@ -90,6 +90,10 @@ private:
   }
 
   void find_end(const std::string& stream, bool is_latest, list_offsets_reply::partition& answer) {
+    if (is_unfinished(*this, stream)) {
+      answer.error = error_code::not_leader;
+      return;
+    }
     const stream_query query{.stream = stream, .estimate = is_latest, .lasting = true};
     read(query, [this, is_latest, &answer](const outcome<stream_reply>& got) {
       const auto* const found = std::get_if<stream_reply>(&got);

@@ -122,6 +122,11 @@ std::optional<topic_info> find_topic(const exchange& x, const uuid& id) {
   return found;
 }
 
+bool is_unfinished(const exchange& x, const std::string& stream) {
+  const auto partition = x.node().topic_of(stream);
+  return partition && partition->is_unfinished;
+}
+
 uuid id_of(const exchange& x, const topic_info& topic) {
   uuid id{};
   store_be(id.data(), cluster_half_of_ids(x));

@@ -90,6 +90,9 @@ void add_stream(partitions_by_topic& to, std::string_view stream);
 [[nodiscard]] std::optional<topic_info> find_topic(const exchange& x, const std::string& topic);
 /// Checks no permission.
 [[nodiscard]] std::optional<topic_info> find_topic(const exchange& x, const uuid& id);
+/// True while a restore or an undo fills the partition. What it has so far would make consumers
+/// jump, so every read must get not_leader, which all clients retry.
+[[nodiscard]] bool is_unfinished(const exchange& x, const std::string& stream);
 [[nodiscard]] uuid id_of(const exchange& x, const topic_info& topic);
 
 /// The partitions that one request may still create, change or delete. Applying more at once would

@@ -1,5 +1,6 @@
 #include "net/kafka/api/time_search.hpp"
 
+#include "net/kafka/api/names.hpp"
 #include "net/kafka/batch.hpp"
 #include "proto/record_walk.hpp"
 #include "storage/base/log_line.hpp"
@@ -37,6 +38,7 @@ void time_search::start(question wanted, std::function<void(answer)> done) {
   done_ = std::move(done);
   if (!until_) until_ = x_.service().now + k_search_time_max;
   end_ = {};
+  if (is_unfinished(x_, wanted_.stream)) return x_.next_turn([this] { fail({errc::unavailable}); });
   ask(stream_query{.stream = wanted_.stream, .estimate = true, .lasting = true},
       [this](const stream_reply& found) {
         stream_ = found;

@@ -409,6 +409,8 @@ private:
       if (found == nullptr) {
         return refuse(stream, wanted, of_read(std::get<failure>(got)), answer);
       }
+      if (is_unfinished(*this, stream))
+        return refuse(stream, wanted, error_code::not_leader, answer);
       const log_range& bounds = found->info.bounds;
       const auto before =
           wanted == -1 ? bounds.next : record_offset(static_cast<std::uint64_t>(wanted));

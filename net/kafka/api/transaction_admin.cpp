@@ -64,8 +64,9 @@ private:
       in_turns(0, wanted_.size(), [this, is_behind = failed.has_value()](std::size_t i) {
         describe_producers_reply::partition& to = *wanted_[i].second;
         const std::string stream = stream_of(*wanted_[i].first, to.index);
-        if (!is_behind && !stream.empty()) return look_up(stream, to);
-        to.error = is_behind ? error_code::not_leader : error_code::unknown_topic;
+        const bool must_wait = is_behind || is_unfinished(*this, stream);
+        if (!must_wait && !stream.empty()) return look_up(stream, to);
+        to.error = must_wait ? error_code::not_leader : error_code::unknown_topic;
       });
     });
   }
