@@ -33,7 +33,8 @@ constexpr unsigned k_spares_groups = 2048;
 constexpr unsigned k_has_transaction = 4096;
 constexpr unsigned k_names_producer = 8192;
 constexpr unsigned k_has_extras = 16384;
-constexpr unsigned k_flags_end = 32768;
+constexpr unsigned k_skips = 32768;
+constexpr unsigned k_flags_end = 65536;
 
 constexpr unsigned k_expects_stream_id = 1;
 constexpr unsigned k_expects_present = 2;
@@ -213,7 +214,8 @@ void put_command(std::string& to, const command& c, bool more, std::uint64_t bod
                   (c.transaction.empty() ? 0 : k_has_transaction) |
                   (c.names_producer ? k_names_producer : 0) | (flags_extras ? k_has_extras : 0) |
                   (producer && c.identity->batch ? k_is_batch : 0) |
-                  (producer && c.identity->continues ? k_continues : 0));
+                  (producer && c.identity->continues ? k_continues : 0) |
+                  (producer && c.identity->skips ? k_skips : 0));
   put_text(to, c.stream);
   if (c.expected) put_numbers(to, c.expected->value());
   if (c.identity) {
@@ -257,12 +259,13 @@ bool take_command(varint_reader& from, command& c, bool& more) {
     if (c.identity->producer) header.numbers(c.identity->epoch, c.identity->seq);
     if (std::max(c.identity->epoch, c.identity->seq) >= k_sequence_limit) return false;
   }
-  if ((flags & (k_is_batch | k_continues)) != 0) {
+  if ((flags & (k_is_batch | k_continues | k_skips)) != 0) {
     if (!c.identity || !c.identity->producer || c.identity->seq >= k_batch_sequence_limit ||
         (flags & (k_is_batch | k_has_more | k_has_durable)) != k_is_batch)
       return false;
     c.identity->batch = true;
     c.identity->continues = (flags & k_continues) != 0;
+    c.identity->skips = (flags & k_skips) != 0;
   }
   if ((flags & k_has_durable) != 0) c.durable = take_durable_write(header);
   if ((flags & k_has_subject) != 0) c.subject = header.fixed<std::uint64_t>();

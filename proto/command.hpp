@@ -24,6 +24,11 @@ inline constexpr std::uint64_t k_batch_sequence_limit = std::uint64_t{1} << 31;
 [[nodiscard]] constexpr std::uint64_t sequence_after(std::uint64_t seq, std::uint64_t records) {
   return (seq + records) % k_batch_sequence_limit;
 }
+/// Numbers wrap, so the nearer way counts.
+[[nodiscard]] constexpr bool sequence_precedes(std::uint64_t a, std::uint64_t b) {
+  const std::uint64_t ahead = (b - a) % k_batch_sequence_limit;
+  return ahead != 0 && ahead < k_batch_sequence_limit / 2;
+}
 /// Streams in one atomic append.
 inline constexpr std::size_t k_parts_max = 1000;
 
@@ -38,6 +43,9 @@ struct append_identity {
   bool batch = false;
   /// With `batch`: an earlier batch may be missing, so an unknown producer must not start here.
   bool continues = false;
+  /// With `batch`: its client knows that the numbers before `seq` have failed, and has given them
+  /// up. From k_cluster_version_one_history.
+  bool skips = false;
 
   bool operator==(const append_identity&) const = default;
 };

@@ -113,6 +113,8 @@ result<append_item> request_rules::prepare_write(std::span<proto::command> parts
   }
   if (!c.sender.empty() && !has_version(proto::k_cluster_version_undo)) c.sender = {};
   c.names_producer = c.names_producer && has_version(proto::k_cluster_version_whole_copies);
+  if (c.identity && c.identity->skips)
+    c.identity->skips = has_version(proto::k_cluster_version_one_history);
   if (const status spared = spare_groups_here(c, streams); !spared) return spared.error();
   if (streams == nullptr) return append_item{};
   if (const status known = check_settings(c); !known) return known.error();

@@ -40,6 +40,7 @@ struct batch_producer {
     std::vector<std::uint64_t> values;
     std::uint64_t again_ns = 0;   ///< when it is sent next
     std::uint64_t stream_id = 0;  ///< where it was acknowledged; 0: not yet
+    bool skips = false;           ///< the numbers before it were refused for good
   };
 
   std::string stream;

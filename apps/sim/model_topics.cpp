@@ -58,10 +58,13 @@ void model::append_batch(const proto::command& c, std::uint64_t position, unix_m
   const proto::append_identity& who = *c.identity;
   const auto known = s.batch_producers.find(who.hash);
   const bool has_history = !s.records.empty() || produced_to_.contains({id->first, who.hash});
-  bool follows = who.seq == 0 || (has_history && !who.continues);
+  const bool is_first = who.seq == 0 || who.skips;
+  bool follows = is_first || (has_history && !who.continues);
   if (known != s.batch_producers.end()) {
     const auto [epoch, seq] = known->second;
-    follows = who.epoch == epoch ? who.seq == seq : who.epoch > epoch && who.seq == 0;
+    const bool is_ahead = ((who.seq - seq) & 0x4000'0000U) == 0;
+    follows = who.epoch == epoch ? who.seq == seq || (who.skips && is_ahead)
+                                 : who.epoch > epoch && is_first;
   }
   if (!follows || !transactions_.take(c, id->second, s.fates, s.records.size())) return;
   s.fates.add(s.records.size(), c.body().records, !c.transaction.empty());

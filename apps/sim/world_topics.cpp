@@ -78,7 +78,8 @@ void world::produce(std::uint64_t id) {
   for (auto more = faults_ ? random_.below(4) : 0; more-- > 0;) {
     if (p.open.size() == k_batches_in_flight) break;
     batch_producer::batch& fresh = p.open.emplace_back();
-    fresh.seq = p.who.seq;
+    fresh.skips = last_value_ % 8 == 0 && cluster_version_ >= proto::k_cluster_version_one_history;
+    fresh.seq = proto::sequence_after(p.who.seq, fresh.skips ? 2 : 0);
     fresh.values.resize(1 + random_.below(3));
     for (std::uint64_t& value : fresh.values)
       value = ++last_value_;
@@ -94,6 +95,7 @@ void world::produce(std::uint64_t id) {
     proto::append_identity who = p.who;
     who.seq = b.seq;
     who.continues = &b != &p.open.front();
+    who.skips = b.skips && !who.continues;
     const shared_bytes records = encode_keyed(b.values, {}, swarm_.keys);
     const proto::command c{
         .stream = p.stream,

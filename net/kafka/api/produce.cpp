@@ -10,6 +10,7 @@ namespace {
 /// What one request may decompress to. That runs on the thread that serves others too.
 constexpr std::size_t k_produce_work_bytes_max = 4 * k_batch_bytes_max;
 constexpr int k_first_version_with_batches = 3;
+constexpr int k_first_version_with_lowest_offset = 5;
 
 struct produce_request {
   struct partition {
@@ -42,13 +43,15 @@ struct produce_reply {
   void fields(auto& f) { f(topics)(throttle_ms, since(1)); }
 };
 
-proto::append_identity identity_of(const batch_producer& from, bool continues) {
+proto::append_identity identity_of(const batch_producer& from,
+                                   const producer_order::ticket& order) {
   // No other protocol's producer has a space in its id.
   proto::append_identity identity = proto::identity_of_producer(
       fmt::format("kafka {}", from.id), static_cast<std::uint64_t>(from.epoch),
       static_cast<std::uint64_t>(from.sequence));
   identity.batch = true;
-  identity.continues = continues;
+  identity.continues = order.continues;
+  identity.skips = order.skips;
   return identity;
 }
 
@@ -71,8 +74,10 @@ private:
       for (const produce_request::partition& partition : topic.partitions) {
         auto& answer = add_to(answers, {partition.index});
         const std::string stream = stream_of(topic.name, partition.index);
-        if (refused || stream.empty()) {
+        if (stream.empty()) {
           settle(answer, refused ? refused : refusal{error_code::unknown_topic});
+        } else if (refused) {
+          settle(answer, note_refusal(stream, partition.records.bytes, refused));
         } else {
           store(stream, partition.records.bytes, rules, answer);
         }
@@ -93,6 +98,13 @@ private:
     std::string why = node().brokers().unsupported;
     client.port.is_supported = why.empty();
     return why.empty() ? refusal{} : refusal{error_code::not_leader, std::move(why)};
+  }
+
+  /// Its producer may go on with the next number, once it has the permission.
+  refusal note_refusal(const std::string& stream, std::string_view bytes, const refusal& why) {
+    const auto from =
+        why.code == error_code::topic_forbidden ? skip_batch(bytes).producer : std::nullopt;
+    return from ? client.producers.end(client.producers.begin(stream, *from, 0), why) : why;
   }
 
   // If this node does not know the topic yet, the log decides whether it exists.
@@ -118,13 +130,15 @@ private:
     std::optional<producer_order::ticket> ticket;
     if (batch.producer) {
       ticket = client.producers.begin(stream, *batch.producer, batch.records.record_count);
-      c.identity = identity_of(*batch.producer, ticket->continues);
+      c.identity = identity_of(*batch.producer, *ticket);
       c.names_producer = true;
       c.producer_id = batch.producer->id;
       if (batch.is_transactional) c.transaction = asked.transaction;
     }
-    const auto end = [this, &answer, ticket = std::move(ticket)](refusal result) {
-      settle(answer, ticket ? client.producers.end(*ticket, std::move(result)) : std::move(result));
+    const auto end = [this, &answer, ticket = std::move(ticket)](
+                         refusal result, std::optional<std::uint64_t> expected = {}) {
+      settle(answer, ticket ? client.producers.end(*ticket, std::move(result), expected)
+                            : std::move(result));
     };
     // Most clients show only the code.
     if (batch.refused && !is_passing(batch.refused.code)) {
@@ -134,15 +148,33 @@ private:
           .say("refused a Kafka batch: {}", batch.refused.message.value_or(""));
     }
     if (batch.refused) return end(std::move(batch.refused));
-    write(c, asked.timeout_ms,
-          [end, &answer, shows_time = !rules.keeps_times](const outcome<append_receipt>& got) {
-            if (const auto* const failed = std::get_if<failure>(&got))
-              return end(of_produce(*failed));
-            const auto& receipt = std::get<append_receipt>(got);
-            answer.base_offset = static_cast<std::int64_t>(receipt.offset.value());
-            if (shows_time) answer.log_time_ms = receipt.timestamp_ms;
-            end({});
-          });
+    write(
+        c, asked.timeout_ms,
+        [this, end, &answer, shows_time = !rules.keeps_times](const outcome<append_receipt>& got) {
+          if (const auto* const failed = std::get_if<failure>(&got))
+            return end(of_produce(*failed), failed->expected_seq);
+          const auto& receipt = std::get<append_receipt>(got);
+          answer.base_offset = static_cast<std::int64_t>(receipt.offset.value());
+          if (shows_time) answer.log_time_ms = receipt.timestamp_ms;
+          end({});
+          add_lowest_offset(receipt.stream_id, answer);
+        });
+  }
+
+  // The batch is stored whatever happens here, so a failure only leaves the field at -1.
+  void add_lowest_offset(std::uint64_t stream_id, produce_reply::partition& answer) {
+    if (is_silent || version < k_first_version_with_lowest_offset) return;
+    const auto partition = node().topic_of(stream_id);
+    if (!partition) return;
+    const auto take = [&answer](record_offset lowest) {
+      answer.lowest_offset = static_cast<std::int64_t>(lowest.value());
+    };
+    if (partition->lowest_offset) return take(*partition->lowest_offset);
+    read(stream_query{.stream = partition->stream, .stream_id = stream_id, .estimate = true},
+         [take](const outcome<stream_reply>& got) {
+           if (const auto* const found = std::get_if<stream_reply>(&got))
+             take(found->info.bounds.lowest);
+         });
   }
 
   void settle(produce_reply::partition& answer, refusal result) {
