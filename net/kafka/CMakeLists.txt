@@ -1,6 +1,7 @@
 # No sockets, so that tests and fuzzers can use it without an event loop.
 cairn_library(kafka_formats
-  SRCS batch.cpp codecs.cpp errors.cpp producer_order.cpp topic_settings.cpp wire.cpp
+  SRCS batch.cpp broker_watch.cpp codecs.cpp errors.cpp producer_order.cpp topic_settings.cpp
+    wire.cpp
   DEPS cairn::net_compression cairn::net_records PkgConfig::lz4 PkgConfig::snappy)
 
 # Only cairnd links with this.

@@ -333,6 +333,8 @@ void connection::tick() {
   if (open_.empty() && now > busy_at_ + k_idle_time) end({});
   if (open_.empty() && stall.is_suspect() && now > busy_at_ + stall_watch::k_patience)
     end("its producer may be waiting for a former coordinator, and will now look for the new one");
+  if (port.brokers.should_close(opened_at_, open_.empty() ? busy_at_ : now, now))
+    end("the cluster is moving to other nodes, and its client will now ask for them");
   if (producers.is_overgrown()) end("too many batches of its producers have failed");
   for (const auto& x : open_)
     x->tick(false);

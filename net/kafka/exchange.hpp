@@ -4,6 +4,7 @@
 // and nothing is left to do, the connection sends the reply. So a handler never answers by itself.
 #pragma once
 
+#include "net/kafka/broker_watch.hpp"
 #include "net/kafka/producer_order.hpp"
 #include "net/kafka/server.hpp"
 #include "net/kafka/stall_watch.hpp"
@@ -81,6 +82,7 @@ public:
   event_loop& loop;
   const port_settings& settings;
   const std::span<const api> apis;
+  broker_watch brokers;
   bool is_supported = false;          ///< the cluster version is known to be high enough
   std::uint64_t producing_bytes = 0;  ///< the sum of exchange::held_bytes() of all Produce requests
   /// Connections whose next Produce request waits for room, in the order of their arrival.

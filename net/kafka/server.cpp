@@ -29,6 +29,7 @@ public:
   }
 
   connection_ptr connect(bool /*overflow*/) override {
+    if (clients_++ == 0) watch_brokers();  // it has not looked since the last one left
     open_.Increment();
     return new connection(*this);
   }
@@ -49,8 +50,16 @@ public:
     }
   }
 
+  void tick() override {
+    if (clients_ > 0) watch_brokers();
+  }
+
 private:
-  void count_close() override { open_.Decrement(); }
+  void watch_brokers() { brokers.look(loop.service().node.brokers(), loop.service().now); }
+  void count_close() override {
+    --clients_;
+    open_.Decrement();
+  }
   void count_unsupported(const api* called) override {
     unsupported_.Add({{"api", called != nullptr ? called->name : "other"}}).Increment();
   }
@@ -73,6 +82,7 @@ private:
   prometheus::Family<prometheus::Counter>& errors_;
   prometheus::Family<prometheus::Counter>& unsupported_;
   prometheus::Gauge& open_;
+  std::size_t clients_ = 0;  // of this thread
   std::map<std::pair<const api*, error_code>, prometheus::Counter*> counters_;
 };
 
