@@ -1,5 +1,7 @@
 #include "apps/cairnd/node_security.hpp"
 
+#include "net/auth/access_store.hpp"
+#include "net/auth/token_expiry.hpp"
 #include "net/metric_family.hpp"
 #include "net/tls/pem.hpp"
 #include "net/tls/public_certificate.hpp"
@@ -62,6 +64,28 @@ void collect_expiry(const net::tls_material& material, metric_families& to) {
     add_sample(family, {{"certificate", "public"}}, static_cast<double>(other->expires_s()));
 }
 
+void collect_token_expiry(const net::gatekeeper& keeper, metric_families& to) {
+  const auto rules = keeper.whole_policy();
+  if (!rules) return;
+  const auto next = net::next_expiries(
+      keeper.store().list_tokens({}, {}, proto::k_issued_tokens_max), *rules,
+      std::chrono::system_clock::now().time_since_epoch() / std::chrono::milliseconds(1));
+  if (next.empty()) return;
+  const auto each = [&](const char* name, const char* help, std::int64_t net::token_expiry::*ms) {
+    auto& family = add_family(to, name, help, prometheus::MetricType::Gauge);
+    for (const net::token_expiry& one : next)
+      add_sample(family, {{"subject", one.subject}}, one.*ms / 1000);
+  };
+  each("cairn_token_expiry_timestamp_seconds",
+       "Unix time at which an issued token expires that is not replaced; the 100 most urgent "
+       "subjects",
+       &net::token_expiry::expires_ms);
+  each("cairn_token_warning_seconds",
+       "How long before that the alert starts: 14 days, at most a quarter of the lifetime; 0 (no "
+       "alert) if that is a day or less",
+       &net::token_expiry::warning_ms);
+}
+
 /// A wrong path should stop the start, not look like an outage of all receivers.
 /// Null if webhooks are off.
 result<std::shared_ptr<net::webhook::rules>> open_webhook_rules(const net::webhook::config& config,
@@ -104,6 +128,7 @@ result<node_security> start_security(const node_config& config, node_registry& r
                             "Requests refused for their token, certificate or permissions",
                             prometheus::MetricType::Counter),
                  {}, static_cast<double>(keeper->refusals()));
+      collect_token_expiry(*keeper, to);
     });
   }
   auto webhooks = open_webhook_rules(config.webhooks, parts);

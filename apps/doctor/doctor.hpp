@@ -34,6 +34,8 @@ void check_quotas(net::log_client& client, std::vector<finding>& into);
 /// Names the nodes that lack a change of the cluster's rules, or a revocation. `facts`: as below.
 void check_access(net::log_client& client, const std::map<std::string, boost::json::object>& facts,
                   std::vector<finding>& into);
+/// Names the subjects whose issued tokens end soon, and are not replaced.
+void check_tokens(net::log_client& client, std::vector<finding>& into);
 /// Compares the flags in `facts`, which has GET /v1/node by node id. If the cluster `has_settings`,
 /// it leaves their flags to check_settings().
 void compare_flags(const std::map<std::string, boost::json::object>& facts, bool has_settings,

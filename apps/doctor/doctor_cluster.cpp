@@ -487,6 +487,7 @@ status check_cluster(net::log_client& client, const net::client_options& options
   check_quotas(client, into);
   compare_flags(facts, has_settings, into);
   check_access(client, facts, into);
+  check_tokens(client, into);
   check_links(facts, into);
   check_clocks(clocks, into);
   into.push_back({"fdatasync", weight::note, "Mount options were not checked.",
