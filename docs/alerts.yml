@@ -210,6 +210,13 @@ groups:
         annotations:
           summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           what_to_do: "Replace its files (docs/operate/certificates.md). The node needs no restart."
+      # A follower that is cut off knows no new token.
+      - alert: CairnTokenExpires
+        expr: min without (instance, pod) ((cairn_token_expiry_timestamp_seconds - time() < 14 * 86400 unless cairn_token_expiry_timestamp_seconds - time() > cairn_token_warning_seconds unless cairn_token_warning_seconds == 0) unless on (job, instance) cairn_raft_leads == 0)
+        labels: {severity: warning}
+        annotations:
+          summary: "A token of {{ $labels.subject }} expires in {{ $value | humanizeDuration }}"
+          what_to_do: "Issue a new one, and give it to the program (docs/operate/access.md). If it is not needed, revoke it."
       - alert: CairnSecurityFilesRefused
         expr: cairn_security_reload_failing > 0
         for: 2m

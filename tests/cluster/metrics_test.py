@@ -206,6 +206,17 @@ class Metrics(Case):
         self.check_rules(inputs, 'count by (prefix) (ALERTS{alertname="CairnQuotaNearlyFull",alertstate="firing"})',
                          "5m", ['{prefix="90"}'])
 
+    def test_a_token_alerts_during_its_warning(self):
+        day = 86_400
+        inputs = {'cairn_raft_leads{instance="n1"}': "1x5", 'cairn_raft_leads{instance="n2"}': "0x5"}
+        for subject, node, left, warning in (("due", "n1", 13 * day, 14 * day), ("later", "n1", 15 * day, 14 * day),
+                                             ("expired", "n1", 1, 14 * day), ("weekly", "n1", 3 * day, day),
+                                             ("brief", "n1", 1, 0), ("stale", "n2", day, 14 * day)):
+            for name, value in (("expiry_timestamp", left), ("warning", warning)):
+                inputs[f'cairn_token_{name}_seconds{{instance="{node}",subject="{subject}"}}'] = f"{value}x5"
+        self.check_rules(inputs, 'count by (subject) (ALERTS{alertname="CairnTokenExpires",alertstate="firing"})',
+                         "5m", ['{subject="due"}', '{subject="expired"}'])
+
     def check_rules(self, inputs, query, time, expected):
         (self.dir / "test.yml").write_text(json.dumps({
             "rule_files": [str(REPOSITORY / "docs/alerts.yml")],
