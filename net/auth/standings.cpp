@@ -52,6 +52,21 @@ std::optional<failure> verify_issued(const standings::sources& from, standing& m
   return std::nullopt;
 }
 
+/// An older copy of the file undoes revocations, and nothing else would tell.
+void warn_of_lost_restrictions(const policy& before, const policy& now) {
+  std::vector<std::string> lost;
+  std::ranges::set_difference(before.file_rules(), now.file_rules(), std::back_inserter(lost));
+  std::erase_if(lost, [](const std::string& rule) {
+    return !rule.starts_with("r, ") && !(rule.starts_with("p, ") && rule.ends_with(", deny"));
+  });
+  if (lost.empty()) return;
+  log_warning(log_component::node)
+      .say(
+          "--auth-policy: the new file lacks {} of the earlier revocations and denies, such as "
+          "'{}'. That may give access; if it is a mistake, add them again.",
+          lost.size(), lost.back());
+}
+
 }  // namespace
 
 subject_id id_of_subject(std::string_view name) {
@@ -71,6 +86,7 @@ failure unauthenticated(std::string detail, bool has_token) {
 
 void standings::set(policy file) {
   auto next = std::make_shared<const policy>(std::move(file));
+  if (const auto before = current().file) warn_of_lost_restrictions(*before, *next);
   const std::lock_guard lock(mutex_);
   sources_.file.swap(next);
   ++version_;
