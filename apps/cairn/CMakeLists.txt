@@ -29,7 +29,7 @@ cairn_library(cli KIND cold
 
 # apps/console and apps/doctor depend on the library, and add their commands to the program.
 cairn_executable(cairn KIND cold
-  SRCS main.cpp rule_commands.cpp security_commands.cpp token_commands.cpp
+  SRCS holdings_report.cpp main.cpp rule_commands.cpp security_commands.cpp token_commands.cpp
   DEPS cairn::cli_base cairn::net_client cairn::net_records cairn::json cairn::sim cairn::replica
     cairn::streams  # hot libraries first, as for cairnd
     cairn::cli cairn::config_values cairn::net_auth)

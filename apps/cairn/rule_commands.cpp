@@ -1,6 +1,7 @@
 // `cairn auth grant`, `deny`, `revoke`, `list` and `apply`.
 #include "apps/cairn/access_commands.hpp"
 #include "apps/cairn/choice.hpp"
+#include "apps/cairn/holdings_report.hpp"
 #include "apps/cairn/json_fields.hpp"
 #include "apps/cairn/removal.hpp"
 #include "apps/cairn/visible_text.hpp"
@@ -12,11 +13,15 @@
 #include <boost/json/serialize.hpp>
 #include <fstream>
 #include <iostream>
+#include <ranges>
 
 namespace cairn::cli {
 namespace {
 
 using rule_list = std::vector<std::string>;
+
+/// Of the lines of a difference, and of the warnings of one kind.
+constexpr std::size_t k_shown_max = 20;
 
 struct rule_options {
   std::string subject;
@@ -25,13 +30,19 @@ struct rule_options {
   std::string file;
   std::string output = "text";
   bool confirmed = false;
+  bool drops_revocations = false;
 };
 
 struct rule_patch {
   rule_list add{};
   rule_list remove{};
   std::optional<std::uint64_t> expected{};
+  rule_list file{};  ///< all rules of the file that it comes from
 };
+
+bool is_revocation(const std::string& rule) {
+  return rule.starts_with("r, ");
+}
 
 int refuse_usage(const error& why) {
   print_error(why.detail);
@@ -47,7 +58,6 @@ rule_list strings_in(const boost::json::object& object, std::string_view name) {
 }
 
 std::string difference_text(const rule_patch& patch) {
-  constexpr std::size_t k_shown_max = 20;
   std::string text;
   for (const auto& [sign, rules] : {std::pair('-', &patch.remove), std::pair('+', &patch.add)}) {
     for (const std::string& rule : std::span(*rules).first(std::min(rules->size(), k_shown_max)))
@@ -58,6 +68,68 @@ std::string difference_text(const rule_patch& patch) {
   return text;
 }
 
+/// Leaves out what this program cannot read.
+std::vector<net::policy_rule> read_rules(const rule_list& texts) {
+  std::vector<net::policy_rule> rules;
+  for (const std::string& text : texts) {
+    if (auto rule = net::read_spelled_rule(text)) rules.push_back(*std::move(rule));
+  }
+  return rules;
+}
+
+void warn_of_each(const std::set<std::string>& warnings) {
+  for (const std::string& one : warnings | std::views::take(k_shown_max))
+    print_error("warning: " + one);
+  if (warnings.size() > k_shown_max)
+    print_error(fmt::format("warning: and {} more like these", warnings.size() - k_shown_max));
+}
+
+/// Such a rule matches one stream, so a deny would silently allow the rest.
+void warn_of_patterns(const rule_list& texts) {
+  std::set<std::string> warnings;
+  for (const net::policy_rule& rule : read_rules(texts)) {
+    if (rule.kind == net::rule_kind::permission && rule.object.ends_with('.'))
+      warnings.insert(fmt::format("'{0}' is no prefix; did you mean '{0}**'?", rule.object));
+  }
+  warn_of_each(warnings);
+}
+
+/// The subjects and groups to which one of these denies applies, by these memberships.
+std::set<std::string> denied_names(const rule_list& texts) {
+  std::set<std::string> names;
+  for (const net::policy_rule& rule : read_rules(texts)) {
+    if (rule.deny) names.insert(rule.name);
+  }
+  const auto all = net::policy::parse("")->with_cluster(texts);
+  return all ? all->with_members(names) : names;
+}
+
+/// `before`: all rules of the cluster.
+void warn_of_lost_denies(const rule_patch& patch, const rule_list& before) {
+  const std::set<std::string> denied = denied_names(before);
+  std::set<std::string> warnings;
+  for (const net::policy_rule& rule : read_rules(patch.remove)) {
+    const bool leaves = rule.kind == net::rule_kind::membership && denied.contains(rule.object);
+    if (!rule.deny && !leaves) continue;
+    warnings.insert(fmt::format("removing '{}' may give access{}", rule.text(),
+                                leaves ? ", because the group has a deny" : ""));
+  }
+  warn_of_each(warnings);
+}
+
+std::vector<net::policy_rule> restricting_rules(const rule_patch& patch) {
+  const std::set<std::string> denied = denied_names(patch.file);
+  std::vector<net::policy_rule> found;
+  for (const net::policy_rule& rule : read_rules(patch.remove)) {
+    if (rule.kind != net::rule_kind::revocation && !rule.deny) found.push_back(rule);
+  }
+  for (const net::policy_rule& rule : read_rules(patch.add)) {
+    if (rule.deny || (rule.kind == net::rule_kind::membership && denied.contains(rule.object)))
+      found.push_back(rule);
+  }
+  return found;
+}
+
 /// `shown` is printed if something has changed.
 int send_patch(net::log_client& client, const rule_patch& patch, std::string_view shown,
                const rule_options& options, const global_options& global) {
@@ -66,7 +138,12 @@ int send_patch(net::log_client& client, const rule_patch& patch, std::string_vie
   body["remove"] = boost::json::array(patch.remove.begin(), patch.remove.end());
   if (patch.expected) body["expected"] = *patch.expected;
   const auto sent = client.change("PATCH", "/v1/policy", boost::json::serialize(body));
-  if (!sent) return report_failure(client, sent.error(), global);
+  if (!sent) {
+    const int code = report_failure(client, sent.error(), global);
+    if (const auto& refused = client.failure().refused; refused && refused->status == 412)
+      fmt::print(stderr, "  Somebody has just changed the rules. See 'cairn auth list' first.\n");
+    return code;
+  }
   const auto answer = net::answer_object(*sent);
   const auto number = [&](const char* name) { return net::number_of(answer, name).value_or(0); };
   if (options.output == "json") {
@@ -77,6 +154,9 @@ int send_patch(net::log_client& client, const rule_patch& patch, std::string_vie
                                       number("revision"), number("added"), number("removed")));
   }
   warn_of_members_behind(answer);
+  report_after_rules(client, restricting_rules(patch), global);
+  // As 'cairn tokens revoke --jwt' does.
+  if (std::ranges::any_of(patch.add, is_revocation)) report_after_token(client, {}, global);
   return exit_ok;
 }
 
@@ -108,8 +188,7 @@ int add_rules(const rule_options& options, const global_options& global, bool de
     }
     patch.add.push_back(rule.text());
   }
-  if (const std::string& pattern = rules->front().object; pattern.ends_with('.'))
-    print_error(fmt::format("warning: '{0}' is no prefix; did you mean '{0}**'?", pattern));
+  warn_of_patterns(patch.add);
   const auto client = open_client(global);
   return client ? send_patch(*client, patch, difference_text(patch), options, global) : exit_usage;
 }
@@ -145,9 +224,7 @@ int revoke_rules(const rule_options& options, const global_options& global) {
           to_string(rule.what), rule.name, options.streams ? " on '" + rule.object + "'" : ""));
     }
     if (patch.remove.empty()) return code;
-    for (const std::string& rule : patch.remove) {
-      if (rule.ends_with(", deny")) print_error("warning: removing '" + rule + "' may give access");
-    }
+    warn_of_lost_denies(patch, now.rules);
     const int sent = send_patch(client, patch, difference_text(patch), options, global);
     return sent == exit_ok ? code : sent;
   });
@@ -194,18 +271,25 @@ int apply_rules(const rule_options& options, const global_options& global) {
   if (wanted->empty() && options.file == "-" && !options.confirmed)
     return refuse_usage(invalid("standard input has no rules; to remove all, add --yes"));
   if (interrupted()) return exit_interrupted;  // a pipe may have been cut short
+  warn_of_patterns(*wanted);
   return with_cluster_rules(global, [&](net::log_client& client, const cluster_rules& now) -> int {
-    rule_patch patch{.expected = now.revision};
+    rule_patch patch{.expected = now.revision, .file = *wanted};
     std::ranges::set_difference(*wanted, now.rules, std::back_inserter(patch.add));
     std::ranges::set_difference(now.rules, *wanted, std::back_inserter(patch.remove));
-    std::string shown = difference_text(patch);
-    const auto revived =
-        std::ranges::count_if(patch.remove, [](const auto& rule) { return rule.starts_with('r'); });
-    if (revived > 0) {
+    const auto lacking = std::ranges::count_if(patch.remove, is_revocation);
+    if (lacking > 0 && options.drops_revocations) {
       print_error(fmt::format(
           "warning: {} lacks {} of the cluster's 'r' rules, so those tokens become valid again",
-          options.file, revived));
+          options.file, lacking));
+    } else if (lacking > 0) {
+      std::erase_if(patch.remove, is_revocation);
+      if (!global.quiet) {
+        print_error(fmt::format("note: keeping {} that the file lacks; see --drop-revocations",
+                                count_of(static_cast<std::uint64_t>(lacking), "revocation")));
+      }
     }
+    warn_of_lost_denies(patch, now.rules);
+    std::string shown = difference_text(patch);
     if (!shown.empty() && !options.confirmed && can_ask_user()) {
       const int agreed = confirm(std::exchange(shown, {}) + "This replaces the cluster's rules.");
       if (agreed != exit_ok) return agreed;
@@ -265,6 +349,8 @@ void add_rule_commands(CLI::App& auth, const global_options& global, int& code) 
     add_output_option(*one, options->output);
   apply->add_option("FILE", options->file, "A policy file, or - for standard input")->required();
   apply->add_flag("--yes,-y", options->confirmed, "Do not ask first");
+  apply->add_flag("--drop-revocations", options->drops_revocations,
+                  "Also remove the 'r' rules that FILE lacks; their tokens become valid again");
   grant->footer(
       "* matches anything except /, ** also /, and {subject} the caller's name.\n\nExamples:\n"
       "  cairn auth grant ci append,read 'builds/**'\n"
@@ -280,7 +366,8 @@ void add_rule_commands(CLI::App& auth, const global_options& global, int& code) 
   list->footer(
       "The nodes' policy files are not listed.\n\nExample:\n  cairn auth list > rules.csv\n");
   apply->footer(
-      "Removes all rules that are not in FILE, including revocations of JWTs.\n\n"
+      "Removes the grants, denies and memberships that are not in FILE, and keeps revocations\n"
+      "of tokens. An old FILE brings back the grants that were revoked since.\n\n"
       "Example:\n  cairn auth apply rules.csv\n");
   grant->callback([options, &global, &code] { code = add_rules(*options, global, false); });
   deny->callback([options, &global, &code] { code = add_rules(*options, global, true); });

@@ -2,6 +2,7 @@
 #include "apps/cairn/access_commands.hpp"
 #include "apps/cairn/choice.hpp"
 #include "apps/cairn/commands.hpp"
+#include "apps/cairn/holdings_report.hpp"
 #include "apps/cairn/numbers.hpp"
 #include "apps/cairn/visible_text.hpp"
 #include "net/auth/issued_token.hpp"
@@ -201,7 +202,9 @@ result<int> run_tokens_create(const security_flags& flags) {
     fmt::print("{}\n", *token);
   }
   warn_if_without_rights(flags);
-  fmt::print(stderr, "Valid until {}. To revoke it, add this line to the policy: r, {}\n",
+  fmt::print(stderr,
+             "Valid until {0}. To revoke it, run 'cairn tokens revoke --jwt {1}',\n"
+             "or add this line to the policy: r, {1}\n",
              utc_text(claims.expires_s * 1000), claims.id);
   return exit_ok;
 }
@@ -344,6 +347,7 @@ void add_security_commands(CLI::App& app, const global_options& global, int& cod
       "Examples:\n  cairn auth grant ci append 'builds/**'\n  cairn auth can --cluster ci append "
       "builds/main\n");
   add_rule_commands(*auth, global, code);
+  add_show_command(*auth, global, code);
   const auto [can, of_can] = add_file_command(
       *auth, "can", "Check a permission, and print the rule that decides it", nullptr,
       [&global](const security_flags& flags) { return run_auth_can(flags, global); }, code);

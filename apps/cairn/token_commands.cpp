@@ -1,6 +1,7 @@
 // `cairn tokens issue`, `list` and `revoke`.
 #include "apps/cairn/access_commands.hpp"
 #include "apps/cairn/choice.hpp"
+#include "apps/cairn/holdings_report.hpp"
 #include "apps/cairn/json_fields.hpp"
 #include "apps/cairn/screen.hpp"
 #include "apps/cairn/visible_text.hpp"
@@ -115,8 +116,20 @@ token_options with_bare_id(token_options options) {
              claims && !claims->id.empty()) {
     options.id = claims->id;
     options.is_jwt = true;
+    if (net::is_subject_name(claims->subject)) options.subject = claims->subject;
   }
   return options;
+}
+
+/// Empty if the node does not know the token, or does not answer.
+std::string subject_of_issued(net::log_client& client, const std::string& id) {
+  if (!net::is_issued_token_id(id)) return {};
+  // The list is sorted by id, and at most 16 ids differ only in their last digit.
+  const auto body = client.get("/v1/tokens?limit=16&after=" + id.substr(0, id.size() - 1));
+  for (const auto& one : objects_in(net::answer_object(body ? *body : ""), "tokens")) {
+    if (net::text_of(one, "id") == id) return net::text_of(one, "subject");
+  }
+  return {};
 }
 
 int revoke_token(const token_options& options, const global_options& global) {
@@ -133,6 +146,8 @@ int revoke_token(const token_options& options, const global_options& global) {
   }
   const auto client = open_client(global);
   if (!client) return exit_usage;
+  const std::string subject =
+      options.subject.empty() ? subject_of_issued(*client, options.id) : options.subject;
   boost::json::object patch;
   patch["add"].emplace_array().emplace_back(*rule);
   const auto sent =
@@ -155,6 +170,7 @@ int revoke_token(const token_options& options, const global_options& global) {
     fmt::print("Revoked {}.\n", options.id);
   }
   warn_of_members_behind(net::answer_object(*sent));
+  report_after_token(*client, subject, global);
   return exit_ok;
 }
 

@@ -1,8 +1,13 @@
 #include "apps/gateway/applied_access.hpp"
 
+#include "actors/state/kafka/group_table.hpp"
+#include "actors/state/kafka/transaction_table.hpp"
 #include "actors/state/stream_state.hpp"
+#include "actors/state/streams/log_cursor_table.hpp"
+#include "actors/state/subscriptions/subscription_table.hpp"
 #include "apps/node/node_actors.hpp"
 #include "net/auth/access_store.hpp"
+#include "proto/topics.hpp"
 
 namespace cairn::apps {
 namespace {
@@ -82,6 +87,29 @@ public:
         return true;
       });
     }
+    return found;
+  }
+
+  [[nodiscard]] net::created_rows rows_created_by(
+      const net::created_rows::filter& selects) const override {
+    net::created_rows found;
+    node_.streams()->with_state([&](const actors::stream_state& state, const auto&) {
+      for (const auto& [name, one] : state.subscriptions().all()) {
+        if (v1::SubscriptionRow row = one->saved(); selects(row.owner(), true))
+          found.subscriptions.push_back(std::move(row));
+      }
+      for (const auto& [position, one] : state.transactions().open()) {
+        if (const subject_id who = one->row.owner(); selects(who, false))
+          found.others.push_back({"transaction", who, proto::cursor_of_group(one->row.id())});
+      }
+      for (const auto& [id, one] : state.groups().all()) {
+        if (const subject_id who = one->row.owner(); selects(who, false))
+          found.others.push_back({"group", who, proto::cursor_of_group(id)});
+      }
+      for (const auto& [name, one] : state.log_cursors().all()) {
+        if (selects(one.owner, false)) found.others.push_back({"log_cursor", one.owner, name});
+      }
+    });
     return found;
   }
 

@@ -3,8 +3,11 @@
 // applied state. To change them, write an op::access.
 
 #include "proto/access.hpp"
+#include "proto/cairn/v1/consumer.pb.h"
 #include "storage/base/result.hpp"
+#include "storage/base/shared_limit.hpp"
 
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -21,6 +24,19 @@ struct access_counts {
   std::size_t rules = 0;
   std::size_t tokens = 0;
   std::uint64_t epoch = 0;  ///< see proto::command::access_epoch
+};
+
+/// The consumers and transactions that some subjects have created.
+struct created_rows {
+  struct other {
+    std::string_view kind;  ///< a literal: "transaction" (an open one), "group" or "log_cursor"
+    subject_id creator = k_no_subject;
+    std::string name;
+  };
+  using filter = std::function<bool(subject_id creator, bool is_subscription)>;
+
+  std::vector<v1::SubscriptionRow> subscriptions;
+  std::vector<other> others;
 };
 
 /// Thread-safe. No function waits for the disk, but each may wait for an entry to be applied.
@@ -46,6 +62,8 @@ public:
   [[nodiscard]] virtual std::vector<v1::IssuedToken> list_tokens(std::string_view subject,
                                                                  const std::string& after,
                                                                  std::size_t limit) const = 0;
+  /// `selects` runs under the state's lock.
+  [[nodiscard]] virtual created_rows rows_created_by(const created_rows::filter& selects) const = 0;
 };
 
 }  // namespace cairn::net

@@ -121,6 +121,14 @@ bool subject_rights::is_owner() const {
                              [this](action what) { return decide_all(what, {}).allowed; });
 }
 
+std::vector<const policy_rule*> subject_rights::rules() const {
+  std::vector<const policy_rule*> found;
+  const std::size_t end = index_ ? index_->rules().size() : 0;
+  for (auto at = mine_.first_in(0, end); at; at = mine_.first_in(*at + 1, end))
+    found.push_back(&index_->rules()[*at]);
+  return found;
+}
+
 struct policy::file_part {
   std::vector<policy_rule> rules;
   std::vector<std::string> texts;
@@ -241,6 +249,24 @@ std::set<std::string_view> policy::names() const {
   }
   all.erase(k_every_subject);
   return all;
+}
+
+std::set<std::string> policy::with_members(std::set<std::string> names) const {
+  std::unordered_map<std::string_view, std::vector<std::string_view>> members;
+  for (const tables::source* const source : {&tables_->file, &tables_->cluster}) {
+    for (const auto& [name, holder] : *source) {
+      for (const std::string& group : holder.groups)
+        members[group].push_back(name);
+    }
+  }
+  for (std::vector<std::string_view> open(names.begin(), names.end()); !open.empty();) {
+    const std::string_view group = open.back();
+    open.pop_back();
+    for (const std::string_view member : members[group]) {
+      if (names.emplace(member).second) open.push_back(member);
+    }
+  }
+  return names;
 }
 
 bool policy::is_revoked(const std::string& token_id) const {

@@ -32,6 +32,8 @@ public:
   [[nodiscard]] bool allows_some(action what, std::string_view prefix) const;
   /// True if it has all five actions on all streams.
   [[nodiscard]] bool is_owner() const;
+  /// Its grants and denies. They live as long as the policy or this.
+  [[nodiscard]] std::vector<const policy_rule*> rules() const;
 
 private:
   friend class policy;
@@ -57,6 +59,8 @@ public:
   /// The subjects and groups that rules name. Others may have permissions through
   /// k_every_subject. Points into the policy.
   [[nodiscard]] std::set<std::string_view> names() const;
+  /// `names`, and all that are in one of them, also through other groups.
+  [[nodiscard]] std::set<std::string> with_members(std::set<std::string> names) const;
   [[nodiscard]] bool is_revoked(const std::string& token_id) const;
 
   /// The rules of the file in their one spelling: sorted, and each once.

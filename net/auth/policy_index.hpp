@@ -20,6 +20,8 @@ public:
   public:
     /// The most slashes in one of its patterns.
     [[nodiscard]] std::size_t depth() const { return depth_; }
+    /// The lowest number of its rules in this range.
+    [[nodiscard]] std::optional<std::size_t> first_in(std::size_t begin, std::size_t end) const;
 
   private:
     friend class policy_index;
@@ -27,7 +29,6 @@ public:
       std::size_t base = 0;    // the number of bit 0
       std::uint64_t bits = 0;  // not 0
     };
-    [[nodiscard]] std::optional<std::size_t> first_in(std::size_t begin, std::size_t end) const;
 
     std::vector<word> words_;  // by base
     std::string subject_;

@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import shutil
 
 from harness.access import Access, GuardedCluster
@@ -58,6 +59,8 @@ class Commands(SecureCase):
     def test_a_prefix_in_place_of_a_pattern_gets_a_warning(self):
         self.run_cairn("auth", "grant", "ci", "read", "billing.")
         self.assertIn("did you mean 'billing.**'", self.said)
+        self.run_cairn("auth", "apply", "-", input=b"p, ci, **, read\np, ci, hr., read, deny\ng, ci, Inc.")
+        self.assertEqual(re.findall("did you mean '(.*)'", self.said), ["hr.**"])
 
     def test_one_rule_gives_each_user_a_prefix(self):
         self.run_cairn("auth", "grant", "*", "read", "users/{subject}/**")
@@ -69,7 +72,7 @@ class Commands(SecureCase):
         file = self.dir / "rules.csv"
         file.write_text("kind;who;streams;action\r\np;staff;a/**;consume\r\ng;Zoë;staff;\r\n", encoding="utf-16")
         for answer, code, rules in (("n", 1, ["r, 17"]), ("y", 0, ["g, Zoë, staff", "p, staff, a/**, read"])):
-            with self.ask_to_apply(file) as terminal:
+            with self.ask_to_apply(file, "--drop-revocations") as terminal:
                 self.assertRegex(terminal.expect("[y/N]"), r"valid again\n- r, 17\n\+ g, Zoë, staff")
                 terminal.line(answer)
                 self.assertEqual((terminal.wait(), self.rules()), (code, rules))
@@ -82,8 +85,39 @@ class Commands(SecureCase):
         self.run_cairn("auth", "apply", "-", input=b"", code=2)
         self.assertEqual(len(self.rules()), 2)
 
-    def ask_to_apply(self, file):
-        return Terminal([bin_dir() / "cairn", *self.node.as_admin(), "auth", "apply", file], clean_environment())
+    def ask_to_apply(self, *words):
+        return Terminal([bin_dir() / "cairn", *self.node.as_admin(), "auth", "apply", *words], clean_environment())
+
+    def test_an_older_file_keeps_the_revocations(self):
+        jwt = json.loads(self.certs.token("ci", "--json"))
+        issued = json.loads(self.run_cairn("tokens", "issue", "--subject", "ci", "--json"))
+        self.run_cairn("auth", "grant", "ci", "read", "a")
+        (self.dir / "old.csv").write_text(self.run_cairn("auth", "list"))
+        for one in (jwt, issued):
+            self.run_cairn("tokens", "revoke", "--jwt", one["id"])
+        for words, text in ((["old.csv"], None), (["old.csv", "--yes"], None), (["-", "--yes"], b"")):
+            self.assertNotIn("- r,", self.run_cairn("auth", "apply", *words, input=text))
+            self.assertIn("keeping 2 revocations", self.said)
+            self.assertEqual([self.status(one["token"]) for one in (jwt, issued)], [401, 401])
+        self.run_cairn("auth", "apply", "old.csv", "--drop-revocations")
+        self.assertEqual([self.status(one["token"]) for one in (jwt, issued)], [200, 200])
+
+    def test_a_file_that_lifts_a_deny_gets_a_warning(self):
+        kept = "p, gone, **, read, deny\ng, left, gone\n"
+        self.run_cairn("auth", "apply", "-", input=f"{kept}g, eve, left\ng, bob, staff\np, ci, a, read, deny".encode())
+        self.run_cairn("--quiet", "auth", "apply", "-", input=kept.encode())
+        self.assertEqual(re.findall("removing '(.*)' may give access", self.said),
+                         ["g, eve, left", "p, ci, a, read, deny"])
+
+    def test_a_policy_file_that_lacks_a_revocation_gets_a_warning(self):
+        policy, older = self.certs.dir / "policy.csv", self.dir / "older.csv"
+        shutil.copy(policy, older)
+        jwt = json.loads(self.certs.token("ci", "--json"))
+        self.certs.add_to_policy(f"r, {jwt['id']}")
+        wait_until(lambda: self.status(jwt["token"]) == 401, 60, "the revocation")
+        older.replace(policy)
+        wait_until(lambda: re.search(f"the new file lacks 1 .*r, {jwt['id']}", self.node.output()), 60,
+                   self.node.output)
 
     def test_a_change_during_the_question_is_not_overwritten(self):
         (self.dir / "rules.csv").write_text("r, 1\n")

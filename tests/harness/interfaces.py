@@ -382,6 +382,8 @@ def access_facts(directory):
                         (201, "POST /v1/tokens", '{"subject":"a"}', JSON), (200, "GET /v1/tokens?limit=1"),
                         (200, "DELETE /v1/tokens/{id}")):
             yield from request_facts(client, words, *request)
+        if "/v1/holdings" in client.get("/openapi.json").json()["paths"]:
+            yield from request_facts(client, words, 200, "GET /v1/holdings?subjects=admin")
 
 
 def survey(source, directory):

@@ -1,10 +1,12 @@
 // The rules and tokens that the cluster keeps, and who the client is.
+#include "net/auth/holdings.hpp"
 #include "net/auth/issued_token.hpp"
 #include "net/auth/policy_change.hpp"
 #include "net/http/api/handlers.hpp"
 #include "net/http/api/json_members.hpp"
 #include "net/http/api/member_wait.hpp"
 #include "net/records/stream_bodies.hpp"
+#include "net/text/scan.hpp"
 
 namespace cairn::net {
 namespace {
@@ -130,6 +132,32 @@ void write_tokens(const exchange& x, std::string& out) {
   if (has_more) member(out, "next", tokens.back().id());
 }
 
+std::set<std::string> subjects_in(std::string_view list) {
+  std::set<std::string> names;
+  do {
+    names.emplace(take_until(list, ","));
+  } while (!list.empty());
+  return names;
+}
+
+void write_holdings(const exchange& x, std::string& out) {
+  const gatekeeper& keeper = keeper_of(x);
+  const policy file = keeper.file_policy();
+  // Only the file counts while the cluster has a rule that this node cannot use.
+  const holdings all = find_holdings(
+      subjects_in(x.parameters.item), file, keeper.whole_policy().value_or(file), keeper.store(),
+      std::chrono::system_clock::now().time_since_epoch() / std::chrono::milliseconds(1));
+  list_member(out, "holdings", all.found, [&out](const holding& one) {
+    member(out += '{', "kind", one.kind);
+    member(out, "name", one.name);
+    append_json_key(out, "subject");
+    append_or_null(out, one.subject);
+    if (!one.lacks.empty()) member(out, "lacks", one.lacks);
+    out += '}';
+  });
+  member(out, "omitted", all.omitted);
+}
+
 }  // namespace
 
 std::optional<problem> check_describe_policy(exchange& x, check_input& in) {
@@ -199,6 +227,20 @@ void run_revoke_token(exchange& x, const request_head&, std::string_view) {
       answer_when_applied(x, 200, "{");
     });
   });
+}
+
+std::optional<problem> check_list_holdings(exchange& x, check_input& in) {
+  if (auto wrong = check_describe_policy(x, in)) return wrong;
+  x.parameters.item = in.query.take("subjects").value_or("");
+  for (const std::string& name : subjects_in(x.parameters.item)) {
+    if (name != k_every_subject && (!is_subject_name(name) || !is_utf8(name)))
+      return bad_argument("subjects: expected subjects, groups or '*', with commas between them");
+  }
+  return std::nullopt;
+}
+
+void run_list_holdings(exchange& x, const request_head&, std::string_view) {
+  describe_access(x, write_holdings);
 }
 
 void run_whoami(exchange& x, const request_head&, std::string_view) {
