@@ -80,6 +80,7 @@ status applied_streams::apply(const raft::entry& e, std::vector<append_outcome>&
   for (const storage::run& r : last_->runs)
     unsaved_streams_.add(stream_filter::of(r.stream));
 
+  applied_bytes_ += e.size_bytes();
   unsaved_.log_bytes += e.size_bytes();
   unsaved_.void_bytes += last_->void_bytes;
   if (last_->may_expire) live_at_deaths_.reset();
@@ -205,9 +206,17 @@ void applied_streams::tell_access() const {
   if (access_changed_ && trusts_access_) access_changed_();
 }
 
-void applied_streams::set_over_cap_below(record_offset position, std::uint64_t cap_bytes) {
+void applied_streams::set_over_cap_below(record_offset position, std::uint64_t cap_bytes,
+                                         std::optional<cap_count> counted) {
   const std::lock_guard lock(mutex_);
-  if (cap_bytes == settings_.values.retention_bytes) over_cap_below_ = position;
+  if (cap_bytes != settings_.values.retention_bytes) return;
+  over_cap_below_ = position;
+  counted_ = counted;
+}
+
+std::optional<cap_count> applied_streams::counted() const {
+  const std::lock_guard lock(mutex_);
+  return counted_;
 }
 
 std::shared_ptr<const run_tables> applied_streams::tables() const {
@@ -252,7 +261,8 @@ streams_summary applied_streams::summary() const {
           .settings = settings_.values,
           .round = state_->compaction().round(),
           .unsaved_bytes = unsaved_.log_bytes,
-          .kept_removals = state_->kept().listed_count()};
+          .kept_removals = state_->kept().listed_count(),
+          .applied_bytes = applied_bytes_};
 }
 
 std::optional<record_offset> applied_streams::next_offset(std::string_view stream) const {
@@ -408,6 +418,7 @@ bool applied_streams::replace(std::unique_ptr<stream_state> state, table_files f
   tell_access();
   renew_settings();
   may_limit_records_ = state_->may_limit_records();
+  counted_.reset();
   changes_.clear();
   deaths_.clear();
   deaths_after_ = state_->applied().entry.index;

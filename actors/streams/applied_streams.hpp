@@ -81,6 +81,15 @@ struct streams_summary {
   std::uint64_t round = 0;          ///< see compaction_table
   std::uint64_t unsaved_bytes = 0;  ///< of the entries after the last checkpoint
   std::uint64_t kept_removals = 0;  ///< the listed rows of the removal_table
+  std::uint64_t applied_bytes = 0;  ///< of all entries since this node started
+};
+
+/// What the cap on the log's size counts.
+struct cap_count {
+  std::uint64_t bytes = 0;
+  // From when the measurement began.
+  record_offset position;
+  std::uint64_t applied_bytes = 0;
 };
 
 /// Everything that has changed since the previous checkpoint.
@@ -190,6 +199,8 @@ public:
   /// The cap on the log's size may remove segments that start below this position: from there on,
   /// the live records alone have exceeded it, without those of spared topics.
   [[nodiscard]] record_offset over_cap_below() const { return over_cap_below_; }
+  /// Nothing: there is no cap, or it is not measured yet.
+  [[nodiscard]] std::optional<cap_count> counted() const;
 
   /// See manifest::round.
   void set_files_round(std::uint64_t round) { files_round_ = round; }
@@ -226,7 +237,8 @@ public:
   /// For all_segments(): the share of the newest table that is dead, from 0 to 1.
   void set_unsaved_dead(double share) { unsaved_dead_ = share; }
   /// Does nothing if the cap that it was measured for has changed meanwhile.
-  void set_over_cap_below(record_offset position, std::uint64_t cap_bytes);
+  void set_over_cap_below(record_offset position, std::uint64_t cap_bytes,
+                          std::optional<cap_count> counted = {});
   void set_saved(const applied_point& saved);
   /// Like with_state(), for the usage_meter. `edit` must change nothing that is replicated.
   void edit_usage(const std::function<void(const stream_state&, usage_table&, quota_table&)>& edit);
@@ -258,6 +270,8 @@ private:
   std::unique_ptr<stream_state> state_;
   std::shared_ptr<const run_tables> tables_;
   const std::unique_ptr<applied_entry> last_;
+  std::uint64_t applied_bytes_ = 0;
+  std::optional<cap_count> counted_;
   settings_report settings_{.values = own_flags_.values};  // `set` is that of state_
   removal_driver removals_;
   std::function<void()> access_changed_;  // may be empty

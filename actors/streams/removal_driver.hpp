@@ -22,23 +22,33 @@ public:
   /// Notes when rows appear. Every member calls it on each tick, because any may lead next.
   void watch(const stream_state& state, const cluster_settings& settings, std::uint64_t now_ns);
   /// For log_control::removals. Empty: there is nothing to say. `unwanted`: some member cannot keep
-  /// the removals up to this entry.
+  /// the ordinary removals up to this entry.
   [[nodiscard]] std::string control(const stream_state& state, const settings_report& settings,
                                     const leader_facts& now, log_index unwanted) const;
 
 private:
-  /// The rows of later entries were not there before this time.
-  struct sighting {
-    std::uint64_t index = 0;
-    std::uint64_t at_ns = 0;
+  /// Finds the entries that are older than a window by this node's monotonic clock.
+  class entry_ages {
+  public:
+    void watch(const stream_state& state, std::uint64_t window_ms, std::uint64_t now_ns);
+    /// Those from before the node's start count as old.
+    [[nodiscard]] std::uint64_t last_old() const {
+      return sightings_.empty() ? seen_index_.value_or(0) : sightings_[0].index;
+    }
+
+  private:
+    /// The rows of later entries were not there before this time.
+    struct sighting {
+      std::uint64_t index = 0;
+      std::uint64_t at_ns = 0;
+    };
+
+    std::optional<std::uint64_t> seen_index_;
+    std::deque<sighting> sightings_;  // younger than the window; both fields rise
   };
 
-  /// The last entry whose rows are old enough to end. 0: none.
-  [[nodiscard]] std::uint64_t last_old_entry(const stream_state& state, std::uint64_t window_ms,
-                                             const leader_facts& now) const;
-
-  std::optional<std::uint64_t> seen_index_;
-  std::deque<sighting> sightings_;  // younger than the window; both fields rise
+  entry_ages for_undo_;
+  entry_ages for_erasure_;
 };
 
 }  // namespace cairn::actors

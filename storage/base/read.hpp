@@ -240,6 +240,7 @@ struct removal_info {
   std::string stream{};     ///< empty: the cluster's retention
   std::uint64_t stream_id = 0;
   std::uint64_t partitions = 0;
+  bool is_held = false;  ///< by an unfinished undo, so it outlasts `until_ms`
 };
 
 struct removals_reply {

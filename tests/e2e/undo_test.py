@@ -145,12 +145,13 @@ class OneNode(UndoCase):
         self.assertRegex(self.said("restore", self.target, "--prefix", "jobs/a", "--as", "jobs/b"),
                          r"(?s)\('mailer'\).*restored and compared")
 
-    def test_an_undo_fails_when_the_time_ends_halfway(self):
+    def test_an_undo_fails_when_the_deadline_for_erasure_comes_halfway(self):
         self.begin()
         fill(self.api, "a", 14)
         self.delete("a")
         undoing = self.halfway("a")
         self.cairn("settings", "set", "undo_ms", 0)
+        self.cairn("settings", "set", "erase_within_ms", "3s")
         wait_until(lambda: not self.removals(), PATIENCE_S, "the removal ends")
         undoing.send_signal(signal.SIGCONT)
         self.assertIn("too late", undoing.stderr.read())

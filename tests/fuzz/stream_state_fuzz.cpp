@@ -22,6 +22,9 @@ extern "C" int stream_state_fuzz(const std::uint8_t* data, std::size_t size) {
   byte_span rest{reinterpret_cast<const std::byte*>(data), std::min<std::size_t>(size, 8192)};
   std::vector<storage::run> runs;
   (void)storage::decode_runs(as_text(rest), runs);
+  const std::string name = std::string(proto::undo_mark::k_prefix).append(as_text(rest));
+  const auto mark = proto::undo_mark::parse(name);
+  CAIRN_CHECK(!mark || mark->text() == name, "the mark of an undo has two spellings");
   actors::stream_state hostile(k_limits);
   (void)restore_rows(hostile, as_text(rest));
 
@@ -30,7 +33,11 @@ extern "C" int stream_state_fuzz(const std::uint8_t* data, std::size_t size) {
   state.compaction().set_round_ranges(2);
   actors::applied_entry out;
   if (size % 2 == 0) {  // the other inputs get the rules of the first cluster versions
-    const auto rules = actors::encode_control({{}, 0, proto::k_cluster_version_max});
+    v1::RemovalControl keeps;
+    keeps.set_undo_ms(1);
+    const auto rules =
+        actors::encode_control({{}, 0, proto::k_cluster_version_max, keeps.SerializeAsString()});
+    state.kept().set_rows_max(3);
     const raft::entry e{log_index(1), term_id(1), raft::entry_kind::control, 0, 0, {}, 0, rules};
     CAIRN_CHECK(state.apply(e, out).ok(), "the newest rules are refused");
   }
@@ -47,10 +54,19 @@ extern "C" int stream_state_fuzz(const std::uint8_t* data, std::size_t size) {
       CAIRN_CHECK(is_open == !write[0].transaction.empty(), "a run is on the wrong side");
     }
   }
+  const actors::log_control control{{}, 0, 0, std::string(as_text(rest))};
+  if (size % 2 == 0 && v1::RemovalControl().ParseFromString(control.removals)) {
+    const actors::applied_point at = state.applied();
+    const raft::entry e{
+        at.entry.index.next(), term_id(1),      raft::entry_kind::control,      0, 0,
+        at.next_position,      at.timestamp_ms, actors::encode_control(control)};
+    CAIRN_CHECK(state.apply(e, out).ok(), "a valid end of removals is refused");
+  }
   const auto saved = state.take_changes(true).blocks;
   actors::stream_state loaded(k_limits);
   CAIRN_CHECK(restore_rows(loaded, saved[0]) && loaded.take_changes(true).blocks == saved,
               "the state does not load");
+  CAIRN_CHECK(loaded.kept().ordinary() == state.kept().ordinary(), "other rows are held");
   CAIRN_CHECK(loaded.transactions().open_bytes() == state.transactions().open_bytes(),
               "open transactions are miscounted");
   return 0;

@@ -53,6 +53,7 @@ enum class row_subkind : std::uint8_t {
   access_rule = 38,
   access_token = 39,
   quota = 40,
+  undo_hold = 41,
 };
 inline constexpr unsigned k_row_subkind_bits = 8;
 

@@ -131,12 +131,21 @@ append_outcome import_cluster(state_tables& state, const proto::backup_page& pag
   return {};
 }
 
+void hold_for_undo(state_tables& state, const stream_row& copy, std::string_view mark) {
+  const auto undo = proto::undo_mark::parse(mark);
+  if (undo && state.rules() >= proto::k_cluster_version_one_history)
+    state.kept.hold(copy.id, *undo);
+}
+
 append_outcome open_import(state_tables& state, const proto::saved_stream& saved) {
   if (saved.cursors.size() != 1 || !saved.cursors[0].name.starts_with(proto::k_restore_mark))
     return cannot_restore(saved.name, "the command has no mark");
   const std::string& mark = saved.cursors[0].name;
   const stream_row* known = state.streams.find(saved.name);
-  if (known != nullptr && state.cursors.find(known->id, mark) != nullptr) return {};
+  if (known != nullptr && state.cursors.find(known->id, mark) != nullptr) {
+    hold_for_undo(state, *known, mark);  // it may have begun before the upgrade
+    return {};
+  }
   // The client cannot know in advance that the name is held. It finds the stream missing, and
   // restores the others.
   if (known == nullptr && state.streams.forks().is_held(saved.name)) return {};
@@ -170,6 +179,7 @@ append_outcome open_import(state_tables& state, const proto::saved_stream& saved
   configure_stream(state, *s, {.compact = saved.settings.compact != 0 && !s->durable ? 1U : 0U});
   state.compaction.follow(s->id);
   state.cursors.put(*s, mark, {});
+  hold_for_undo(state, *s, mark);
   return {};
 }
 
@@ -182,6 +192,7 @@ append_outcome import_runs(state_tables& state, const proto::backup_page& page,
       return {.code = errc::not_found,
               .detail = fmt::format("stream {} is not being restored", saved.stream)};
     stream_row& s = state.streams.edit(*found);
+    state.kept.note_written(s.id);
     position += saved.positions();
     if (saved.offset + saved.count <= s.next_offset) continue;
     if (saved.offset != s.next_offset || saved.time_ms < s.last_append_ms)

@@ -85,6 +85,7 @@ void remove_stream(state_tables& state, const stream_row& s, const write_step& a
   state.producers.remove(id);
   state.compaction.remove(id);
   state.retention.remove(s);
+  state.kept.give_up(id);
   state.quotas.resize(s, state.usage.of(s).bytes, 0);
   state.usage.remove(s);
   state.streams.erase(s);
@@ -93,6 +94,7 @@ void remove_stream(state_tables& state, const stream_row& s, const write_step& a
 void remove_import_mark(state_tables& state, const stream_row& s) {
   const auto mark = state.cursors.all().lower_bound({s.id, std::string(proto::k_restore_mark)});
   s.importing = false;
+  state.kept.release(s.id);
   state.doom(s);
   if (s.is_counted()) state.retention.stored(s);
   state.compaction.follow(s.id);

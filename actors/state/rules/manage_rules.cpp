@@ -84,7 +84,10 @@ append_outcome manage_existing(state_tables& state, const stream_row& s, const p
     if (trim->before_offset > state.streams.floor_of(s).offset)
       keep_trimmed(state, s, trim->before_offset, at);
     // This abandons its restore, as deleting does for other streams.
-    if (s.importing && s.name == k_default_stream) remove_import_mark(state, s);
+    if (s.importing && s.name == k_default_stream) {
+      state.kept.give_up(s.id);
+      remove_import_mark(state, s);
+    }
     if (trim->before_offset <= state.streams.floor_of(s).offset) return {.replayed = true};
     trim_stream(state, s, trim->before_offset, at);
     ++state.deaths;

@@ -131,6 +131,14 @@ void change_cluster_retention(state_tables& state, const v1::ClusterRetention& n
   state.kept.set_retention(now);
 }
 
+bool may_hold_or_renew(const state_tables& state, const proto::command& c) {
+  if (state.rules() < proto::k_cluster_version_one_history) return false;
+  const auto* const restore = c.as<proto::op::restore>();
+  if (restore == nullptr) return c.may_remove();
+  const auto page = proto::decode_page({nullptr, restore->page});
+  return page && page->step == proto::restore_step::open;
+}
+
 }  // namespace
 
 void keep_deleted(state_tables& state, std::span<const stream_row* const> all,
@@ -220,6 +228,8 @@ bool control_removals(state_tables& state, const log_control& control) {
       !parse_row(control.removals, c))
     return false;
   if (state.kept.end_through(log_index(c.ends_through()))) state.note_counted_death();
+  if (state.rules() >= proto::k_cluster_version_one_history && state.kept.end_named(c.ends()))
+    state.note_counted_death();
   if (c.has_undo_ms()) state.kept.set_undo_ms(c.undo_ms());
   if (!c.has_retention()) return true;
   if (!state.kept.head().has_retention()) state.kept.set_retention(c.retention());  // no change
@@ -232,7 +242,8 @@ bool foresee_removals(const state_tables& state, const raft::entry& e, log_index
   if (e.kind == raft::entry_kind::control) {
     const auto c =
         parse_command<v1::RemovalControl>(decode_control(e).value_or(log_control{}).removals);
-    if (c.ends_through() >= newest.value()) newest = {};
+    const bool names_all = c.ends().holds_none() && c.ends().begun_through() >= newest.value();
+    if (names_all || c.ends_through() >= newest.value()) newest = {};
     if (keeps && c.has_retention()) newest = e.index;
     return keeps || c.undo_ms() == 0;
   }
@@ -240,6 +251,7 @@ bool foresee_removals(const state_tables& state, const raft::entry& e, log_index
   for (byte_span rest = e.payload.span(); e.kind == raft::entry_kind::data && !rest.empty();) {
     if (!proto::next_write(rest, write)) return false;
     if (keeps && write[0].may_remove()) newest = e.index;
+    if (newest != log_index{} && may_hold_or_renew(state, write[0])) newest = e.index;
     if (const auto* const sent = write[0].as<proto::op::patch_settings>();
         sent != nullptr && !keeps) {
       const auto patch = proto::decode_patch(sent->body);

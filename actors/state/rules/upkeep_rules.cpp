@@ -22,14 +22,12 @@ void end_lost_removals(state_tables& state, const v1::HistoryCommand::Commit& c)
   const auto is_there = [&c](const v1::KeptStream& s) {
     return s.floor_position() < c.pack().end() && s.last_position() >= c.pack().begin();
   };
-  log_index last;
-  for (const auto& [number, row] : state.kept.all()) {
-    const bool reaches_back = row->streams().empty()
-                                  ? row->first_position() < c.pack().end()
-                                  : std::ranges::any_of(row->streams(), is_there);
-    if (reaches_back && row->position() > c.pack().begin()) last = log_index(row->index());
-  }
-  if (state.kept.end_through(last)) state.note_counted_death();
+  const auto has_lost = [&](const v1::RemovalRow& row) {
+    const bool reaches_back = row.streams().empty() ? row.first_position() < c.pack().end()
+                                                    : std::ranges::any_of(row.streams(), is_there);
+    return reaches_back && row.position() > c.pack().begin();
+  };
+  if (state.kept.end_lost(has_lost)) state.note_counted_death();
 }
 
 }  // namespace

@@ -26,6 +26,15 @@ bool is_sound_stream(const v1::KeptStream& s) {
          s.trimmed_to() <= s.next_offset();
 }
 
+std::uint64_t recount(std::uint64_t& sum, std::uint64_t amount, bool adds) {
+  return adds ? sum += amount : sum -= amount;
+}
+
+void relist(auto& members, const auto& one, bool adds) {
+  if (adds) members.insert(members.end(), one);
+  if (!adds) members.erase(one);
+}
+
 }  // namespace
 
 storage::run_floor floor_before(const v1::KeptStream& s) {
@@ -45,6 +54,15 @@ std::optional<offset_span> next_uncommitted(const v1::KeptStream& s, std::uint64
   const auto& edges = s.uncommitted();
   const int i = static_cast<int>(std::ranges::upper_bound(edges, offset) - edges.begin()) / 2 * 2;
   return i == edges.size() ? std::nullopt : std::optional(offset_span{edges[i], edges[i + 1]});
+}
+
+unix_ms begun_ms(const v1::RemovalRow& row) {
+  return std::max(row.time_ms(), row.renewed_ms());
+}
+
+std::uint64_t erasure_window_ms(cluster_settings settings) {
+  settings.undo_ms = UINT64_MAX;
+  return settings.erase_within_ms == 0 ? 0 : undo_window_ms(settings);
 }
 
 auto removal_table::rows_of(std::uint64_t stream_id) const {
@@ -67,18 +85,24 @@ removal_table::by_number::const_iterator removal_table::first_from(std::uint64_t
   return all().lower_bound(low);
 }
 
-std::vector<removal_table::row_ptr> removal_table::newest_below(std::uint64_t position,
-                                                                std::size_t count) const {
-  std::vector<row_ptr> found;
+std::vector<removal_table::listed> removal_table::newest_below(std::uint64_t position,
+                                                               std::size_t count) const {
+  std::vector<listed> found;
   for (auto it = std::make_reverse_iterator(first_from(position)); it != all().rend(); ++it) {
     if (found.size() >= count && it->second->position() != position) break;
-    position = found.emplace_back(it->second)->position();
+    found.push_back({it->second, is_held(it->first)});
+    position = it->second->position();
   }
   return found;
 }
 
 log_index removal_table::newest_entry() const {
-  return log_index(all().empty() ? 0 : all().rbegin()->second->index());
+  if (all().size() > ordinary_.size()) return streams_.applied().entry.index;
+  return log_index(ordinary_.empty() ? 0 : ordinary_.rbegin()->first);
+}
+
+bool removal_table::has_ordinary_through(log_index entry) const {
+  return !ordinary_.empty() && ordinary_.begin()->first <= entry.value();
 }
 
 bool removal_table::has_any_through(log_index entry) const {
@@ -138,35 +162,36 @@ std::uint64_t removal_table::unchanged_cap_bytes() const {
 }
 
 log_index removal_table::entry_that_frees(std::uint64_t bytes) const {
-  for (const auto& [number, row] : all()) {
-    for (const v1::KeptStream& s : row->streams())
+  for (const auto& [entry, number] : ordinary_) {
+    const auto& streams = rows_.at(number)->streams();
+    for (const v1::KeptStream& s : streams)
       bytes -= std::min(bytes, bytes_removed_from(s));
-    if (bytes == 0 || row->streams().empty()) return log_index(row->index());
+    if (bytes == 0 || streams.empty()) return log_index(entry);
   }
   return newest_entry();
 }
 
 void removal_table::index_row(std::uint64_t number, const v1::RemovalRow& row, bool adds) {
-  const auto count = [adds](std::uint64_t& sum, std::uint64_t amount) {
-    return adds ? sum += amount : sum -= amount;
-  };
-  const auto list = [adds, number](std::set<std::uint64_t>& numbers) {
-    if (adds) numbers.insert(numbers.end(), number);
-    if (!adds) numbers.erase(number);
-  };
   for (const v1::KeptStream& s : row.streams()) {
     if (adds) by_stream_[{s.id(), number}] = &s;
     if (!adds) by_stream_.erase({s.id(), number});
-    if (count(floor_counts_[s.floor_position()], 1) == 0) floor_counts_.erase(s.floor_position());
+    if (recount(floor_counts_[s.floor_position()], 1, adds) == 0)
+      floor_counts_.erase(s.floor_position());
   }
-  if (row.streams().empty()) list(of_cluster_);
-  if (row.kind() == v1::RemovalRow::GONE) count(gone_count_, 1);
+  if (row.streams().empty()) relist(of_cluster_, number, adds);
+  if (row.kind() == v1::RemovalRow::GONE) recount(gone_count_, 1, adds);
+  if (!is_held(number)) queue_row(number, row, adds);
+}
+
+void removal_table::queue_row(std::uint64_t number, const v1::RemovalRow& row, bool adds) {
+  const std::pair place(std::max(row.index(), row.renewed_index()), number);
+  relist(ordinary_, place, adds);
   const std::uint64_t weight = weight_of_removal(row);
-  count(weight_, weight);
+  recount(weight_, weight, adds);
   share& own = shares_[row.subject()];
-  list(own.numbers);
+  relist(own.rows, place, adds);
   by_weight_.erase({own.weight, row.subject()});
-  if (count(own.weight, weight) == 0) {
+  if (recount(own.weight, weight, adds) == 0) {
     shares_.erase(row.subject());
   } else {
     by_weight_.emplace(own.weight, row.subject());
@@ -179,9 +204,83 @@ void removal_table::add(v1::RemovalRow row) {
   if (row.streams().empty() && of_cluster_.empty()) head_.set_shortened_ms(row.time_ms());
   const std::uint64_t number = head_.last_number() + 1;
   head_.set_last_number(number);
-  index_row(number, *rows_.put(number, std::make_shared<v1::RemovalRow>(std::move(row))), true);
+  const row_ptr added = rows_.put(number, std::make_shared<v1::RemovalRow>(std::move(row)));
+  index_row(number, *added, true);
+  for (const v1::KeptStream& s : added->streams()) {
+    for (auto it = sources_.lower_bound({s.id(), 0}); it != sources_.end() && it->first == s.id();
+         ++it)
+      extend_hold(it->second, number);
+  }
   while (weight_ > rows_max_)
-    end(*shares_.at(by_weight_.rbegin()->second).numbers.begin());
+    end(shares_.at(by_weight_.rbegin()->second).rows.begin()->second);
+}
+
+void removal_table::count_hold(std::uint64_t number, bool adds) {
+  const std::uint64_t holds = recount(hold_counts_[number], 1, adds);
+  if (holds == 0) hold_counts_.erase(number);
+  if (const row_ptr* const row = rows_.find(number); row != nullptr && holds == (adds ? 1 : 0))
+    queue_row(number, **row, !adds);
+}
+
+// The first row has the source's floor, and that of its deletion has the rest. Those in between
+// stay ordinary, so routine trims do not pile up behind a stalled undo.
+void removal_table::extend_hold(std::uint64_t copy_id, std::uint64_t number) {
+  if (holds_.at(copy_id).has_source() && !has_deleted_streams(*rows_.at(number))) return;
+  v1::UndoHold& own = holds_.edit(copy_id);
+  own.set_has_source(true);
+  if (std::ranges::count(own.rows(), number) > 0) return;
+  own.add_rows(number);
+  count_hold(number, true);
+}
+
+void removal_table::hold(std::uint64_t copy_id, const proto::undo_mark& mark) {
+  auto row = first_from(mark.position);
+  const auto is_meant = [&] {
+    return row != all().end() && row->second->position() == mark.position;
+  };
+  if (holds_.contains(copy_id) || !is_meant()) return;
+  const std::uint64_t first = row->first;
+  v1::UndoHold& own = holds_.edit_or_add(copy_id);
+  own.set_source_id(mark.source);
+  own.set_written_ms(streams_.applied().timestamp_ms);
+  sources_.emplace(mark.source, copy_id);
+  for (; is_meant(); ++row) {  // a change of flags shares its position
+    own.add_rows(row->first);
+    count_hold(row->first, true);
+  }
+  const auto later = by_stream_.lower_bound({mark.source, first});
+  if (later == by_stream_.end() || later->first.first != mark.source) return;
+  extend_hold(copy_id, later->first.second);
+  extend_hold(copy_id, rows_of(mark.source).back().first.second);
+}
+
+void removal_table::note_written(std::uint64_t copy_id) {
+  if (holds_.contains(copy_id))
+    holds_.edit(copy_id).set_written_ms(streams_.applied().timestamp_ms);
+}
+
+void removal_table::release(std::uint64_t copy_id) {
+  const auto gone = holds_.erase(copy_id);
+  if (!gone) return;
+  sources_.erase({gone->source_id(), copy_id});
+  for (const std::uint64_t number : gone->rows())
+    count_hold(number, false);
+}
+
+// Also renews what other undos hold: the end of a deletion's row would take the earlier ones along.
+void removal_table::give_up(std::uint64_t copy_id) {
+  if (!holds_.contains(copy_id)) return;
+  const applied_point& now = streams_.applied();
+  for (const std::uint64_t number : holds_.at(copy_id).rows()) {
+    const row_ptr* const row = rows_.find(number);
+    if (row == nullptr || (*row)->renewed_index() == now.entry.index.value()) continue;
+    auto renewed = std::make_shared<v1::RemovalRow>(**row);
+    renewed->set_renewed_index(now.entry.index.value());
+    renewed->set_renewed_ms(now.timestamp_ms);
+    index_row(number, **row, false);
+    index_row(number, *rows_.put(number, std::move(renewed)), true);
+  }
+  release(copy_id);
 }
 
 void removal_table::doom(const v1::RemovalRow& ended) {
@@ -218,7 +317,8 @@ void removal_table::end(std::uint64_t number) {
         return rows_of(s.id()).front().first.second == next;
       };
       const v1::RemovalRow& left = *rows_.at(next);
-      if (left.kind() == v1::RemovalRow::GONE && std::ranges::all_of(left.streams(), is_last))
+      if (left.kind() == v1::RemovalRow::GONE && !is_held(next) &&
+          std::ranges::all_of(left.streams(), is_last))
         ending.insert(next);
     }
   }
@@ -229,6 +329,34 @@ bool removal_table::end_through(log_index entry) {
   while (has_any_through(entry))
     end(all().begin()->first);
   return ends_any;
+}
+
+bool removal_table::end_named(const v1::NamedRemovals& named) {
+  const std::size_t before = rows_.size();
+  const auto is_due = [&](auto it) {
+    return it != ordinary_.end() && it->first <= named.begun_through();
+  };
+  for (auto it = ordinary_.begin(); is_due(it);) {
+    const auto place = *it;
+    bool is_named = false;
+    for (int i = 0; i + 1 < named.numbers_size(); i += 2)
+      is_named |= named.numbers(i) <= place.second && place.second <= named.numbers(i + 1);
+    if (is_named) end(place.second);
+    it = ordinary_.upper_bound(place);
+  }
+  return rows_.size() < before;
+}
+
+bool removal_table::end_lost(const std::function<bool(const v1::RemovalRow&)>& have_lost) {
+  std::uint64_t last_entry = 0;
+  for (const auto& [number, row] : all())
+    last_entry = have_lost(*row) ? row->index() : last_entry;
+  for (auto it = all().begin(); it != all().end() && it->second->index() <= last_entry;) {
+    const std::uint64_t number = it->first;
+    if (!is_held(number) || have_lost(*it->second)) end(number);
+    it = all().upper_bound(number);
+  }
+  return last_entry != 0;
 }
 
 void removal_table::put_head(state_rows& to) const {
@@ -247,6 +375,7 @@ bool removal_table::format::load(std::uint64_t /*number*/, std::string_view body
   row = made;
   return parse_row(body, *made) && v1::RemovalRow::Kind_IsValid(made->kind()) &&
          static_cast<std::uint64_t>(made->time_ms()) <= k_setting_max &&
+         static_cast<std::uint64_t>(made->renewed_ms()) <= k_setting_max &&
          std::ranges::all_of(made->streams(), is_sound_stream);
 }
 
@@ -254,7 +383,9 @@ status removal_table::finish_restore() {
   const applied_point& at = streams_.applied();
   std::uint64_t first_position = 0;
   rows_.adopt_or_drop("removals", [&](std::uint64_t number, const row_ptr& row) {
-    if (number > head_.last_number() || row->index() > at.entry.index.value()) return false;
+    if (number > head_.last_number() ||
+        std::max(row->index(), row->renewed_index()) > at.entry.index.value())
+      return false;
     if (row->streams().empty()) {
       if (row->first_position() < first_position ||
           row->first_position() > at.first_position.value())
@@ -262,6 +393,14 @@ status removal_table::finish_restore() {
       first_position = row->first_position();
     }
     index_row(number, *row, true);
+    return true;
+  });
+  holds_.adopt_or_drop("holds of undos", [this](std::uint64_t copy_id, const v1::UndoHold& one) {
+    const stream_row* const copy = streams_.find(copy_id);
+    if (copy == nullptr || !copy->importing || one.written_ms() < 0) return false;
+    sources_.emplace(one.source_id(), copy_id);
+    for (const std::uint64_t number : one.rows())
+      count_hold(number, true);
     return true;
   });
   return {};

@@ -6,6 +6,8 @@
 #include "actors/state/streams/death.hpp"
 #include "actors/state/streams/stream_table.hpp"
 #include "proto/cairn/v1/removal.pb.h"
+#include "proto/undo_mark.hpp"
+#include "storage/base/cluster_settings.hpp"
 
 namespace cairn::actors {
 
@@ -14,33 +16,55 @@ namespace cairn::actors {
 /// The first of its uncommitted ranges that ends after `offset`.
 [[nodiscard]] std::optional<offset_span> next_uncommitted(const v1::KeptStream& s,
                                                           std::uint64_t offset);
+/// When its undo_ms began.
+[[nodiscard]] unix_ms begun_ms(const v1::RemovalRow& row);
+/// How long a row may last, even if it is held or renewed. 0: no limit.
+[[nodiscard]] std::uint64_t erasure_window_ms(cluster_settings settings);
 
+/// A row is *held* while an unfinished undo reads it, and *ordinary* otherwise. Only end_through()
+/// and end_lost() end a held row.
+///
 /// Invariants: positions and entries never fall along the rows. A row's stream exists, or its
 /// newest row is that of its deletion, so its aborted records are known. No floor_of() ever falls.
+/// The copy of each hold exists, and is unfinished.
 ///
-/// Pure. Owner: one thread at a time. Rows never change, so any thread may keep a row_ptr.
+/// Pure. Owner: one thread at a time. Rows are replaced whole, so any thread may keep a row_ptr.
 class removal_table final : public state_table {
 public:
-  /// A large row counts as several.
+  /// Of the ordinary ones. A large row counts as several.
   static constexpr std::uint64_t k_rows_max = 100'000;
   using row_ptr = std::shared_ptr<const v1::RemovalRow>;
   using by_number = std::map<std::uint64_t, row_ptr>;
+  /// Pairs of the entry at which a row's undo_ms began, and its number.
+  using queue = std::set<std::pair<std::uint64_t, std::uint64_t>>;
+  struct listed {
+    row_ptr row;
+    bool is_held = false;
+  };
 
   /// All outlive it. `doomed` gets what it stops keeping.
   removal_table(table_list& tables, const stream_table& streams, std::vector<death>& doomed)
       : state_table(tables, {row_subkind::removals}),
         streams_(streams),
         doomed_(doomed),
-        rows_(tables, row_subkind::removal) {}
+        rows_(tables, row_subkind::removal),
+        holds_(tables, row_subkind::undo_hold) {}
 
   [[nodiscard]] const v1::RemovalsRow& head() const { return head_; }
   [[nodiscard]] const by_number& all() const { return rows_.all(); }
   [[nodiscard]] std::uint64_t listed_count() const { return rows_.size() - gone_count_; }
   /// About `count` rows below the position, the newest first. It has all or none of one position.
-  [[nodiscard]] std::vector<row_ptr> newest_below(std::uint64_t position, std::size_t count) const;
-  /// 0: there is no row.
+  [[nodiscard]] std::vector<listed> newest_below(std::uint64_t position, std::size_t count) const;
+  /// No row was added, renewed or held after this entry. 0: there is no row.
   [[nodiscard]] log_index newest_entry() const;
+  /// By the entries of the removals themselves.
   [[nodiscard]] bool has_any_through(log_index entry) const;
+
+  [[nodiscard]] const queue& ordinary() const { return ordinary_; }
+  [[nodiscard]] bool has_ordinary_through(log_index entry) const;
+  [[nodiscard]] bool is_held(std::uint64_t number) const { return hold_counts_.contains(number); }
+  /// By the id of the copy.
+  [[nodiscard]] const std::map<std::uint64_t, v1::UndoHold>& holds() const { return holds_.all(); }
 
   [[nodiscard]] bool has_rows_of(std::uint64_t stream_id) const;
   /// Null: the stream exists, or is not kept. Valid until the next change.
@@ -55,15 +79,27 @@ public:
   [[nodiscard]] record_offset lowest_position() const;
   /// The cluster's `retention_bytes`, without the changes that can be undone. 0: no limit.
   [[nodiscard]] std::uint64_t unchanged_cap_bytes() const;
-  /// An estimate of the entry through which rows must end to free so much.
+  /// An estimate of the entry through which ordinary rows must end to free so much.
   [[nodiscard]] log_index entry_that_frees(std::uint64_t bytes) const;
 
   void set_undo_ms(std::uint64_t ms) { head_.set_undo_ms(ms); }
   void set_retention(const v1::ClusterRetention& now) { *head_.mutable_retention() = now; }
   /// Never refuses. Above the limit, the subject with the most rows loses its oldest.
   void add(v1::RemovalRow row);
-  /// True if any row has ended.
+  // These return true if any row has ended.
   bool end_through(log_index entry);
+  bool end_named(const v1::NamedRemovals& named);
+  /// Ends the rows that `have_lost` records, and the ordinary ones before those.
+  bool end_lost(const std::function<bool(const v1::RemovalRow&)>& have_lost);
+
+  /// Holds the rows that the undo into this stream reads. Does nothing if its removal has ended.
+  void hold(std::uint64_t copy_id, const proto::undo_mark& mark);
+  // These do nothing for a stream without a hold.
+  void note_written(std::uint64_t copy_id);
+  void release(std::uint64_t copy_id);
+  /// Like release(), and the rows' undo_ms begins again.
+  void give_up(std::uint64_t copy_id);
+
   /// All members must have the same. Only tests change it.
   void set_rows_max(std::uint64_t count) { rows_max_ = count; }
 
@@ -79,7 +115,7 @@ private:
   };
   struct share {
     std::uint64_t weight = 0;
-    std::set<std::uint64_t> numbers;
+    queue rows;
   };
   /// By stream id and row number.
   using stream_map = std::map<std::pair<std::uint64_t, std::uint64_t>, const v1::KeptStream*>;
@@ -88,6 +124,12 @@ private:
   [[nodiscard]] by_number::const_iterator first_from(std::uint64_t position) const;
   /// Adds the row to all that is derived, or takes it out.
   void index_row(std::uint64_t number, const v1::RemovalRow& row, bool adds);
+  /// Likewise, for what is derived from the ordinary rows.
+  void queue_row(std::uint64_t number, const v1::RemovalRow& row, bool adds);
+  /// Counts one more hold of the row, or one less. The row may have ended.
+  void count_hold(std::uint64_t number, bool adds);
+  /// Adds this row of the source to the hold, if the undo reads it.
+  void extend_hold(std::uint64_t copy_id, std::uint64_t number);
   /// Also ends the rows that are of no use without it.
   void end(std::uint64_t number);
   void doom(const v1::RemovalRow& ended);
@@ -97,15 +139,21 @@ private:
   std::uint64_t rows_max_ = k_rows_max;
   v1::RemovalsRow head_;
   row_table<format> rows_;
+  row_table<message_format<v1::UndoHold>> holds_;
 
   // Derived from the rows.
   stream_map by_stream_;
   std::set<std::uint64_t> of_cluster_;
   std::map<std::uint64_t, std::uint64_t> floor_counts_;  // of by_stream_, by floor_position
+  std::uint64_t gone_count_ = 0;
+  // From the holds.
+  std::map<std::uint64_t, std::uint64_t> hold_counts_;         // by the number of the row
+  std::set<std::pair<std::uint64_t, std::uint64_t>> sources_;  // and their copies
+  // From the ordinary rows.
+  queue ordinary_;
   std::map<std::string, share> shares_;
   std::set<std::pair<std::uint64_t, std::string>> by_weight_;  // of shares_
   std::uint64_t weight_ = 0;
-  std::uint64_t gone_count_ = 0;
 };
 
 }  // namespace cairn::actors

@@ -11,9 +11,12 @@ std::string_view group_in_list(const list_query& query, std::string_view name) {
   return groups ? name.substr(0, name.find('/', query.prefix.size()) + 1) : std::string_view();
 }
 
-removal_info describe_removal(const v1::RemovalRow& row, unix_ms window_ms) {
+removal_info describe_removal(const v1::RemovalRow& row, const cluster_settings& settings) {
   constexpr std::array<std::string_view, 3> k_kinds{"delete", "trim", "retention"};
-  removal_info info{row.position(), row.time_ms(), row.time_ms() + window_ms, row.subject(),
+  unix_ms until_ms = begun_ms(row) + static_cast<unix_ms>(undo_window_ms(settings));
+  if (const auto most_ms = static_cast<unix_ms>(erasure_window_ms(settings)); most_ms != 0)
+    until_ms = std::min(until_ms, row.time_ms() + most_ms);
+  removal_info info{row.position(), row.time_ms(), until_ms, row.subject(),
                     k_kinds.at(static_cast<std::size_t>(row.kind()))};
   if (row.streams().empty()) return info;
   info.stream = row.streams(0).name();
@@ -78,15 +81,15 @@ status answer_query(const read_source& source, const defaults_query& query, read
 
 status answer_query(const read_source& source, const removals_query& query, read_outcome& out) {
   auto& reply = out.reply.emplace<removals_reply>();
-  const auto window_ms = static_cast<unix_ms>(undo_window_ms(source.streams.settings()));
+  const cluster_settings settings = source.streams.settings();
   const auto matches = [&](const v1::KeptStream& s) { return s.name().starts_with(query.prefix); };
   for (std::uint64_t below = query.below;;) {
     const auto rows = source.streams.with_state([&](const stream_state& state, const auto&) {
       return state.kept().newest_below(below, k_look_rows);
     });
     if (rows.empty()) return {};
-    below = rows.back()->position();
-    for (const removal_table::row_ptr& row : rows) {
+    below = rows.back().row->position();
+    for (const auto& [row, is_held] : rows) {
       if (row->kind() == v1::RemovalRow::GONE ||
           (!row->streams().empty() && std::ranges::none_of(row->streams(), matches)))
         continue;
@@ -95,7 +98,8 @@ status answer_query(const read_source& source, const removals_query& query, read
         reply.next = reply.removals.back().position;
         return {};
       }
-      reply.removals.push_back(describe_removal(*row, window_ms));
+      reply.removals.push_back(describe_removal(*row, settings));
+      reply.removals.back().is_held = is_held;
     }
     if (rows.size() >= k_look_rows && source.disk == disk_use::nothing)
       return error{errc::would_block, {}};

@@ -139,7 +139,24 @@ private:
     };
     while (source_.streams.with_state(look)) {
     }
+    describe_room(*found.mutable_room());
     proto::attach(page_, found);
+  }
+
+  void describe_room(v1::RoomForCopies& to) const {
+    const auto counted = source_.streams.counted();
+    const streams_summary now = source_.streams.summary();
+    to.set_cap_bytes(now.settings.retention_bytes);
+    to.set_next_position(now.applied.next_position.value());
+    const auto has_bucket = [](const auto& member) {
+      return member.second && member.second->has_bucket;
+    };
+    to.set_awaits_uploads(
+        now.rules >= proto::k_cluster_version_one_history &&
+        std::ranges::any_of(source_.streams.report_settings().members, has_bucket));
+    if (!counted) return;
+    to.set_counted_bytes(counted->bytes + now.applied_bytes - counted->applied_bytes);
+    to.set_measured_to(counted->position.value());
   }
 
   /// Adds the ranges that are open now. Those of a deleted stream count as aborted.

@@ -144,7 +144,10 @@ void live_meter::mark(const death& lost) {
 bool live_meter::advance() {
   const streams_summary now = store_.streams->summary();
   follow();
-  if (next_ == 0) round_end_ = now.applied.next_position.value();
+  if (next_ == 0) {
+    round_end_ = now.applied.next_position.value();
+    count_ = {0, now.applied.next_position, now.applied_bytes};
+  }
   std::uint64_t bytes = 0;
   for (auto i = files_.index_of(next_); (i = tables_.next(i, &table_sums::stale)) < tables_.size();
        ++i) {
@@ -152,7 +155,9 @@ bool live_meter::advance() {
     next_ = tables_[i].end;
     if (tables_[i].damaged) continue;
     bytes += tables_[i].plain_bytes() + 64 * k_kib_bytes;
-    if (!measure(*files_.tables()[i])) round_end_ = 0;
+    if (measure(*files_.tables()[i])) continue;
+    round_end_ = 0;
+    count_.reset();
   }
   next_ = 0;
   measure_unsaved(now);
@@ -286,7 +291,8 @@ void live_meter::find_spared() {
 void live_meter::measure_cap() {
   applied_streams& streams = *store_.streams;
   const std::uint64_t cap_bytes = store_.settings.retention_bytes;
-  if (!above_cap()) return streams.set_over_cap_below({}, cap_bytes);
+  // Also far below the cap, because an undo asks how much is free.
+  if (cap_bytes == 0) return streams.set_over_cap_below({}, cap_bytes);
   const applied_point applied = store_.applied();
   const cap_version version = version_at(applied);
   if (capped_at_ == version) return;
@@ -301,6 +307,7 @@ void live_meter::measure_cap() {
     find_spared();
     later_bytes = std::exchange(bytes, 0) + tables_.sum(0, i).counted_bytes;
   }
+  if (count_) count_->bytes = later_bytes + bytes;
   for (std::size_t oldest = 0; later_bytes > cap_bytes; ++oldest) {
     oldest = tables_.next(oldest, [](const table_sums& some) { return some.counted_bytes > 0; });
     bytes = tables_[oldest].counted_bytes;
@@ -315,7 +322,7 @@ void live_meter::measure_cap() {
   }
   CAIRN_CHECK(later_bytes <= cap_bytes && below <= end + 1, "the cap would take too much");
   store_.out.retention_due |= below > streams.over_cap_below().value();
-  streams.set_over_cap_below(record_offset(below), cap_bytes);
+  streams.set_over_cap_below(record_offset(below), cap_bytes, count_);
   if (round_end_ == applied.next_position.value()) capped_at_ = version;
 }
 

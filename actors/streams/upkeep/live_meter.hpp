@@ -82,6 +82,7 @@ private:
   std::uint64_t unsaved_from_ = 0;  // where that began
   std::uint64_t next_ = 0;          // a position; 0 between rounds
   std::uint64_t round_end_ = 0;     // the position after the last record when the round began
+  std::optional<cap_count> count_;  // without bytes; nothing: the round has missed a table
   cap_version capped_at_{};
 };
 

@@ -24,8 +24,8 @@ std::uint64_t undo_room::excess_bytes(const disk_space& space) const {
   const std::uint64_t in_cap = cap_bytes == 0 || is_small
                                    ? 0
                                    : above(used.unspared_bytes + used.capped_undo_bytes, cap_bytes);
-  // A running undo must not push out the records that it reads. The meter lags behind the disk,
-  // so the copy counts twice there.
+  // The copy of a running undo ends no removal. The meter lags behind the disk, so the copy counts
+  // twice there.
   return std::max(above(on_disk, 2 * used.imported_bytes),
                   std::min(used.capped_undo_bytes, above(in_cap, used.imported_bytes)));
 }
@@ -42,20 +42,23 @@ log_index undo_room::unwanted(bool is_blocked) {
   const streams_summary now = store_.streams->summary();
   if (now.rules < proto::k_cluster_version_undo || now.settings.undo_ms == 0) return {};
   const disk_space space = store_.space();
+  const auto has_rows_through = [this](log_index entry) {
+    return store_.streams->with_state([entry](const stream_state& state, const auto&) {
+      return state.kept().has_ordinary_through(entry);
+    });
+  };
+  const bool has_rows = now.kept_removals > 0 && has_rows_through(now.applied.entry.index);
   if (space.is_short || is_blocked) {
-    if (now.kept_removals > 0)
+    if (has_rows)
       warn(space.is_short ? "this node's disk is full"
                           : "they hold up a repair or a copy on this node");
     return log_index(UINT64_MAX);
   }
-  const bool waits = store_.streams->with_state([this](const stream_state& state, const auto&) {
-    return state.kept().has_any_through(asked_);
-  });
-  if (waits) return asked_;
+  if (has_rows_through(asked_)) return asked_;
   // The meter needs a moment to see what the last step has freed.
   if (std::exchange(asked_, {}) != log_index{}) next_ns_ = store_.now_ns() + 2 * k_look_again_ns;
   if (store_.now_ns() < next_ns_) return {};
-  const std::uint64_t excess = now.kept_removals == 0 ? 0 : excess_bytes(space);
+  const std::uint64_t excess = has_rows ? excess_bytes(space) : 0;
   // The rows' sizes are estimates, so the steps grow.
   steps_ = excess == 0 ? 0 : std::min(steps_ + 1, k_steps_max);
   if (steps_ == 0) return {};

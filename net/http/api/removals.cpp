@@ -32,6 +32,7 @@ void run_list_removals(exchange& x, const request_head&, std::string_view) {
                member(out, "partitions", one.partitions);
              }
              time_member(out, "until", one.until_ms);
+             member(out, "held", one.is_held);
              out += '}';
            });
            if (reply.next) member(out, "next", *reply.next);

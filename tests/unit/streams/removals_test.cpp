@@ -1,4 +1,5 @@
 // The rows of removals, what files hold for them, and when they end.
+#include "actors/state/rules/removal_rules.hpp"
 #include "proto/settings_codec.hpp"
 #include "tests/support/keyed_writes.hpp"
 #include "tests/unit/streams/checked_state.hpp"
@@ -30,8 +31,8 @@ raft::entry control_after(const actors::applied_point& at, std::string removals,
 }
 
 struct undoing : checked_state {
-  undoing() {
-    apply(control_after({}, {}, {}, proto::k_cluster_version_undo));
+  explicit undoing(std::uint64_t rules = proto::k_cluster_version_undo) {
+    apply(control_after({}, {}, {}, rules));
     lead(now_ms, 0);
   }
   void submit(const proto::command& c) {
@@ -39,10 +40,42 @@ struct undoing : checked_state {
       state->kept().set_rows_max(4);
     REQUIRE(write({c}).code == errc::none);
   }
-  void lead(unix_ms wall_ms, unix_ms monotonic_ms) {
+  void lead(unix_ms wall_ms, unix_ms monotonic_ms, log_index unwanted = {}) {
     driver.watch(plain, settings.values, static_cast<std::uint64_t>(monotonic_ms) * 1'000'000);
     apply(control_after(plain.applied(),
-                        driver.control(plain, settings, {{wall_ms, wall_ms}, true}, {})));
+                        driver.control(plain, settings, {{wall_ms, wall_ms}, true}, unwanted)));
+  }
+  /// Both clocks move on.
+  void wait(unix_ms ms) {
+    lead(now_ms, waited_ms);
+    now_ms += ms;
+    lead(now_ms, waited_ms += ms);
+  }
+  /// The mark of an undo of the stream's next removal, if that comes at once.
+  [[nodiscard]] proto::undo_mark next_removal_of(std::string_view name) const {
+    return {plain.applied().next_position.value(), plain.find(name)->id};
+  }
+  void restore(proto::restore_step step, const std::string& name, std::uint64_t id,
+               std::vector<cursor_info> cursors) {
+    proto::saved_stream s;
+    s.name = name;
+    s.id = id;
+    s.cursors = std::move(cursors);
+    const std::string page = proto::encode_page({.step = step, .streams = {s}});
+    submit({.what = op::restore{as_byte_span(page), 1}});
+  }
+  void begin_undo(const std::string& copy, const proto::undo_mark& mark) {
+    restore(proto::restore_step::open, copy, 0, {{mark.text(), {}}});
+  }
+  void finish_undo(const std::string& copy) {
+    restore(proto::restore_step::finish, copy, plain.find(copy)->id, {});
+  }
+  /// Deletes a new stream with one record.
+  proto::undo_mark lose(std::string_view name) {
+    submit(append_of("r", name));
+    const proto::undo_mark mark = next_removal_of(name);
+    submit({name, op::remove{}});
+    return mark;
   }
   /// For each run of records: L if it is live, k if it is kept, else a dot.
   [[nodiscard]] std::string fates() const {
@@ -56,6 +89,7 @@ struct undoing : checked_state {
 
   actors::removal_driver driver;
   settings_report settings;
+  unix_ms waited_ms = 0;
 };
 
 TEST_CASE("removals: each row keeps what it has removed, until both clocks say that it is old") {
@@ -142,6 +176,114 @@ TEST_CASE(
   for (const char* name : {"e", "f"})
     s.submit({.stream = name, .what = op::remove{}, .sender = "busy"});
   CHECK(s.fates() == "k...kkk");
+}
+
+TEST_CASE("removals: neither time, space, the limit nor undo_ms 0 ends a row that an undo reads") {
+  undoing s(proto::k_cluster_version_one_history);
+  s.begin_undo("copy", s.lose("a"));
+  for (const char* name : {"b", "c", "d", "e", "f"})
+    s.lose(name);
+  CHECK(s.fates() == "k.kkkk");
+  s.wait(2 * k_hour_ms);
+  CHECK(s.fates() == "k.....");
+  s.lose("g");
+  s.lead(s.now_ms, s.waited_ms, log_index(UINT64_MAX));
+  CHECK(s.fates() == "k......");
+  s.lose("h");
+  s.settings.values.undo_ms = 0;
+  s.wait(1);
+  CHECK(s.fates() == "k.......");
+  s.settings.values.undo_ms = k_hour_ms;
+  s.finish_undo("copy");
+  s.wait(1);
+  CHECK(s.loaded->kept().all().empty());
+}
+
+TEST_CASE("removals: an undo holds nothing before its cluster version") {
+  undoing s(proto::k_cluster_version_one_history - 1);
+  const proto::undo_mark mark = s.lose("a");
+  s.begin_undo("copy", mark);
+  CHECK(s.loaded->kept().holds().empty());
+  s.apply(control_after(s.plain.applied(), {}, {}, proto::k_cluster_version_one_history));
+  s.begin_undo("copy", mark);
+  s.wait(2 * k_hour_ms);
+  CHECK(s.fates() == "k");
+}
+
+TEST_CASE("removals: an undo that begins while the end of its row is on the way keeps it") {
+  undoing s(proto::k_cluster_version_one_history);
+  const proto::undo_mark mark = s.lose("a");
+  const std::string end = s.driver.control(s.plain, s.settings, {{}, true}, log_index(UINT64_MAX));
+  s.begin_undo("copy", mark);
+  s.apply(control_after(s.plain.applied(), end));
+  CHECK(s.fates() == "k");
+  s.submit({"copy", op::remove{}});
+  s.apply(control_after(s.plain.applied(), end));
+  CHECK(s.fates() == "k");
+}
+
+TEST_CASE("removals: an undo holds its source's later deletion, but no later trim") {
+  undoing s(proto::k_cluster_version_one_history);
+  for (int i = 0; i < 3; ++i)
+    s.submit(append_of("r", "a"));
+  const proto::undo_mark mark = s.next_removal_of("a");
+  s.submit({"a", op::trim{1}});
+  s.begin_undo("copy", mark);
+  s.submit({"a", op::trim{2}});
+  s.submit({"a", op::remove{}});
+  s.wait(2 * k_hour_ms);
+  CHECK(s.fates() == "kkk");
+  CHECK(s.loaded->kept().listed_count() == 2);
+}
+
+TEST_CASE("removals: giving up an undo begins the time again, by both clocks") {
+  for (const std::string copy : {"copy", "default"}) {
+    undoing s(proto::k_cluster_version_one_history);
+    s.begin_undo(copy, s.lose("a"));
+    s.wait(2 * k_hour_ms);
+    s.lose("b");
+    s.wait(k_hour_ms / 2);
+    s.submit({copy, copy == "copy" ? proto::operation(op::remove{}) : op::trim{0}});
+    s.wait(k_hour_ms - 5000);
+    CHECK(s.fates() == "k.");
+    s.lead(s.now_ms + 100 * k_hour_ms, s.waited_ms);
+    CHECK(s.fates() == "k.");
+    s.wait(10'000);
+    CHECK(s.fates() == "..");
+  }
+}
+
+TEST_CASE("removals: the deadline for erasure ends held and renewed rows") {
+  undoing s(proto::k_cluster_version_one_history);
+  s.settings.values.erase_within_ms = 12 * k_hour_ms;
+  s.begin_undo("held", s.lose("a"));
+  s.begin_undo("given-up", s.lose("b"));
+  s.wait(2 * k_hour_ms - 5000);
+  s.submit({"given-up", op::remove{}});
+  CHECK(s.fates() == "kk");
+  s.wait(10'000);
+  CHECK(s.fates() == "..");
+  s.submit({"held", op::remove{}});
+  CHECK(s.loaded->kept().holds().empty());
+}
+
+TEST_CASE("removals: a full follower foresees that an undo holds a row") {
+  undoing s(proto::k_cluster_version_one_history);
+  const proto::undo_mark mark = s.lose("a");
+  const auto ends_all = [&s](const std::string& end) {
+    log_index newest = s.plain.kept().newest_entry();
+    REQUIRE(foresee_removals(s.plain.tables(), control_after(s.plain.applied(), end), newest));
+    return newest == log_index{};
+  };
+  const auto order = [&s] {
+    return s.driver.control(s.plain, s.settings, {{}, true}, log_index(UINT64_MAX));
+  };
+  const std::string early = order();
+  CHECK(ends_all(early));
+  s.begin_undo("copy", mark);
+  CHECK(!ends_all(early));
+  s.lose("b");
+  CHECK(!ends_all(order()));
 }
 
 TEST_CASE("removals: a leader whose settings may be outdated does not turn them off") {
