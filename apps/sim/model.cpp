@@ -4,6 +4,7 @@
 #include "actors/state/streams/stream_ids.hpp"
 #include "apps/sim/kafka_clients.hpp"
 #include "apps/sim/records.hpp"
+#include "proto/backup_page.hpp"
 #include "storage/base/topic.hpp"
 
 #include <algorithm>
@@ -48,10 +49,13 @@ void model::apply(const raft::entry& e) {
     } else if (write[0].is<proto::op::append>()) {
       append(write, position, e.timestamp_ms);
     } else if (const auto* restore = write[0].as<proto::op::restore>()) {
-      // Our restores have no streams.
+      // Our restores only open this stream, or skip ids.
       const auto seed = checksum64(restore->page, static_cast<std::uint64_t>(e.timestamp_ms));
-      if (rules_ >= proto::k_cluster_version_safeguards)
+      if (proto::decode_page({nullptr, restore->page})->step == proto::restore_step::open) {
+        open(k_stalled_copy, e.timestamp_ms);
+      } else if (rules_ >= proto::k_cluster_version_safeguards) {
         last_id_ = actors::after_id_gap(last_id_, seed);
+      }
     } else {
       manage(write[0], e.timestamp_ms);
     }

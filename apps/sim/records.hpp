@@ -15,6 +15,8 @@ namespace cairn::sim {
 inline constexpr std::size_t k_record_bytes_min = 16;
 /// Takes the dead letters of all subscriptions.
 inline constexpr std::string_view k_dead_stream = "dead";
+/// The copy of an undo that never gets a record. Backups leave out such names.
+inline constexpr std::string_view k_stalled_copy = "_stalled";
 /// Stands for a dead letter that only points to its record. Clients' values start at 1.
 inline constexpr std::uint64_t k_pointer_value = 0;
 

@@ -242,7 +242,7 @@ TEST_CASE("cluster: every kind of restore gives a past state, while all members 
 }
 
 TEST_CASE("cluster: every kind of removal is undone") {
-  std::array<std::uint64_t, 7> counts{};
+  std::array<std::uint64_t, 8> counts{};
   for (std::uint64_t seed = 1;
        seed <= seed_count() / 25 || (seed <= 30 && std::ranges::min(counts) == 0); ++seed) {
     const sim::seed_result result =
@@ -251,11 +251,12 @@ TEST_CASE("cluster: every kind of removal is undone") {
     const sim::undo_counts& u = result.report.undos;
     std::ranges::transform(counts,
                            std::array{u.deletions, u.topics, u.trims, u.retentions, u.of_cluster,
-                                      u.too_late, u.resumed},
+                                      u.too_late, u.resumed, u.overdue},
                            counts.begin(), std::plus());
   }
-  MESSAGE(fmt::format("deletions, topics, trims, retentions, of the cluster, too late, resumed: {}",
-                      fmt::join(counts, ", ")));
+  MESSAGE(fmt::format(
+      "deletions, topics, trims, retentions, of the cluster, too late, resumed, overdue: {}",
+      fmt::join(counts, ", ")));
   CHECK(std::ranges::min(counts) > 0);
 }
 

@@ -1,6 +1,7 @@
 #include "apps/sim/backups/restore_checker.hpp"
 
 #include "apps/sim/backups/restored_stream.hpp"
+#include "apps/sim/records.hpp"
 
 #include <fmt/ranges.h>
 
@@ -66,6 +67,7 @@ private:
 std::string check_at_position(const actors::log_store& node, const restore_claim& claim,
                               const cluster_past& past) {
   for (const auto& [id, was] : past.streams()) {
+    if (was.name == k_stalled_copy) continue;
     const stream_judge judge(claim, past, id);
     std::string wrong;
     if (const auto named = claim.ids.find(was.name);

@@ -1,17 +1,23 @@
 #include "apps/sim/undo/removal_book.hpp"
 
+#include "apps/sim/records.hpp"
+
 namespace cairn::sim {
 namespace {
 
 /// The leader's time and its entry's may differ by this much.
 constexpr std::uint64_t k_window_slack_ms = 250;
 
+bool may_lose_packs(const swarm& s) {
+  return s.mishap == bucket_mishap::packs_given_up || s.mishap == bucket_mishap::packs_put_back ||
+         s.mishap == bucket_mishap::own_bucket;
+}
+
 /// False if neither space, damage nor a wrong clock can end a removal before its time.
 bool may_end_early(const swarm& s) {
   const bool has_cap = s.trim_ms != 0 && s.retention_ms == 0;
   return has_cap || s.small_disks + s.disk_full_ms + s.bit_flip_ms + s.rot_ms != 0 ||
-         !s.true_time || s.mishap == bucket_mishap::packs_given_up ||
-         s.mishap == bucket_mishap::packs_put_back || s.mishap == bucket_mishap::own_bucket;
+         !s.true_time || may_lose_packs(s);
 }
 
 }  // namespace
@@ -32,8 +38,11 @@ void removal_book::apply(const raft::entry& e) {
   CAIRN_CHECK(done.ok(), "{}", done.error().detail);
   std::uint64_t window = flags_.has_sole_member() ? 0 : window_ms();
   // A leader meets its own deadline for erasure before it has announced that flag.
+  std::uint64_t erasure =
+      undo_window_ms({.erase_within_ms = flags_.in_effect().erase_within_ms, .undo_ms = k_never});
   for (std::uint64_t i = 0; i < config_.nodes; ++i)
-    window = undo_window_ms({.erase_within_ms = flags_.of(i).erase_within_ms, .undo_ms = window});
+    erasure = undo_window_ms({.erase_within_ms = flags_.of(i).erase_within_ms, .undo_ms = erasure});
+  window = std::min(window, erasure);
   was_off_ |= window == 0;
   new_.clear();
   const auto& rows = state_.kept().all();
@@ -47,18 +56,46 @@ void removal_book::apply(const raft::entry& e) {
     note_streams(one);
     new_[one.row->position()] = &one;
   }
+  follow_stalled_undo();
+  bool has_older = false;
   for (auto it = all_.lower_bound(oldest_); it != all_.end(); ++it) {
-    it->second.window_ms = std::min(it->second.window_ms, window);
-    if (rows.contains(it->first)) continue;
-    if (&it->second != oldest()) fail_("a removal ends before an older one");
+    removal& one = it->second;
+    one.window_ms = std::min(one.window_ms, window);
+    one.erasure_ms = std::min(one.erasure_ms, erasure);
+    if (const auto row = rows.find(it->first); row != rows.end()) {
+      one.may_be_passed |= state_.kept().is_held(it->first) || row->second->renewed_index() != 0;
+      has_older |= !one.may_be_passed;
+    } else if (!one.has_ended) {
+      if (has_older) fail_("a removal ends before an older one");
+      end(one);
+    }
+  }
+  for (auto it = all_.lower_bound(oldest_); it != all_.end() && it->second.has_ended; ++it)
     oldest_ = it->first + 1;
-    end(it->second);
+}
+
+void removal_book::follow_stalled_undo() {
+  const auto* const copy = state_.find(k_stalled_copy);
+  const std::uint64_t id = copy == nullptr ? 0 : copy->id;
+  if (std::exchange(stalled_id_, id) == id) return;
+  std::optional<proto::undo_mark> mark;
+  if (copy != nullptr && state_.rules() >= proto::k_cluster_version_one_history)
+    mark = proto::undo_mark::parse(state_.cursors(*copy, {}).at(0).name);
+  for (auto& [number, one] : all_) {
+    if (one.is_held) one.given_up_ms = log_ms();
+    one.is_held = mark && mark->position == one.row->position();
   }
 }
 
 void removal_book::end(removal& one) {
   one.has_ended = true;
-  const auto age_ms = static_cast<std::uint64_t>(log_ms() - one.row->time_ms());
+  const auto whole_age_ms = static_cast<std::uint64_t>(log_ms() - one.row->time_ms());
+  if (whole_age_ms + k_window_slack_ms >= one.erasure_ms || may_lose_packs(config_)) return;
+  if (one.is_held && (config_.true_time || one.erasure_ms == k_never))
+    return fail_(
+        fmt::format("the removal at position {} ends while an undo reads it", one.row->position()));
+  const auto age_ms =
+      std::min(whole_age_ms, static_cast<std::uint64_t>(log_ms() - one.given_up_ms));
   if (age_ms + k_window_slack_ms >= one.window_ms || had_sick_member_ || may_end_early(config_))
     return;
   fail_(fmt::format("the removal at position {} ends after {} of {} ms", one.row->position(),

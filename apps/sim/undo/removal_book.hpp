@@ -22,7 +22,11 @@ public:
     std::shared_ptr<const v1::RemovalRow> row;
     std::map<std::uint64_t, stream_before> streams{};  ///< all that existed, by id
     bool has_ended = false;
-    std::uint64_t window_ms = k_never;  ///< the shortest that was in effect for it
+    std::uint64_t window_ms = k_never;   ///< the shortest that was in effect for it
+    std::uint64_t erasure_ms = k_never;  ///< likewise, of the deadline for erasure alone
+    bool is_held = false;                ///< the stalled undo is about it
+    unix_ms given_up_ms = 0;             ///< when that was last given up
+    bool may_be_passed = false;          ///< the state has held it, so later ones may end first
   };
 
   /// The references outlive it. `fail` gets each violated guarantee. @pre nothing is committed yet.
@@ -48,6 +52,7 @@ private:
   void before_write(const proto::command& c, std::uint64_t position) override;
   void after_write(std::uint64_t position) override;
   void note_streams(removal& to) const;
+  void follow_stalled_undo();
   void end(removal& one);
 
   const swarm& config_;
@@ -60,6 +65,7 @@ private:
   std::uint64_t oldest_ = 0;               // all below this number have ended
   std::map<std::uint64_t, removal*> new_;  // of the last entry's writes, by position
   std::vector<std::pair<std::uint64_t, std::uint64_t>> lowest_;  // ids and offsets before a request
+  std::uint64_t stalled_id_ = 0;  // of k_stalled_copy; 0: there is none
   bool had_sick_member_ = false;
   bool was_off_ = false;  // the state learns late that flags have turned it on again
 };

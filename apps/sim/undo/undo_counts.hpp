@@ -15,6 +15,7 @@ struct undo_counts {
   std::uint64_t doubtful = 0;  ///< the others
   std::uint64_t too_late = 0;
   std::uint64_t resumed = 0;
+  std::uint64_t overdue = 0;  ///< undos of removals that only a stalled undo has kept so long
 };
 
 }  // namespace cairn::sim

@@ -3,6 +3,7 @@
 #include "apps/sim/backups/restored_stream.hpp"
 #include "apps/sim/direct_reads.hpp"
 #include "apps/sim/lone_node.hpp"
+#include "apps/sim/records.hpp"
 #include "apps/sim/undo/kept_records.hpp"
 
 namespace cairn::sim {
@@ -50,7 +51,42 @@ undo_operator::undo_operator(std::uint64_t seed, operator_surroundings around, m
       model_(streams),
       book_(world_.config, streams, flags, world_.fail),
       pages_(random_.next(), world_) {
-  pages_.repeat(world_.config.regret_ms, [this] { undo_under_faults(); });
+  pages_.repeat(world_.config.regret_ms, [this] {
+    stall_or_give_up();
+    undo_under_faults();
+  });
+  give_up_after(world_.config.fault_ms);
+}
+
+void undo_operator::stall_or_give_up() {
+  if (model_.ids().contains(std::string(k_stalled_copy))) {
+    if (random_.one_in(6)) give_up();
+    return;
+  }
+  if (book_.oldest() == nullptr || random_.coin()) return;
+  const attempt a = choose(false);
+  const proto::undo_mark mark{a.removal.row->position(), a.id};
+  proto::saved_stream copy;
+  copy.name = k_stalled_copy;
+  copy.cursors.push_back({mark.text(), {}});
+  world_.visit([page = proto::encode_page({.step = proto::restore_step::open, .streams = {copy}})](
+                   machine& m) {
+    m.consumers->write({.what = proto::op::restore{as_byte_span(page), 1}}, [](const auto&) {});
+  });
+}
+
+void undo_operator::give_up() const {
+  world_.visit([](machine& m) {
+    m.consumers->write({k_stalled_copy, proto::op::remove{}}, [](const auto&) {});
+  });
+}
+
+// It goes on for ever, because an undo may begin late.
+void undo_operator::give_up_after(std::uint64_t delay_ms) {
+  world_.time.after(delay_ms * k_ns_per_ms, [this] {
+    if (model_.ids().contains(std::string(k_stalled_copy))) give_up();
+    give_up_after(300);
+  });
 }
 
 void undo_operator::watch(const machine& m) {
@@ -75,6 +111,7 @@ void undo_operator::check_erased(record_offset erased_to) const {
 }
 
 bool undo_operator::is_settled() const {
+  if (model_.ids().contains(std::string(k_stalled_copy))) return false;
   return book_.oldest() == nullptr || book_.window_ms() > k_awaited_window_ms ||
          !world_.config.true_time;
 }
@@ -196,6 +233,8 @@ std::string undo_operator::judge_copy(const attempt& a, const lone_node& to) {
       return fmt::format("stream {} {} [{}, {}) {}", id, s.name, s.bounds.lowest.value(),
                          s.bounds.next.value(), wrong);
   }
+  const auto age_ms = static_cast<std::uint64_t>(book_.log_ms() - a.removal.row->time_ms());
+  if (a.removal.is_held && age_ms > book_.window_ms()) ++counts_.overdue;
   ++(a.plan.doubtful.empty() ? count_of(*a.removal.row, counts_) : counts_.doubtful);
   return {};
 }

@@ -1,5 +1,6 @@
 // An operator who undoes removals with the real code. It plans and reads in the simulated cluster,
-// but writes the copy to a new node, so that every record of the cluster stays unique.
+// but writes the copy to a new node, so that every record of the cluster stays unique. In the
+// cluster, it only begins undos that stall, and gives them up later.
 //
 // The rule: an undo gives the streams from right before the removal, or says what they may lack. It
 // is refused only if the removal has ended.
@@ -49,6 +50,9 @@ private:
   };
 
   void undo_under_faults();
+  void stall_or_give_up();
+  void give_up() const;
+  void give_up_after(std::uint64_t delay_ms);
   [[nodiscard]] attempt choose(bool or_ended);
   [[nodiscard]] status carry_out(attempt& a, const page_source& read, lone_node& to);
   /// `is_excused` is asked after a failure.
