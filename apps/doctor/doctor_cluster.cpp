@@ -6,6 +6,7 @@
 #include "net/explain/human.hpp"
 #include "net/text/rfc3339.hpp"
 #include "proto/cluster_version.hpp"
+#include "proto/undo_mark.hpp"
 
 #include <algorithm>
 #include <charconv>
@@ -338,6 +339,30 @@ void check_upkeep(net::log_client& client, std::vector<finding>& into) {
   }
 }
 
+finding unfinished_undo(const std::string& stream, const proto::undo_mark& mark) {
+  return {
+      "undo", weight::bad,
+      fmt::format("The undo into '{}' is unfinished. It blocks appends, and keeps the removal at "
+                  "position {} on the disks.",
+                  stream, mark.position),
+      fmt::format("If it is not running, run its command again, with --position {} in place of "
+                  "any --since. To give up, delete the stream.",
+                  mark.position)};
+}
+
+// Also works for those who may not list the streams. As in the alert CairnUndoStalled.
+void check_undo(const scrape& of, std::vector<finding>& into) {
+  constexpr double k_stalled_s = 900;
+  const double written_s = of.find("cairn_undo_written_timestamp_seconds").value_or(0);
+  const double idle_s = static_cast<double>(wall_clock_ms()) / 1000 - written_s;
+  const bool is_named =
+      std::ranges::any_of(into, [](const finding& one) { return one.topic == "undo"; });
+  if (written_s == 0 || idle_s <= k_stalled_s || is_named) return;
+  into.push_back({"undo", weight::bad,
+                  fmt::format("An undo has stalled for {}.", seconds_text(idle_s)),
+                  "It keeps removed records on the disks. 'cairn undo' shows which."});
+}
+
 void check_streams(net::log_client& client, bool spares_topics, std::vector<finding>& into) {
   const auto read = [&](const read_request& request) -> result<shared_bytes> {
     const std::uint64_t from = std::get<saved_streams_query>(request.what).from;
@@ -348,13 +373,19 @@ void check_streams(net::log_client& client, bool spares_topics, std::vector<find
   std::vector<std::string> names;
   std::size_t count = 0;
   double ahead_s = 0;
+  std::set<std::uint64_t> undos;  // by the position of the removal
   compact_topics topics;
   const auto listed =
       backup::cluster_access{{}, read}.list_streams("", [&](proto::backup_page& page) {
         ahead_s = static_cast<double>(page.time_ms - wall_clock_ms()) / 1000;
         for (const auto& stream : page.streams) {
-          if (!backup::mark_of(stream).empty() && ++count <= k_stream_names_max)
+          const std::string_view mark = backup::mark_of(stream);
+          const auto undo = proto::undo_mark::parse(mark);
+          if (undo && undos.size() < k_stream_names_max && undos.insert(undo->position).second) {
+            into.push_back(unfinished_undo(stream.name, *undo));
+          } else if (!mark.empty() && ++count <= k_stream_names_max) {
             names.push_back("'" + stream.name + "'");
+          }
         }
         return topics.take(page);
       });
@@ -425,7 +456,8 @@ void check_member(const json::object& member, net::log_client& client,
                             : "Run 'cairn --server ADDRESS doctor --node " + node + "'."});
     return;
   }
-  for (const auto check : {check_disk, check_open_files, check_certificates, check_backup})
+  for (const auto check :
+       {check_disk, check_open_files, check_certificates, check_backup, check_undo})
     check(of, into);
   check_backup_reach(of, client, into);
   check_history(of, reached ? **direct : client, into);

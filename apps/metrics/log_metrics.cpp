@@ -95,6 +95,20 @@ void collect_quotas(const node_metric_sources& from, metric_families& to) {
   }
 }
 
+// An undo writes its streams one after the other, so the newest write counts.
+void collect_undos(const node_metric_sources& from, singles& log) {
+  unix_ms written_ms = 0;
+  const auto count = from.streams->with_state([&](const actors::stream_state& state, const auto&) {
+    for (const auto& [id, hold] : state.kept().holds())
+      written_ms = std::max<unix_ms>(written_ms, hold.written_ms());
+    return state.kept().holds().size();
+  });
+  log.gauge("cairn_undo_unfinished_streams", "Streams whose undo holds removed records", count);
+  log.gauge("cairn_undo_written_timestamp_seconds",
+            "When an undo last wrote to one of its unfinished streams; 0: there is none",
+            static_cast<double>(written_ms) / 1e3);
+}
+
 void collect_streams(const node_metric_sources& from, singles& log) {
   const actors::streams_summary now = from.streams->summary();
   log.gauge("cairn_streams", "Streams that exist", now.streams);
@@ -112,6 +126,7 @@ void collect_streams(const node_metric_sources& from, singles& log) {
   log.gauge("cairn_undo_removals", "Removals that can be undone", now.kept_removals);
   log.gauge("cairn_undo_bytes", "Estimated disk space of the records that are kept for an undo",
             files->undo_bytes);
+  collect_undos(from, log);
   log.gauge("cairn_erasure_position",
             "Records that died before this position are gone from all members",
             files->erasure.erased_to.value());
