@@ -2,8 +2,10 @@
 #include "apps/backup/restore.hpp"
 
 #include "apps/backup/consumer_restore.hpp"
+#include "apps/backup/copy_size.hpp"
 #include "apps/backup/page_sender.hpp"
 #include "proto/lost_records.hpp"
+#include "proto/undo_mark.hpp"
 #include "storage/base/checksum.hpp"
 #include "storage/base/text.hpp"
 #include "storage/base/topic.hpp"
@@ -15,16 +17,10 @@ namespace {
 
 using proto::restore_step;
 
-/// Followed by the position of the removal, and the stream's old id.
-constexpr std::string_view k_undo_mark = "_restore/undo-";
-static_assert(k_undo_mark.starts_with(proto::k_restore_mark));
-
 error marked_by_another(const std::string& name, std::string_view mark) {
   std::string other = "restore with another time, position or prefix; finish that restore";
-  if (mark.starts_with(k_undo_mark)) {
-    mark.remove_prefix(k_undo_mark.size());
-    other = fmt::format("undo; finish that with --position {}", mark.substr(0, mark.find('-')));
-  }
+  if (const auto undo = proto::undo_mark::parse(mark))
+    other = fmt::format("undo; finish that with --position {}", undo->position);
   return {
       errc::already_exists,
       fmt::format("stream '{}' belongs to an unfinished {}, or delete the stream", name, other)};
@@ -70,6 +66,7 @@ public:
       done = require_kafka("Nothing was restored. The backup has Kafka topics or groups");
     if (done && !options_.dry_run) done = require_gaps();
     if (done) done = choose_consumers(cluster_, options_, plan_, summary_.consumers);
+    if (done && options_.check_room) done = check_room(from);
     if (done && options_.before_writing) done = announce();
     if (done) done = options_.dry_run ? add_consumers() : write(from);
     if (!done) return done.error();
@@ -99,15 +96,31 @@ private:
   /// An undo has a mark for each stream, because the next attempt may find other removals.
   [[nodiscard]] std::string mark_for(std::uint64_t id) const {
     if (!is_undo()) return mark_;
-    return fmt::format("{}{}-{}", k_undo_mark, plan_.removals.at(id), id);
+    return proto::undo_mark{plan_.removals.at(id), id}.text();
   }
 
   [[nodiscard]] std::string_view advice_after(errc code) const {
     if (is_undo() && (code == errc::not_found || code == errc::corruption))
       return "They have the records that were copied so far; delete them when you have read those.";
+    if (is_undo()) return "The same command resumes it. To give up, delete them.";
     if (code != errc::corruption || plan_.read_records) return "The same command resumes it.";
     return "If the backup is damaged, delete them, find a good one with 'cairn backup verify "
            "--all', and use --backup.";
+  }
+
+  status check_room(const run_source& from) {
+    copy_size::by_stream copied_to;
+    for (const auto& [id, there] : present_)
+      copied_to[id] = there.bounds.next.value();
+    return options_.check_room(size_.emplace(plan_, from, pace_, std::move(copied_to)));
+  }
+
+  [[nodiscard]] cluster_access for_records() {
+    if (!size_ || !options_.recheck_room) return cluster_;
+    copy_size::by_stream ids;
+    for (const auto& [id, there] : present_)
+      ids[id] = there.id;
+    return size_->deducting(cluster_, ids, options_.recheck_room);
   }
 
   [[nodiscard]] status announce() const {
@@ -358,7 +371,8 @@ private:
           plan_.purged_offset[id] > copied.value())
         return purged_meanwhile(s.name);
     }
-    page_sender to(cluster_, restore_step::fill, sending());
+    const cluster_access checked = for_records();
+    page_sender to(checked, restore_step::fill, sending());
     std::uint64_t sent_at_bytes = pace_.bytes;
     for (const auto& [id, there] : present_) {
       if (is_undo()) copied_before_[there.id] = there.bounds.next.value();
@@ -506,6 +520,7 @@ private:
   pacer& pace_;
   const std::string prefix_;  // in the cluster
   std::string mark_;
+  std::optional<copy_size> size_;
   position_map positions_;
   std::uint64_t gap_offsets_ = 0;
   std::unordered_map<std::uint64_t, std::uint64_t> copied_before_;  // offsets, by id in the cluster

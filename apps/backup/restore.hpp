@@ -85,6 +85,8 @@ using run_source = std::function<status(const restore_plan&, const page_handler&
 status read_planned(const run_source& from, const restore_plan& plan, pacer& pace,
                     const std::function<status(proto::saved_run&)>& take);
 
+class copy_size;
+
 struct restore_options {
   std::string prefix;             ///< of the plan
   std::optional<std::string> as;  ///< replaces the prefix in the restored names
@@ -96,6 +98,10 @@ struct restore_options {
   /// Called before the first change, with the cluster's consumers that will get the records as new
   /// ones. An error ends the restore.
   std::function<status(const consumer_names&)> before_writing{};
+  // Likewise. The first is called before `before_writing`. The second is called before each page of
+  // records, possibly on another thread.
+  std::function<status(copy_size&)> check_room{};
+  std::function<status(const copy_size&)> recheck_room{};
 };
 
 struct consumer_summary {

@@ -20,7 +20,7 @@ cairn_library(cli KIND cold
     history_command.cpp largest_streams.cpp quotas_command.cpp
     settings_command.cpp transactions_command.cpp
     log_level_command.cpp numbers.cpp progress_bar.cpp read_command.cpp ready_command.cpp
-    recorder_command.cpp removal.cpp replay_command.cpp replay_printer.cpp
+    recorder_command.cpp removal.cpp replay_command.cpp replay_printer.cpp room_check.cpp
     screen.cpp sim_command.cpp streams_command.cpp suggestion.cpp undo_command.cpp verify_command.cpp
     consumers/cursors_command.cpp consumers/subscriptions_command.cpp consumers/work_command.cpp
   DEPS cairn::backup cairn::cli_base cairn::cli_consumers cairn::first_release_data cairn::json

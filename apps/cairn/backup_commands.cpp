@@ -7,6 +7,7 @@
 #include "apps/cairn/numbers.hpp"
 #include "apps/cairn/progress_bar.hpp"
 #include "apps/cairn/removal.hpp"
+#include "apps/cairn/room_check.hpp"
 #include "net/text/rfc3339.hpp"
 #include "storage/base/text.hpp"
 
@@ -26,6 +27,7 @@ struct backup_flags : backup::restore_options {
   bool full = false;
   bool all = false;
   bool accept_gaps = false;
+  bool force = false;
   bool confirmed = false;
   backup::keep_rule keep;
   backup::restore_point point;
@@ -190,6 +192,8 @@ public:
       if (!names.empty()) warn(repeats_text(names));
       return status();
     };
+    room_check room(global_, [this](const std::string& line) { warn(line); });
+    room.guard_restore(options, cluster_, flags_.force);
     const auto done = backup::restore(cluster_, *target_, *std::move(plan), options, pace_);
     if (!done) return done.error();
     const status reported = report(*done);
@@ -493,6 +497,8 @@ void add_restore_flags(CLI::App& command, backup_flags& flags) {
                    "Restore a point between backups that may be inexact, or a damaged history");
   command.add_flag("--clamp-times", flags.clamp_times,
                    "Replace timestamps in the future with the time of the restore");
+  command.add_flag("--force", flags.force,
+                   "Go on if the cluster's retention_bytes would then remove other records");
   command.add_flag("--dry-run", flags.dry_run, "Only list what would be restored");
   add_rate_flag(command, flags.rate_bytes);
 }

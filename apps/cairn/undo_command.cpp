@@ -9,6 +9,7 @@
 #include "apps/cairn/progress_bar.hpp"
 #include "apps/cairn/read_start.hpp"
 #include "apps/cairn/removal.hpp"
+#include "apps/cairn/room_check.hpp"
 #include "apps/cairn/screen.hpp"
 #include "apps/cairn/visible_text.hpp"
 #include "net/text/rfc3339.hpp"
@@ -40,9 +41,10 @@ int list_removals(const undo_flags& flags, const global_options& global) {
     if (net::parse_time(text_in(one, "time")) < flags.choice.since_ms) return false;
     const std::string stream = net::text_of(one, "stream");
     all.push_back(one);
+    const auto* const held = one.if_contains("held");
     rows.add({std::to_string(net::number_of(one, "position").value_or(0)), text_in(one, "time"),
               text_in(one, "kind"), stream.empty() ? "(cluster)" : stream, text_in(one, "subject"),
-              text_in(one, "until")});
+              held != nullptr && *held == true ? "(held by an undo)" : text_in(one, "until")});
     return true;
   });
   if (!listed) return report_failure(*client, listed.error(), global);
@@ -54,39 +56,6 @@ int list_removals(const undo_flags& flags, const global_options& global) {
   if (!all.empty() && !global.quiet)
     fmt::print(stderr, "To undo: cairn undo STREAM, or cairn undo --prefix P --since TIME\n");
   return exit_ok;
-}
-
-/// False if that is unknown.
-bool member_stands_by(net::log_client& client, const std::string& node) {
-  const auto body = client.get("/v1/cluster");
-  for (auto& one : objects_in(net::answer_object(body ? *body : "{}"), "members")) {
-    if (text_in(one, "id") == node) return one["standby"] == true;
-  }
-  return false;
-}
-
-/// A full disk ends all removals, so a copy that does not fit would destroy its own source.
-status check_room_for_undo(net::log_client& client, std::uint64_t bytes) {
-  constexpr std::uint64_t k_usual_reserve_bytes = std::uint64_t{256} << 20U;
-  std::string lack;
-  if (const auto cap = cluster_setting_of(client, "retention_bytes"); cap > 0U && cap < bytes)
-    lack = "the cluster's retention_bytes is " + bytes_text(*cap);
-  const auto body = client.get("/v1/node?cluster=true");
-  if (!body) print_error("warning: cannot check the free disk space: " + body.error().detail);
-  for (const auto& node : objects_in(net::answer_object(body ? *body : "{}"), "nodes")) {
-    const std::uint64_t size = net::number_of(node, "disk_bytes").value_or(0);
-    std::uint64_t room = net::number_of(node, "disk_free_bytes").value_or(0);
-    room -= std::min({room, size / 6, k_usual_reserve_bytes});
-    if (size != 0 && room < bytes && !member_stands_by(client, text_in(node, "node")))
-      lack = fmt::format("{} has room for {}", text_in(node, "node"), bytes_text(room));
-  }
-  if (lack.empty()) return {};
-  return error{
-      errc::disk_full,
-      fmt::format("nothing was restored: the copy takes up to {}, but {}. If space "
-                  "runs out, the removed records are lost.\n  Make room. Or save them with "
-                  "'cairn backup DIR' on another disk, and then add --force.",
-                  bytes_text(bytes), lack)};
 }
 
 /// One run of the command.
@@ -114,8 +83,10 @@ private:
     options.prefix = plan->prefix;
     status fine = check_new_names(*plan, options);
     if (fine) fine = report_doubts(*plan);
-    if (fine) fine = check_settings(*cluster, *plan);
+    if (fine) fine = check_settings(*plan);
     if (!fine) return fine;
+    room_check room(global_, [this](const std::string& line) { tell("warning: " + line); });
+    room.guard_undo(options, flags_.force);
     options.before_writing = [this, intent = intent_of(*plan)](const auto& consumers) -> status {
       if (!consumers.empty()) tell("warning: " + repeats_text(consumers));
       if (flags_.confirmed || flags_.options.dry_run || user_agrees(intent)) return {};
@@ -150,7 +121,7 @@ private:
     return error{errc::not_found, "nothing was restored. To go on anyway, add --accept-gaps"};
   }
 
-  status check_settings(const backup::cluster_access& cluster, const backup::undo_plan& plan) {
+  status check_settings(const backup::undo_plan& plan) {
     constexpr std::uint64_t k_retention_ms_min = 60'000;
     const auto client = open_client(global_);
     if (!client) return error{errc::invalid_argument, "nothing was restored"};
@@ -161,17 +132,7 @@ private:
     if (flags_.choice.since_ms != 0 && flags_.choice.since_ms < plan.complete_from_ms)
       tell("warning: removals before " + utc_text(plan.complete_from_ms) +
            " may have ended, and are then left out");
-    if (flags_.force) return {};
-    std::uint64_t bytes = plan.source.live_bytes;
-    status listed = cluster.list_streams(
-        flags_.options.as.value_or(std::string(first_partition_of(plan.prefix))), [&](auto& page) {
-          for (const proto::saved_stream& s : page.streams)  // of an earlier attempt
-            bytes -= backup::mark_of(s).empty() ? 0 : std::min(bytes, s.bytes);
-          return status();
-        });
-    if (!listed) return listed;
-    if (auto fits = check_room_for_undo(*client, bytes); !fits) return fits;
-    if (!plan.of_cluster) return {};
+    if (flags_.force || !plan.of_cluster) return {};
     const std::uint64_t age_ms = cluster_setting_of(*client, "retention_ms").value_or(0);
     if (age_ms != 0 && age_ms < k_retention_ms_min)
       return error{errc::invalid_argument,
@@ -266,7 +227,8 @@ void add_undo_command(CLI::App& app, const global_options& global, int& code) {
   add_output_option(command, flags->output);
   command.footer(
       "Removed records are kept for the cluster setting undo_ms. The same command resumes an\n"
-      "interrupted undo. Needs 'admin', and 'read', 'append' and 'manage' on all streams.\n\n"
+      "interrupted undo. Its records are kept until it finishes, or its streams are deleted.\n"
+      "Needs 'admin', and 'read', 'append' and 'manage' on all streams.\n\n"
       "Examples:\n"
       "  cairn undo\n"
       "  cairn undo orders\n"

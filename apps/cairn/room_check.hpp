@@ -1,0 +1,43 @@
+// Keeps an undo or a restore from pushing out live records. See docs/internals/adr/0099-undo.md.
+#pragma once
+
+#include "apps/backup/copy_size.hpp"
+#include "apps/cairn/context.hpp"
+#include "proto/cairn/v1/undo.pb.h"
+
+namespace cairn::cli {
+
+/// Every call blocks. One thread at a time. disk_full: the copy does not fit; otherwise the errors
+/// of the cluster and of the source.
+class room_check {
+public:
+  /// `global` must outlive this. `warn` is called before the first change.
+  room_check(const global_options& global, std::function<void(const std::string&)> warn)
+      : global_(global), warn_(std::move(warn)) {}
+
+  // These make `options` refer to this. With `force`, nothing is refused.
+
+  /// Checks the cluster's `retention_bytes` and the disks, and warns of quotas.
+  void guard_undo(backup::restore_options& options, bool force);
+  /// Checks `retention_bytes`, if other streams have records. `cluster` must outlive this.
+  void guard_restore(backup::restore_options& options, const backup::cluster_access& cluster,
+                     bool force);
+
+private:
+  status connect();
+  result<v1::RoomForCopies> look();
+  /// How much is free under the cap. It is sure only if that is less than `wanted_bytes`.
+  result<std::uint64_t> free_under_cap(std::uint64_t wanted_bytes);
+  status check_cap_first(backup::copy_size& size);
+  status check_cap(const backup::copy_size& size, bool has_begun);
+  status check_disks(backup::copy_size& size);
+  status warn_of_quotas(backup::copy_size& size);
+
+  const global_options& global_;
+  const std::function<void(const std::string&)> warn_;
+  std::unique_ptr<net::log_client> client_;
+  v1::RoomForCopies room_;  // at the last look
+  bool watches_cap_ = false;
+};
+
+}  // namespace cairn::cli
