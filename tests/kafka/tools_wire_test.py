@@ -5,6 +5,7 @@ from harness.case import main, wait_until
 from harness.kafka import tools, wire
 from harness.kafka.batch import batch
 from harness.kafka.case import WireCase
+from harness.kafka.golden import DESCRIBE_CONFIGS
 from harness.kafka.wire import PATIENCE_S, Api, Error, header, one, only, sized
 from harness.streams import Streams, path
 
@@ -24,6 +25,18 @@ class Tools(WireCase):
 
     def errors(self, api, *topics):
         return [topic.error for topic in self.kafka.call(api, topics=topics).topics]
+
+    def test_no_limit_counts_as_a_setting_of_the_topic_once_it_is_given(self):
+        """MirrorMaker copies no default, so the way back to Kafka relies on this."""
+        def retention():
+            wanted = [{"name": self.name, "keys": ["retention.ms"]}]
+            [found] = self.kafka.call(DESCRIBE_CONFIGS, resources=wanted).results
+            return [(each.value, each.default) for each in found.settings]
+
+        self.assertEqual(retention(), [("-1", 1)])
+        no_limit = [{"name": "retention.ms", "value": "-1"}]
+        self.kafka.call(ALTERS[1], resources=[{"name": self.name, "settings": no_limit}])
+        self.assertEqual(retention(), [("-1", 0)])
 
     def test_a_commit_of_version_1_is_stored_and_its_group_is_classic(self):
         self.kafka.wait_coordinating()
