@@ -22,7 +22,8 @@ const messages = [
   { partition: 1, key: null, value: "three", timestamp: "2000", headers: {} },
 ];
 await producer.send({ topic, messages: messages.slice(0, 2), compression: CompressionTypes.GZIP });
-await producer.send({ topic, messages: messages.slice(2) });
+const [receipt] = await producer.send({ topic, messages: messages.slice(2) });
+assert.equal(receipt.logStartOffset, "0");
 
 const text = (bytes) => (Array.isArray(bytes) ? bytes.map(String) : bytes && String(bytes));
 const received = [];
@@ -47,6 +48,10 @@ assert.deepEqual(await committed(), ["2", "1"]);
 assert.deepEqual(byPartition(await admin.fetchTopicOffsetsByTimestamp(topic, 1500), "offset"), ["1", "0"]);
 await admin.deleteTopicRecords({ topic, partitions: [{ partition: 0, offset: "1" }] });
 assert.deepEqual(byPartition(await admin.fetchTopicOffsets(topic), "low"), ["1", "0"]);
+await admin.resetOffsets({ groupId, topic, earliest: true });
+assert.deepEqual(await committed(), ["-2", "-2"]);
+const [resolved] = await admin.fetchOffsets({ groupId, topics: [topic], resolveOffsets: true });
+assert.deepEqual(byPartition(resolved.partitions, "offset"), ["1", "0"]);
 await admin.deleteGroups([groupId]);
 assert.deepEqual(await committed(), ["-1", "-1"]);
 

@@ -13,6 +13,10 @@ struct ordered_producer {
   error_code told(const producer_order::ticket& of, error_code result) {
     return order.end(of, {result}).code;
   }
+  /// The log has wanted the number `expected`.
+  error_code told_of_gap(const producer_order::ticket& of, std::uint64_t expected) {
+    return order.end(of, {error_code::out_of_order_sequence}, expected).code;
+  }
 
   producer_order order;
 };
@@ -57,6 +61,44 @@ TEST_CASE("producer_order: a gap that no retry will fill is reported") {
     CHECK(p.told(p.send(0), error_code::message_too_large) == error_code::message_too_large);
     CHECK(p.told(p.send(10), k_gap) == k_gap);
   }
+}
+
+TEST_CASE("producer_order: a batch skips a failed one only when it comes again, and alone") {
+  ordered_producer p;
+  static_cast<void>(p.told(p.send(0), error_code::policy_violation));
+  const auto second = p.send(10);
+  const auto third = p.send(20);
+  CHECK_FALSE(second.skips);
+  CHECK(is_passing(p.told_of_gap(second, 0)));
+  SUBCASE("another is in flight") {
+    CHECK_FALSE(p.send(10).skips);
+  }
+  SUBCASE("the failed one has come again") {
+    CHECK(is_passing(p.told_of_gap(third, 0)));
+    static_cast<void>(p.told(p.send(0), error_code::not_leader));
+    CHECK_FALSE(p.send(10).skips);
+  }
+  SUBCASE("the client has given it up") {
+    CHECK(is_passing(p.told_of_gap(third, 0)));
+    const auto again = p.send(10);
+    CHECK((again.skips && !again.continues));
+    CHECK(p.told(again, error_code::timed_out) == error_code::timed_out);
+    const auto last = p.send(10);
+    CHECK(last.skips);
+    CHECK(p.told(last, error_code::none) == error_code::none);
+    CHECK_FALSE(p.send(20).skips);
+  }
+}
+
+TEST_CASE(
+    "producer_order: numbers that it has not seen fail are reported before they are skipped") {
+  ordered_producer p;
+  CHECK(p.told_of_gap(p.send(10), 5) == k_gap);
+  CHECK(p.told_of_gap(p.send(20), 5) == k_gap);
+  CHECK(is_passing(p.told_of_gap(p.send(30), 5)));
+  const auto again = p.send(30);
+  CHECK(again.skips);
+  CHECK(p.told_of_gap(again, 5) == k_gap);  // an older cluster version
 }
 
 TEST_CASE("producer_order: a failure holds back no other stream, producer or epoch") {
