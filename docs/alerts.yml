@@ -170,6 +170,12 @@ groups:
         annotations:
           summary: "A Kafka transaction has been open for over 15 minutes, and readers of its streams wait"
           what_to_do: "Find it with `cairn transactions`. Restart its producer, or abort it."
+      - alert: CairnUndoStalled
+        expr: time() - max without (instance, pod) (cairn_undo_written_timestamp_seconds > 0 and on (job, instance) cairn_raft_leads == 1) > 900
+        labels: {severity: warning}
+        annotations:
+          summary: "An undo has written nothing for 15 minutes. Its streams refuse appends, and it keeps removed records on the disks"
+          what_to_do: "`cairn doctor` names it. Run the undo again, or delete its streams to give up."
       - alert: CairnLogCursorExpired
         expr: max without (instance, pod) (cairn_log_cursors_expired and on (job, instance) cairn_raft_leads == 1) > 0
         for: 5m

@@ -206,6 +206,14 @@ class Metrics(Case):
         self.check_rules(inputs, 'count by (prefix) (ALERTS{alertname="CairnQuotaNearlyFull",alertstate="firing"})',
                          "5m", ['{prefix="90"}'])
 
+    def test_an_undo_alerts_when_it_has_stalled(self):
+        inputs = {}
+        for job, written_s in (("none", "0x30"), ("runs", "1+60x30"), ("stalled", "60x30")):
+            inputs[f'cairn_undo_written_timestamp_seconds{{job="{job}",instance="n1"}}'] = written_s
+            inputs[f'cairn_raft_leads{{job="{job}",instance="n1"}}'] = "1x30"
+        self.check_rules(inputs, 'count by (job) (ALERTS{alertname="CairnUndoStalled",alertstate="firing"})', "20m",
+                         ['{job="stalled"}'])
+
     def test_a_token_alerts_during_its_warning(self):
         day = 86_400
         inputs = {'cairn_raft_leads{instance="n1"}': "1x5", 'cairn_raft_leads{instance="n2"}': "0x5"}
