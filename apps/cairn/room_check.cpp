@@ -36,7 +36,8 @@ v1::RoomForCopies room_of_older_node(net::log_client& client) {
 void room_check::guard_undo(backup::restore_options& options, bool force) {
   options.check_room = [this, force](backup::copy_size& size) {
     status fits = connect();
-    if (fits && !force) fits = check_cap_first(size);
+    watches_cap_ = !force && room_.cap_bytes() != 0;
+    if (fits) fits = check_cap_first(size);
     if (fits && !force && !room_.awaits_uploads()) fits = check_disks(size);
     return fits ? warn_of_quotas(size) : fits;
   };
@@ -47,12 +48,27 @@ void room_check::guard_restore(backup::restore_options& options,
                                const backup::cluster_access& cluster, bool force) {
   if (force) return;
   options.check_room = [this, &cluster](backup::copy_size& size) -> status {
-    if (auto connected = connect(); !connected || room_.cap_bytes() == 0) return connected;
-    const auto has_others = size.meets_other_records(cluster);
-    if (!has_others) return has_others.error();
-    return *has_others ? check_cap_first(size) : status();
+    status fine = connect();
+    if (fine) fine = look_for_others(size, cluster);
+    return fine ? check_cap_first(size) : fine;
   };
-  options.recheck_room = [this](const backup::copy_size& size) { return check_cap(size, true); };
+  options.recheck_room = [this, &cluster](const backup::copy_size& size) {
+    const status looked = look_for_others(size, cluster);
+    return looked ? check_cap(size, true) : looked;
+  };
+}
+
+// Writers may start during a restore. A list of many streams is slow, so it gets a tenth of the
+// time.
+status room_check::look_for_others(const backup::copy_size& size,
+                                   const backup::cluster_access& cluster) {
+  const auto begun = std::chrono::steady_clock::now();
+  if (watches_cap_ || room_.cap_bytes() == 0 || begun < next_list_) return {};
+  const auto found = size.meets_other_records(cluster);
+  if (!found) return found.error();
+  watches_cap_ = *found;
+  next_list_ = begun + 10 * (std::chrono::steady_clock::now() - begun);
+  return {};
 }
 
 status room_check::connect() {
@@ -98,7 +114,6 @@ result<std::uint64_t> room_check::free_under_cap(std::uint64_t wanted_bytes) {
 
 // An upper bound will do if writers can hardly use up what it leaves.
 status room_check::check_cap_first(backup::copy_size& size) {
-  watches_cap_ = room_.cap_bytes() != 0;
   if (!watches_cap_ || size.capped_bytes() == 0) return {};
   const auto free = free_under_cap(2 * size.capped_bytes());
   if (!free) return free.error();

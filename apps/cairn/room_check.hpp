@@ -26,8 +26,9 @@ public:
 private:
   status connect();
   result<v1::RoomForCopies> look();
-  /// How much is free under the cap. It is sure only if that is less than `wanted_bytes`.
+  /// How much is free under the cap. It may be too low, unless it is below `wanted_bytes`.
   result<std::uint64_t> free_under_cap(std::uint64_t wanted_bytes);
+  status look_for_others(const backup::copy_size& size, const backup::cluster_access& cluster);
   status check_cap_first(backup::copy_size& size);
   status check_cap(const backup::copy_size& size, bool has_begun);
   status check_disks(backup::copy_size& size);
@@ -38,6 +39,7 @@ private:
   std::unique_ptr<net::log_client> client_;
   v1::RoomForCopies room_;  // at the last look
   bool watches_cap_ = false;
+  std::chrono::steady_clock::time_point next_list_;
 };
 
 }  // namespace cairn::cli

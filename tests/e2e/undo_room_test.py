@@ -75,7 +75,7 @@ class Cap(RoomCase):
         for name in ("table", "spared"):
             self.cairn("streams", "create", name, "--compact", "--compact-within-ms", "1s")
             for i in range(16):
-                self.api.call("POST", path(name, f"/records?key={i if name == 'spared' else 0}"), "x" * 500_000, 201)
+                self.api.append(name, "x" * 500_000, Cairn_Key=str(i if name == "spared" else 0))
         wait_until(lambda: self.api.get(path("table"))["compacted_offset"] == 16, PATIENCE_S, "it is compacted")
         fill(self.api, "a", 4)
         for name in ("a", "table"):
@@ -123,7 +123,19 @@ class Cap(RoomCase):
         self.check_restore(self.target)
 
     @long
-    def test_so_is_a_restore_from_a_bucket(self):
+    def test_a_restore_into_an_empty_cluster_stops_for_a_new_writer(self):
+        self.begin()
+        fill(self.api, "a", 14)
+        self.cairn("backup", self.target)
+        self.begin("--retention-bytes", "32MiB")
+        restoring = self.halfway("a", "restore", self.target)
+        fill(self.api, "writer", 20)
+        restoring.send_signal(signal.SIGCONT)
+        self.assertIn("the rest of the copy", restoring.stderr.read())
+        self.assertEqual(restoring.wait(), 1)
+
+    @long
+    def test_a_restore_from_a_bucket_is_refused_likewise(self):
         bucket = DirectoryTarget(self.dir / "history")
         self.begin("--history-target", bucket.name, "--history-after-ms", "1s", "--compress-after-ms", "1s")
         fill(self.api, "small", 1)
@@ -202,6 +214,7 @@ class Holds(RoomCase):
         self.cairn("undo", "a")
         self.assert_whole("a", 14)
 
+    @long
     def test_the_cap_ends_other_removals(self):
         self.stall("--retention-bytes", "32MiB")
         fill(self.api, "junk", 2)
