@@ -4,11 +4,13 @@ import json
 import os
 import re
 import shutil
+import time
 
-from harness.access import Access, GuardedCluster
+from harness.access import Access, GuardedCluster, auth_flags
 from harness.case import main, wait_until
+from harness.faults.clocks import Clocks
 from harness.mounts import tmpfs
-from harness.node import bin_dir, cairn, clean_environment
+from harness.node import Node, bin_dir, cairn, clean_environment, sample_value
 from harness.secure import Issuer, SecureCase, bearer
 from harness.terminal import Terminal
 
@@ -183,6 +185,32 @@ class Commands(SecureCase):
 
 
 class Doctor(SecureCase):
+    def test_it_names_a_token_that_ends_soon_until_that_is_replaced(self):
+        issuer, clocks = Issuer(self.dir / "issuer", "EdDSA"), Clocks(self.dir)
+        (self.certs.dir / "jwks.json").write_text(json.dumps({"keys": [issuer.jwk]}))
+        clocks.write("n1", "-80d")
+        node = self.enterContext(Node(self.dir / "n1", args=auth_flags(self.certs), env=clocks.environment("n1")))
+        admin = Access(node.start(), issuer.token()).wait_usable()
+        admin.issue("ci")
+        lost = admin.issue("a\\b c")
+        admin.issue("yearly", expires_ms=365 * 86_400_000)
+        clocks.set(node, "+0s")
+
+        def findings():
+            done = cairn("--server", node.url, "doctor", "--json", env={"CAIRN_TOKEN": issuer.token()})
+            return sorted((one["severity"], one["text"].split("'")[1]) for one in json.loads(done.stdout)["findings"]
+                          if one["topic"] == "tokens")
+        self.assertEqual(findings(), [("bad", "a\\b c"), ("bad", "ci")])
+        with node.client() as client:
+            page = client.get("/metrics", bearer(issuer.token())).body.decode()
+        ends = sample_value(page, 'cairn_token_expiry_timestamp_seconds{subject="ci"}')
+        self.assertEqual(round((ends - time.time()) / 86_400), 10)
+        admin.issue("ci")
+        admin.revoke(lost)
+        self.assertEqual(findings(), [("good", "ci")])
+        admin.issue("job", expires_ms=3_600_000)
+        self.assertEqual(findings(), [("note", "job")])
+
     def test_it_names_a_node_that_has_missed_a_revocation(self):
         disk = self.enterContext(tmpfs(self.dir / "disk", 24))
         cluster = GuardedCluster(self.dir, self.certs, 3, ["--segment-bytes", "1MiB", "--election-ms", "5000"],

@@ -2,6 +2,7 @@
 """What ends and what goes on when a subject loses a permission, and what one tenant cannot do to another."""
 
 import json
+import re
 import time
 from concurrent.futures import ThreadPoolExecutor
 
@@ -12,6 +13,7 @@ from harness.case import long, main, wait_until
 from harness.kafka.batch import records_of
 from harness.kafka.brokers import SecureBroker
 from harness.kafka.member import Member
+from harness.kafka.transactions import Transactor
 from harness.kafka.wire import FETCH, PATIENCE_S, Connection, Error, one, only
 from harness.node import cairn
 from harness.secure import Issuer, SecureCase, bearer
@@ -21,7 +23,7 @@ from harness.subscriptions import Subscription
 WAIT_MS = 60_000
 
 
-class Tenants(SecureCase):
+class Case(SecureCase):
     def begin(self, *args):
         self.issuer = Issuer(self.dir / "issuer", "EdDSA")
         (self.certs.dir / "jwks.json").write_text(json.dumps({"keys": [self.issuer.jwk]}))
@@ -37,6 +39,8 @@ class Tenants(SecureCase):
         self.assertEqual(kafka.log_in(token), Error.NONE)
         return kafka
 
+
+class Tenants(Case):
     def check_waiting_ends(self, token, lines, status, fetch_error, join_error, change=lambda: None):
         def http(*request):
             return Streams(self.node, 2 * PATIENCE_S).call(*request, **bearer(token)).status
@@ -151,6 +155,73 @@ class Tenants(SecureCase):
         self.assertRegex(said, r"hook [^.]* ada lacks the permission 'read'.* letters [^.]* ada lacks the permission "
                                r"'append'.* orphan [^.]* lacks all permissions")
         self.assertEqual(said.count("its creator"), 3)
+
+
+class Holdings(Case):
+    """The group `shop`, with the member `ci`, has one of everything. `ada` uses the same streams."""
+
+    GRANTS = tuple(f"p, shop, {rest}" for rest in ("kafka:**, append", "kafka:**, read", "t**, append", "t**, manage",
+                                                   "t**, read"))
+
+    def setUp(self):
+        super().setUp()
+        self.begin("--webhook-allow", "127.0.0.1")
+        self.owner = Access(self.node).wait_usable()
+        self.owner.patch("g, ci, shop", *self.GRANTS)
+        self.first, self.second = (self.owner.issue("ci") for _ in range(2))
+        self.owner.issue("ada")
+        hook, ci = {"webhook": {"url": self.node.url}, "paused": True}, bearer(self.first["token"])
+        Subscription(self.node, "hook", **ci).create(stream="t", **hook)
+        Subscription(self.node, "work", **ci).create(stream="t")
+        Subscription(self.node, "adas", **bearer(self.issuer.token(sub="ada"))).create(stream="t", **hook)
+        self.admin.call("PUT", "/v1/log/cursors/place", {"position": 0, "prefix": "t"}, 200, **ci)
+        for prefix in "tu":
+            self.admin.call("PATCH", "/v1/quotas", {"prefix": prefix, "bytes_max": 10**9}, 200)
+        kafka = self.connect(self.first["token"])
+        self.assertEqual(kafka.commit("t", 0, group="readers"), Error.NONE)
+        producer = Transactor(kafka, "payer")
+        self.assertEqual([producer.init(), producer.write("t", b"1")], [Error.NONE] * 2)
+        self.consumers = {f"{name} (ci)" for name in ("hook", "work", "place", "readers", "payer")}
+        self.tokens = {f"{one['id']} (ci)" for one in (self.first, self.second)}
+
+    def named_by(self, *words, token=None, **options):
+        """Runs `cairn`, and returns the entries of its list."""
+        done = cairn("-s", self.node.ports["http"], "--ca", self.certs.dir / "ca.crt", *words,
+                     env={"CAIRN_TOKEN": token or self.issuer.token()}, **options)
+        self.assertEqual(done.returncode, 0, done)
+        self.said = done.stderr.decode()
+        return set(re.findall(r"^    (.*)", done.stdout.decode() if "show" in words else self.said, re.MULTILINE))
+
+    def test_a_revoked_token_leaves_all_that_its_subject_has(self):
+        everything = self.consumers | self.tokens | {*self.GRANTS, "t"}
+        self.assertEqual(self.named_by("auth", "show", "shop"), everything)
+        self.assertEqual(self.named_by("tokens", "revoke", self.issuer.token(sub="ci", jti="1")), everything)
+        self.assertEqual(self.named_by("tokens", "revoke", "--jwt", "2"), {"hook (ci)", "adas (ada)"})
+        self.assertEqual(self.named_by("tokens", "revoke", self.first["id"]), everything - {f"{self.first['id']} (ci)"})
+        self.assertIn("cairn subscriptions delete", self.said)
+        self.assertEqual(self.named_by("--quiet", "tokens", "revoke", self.second["token"]), {"hook (ci)"})
+        for wrong in ("", "?subjects=", "?subjects=a,,b", "?subjects=a*", "?subjects=%ff"):
+            self.assertRegex(self.owner.call("GET", "/v1/holdings" + wrong, status=400)["detail"], "subjects")
+
+    def test_each_command_that_removes_permissions_names_what_is_left(self):
+        self.assertEqual(self.named_by("auth", "grant", "ci", "read", "x"), set())
+        self.assertNotIn("hook (ci)", self.named_by("auth", "revoke", "ci", "read", "x"))
+        left = self.consumers | self.tokens
+        self.assertEqual(self.named_by("auth", "apply", "-", input="\n".join(self.GRANTS).encode()), left)
+        self.owner.patch("g, ci, shop")
+        self.assertEqual(self.named_by("auth", "deny", "shop", "append,read,manage", "t**"),
+                         left | {*self.GRANTS[:2], "t"})
+        self.assertEqual(self.named_by("auth", "revoke", "shop", "append,read,manage"), left | {"t"})
+        self.assertEqual(self.named_by("auth", "deny", "*", "read", "t"),
+                         {"admin", "group:admins", "hook (ci)", "work (ci)", "adas (ada)"})
+
+    def test_the_policy_file_and_an_owners_tokens_outlive_a_deny(self):
+        self.assertEqual(self.named_by("auth", "deny", "bob", "read", "u"), {"p, bob, t, read"})
+        self.assertLessEqual(self.tokens | {"admin"}, self.named_by("auth", "deny", "admin", "admin"))
+        self.assertIn("cannot restrict", self.said)
+        own = self.owner.issue("admin")
+        self.named_by("tokens", "revoke", own["id"], token=own["token"])
+        self.assertIn("cannot be listed", self.said)
 
 
 if __name__ == "__main__":

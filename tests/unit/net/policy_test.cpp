@@ -1,5 +1,7 @@
-// The policy with both of its sources, and its index against a plain search.
+// The policy with both of its sources, its index against a plain search, and the ends of tokens.
 #include "net/auth/policy.hpp"
+
+#include "net/auth/token_expiry.hpp"
 
 #include <algorithm>
 #include <doctest/doctest.h>
@@ -157,6 +159,78 @@ TEST_CASE("policy: names that look alike are refused only within one source") {
   CHECK_FALSE(check_added_rules(both, rule_texts{"r, ab"}).ok());
   CHECK(check_added_rules(both, rule_texts{"r, 1"}).ok());
   CHECK(reads(policy_of("p, a  b, z, read", both), "ab", "y"));
+}
+
+TEST_CASE("policy: the members of a group come from both sources, also through a cycle") {
+  const policy rules = policy_of("g, ada, inner\ng, eve, other",
+                                 {"g, inner, outer", "g, outer, inner", "g, bob, outer"});
+  CHECK(rules.with_members({"outer"}) == std::set<std::string>{"ada", "bob", "inner", "outer"});
+  CHECK(rules.with_members({"ada"}) == std::set<std::string>{"ada"});
+}
+
+TEST_CASE("policy: a subject's rules are all of its own, and no others") {
+  rule_texts texts;
+  for (int i = 0; i < 300; ++i)
+    texts.push_back(fmt::format("p, {}, s{}, read", i % 100 < 30 ? "ada" : "bob", i));
+  const policy rules = policy_of("", texts);
+  const auto found = rules.rights_of("ada").rules();
+  CHECK(found.size() == 90);
+  CHECK(std::ranges::count(found, "ada", &policy_rule::name) == 90);
+  CHECK(rules.rights_of("eve").rules().empty());
+}
+
+constexpr std::int64_t k_hour_ms = 3'600'000;
+constexpr std::int64_t k_day_ms = 24 * k_hour_ms;
+
+v1::IssuedToken token_of(std::int64_t day, std::int64_t lifetime_ms, const std::string& note = "",
+                         const std::string& subject = "ci") {
+  v1::IssuedToken made;
+  made.set_id(fmt::format("day{}", day));
+  made.set_subject(subject);
+  made.set_note(note);
+  made.set_created_ms(day * k_day_ms);
+  made.set_expires_ms(made.created_ms() + lifetime_ms);
+  return made;
+}
+
+/// The day on which the reported token of the only subject ends; -1: none is reported.
+std::int64_t last_day(const std::vector<v1::IssuedToken>& tokens, std::int64_t today,
+                      const rule_texts& rules = {}) {
+  const auto found = next_expiries(tokens, policy_of("", rules), today * k_day_ms);
+  REQUIRE(found.size() <= 1);
+  return found.empty() ? -1 : found[0].expires_ms / k_day_ms;
+}
+
+TEST_CASE("token expiry: only a successor ends the warning") {
+  constexpr std::int64_t k_quarter_ms = 90 * k_day_ms;
+  const v1::IssuedToken old = token_of(0, k_quarter_ms, "east");
+  CHECK(last_day({old}, 80) == 90);
+  CHECK(last_day({old, token_of(10, k_quarter_ms, "east")}, 80) == 100);
+  CHECK(last_day({old, token_of(10, k_quarter_ms, "west")}, 80) == 90);
+  CHECK(last_day({old, token_of(79, k_quarter_ms, "renewed")}, 80) == 169);
+  CHECK(last_day({old, token_of(80, k_hour_ms, "east")}, 80) == 90);
+  CHECK(last_day({old, token_of(79, k_quarter_ms, "east")}, 80, {"r, day79"}) == 90);
+  CHECK(last_day({token_of(0, 1000 * k_day_ms), token_of(1, k_quarter_ms)}, 80) == 91);
+}
+
+TEST_CASE("token expiry: no warning lasts for ever") {
+  CHECK(last_day({token_of(0, 90 * k_day_ms)}, 103) == 90);
+  CHECK(last_day({token_of(0, 90 * k_day_ms)}, 104) == -1);
+  CHECK(last_day({token_of(0, 90 * k_day_ms)}, 80, {"r, day0"}) == -1);
+  CHECK(last_day({token_of(0, k_day_ms)}, 1) == -1);
+  for (const auto& [days, warning] : {std::pair(1, 0), {8, 2}, {90, 14}, {3000, 14}}) {
+    CHECK(next_expiries({token_of(0, days * k_day_ms)}, policy_of(""), 0).at(0).warning_ms ==
+          warning * k_day_ms);
+  }
+}
+
+TEST_CASE("token expiry: short-lived tokens do not push an urgent one out of the list") {
+  std::vector<v1::IssuedToken> tokens{token_of(0, 90 * k_day_ms, "", "urgent")};
+  for (int i = 0; i < 200; ++i)
+    tokens.push_back(token_of(60, k_hour_ms, "", fmt::format("job{}", i)));
+  const auto found = next_expiries(tokens, policy_of(""), 60 * k_day_ms);
+  CHECK(found.size() == k_token_expiries_max);
+  CHECK(found.at(0).subject == "urgent");
 }
 
 }  // namespace
