@@ -202,6 +202,49 @@ class Standby(Case):
         far.stop()
         self.assertEqual(Streams(far.start()).values("orders"), ["old"])
 
+    def leave_with_packs(self, far_cairnd=None):
+        """The first site goes on alone, and deletes the only stream. Returns both nodes, the bucket and its packs."""
+        target = DirectoryTarget(self.dir / "bucket")
+        flags = [*SMALL, "--history-target", target.name, "--undo-ms", "0", "--erase-within-ms", "3s"]
+        first = self.start(1, *flags, *(["--max-cluster-version", "14"] if far_cairnd else []))
+        far = self.cluster.make_standby()
+        far.cairnd = far_cairnd or far.cairnd
+        self.in_sync(far.spawn())
+        wait_moved(self.cluster, store(first, {"orders": ["old"]}))
+        packs = target.packs()
+        far.stop()
+        Streams(first).call("DELETE", path("orders"), status=204)
+        wait_history(first, trouble=lambda text: "n2" in (text or "") or not packs <= target.packs())
+        self.assertLessEqual(packs, target.packs())
+        self.assertIn("the bucket grows", " ".join(self.printed("doctor").split()))
+        return first, far, target, packs
+
+    def test_a_first_site_that_was_only_cut_off_deletes_no_pack_and_beats_the_takeover(self):
+        first, far, target, packs = self.leave_with_packs()
+        self.recover(far, takes_over=False)
+        refused = cairn("-s", far.url, "history", "takeover", "--yes", text=True)
+        self.assertEqual(refused.returncode, 1)
+        self.assertIn("stop it, or withdraw its bucket key", refused.stderr)
+        self.assertLessEqual(packs, target.packs())
+        first.stop()
+        cairn("-s", far.url, "history", "takeover", "--yes", check=True)
+        far.stop()
+        self.assertEqual(Streams(far.start()).values("orders"), ["old"])
+
+    def test_old_packs_go_when_it_returns(self):
+        release = os.environ.get("CAIRN_OLD_BIN_DIR")
+        first, far, target, packs = self.leave_with_packs(release and Path(release, "cairnd"))
+        far.start()
+        self.wait(lambda: not packs & target.packs())
+        wait_history(first, trouble=None)
+
+    @long
+    def test_old_packs_go_when_it_is_removed(self):
+        first, _, target, packs = self.leave_with_packs()
+        cairn("-s", first.url, "cluster", "remove", "n2", check=True)
+        self.wait(lambda: not packs & target.packs())
+        wait_history(first, trouble=None)
+
     @long
     def test_aborted_ranges_are_forgotten_while_it_is_away_but_the_bucket_keeps_its_keys(self):
         target = DirectoryTarget(self.dir / "bucket")
