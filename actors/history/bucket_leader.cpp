@@ -134,7 +134,6 @@ std::string bucket_leader::bucket_trouble() const {
   if (tenure_.is_contested() || (!tenure_.is_current() && !text.empty()) ||
       (!missing.empty() && missing.front()->begin() >= node_.local_from()))
     return text;
-  if (spares_kept_ && !text.empty()) text += "; 'cairn undo' may still need the missing packs";
   for (const std::string& more : {tenure_.found().wrong_size, losses_.trouble()})
     text += (text.empty() || more.empty() ? "" : "; ") + more;
   return text;
@@ -200,16 +199,8 @@ maybe_command bucket_leader::mend_losses(const history_facts& now) {
   if (still_here && tenure_.may_write() && uploads_.is_due(now_ns()))
     return begin_job(now, job_kind::upload, span_of(*still_here));
   if (!still_here && !now.upload) uploads_.trouble.clear();
-  spares_kept_ = spares_kept_ && tenure_.may_miss_kept();
-  if (!tenure_.may_drop() || tenure_.is_contested() || spares_kept_) return std::nullopt;
-  search_step searched = losses_.advance(missing, now.head);
-  // The search counts only live records. Kept ones that are still here can be uploaded again.
-  if (searched.job && searched.job->first >= local_from &&
-      node_.streams->summary().kept_removals != 0)
-    searched.job.reset();
-  spares_kept_ = searched.job && tenure_.may_miss_kept();
-  if (spares_kept_) return std::nullopt;
-  return act_on(now, job_kind::give_up, std::move(searched));
+  if (!tenure_.may_drop() || tenure_.is_contested()) return std::nullopt;
+  return act_on(now, job_kind::give_up, losses_.advance(missing, now.head));
 }
 
 maybe_command bucket_leader::act_on(const history_facts& now, job_kind kind, search_step searched) {

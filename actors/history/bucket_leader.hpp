@@ -124,7 +124,6 @@ private:
   std::optional<own_job> job_;
   bool has_more_ = false;
   bool asked_for_versions_ = false;
-  bool spares_kept_ = false;      // missing packs have no live records, but are not given up
   bool swept_last_ = false;       // the last choice of a job has given the sweep its turn
   std::uint64_t adopted_to_ = 0;  // the running takeover can rebuild no pack below this position
   std::uint64_t tidy_from_ = 0;   // an expired pack below this position could not be rewritten

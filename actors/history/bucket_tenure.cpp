@@ -1,7 +1,6 @@
 #include "actors/history/bucket_tenure.hpp"
 
 #include "actors/history/catalog.hpp"
-#include "actors/state/upkeep/removal_table.hpp"
 #include "storage/base/planted_bug.hpp"
 
 #include <ranges>
@@ -63,8 +62,6 @@ bool bucket_tenure::look(scope at) {
   command_.reset();
   const status looked = try_to_look(begun_ns >= list_all_at_ns_ ? scope::all_objects : at);
   is_current_ = looked.ok();
-  if (looked && std::exchange(was_sure_, may_write()))
-    doubts_after_ = node_.streams->summary().applied.entry.index;
   if (!looked) look_again();
   if (looked.code() == errc::would_block) return false;
   if (looked.code() == errc::locked || looked.code() == errc::invalid_argument) writes_ = false;
@@ -260,18 +257,12 @@ bool bucket_tenure::may_delete() const {
   return may_write() && !is_contested() && (has_waited_ || (takeover_ && takeover_->was_refused));
 }
 
-bool bucket_tenure::may_miss_kept() const {
-  return !may_write() && node_.with_state([this](const stream_state& state) {
-    return state.kept().has_any_through(doubts_after_);
-  });
-}
-
 std::string bucket_tenure::about_foreign() const {
   CAIRN_CHECK(is_contested(), "no catalog is foreign");
   return fmt::format(
       "{} is a foreign catalog: a cluster with another log has written there, such as a copy of "
       "this one, its original, or the one before a recovery. If that cluster is gone for good, run "
-      "'cairn history takeover'",
+      "'cairn history takeover'. That fails while it runs: stop it, or withdraw its bucket key",
       node_.bucket.objects().describe(*found_.foreign.rbegin()));
 }
 

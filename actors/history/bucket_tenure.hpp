@@ -48,9 +48,6 @@ public:
   [[nodiscard]] bool has_waited() const { return has_waited_; }
   /// Another cluster may have the records of missing packs, so none may be given up.
   [[nodiscard]] bool is_contested() const { return !found_.foreign.empty(); }
-  /// True if this may be the wrong place, and an undo may need packs that are in the right one. A
-  /// removal from after this leader has lost sight of them does not count: it accepts their loss.
-  [[nodiscard]] bool may_miss_kept() const;
   /// For operators: may_write(), but not before the log has the findings, and also in an outage.
   [[nodiscard]] bool writes() const { return writes_; }
   /// Likewise: a takeover runs, or the log lacks the findings from after it.
@@ -112,8 +109,6 @@ private:
   bucket_difference found_;
   std::map<std::string, v1::Catalog> foreign_;  // the content of found_.foreign
   std::string obstacle_;                        // why this leader may not write
-  bool was_sure_ = false;                       // the last look that succeeded found no obstacle
-  log_index doubts_after_{UINT64_MAX};          // applied when it found one, if it was ever sure
   bool has_other_owner_ = false;
   bool must_answer_ = false;
   maybe_command command_;

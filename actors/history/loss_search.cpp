@@ -1,5 +1,7 @@
 #include "actors/history/loss_search.hpp"
 
+#include "actors/state/upkeep/removal_table.hpp"
+
 #include <fmt/ranges.h>
 #include <ranges>
 
@@ -45,6 +47,18 @@ void loss_search::look_at(const auto& runs, std::uint64_t end) {
   });
 }
 
+void loss_search::visit_removals(const auto& look) const {
+  for (std::uint64_t number = 0; number != UINT64_MAX;) {
+    node_.with_state([&](const stream_state& state) {
+      const removal_table::by_number& rows = state.kept().all();
+      auto row = rows.lower_bound(number);
+      for (std::size_t i = 0; i < k_look_rows && row != rows.end(); ++i, ++row)
+        look(state, *row->second);
+      number = row == rows.end() ? UINT64_MAX : row->first;
+    });
+  }
+}
+
 result<bool> loss_search::advance() {
   const auto [pack, packs_end] = node_.history(
       [this](const history_table& all) { return std::pair(all.object_after(next_), all.end()); });
@@ -74,6 +88,7 @@ void loss_search::start_over() {
   ranges_.clear();
   trails_.clear();
   losses_.clear();
+  kept_ends_.clear();
 }
 
 status loss_search::look_at_pack(const v1::PackRow& pack) {
@@ -121,22 +136,26 @@ void loss_search::look_at_newest_runs() {
       }
     });
   }
+  // These come second, so a stream that is deleted meanwhile is found in one of the two ways.
+  visit_removals([this](const stream_state& state, const v1::RemovalRow& row) {
+    for (const v1::KeptStream& s : row.streams()) {
+      if (state.kept().deleted(s.id()) != &s || s.last_position() >= next_) continue;
+      follow(state, {.stream = s.id(),
+                     .offset = s.next_offset(),
+                     .position = next_,
+                     .previous = s.last_position(),
+                     .bytes_before = s.total_bytes(),
+                     .time_ms = static_cast<std::uint64_t>(s.last_append_ms())});
+    }
+  });
 }
 
-void loss_search::follow(const stream_state& state, const storage::run& r) {
-  const auto* const s = state.find(r.stream);
-  if (s == nullptr) return;
-  const storage::run_floor floor = state.floor_of(*s);
-  trail& now = trails_[s->id];
-  const trail before =
-      std::exchange(now, {std::max(now.next_offset, r.end_offset()), r.end_position(), now.intact});
-  if (!floor.keeps(r)) return;  // `r` may be empty, and still show a loss before it
-  const live_range live = liveness(state).of(r);
-  if (live) now.intact += live.end - live.first;
-  const std::uint64_t first = std::max(before.next_offset, floor.offset);
-  if (r.offset <= first || r.previous_end_bytes() <= floor.bytes || r.previous < floor.position)
-    return;
-
+bool loss_search::mark(bool lost_range::*flag, const storage::run_floor& floor, const trail& before,
+                       const storage::run& r) {
+  // `r` may be empty, and still show a loss before it.
+  if (!floor.keeps(r) || r.offset <= std::max(before.next_offset, floor.offset) ||
+      r.previous_end_bytes() <= floor.bytes || r.previous < floor.position)
+    return false;
   // A lost pack hides the runs that point into earlier ones, so each range on the way counts.
   bool is_lost = false;
   for (auto range = ranges_.rbegin();
@@ -144,9 +163,26 @@ void loss_search::follow(const stream_state& state, const storage::run& r) {
        range->positions.second > std::max(before.next_position, floor.position);
        ++range) {
     if (range->positions.first <= r.previous && range->last_ms >= floor.time_ms)
-      is_lost = range->is_needed = true;
+      is_lost = (*range).*flag = true;
   }
-  if (!is_lost) return;
+  return is_lost;
+}
+
+void loss_search::follow(const stream_state& state, const storage::run& r) {
+  const auto kept_floor = state.kept().floor_of(r.stream);
+  if (!kept_floor) return;
+  trail& now = trails_[r.stream];
+  const trail before =
+      std::exchange(now, {std::max(now.next_offset, r.end_offset()), r.end_position(), now.intact});
+  if (mark(&lost_range::is_kept, *kept_floor, before, r))
+    kept_ends_[r.stream] = {r.offset, r.previous};
+
+  const auto* const s = state.find(r.stream);
+  if (s == nullptr) return;
+  const storage::run_floor floor = state.floor_of(*s);
+  if (const live_range live = liveness(state).of(r)) now.intact += live.end - live.first;
+  if (!mark(&lost_range::is_needed, floor, before, r)) return;
+  const std::uint64_t first = std::max(before.next_offset, floor.offset);
   stream_loss& loss = losses_[s->name];
   // Under a retention by age or size, only the lost pack knows the lowest offset.
   const bool is_known = before.intact > 0 || floor == storage::run_floor{.offset = floor.offset};
@@ -156,42 +192,68 @@ void loss_search::follow(const stream_state& state, const storage::run& r) {
   loss.intact = before.intact;
 }
 
-// A gap row on this disk cannot stand in for a lost pack. Another member may have cut the gap
-// elsewhere, so that its rows lead into that pack, and it may be the one to upload them.
-void loss_search::doubt_gap(const stream_state& state, const storage::run& gap) {
-  const auto* const s = state.find(gap.stream);
-  if (s == nullptr) return;
-  const storage::run_floor floor = state.floor_of(*s);
-  const trail& before = trails_[s->id];
-  const std::uint64_t from = std::max({gap.first_position(), floor.position, before.next_position});
+bool loss_search::mark_gap(bool lost_range::*flag, const storage::run_floor& floor,
+                           const storage::run& gap) {
+  const std::uint64_t from =
+      std::max({gap.first_position(), floor.position, trails_[gap.stream].next_position});
   bool is_lost = false;
   for (lost_range& range : ranges_) {
     if (floor.keeps(gap) && range.positions.second > from && range.last_ms >= floor.time_ms)
-      is_lost = range.is_needed = true;
+      is_lost = range.*flag = true;
   }
-  if (!is_lost) return;
+  return is_lost;
+}
+
+// A gap row on this disk cannot stand in for a lost pack. Another member may have cut the gap
+// elsewhere, so that its rows lead into that pack, and it may be the one to upload them.
+void loss_search::doubt_gap(const stream_state& state, const storage::run& gap) {
+  const auto kept_floor = state.kept().floor_of(gap.stream);
+  if (kept_floor && mark_gap(&lost_range::is_kept, *kept_floor, gap))
+    kept_ends_[gap.stream] = {gap.end_offset(), gap.position};
+  const auto* const s = state.find(gap.stream);
+  if (s == nullptr || !mark_gap(&lost_range::is_needed, state.floor_of(*s), gap)) return;
   stream_loss& loss = losses_[s->name];
   loss.offsets.push_back(fmt::format("{} to {} (a gap)", gap.offset, gap.end_offset() - 1));
   loss.end = gap.end_offset();
-  loss.intact = before.intact;
+  loss.intact = trails_[s->id].intact;
+}
+
+// Later removals of a stream keep only later records, so routine trims do not prolong the wait.
+void loss_search::find_keeping_removal() {
+  const auto keeps_lost = [this](const v1::KeptStream& s) {
+    const auto end = kept_ends_.find(s.id());
+    return end != kept_ends_.end() && s.floor_offset() < end->second.next_offset &&
+           s.floor_position() <= end->second.last_position;
+  };
+  if (kept_ends_.empty()) return;
+  visit_removals([&](const stream_state&, const v1::RemovalRow& row) {
+    if (row.streams().empty() ? row.first_position() < ranges_.back().positions.second
+                              : std::ranges::any_of(row.streams(), keeps_lost))
+      kept_since_ = std::max(kept_since_.value_or(0), row.time_ms());
+  });
 }
 
 void loss_search::conclude() {
   CAIRN_CHECK(!ranges_.empty(), "no pack is lost");
-  const auto unneeded = std::ranges::find(ranges_, false, &lost_range::is_needed);
+  find_keeping_removal();
+  const auto unneeded = std::ranges::find_if(ranges_, [this](const lost_range& range) {
+    return !range.is_needed && !(range.is_kept && kept_since_);
+  });
   lost_ = (unneeded == ranges_.end() ? ranges_.back() : *unneeded).positions;
-  if (unneeded != ranges_.end()) return;
+  if (unneeded != ranges_.end()) return kept_since_.reset();
   for (const auto& [name, loss] : losses_)
     needed_[name] = loss.end;
-  CAIRN_CHECK(!needed_.empty(), "a lost pack is needed, but by no stream");
+  CAIRN_CHECK(!needed_.empty() || kept_since_, "a lost pack is needed, but by no stream");
 }
 
 std::string loss_search::advice() const {
-  CAIRN_CHECK(lost_.has_value() && !needed_.empty(), "no stream needs a lost pack");
+  CAIRN_CHECK(lost_ && (!needed_.empty() || kept_since_), "no stream needs a lost pack");
   std::vector<std::string> positions;
   positions.reserve(ranges_.size());
   for (const lost_range& one : ranges_)
     positions.push_back(fmt::format("{} to {}", one.positions.first, one.positions.second - 1));
+  if (needed_.empty())
+    return fmt::format("the missing positions {} have no live records", some_ranges(positions));
   std::vector<std::string> costs;
   for (const auto& [name, loss] : std::views::take(losses_, k_named_streams_max)) {
     costs.push_back(fmt::format("offsets {} of {} (a trim also removes {} intact records)",

@@ -1,5 +1,6 @@
 // Finds the streams that still need a pack which the bucket has lost. Once there are none, the pack
-// can be given up, and sweeps, backups and readers of the log get past its positions again.
+// can be given up, and sweeps, backups and readers of the log get past its positions again. A kept
+// record needs its pack as a live one does, because a mount may only be away.
 //
 // The pack's own table is gone. But a stream's last run in it is either the stream's newest, or the
 // `previous` of a later run. If that run is dead, so are all before it. The stream's
@@ -31,7 +32,10 @@ public:
   /// Empty if no stream needs lost(). Otherwise, for each stream with live records in any lost
   /// pack, the offset after them.
   [[nodiscard]] const trim_list& needed() const { return needed_; }
-  /// Tells an operator what to do. @pre needed() is not empty.
+  /// Nothing if no stream needs lost(), or no lost pack has kept records. Otherwise, when undo_ms
+  /// began for the last removal that keeps some.
+  [[nodiscard]] std::optional<unix_ms> kept_since() const { return kept_since_; }
+  /// Tells an operator what to do about the live records. @pre some stream needs lost().
   [[nodiscard]] std::string advice() const;
 
 private:
@@ -39,13 +43,19 @@ private:
   struct lost_range {
     pack_span positions;
     std::uint64_t last_ms = 0;
-    bool is_needed = false;
+    bool is_needed = false;  ///< for live records
+    bool is_kept = false;    ///< for live or kept ones
   };
   /// How far the search has followed a stream.
   struct trail {
     std::uint64_t next_offset = 0;
     std::uint64_t next_position = 0;
     std::uint64_t intact = 0;  ///< live records so far
+  };
+  /// Of a stream's lost records that are live or kept.
+  struct kept_end {
+    std::uint64_t next_offset = 0;
+    std::uint64_t last_position = 0;
   };
   struct stream_loss {
     std::vector<std::string> offsets;  ///< ranges, as text
@@ -60,6 +70,15 @@ private:
   /// Notes what is lost between `r` and the last run of its stream that was seen.
   void follow(const stream_state& state, const storage::run& r);
   void doubt_gap(const stream_state& state, const storage::run& gap);
+  /// Sets `flag` in the ranges that have records above `floor`, after `before` and up to `r`.
+  /// False: none has.
+  bool mark(bool lost_range::*flag, const storage::run_floor& floor, const trail& before,
+            const storage::run& r);
+  /// Likewise, for those that the gap may lead into.
+  bool mark_gap(bool lost_range::*flag, const storage::run_floor& floor, const storage::run& gap);
+  /// Calls `look` with the state and each row of a removal, and lets other threads in between.
+  void visit_removals(const auto& look) const;
+  void find_keeping_removal();
   void conclude();
 
   const history_context& node_;
@@ -69,6 +88,8 @@ private:
   std::vector<lost_range> ranges_;  // positions rise
   std::map<std::uint64_t, trail> trails_;  // by stream id
   std::map<std::string, stream_loss> losses_;
+  std::map<std::uint64_t, kept_end> kept_ends_;  // by stream id
+  std::optional<unix_ms> kept_since_;
   std::optional<pack_span> lost_;
   trim_list needed_;
 };

@@ -2,6 +2,7 @@
 
 #include "actors/streams/upkeep/budget.hpp"
 #include "storage/base/planted_bug.hpp"
+#include "storage/base/text.hpp"
 
 namespace cairn::actors {
 
@@ -51,6 +52,16 @@ search_step loss_watch::advance(const std::vector<pack_row>& missing, const v1::
   return out;
 }
 
+std::string loss_watch::trouble() const {
+  if (!kept_since_) return losses_.trouble.empty() ? holes_.trouble : losses_.trouble;
+  const auto window_ms = static_cast<unix_ms>(undo_window_ms(node_.streams->settings()));
+  return fmt::format(
+      "'cairn undo' may still need the missing packs, so they are not given up before {}. To end "
+      "that now, and make all removals final, set undo_ms to 0 for a moment: 'cairn settings set "
+      "undo_ms 0'; {}",
+      utc_text(*kept_since_ + window_ms), losses_.trouble);
+}
+
 void loss_watch::notice(const std::vector<pack_row>& missing) {
   has_news_ |= std::exchange(missing_, missing) != missing;
   if (has_news_ && !missing.empty()) missing_at_ = missing.front()->begin();
@@ -72,7 +83,8 @@ void loss_watch::search_losses(search_step& out) {
   if (!ended) return losses_.fail(now_ns, "search for the streams of a lost pack", ended.error());
   out.has_more = true;
   if (!*ended) return;
-  const bool is_needed = !loss_search_->needed().empty() && !planted(82);
+  kept_since_ = planted(102) ? std::nullopt : loss_search_->kept_since();
+  const bool is_needed = kept_since_ || (!loss_search_->needed().empty() && !planted(82));
   losses_.end(now_ns, loss_search_->needed(), is_needed ? loss_search_->advice() : "");
   if (!is_needed) out.job = loss_search_->lost();
   if (out.job) losses_.at_ns = now_ns + backoff::k_pause_ns_min;  // more may be lost

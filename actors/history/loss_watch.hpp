@@ -17,13 +17,11 @@ public:
 
   /// Each search that is due reads one pack's table, or else this node's own. `missing`: the packs
   /// that the last listing lacks, unless they can be uploaded again. The job is for lost positions
-  /// in which no stream has a live record. @pre no job is open.
+  /// in which no stream has a live or kept record. @pre no job is open.
   [[nodiscard]] search_step advance(const std::vector<pack_row>& missing,
                                     const v1::HistoryRow& head);
   /// Why a search fails, or what an operator must do. Empty: nothing.
-  [[nodiscard]] const std::string& trouble() const {
-    return losses_.trouble.empty() ? holes_.trouble : losses_.trouble;
-  }
+  [[nodiscard]] std::string trouble() const;
 
 private:
   /// A search costs as much as a sweep, so it is repeated only if its advice may be outdated.
@@ -50,6 +48,7 @@ private:
   schedule losses_;
   std::optional<std::uint64_t> missing_at_;  // a position in a pack that was not found
   std::optional<loss_search> loss_search_;   // only with missing_at_
+  std::optional<unix_ms> kept_since_;        // of the last search
   std::vector<pack_row> missing_;            // of the last advance()
   bool has_news_ = false;                    // they have changed since the last search began
 

@@ -201,14 +201,6 @@ std::FILE* question_screen() {
   return ::isatty(STDERR_FILENO) == 1 ? stderr : stdout;
 }
 
-/// False also if the node does not tell.
-bool lacks_packs(net::log_client& client) {
-  const auto body = client.log_totals();
-  if (!body) return false;
-  const auto log = net::answer_object(*body);
-  return net::number_of(net::object_of(log, "history"), "missing").value_or(0) > 0;
-}
-
 }  // namespace
 
 status visit_removals(net::log_client& client, const std::string& prefix,
@@ -264,9 +256,6 @@ void undo_hint::say(const global_options& global, bool has_removed) const {
   };
   const bool is_known =
       new_from_ && visit_removals(client_, std::string(first_partition_of(stream_)), look).ok();
-  // To the leader, removing the records of a missing pack means that their loss is accepted.
-  if (!text.empty() && lacks_packs(client_))
-    text += "\nBut packs are missing from the bucket. If they had these records, this is final.";
   if (text.empty() && has_removed) {
     const auto kept_ms = is_known ? 0 : cluster_setting_of(client_, "undo_ms");
     text = kept_ms == 0U

@@ -2,6 +2,7 @@
 
 #include "actors/state/stream_state.hpp"
 #include "actors/state/upkeep/history_table.hpp"
+#include "proto/settings_codec.hpp"
 
 namespace cairn::sim {
 
@@ -23,6 +24,10 @@ std::vector<append_item> follow_advice(actors::log_store& leader, advice_taken t
     const std::uint64_t offset = std::stoull(text.substr(at + k_before.size()));
     steps.push_back(item_of({.stream = std::string_view(text).substr(name_at, at - name_at),
                              .what = proto::op::trim{offset}}));
+  }
+  if (taken.ends_undo && text.find("'cairn settings set undo_ms 0'") != std::string::npos) {
+    const std::string patch = proto::encode_patch({{setting_number("undo_ms").value(), 0}});
+    steps.push_back(item_of({.what = proto::op::patch_settings{patch}}));
   }
   v1::HistoryCommand c;
   if (taken.takeover && text.find("'cairn history takeover'") != std::string::npos) {

@@ -11,6 +11,7 @@ struct advice_taken {
   bool trims = false;
   bool takeover = false;
   bool discard = false;
+  bool ends_undo = false;
 };
 
 [[nodiscard]] std::vector<append_item> follow_advice(actors::log_store& leader, advice_taken taken);

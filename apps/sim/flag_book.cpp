@@ -64,8 +64,7 @@ void flag_book::encode_context() {
 }
 
 void flag_book::apply(const raft::entry& e) {
-  if (context_.empty()) return;
-  if (e.kind == raft::entry_kind::config) {
+  if (e.kind == raft::entry_kind::config && !context_.empty()) {
     const raft::configuration config = *raft::decode_configuration(e.payload);
     const proto::cluster_context all = *proto::decode_cluster_context(config.context.span());
     announced_.clear();

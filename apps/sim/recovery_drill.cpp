@@ -40,7 +40,7 @@ std::string recovery_drill::run(watched_bucket& original, const model& records,
     return shown->writes && !shown->takes_over && is_calm && !head.may_have_holes() &&
            head.findings().missing_packs() == 0;
   };
-  const advice_taken taken{.trims = true, .takeover = true};
+  const advice_taken taken{.trims = true, .takeover = true, .ends_undo = true};
   bucket_->objects().set_faults(faults);
   run_until(k_drill_fault_ms, taken, is_well);
   bucket_->objects().set_faults({});

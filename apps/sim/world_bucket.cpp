@@ -157,8 +157,10 @@ void world::tend_bucket() {
   if (!leads) return;
   const bool tidies = !faults_ && (swarm_.mishap == started_copy || swarm_.mishap == own_bucket ||
                                    faults_of(swarm_).late_one_in != 0);
-  const advice_taken taken{
-      .trims = swarm_.mishap == packs_given_up, .takeover = tidies, .discard = tidies};
+  const advice_taken taken{.trims = swarm_.mishap == packs_given_up,
+                           .takeover = tidies,
+                           .discard = tidies,
+                           .ends_undo = swarm_.mishap == packs_given_up && !faults_};
   for (append_item& step : follow_advice(*machines_[*leads]->store, taken))
     send_as_operator(*leads, std::move(step));
 }

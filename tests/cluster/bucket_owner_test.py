@@ -404,6 +404,40 @@ class EmptiedBucket(BucketCase):
         node = self.filled_node(*ERASING)
         self.check_way_out(node, [node])
 
+    def remove_all_without_the_mount(self):
+        """Returns the node, the mount, and the end of some later records."""
+        node = self.filled_node()
+        node.pause()
+        mount = self.target.folder.rename(self.dir / "unmounted")
+        self.target.folder.mkdir()  # an empty mount point
+        node.resume()
+        wait_history(node, writes=False, missing=1)
+        Streams(node).call("POST", path("kept", "/trim"), {"before_offset": 100}, 200)
+        delete(node, "user")
+        end = store(node, {"live": NEW})
+        last = Streams(node).get("/v1/removals")["removals"][0]
+        shown = wait_history(node, trouble=lambda text: "no live records" in (text or "") or self.target.names())
+        self.assertEqual(self.target.names(), set())
+        self.assertIn(last["until"][:16], shown["trouble"])
+        self.assertIn("undo_ms 0", shown["trouble"])
+        return node, mount, end
+
+    def test_a_deletion_while_the_mount_is_away_uploads_nothing_to_the_mount_point(self):
+        node, mount, end = self.remove_all_without_the_mount()
+        node.wait_metric('cairn_history_delay_seconds{log="default"}', lambda seconds: seconds > 3)
+        mount.rename(self.target.folder)  # fails unless that is empty
+        wait_moved([node], end)
+        self.run_cairn("-s", node.url, "undo", "user")
+        self.run_cairn("-s", node.url, "undo", "kept", "--as", "old")
+        self.assertEqual([Streams(node).values(name) for name in ("user", "old", "live")], [[MARK], OLD, NEW])
+
+    def test_without_undo_an_emptied_bucket_is_claimed_at_once(self):
+        node, _, end = self.remove_all_without_the_mount()
+        self.run_cairn("-s", node.url, "settings", "set", "undo_ms", "0")
+        wait_moved([node], end)
+        wait_history(node, **HEALTHY)
+        self.assertEqual(Streams(node).log_by_stream(), {"live": NEW})
+
     def test_a_wrong_target_ends_no_undo(self):
         node = self.filled_node()
         delete(node, "kept")

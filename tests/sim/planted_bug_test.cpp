@@ -462,4 +462,11 @@ TEST_CASE("planted bug 101: a pack is deleted while a standby is away") {
   });
 }
 
+TEST_CASE("planted bug 102: a missing pack is dropped although an undo needs it") {
+  must_be_found(102, [](sim::swarm& s) {
+    with_mishap(s, sim::bucket_mishap::packs_given_up);
+    s.undo_ms = k_undo_ms_default;
+  });
+}
+
 }  // namespace cairn::testing

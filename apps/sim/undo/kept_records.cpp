@@ -1,5 +1,7 @@
 #include "apps/sim/undo/kept_records.hpp"
 
+#include "actors/state/stream_state.hpp"
+#include "actors/state/upkeep/history_table.hpp"
 #include "actors/streams/live/live_scan.hpp"
 
 namespace cairn::sim {
@@ -18,6 +20,12 @@ std::string find_lost_record(const actors::applied_streams& node, const removal_
     }
   }
   if (!scan.outcome()) return {};
+  const auto is_dropped = [&node](std::uint64_t at) {
+    return node.with_state([at](const actors::stream_state& state, const auto&) {
+      const auto packs = state.history().packs_in(at, at + 1);
+      return !packs.empty() && packs.front()->file_bytes() == 0;
+    });
+  };
   for (const auto& [number, one] : removals.all()) {
     if (one.has_ended) continue;
     for (const auto& [id, was] : one.streams) {
@@ -26,7 +34,7 @@ std::string find_lost_record(const actors::applied_streams& node, const removal_
       for (std::uint64_t offset = removals.kept_from(one, id); offset < s.lowest; ++offset) {
         const std::uint64_t at = s.records[offset].position;
         if (at >= std::min(end, position)) break;
-        if (at < begin || is_stored[at] || s.fates.is_dead(offset) ||
+        if (((at < begin || is_stored[at]) && !is_dropped(at)) || s.fates.is_dead(offset) ||
             s.fates.of(offset).decided > position)
           continue;
         return fmt::format(
