@@ -229,7 +229,7 @@ void loss_search::find_keeping_removal() {
   visit_removals([&](const stream_state&, const v1::RemovalRow& row) {
     if (row.streams().empty() ? row.first_position() < ranges_.back().positions.second
                               : std::ranges::any_of(row.streams(), keeps_lost))
-      kept_since_ = std::max(kept_since_.value_or(0), row.time_ms());
+      kept_since_ = std::max(kept_since_.value_or(0), begun_ms(row));
   });
 }
 

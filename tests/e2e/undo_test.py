@@ -266,14 +266,22 @@ class MovedRecords(UndoCase):
         self.tiered(DirectoryTarget(self.dir / "history"))
         self.check_clusters_retention(self.upload)
 
-    def test_no_undo_is_promised_while_packs_are_missing(self):
+    def test_a_deletion_while_packs_are_missing_is_undone_once_they_are_back(self):
         self.tiered(bucket := DirectoryTarget(self.dir / "history"))
         wait_moved([self.node], store(self.node, {"a": [1], "b": [2]}))
-        self.assertNotIn("final", self.said("streams", "delete", "a"))
-        for pack in bucket.packs():
-            bucket.delete(pack)
+        self.node.wait_idle()
+        packs = {name: bucket.get(name) for name in bucket.packs()}
+        for name in packs:
+            bucket.delete(name)
         wait_history(self.node, missing=lambda count: count > 0)
-        self.assertIn("this is final", self.said("streams", "delete", "b"))
+        self.cairn("streams", "delete", "a")
+        self.assertNotIn("this is final", self.said("streams", "delete", "b"))
+        wait_history(self.node, trouble=lambda text: "no live records" in (text or ""))
+        for name, data in packs.items():
+            bucket.put(name, data)
+        wait_history(self.node, missing=0)
+        self.cairn("undo", "b")
+        self.assertEqual(self.api.values("b"), [2])
 
     def test_a_deletion_is_undone_after_compression(self):
         self.begin("--compress-after-ms", "1s")

@@ -15,10 +15,12 @@ append_outcome apply_count(state_tables& state, const v1::RetentionCount& count)
   return {};
 }
 
-// A lost pack waits only for its live records. Once it is given up, or rebuilt with holes, no undo
-// may rely on it.
+// No undo may rely on a pack that is rebuilt with holes. Older leaders also gave up lost packs that
+// had kept records.
 void end_lost_removals(state_tables& state, const v1::HistoryCommand::Commit& c) {
-  if (!c.repairs() || (c.pack().file_bytes() != 0 && !c.may_have_holes())) return;
+  const bool is_given_up_early =
+      c.pack().file_bytes() == 0 && state.rules() < proto::k_cluster_version_one_history;
+  if (!c.repairs() || !(is_given_up_early || c.may_have_holes())) return;
   const auto is_there = [&c](const v1::KeptStream& s) {
     return s.floor_position() < c.pack().end() && s.last_position() >= c.pack().begin();
   };

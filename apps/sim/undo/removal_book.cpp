@@ -8,9 +8,9 @@ namespace {
 /// The leader's time and its entry's may differ by this much.
 constexpr std::uint64_t k_window_slack_ms = 250;
 
+/// A takeover may rebuild packs with holes. A pack that is merely lost ends no removal.
 bool may_lose_packs(const swarm& s) {
-  return s.mishap == bucket_mishap::packs_given_up || s.mishap == bucket_mishap::packs_put_back ||
-         s.mishap == bucket_mishap::own_bucket;
+  return s.mishap == bucket_mishap::own_bucket;
 }
 
 /// False if neither space, damage nor a wrong clock can end a removal before its time.

@@ -1,6 +1,7 @@
 // The rows of removals, what files hold for them, and when they end.
 #include "actors/state/rules/removal_rules.hpp"
 #include "proto/settings_codec.hpp"
+#include "storage/base/text.hpp"
 #include "tests/support/keyed_writes.hpp"
 #include "tests/unit/streams/checked_state.hpp"
 #include "tests/unit/streams/tiered_streams.hpp"
@@ -333,19 +334,42 @@ TEST_CASE("removals: erasure does not pass a row, on the disk or in the bucket")
   CHECK(s.store->counts().erasure.erased_to > before.next_position);
 }
 
-TEST_CASE("removals: one ends when a lost pack with its records is given up") {
+TEST_CASE("removals: a lost pack is given up only when those that keep its records have ended") {
   bucket_test::tiered s;
   s.write({.what = op::patch_settings{patch_of("undo_ms", k_hour_ms)}});
   s.fill(100, 1);
   s.run(30);
-  s.write({"kept", op::remove{}});
+  for (const std::string& name : s.target->bucket.names())
+    s.target->bucket.lose(name);
   s.run(30);
-  REQUIRE(s.log->streams()->summary().kept_removals == 1);
-  s.target->bucket.lose(s.target->packs().at(0));
-  s.restart();
+  const unix_ms until_ms = s.env.now_ms() + k_hour_ms;
+  std::uint64_t next_offset = 100;
+  SUBCASE("a deletion") {
+    s.write({"kept", op::remove{}});
+    next_offset = 0;
+  }
+  SUBCASE("a trim") {
+    s.write({"kept", op::trim{100}});
+  }
+  SUBCASE("the cluster's retention") {
+    s.write({.what = op::patch_settings{patch_of("retention_ms", 1000)}});
+    s.begin_at(s.log->range().next);
+  }
+  const log_index removed = s.log->streams()->summary().applied.entry.index;
+  s.run(5);
+  s.fill(10, 1);
+  s.write({"kept", op::trim{next_offset + 5}});
+  s.run(120);
+  CHECK(s.target->bucket.names().empty());
+  CHECK(s.status.trouble.find(utc_text(until_ms)) != std::string::npos);
+  CHECK(s.log->streams()->summary().kept_removals == 2);
+
+  // The later one keeps only records that are not lost.
+  s.commit(control_after(s.log->streams()->summary().applied, ending(removed)));
   s.run(120);
   CHECK(s.head().findings().missing_packs() == 0);
-  CHECK(s.log->streams()->summary().kept_removals == 0);
+  CHECK(s.status.trouble == "");
+  CHECK(s.log->streams()->summary().kept_removals == 1);
 }
 
 TEST_CASE("removals: a catalog stays as long as the packs that only it names") {
