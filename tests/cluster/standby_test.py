@@ -42,10 +42,10 @@ class Standby(Case):
         replicas = Streams(self.cluster.wait_leader()).get("/v1/log")["replicas"]
         return next(one for one in replicas if one["node"] == node.node_id)
 
-    def recover(self, far, takes_over=True):
+    def recover(self, far, *flags, takes_over=True):
         recover = [far.cairnd, "recover", "--data-dir", far.directory]
         preview = subprocess.check_output(recover, text=True, stderr=subprocess.STDOUT)
-        subprocess.check_output([*recover, "--confirm", re.search(r"--confirm (\w+)", preview)[1]])
+        subprocess.check_output([*recover, "--confirm", re.search(r"--confirm (\w+)", preview)[1], *flags])
         far.start()
         if takes_over:
             cairn("-s", far.url, "history", "takeover", "--yes", check=True)
@@ -201,6 +201,35 @@ class Standby(Case):
         cairn("-s", far.url, "history", "takeover", "--yes", check=True)
         far.stop()
         self.assertEqual(Streams(far.start()).values("orders"), ["old"])
+
+    def fail_over(self, *flags):
+        """Returns the first site, which is down, and the recovered standby."""
+        first = self.start(1)
+        far = self.add_standby()
+        Streams(far).append("orders", "old")
+        first.kill()
+        far.stop()
+        self.recover(far, *flags, takes_over=False)
+        return first, far
+
+    def test_a_first_site_that_returns_after_a_failover_takes_no_write(self):
+        first, far = self.fail_over("--replace")
+        first.spawn().wait_listening()
+        Streams(first).append("orders", "forked", 503)
+        self.wait((first.directory / "retired").exists)
+        Streams(first).append("orders", "forked", 503)
+        Streams(far).append("orders", "new")
+        self.assertEqual(Streams(far).values("orders"), ["old", "new"])
+        self.assertEqual(cairn("-s", first.url, "read", "--stream", "orders", "--format", "raw").stdout, b'"old"\n')
+
+    def test_a_first_site_goes_on_beside_a_drill(self):
+        first, far = self.fail_over()
+        first.start()
+        self.wait(lambda: "another cluster" in " ".join(cairn("-s", first.url, "doctor", text=True).stdout.split()))
+        Streams(first).append("orders", "real")
+        Streams(far).append("orders", "drill")
+        self.assertEqual([Streams(node).values("orders") for node in (first, far)], [["old", "real"], ["old", "drill"]])
+        self.assertFalse((first.directory / "retired").exists())
 
     def leave_with_packs(self, far_cairnd=None):
         """The first site goes on alone, and deletes the only stream. Returns both nodes, the bucket and its packs."""

@@ -261,6 +261,41 @@ class SecondSite(TwoSites):
         self.assertTrue(self.transfer(4, -1))
         self.wait("ssh 10.0.0.4 cairn backup verify /var/backups/cairn/2")
 
+    @long
+    @covers("runbooks/site_failback")
+    def test_a_first_site_that_returns_retires_and_is_filled_again(self):
+        bucket = self.dir / "history"
+        bucket.mkdir()
+        self.follow("operate/bucket", instead={"s3://history/cairn": str(bucket), "6h": "1s"})
+        self.add_standby(4, f'history_target = "{bucket}"')
+        self.wait("cairn -s 10.0.0.4 cluster log -o json | jq -e '.history.local_from > 100'")
+        self.sh("ssh 10.0.0.4 systemctl stop cairn; echo 101 | cairn append --stream orders")
+        self.power_off(1, 2, 3)
+        self.follow("runbooks/site_failover", instead=code_in(self.follow("runbooks/site_failover", 1)))
+        self.exports += "\nexport CAIRN_SERVER=10.0.0.4"  # as the page has just done
+        self.sh(*blocks("runbooks/bucket", "A takeover"))
+
+        for number in (1, 2, 3):
+            self.sh(f"ssh 10.0.0.{number} systemctl start cairn")
+            self.wait(f"ssh 10.0.0.{number} test -e /var/lib/cairn/retired")
+        self.assertFalse(any(self.transfer(number, -1) for number in (1, 2, 3)))
+        self.assertIn(list(range(1, 102)), [self.values_on(number, "orders") for number in (1, 2, 3)])
+
+        with self.load(4, 1, 2, 3):
+            self.follow("runbooks/site_failback")
+            self.wait_transfers()
+        for number in (1, 2, 3, 4):
+            self.assertLessEqual(self.acknowledged.items(), self.transfers_on(number).items())
+            self.assertEqual(self.values_on(number, "orders"), list(range(1, 101)))
+        self.assertEqual(sorted(self.sh("cairn cluster members | awk 'NR > 1 { print $3 }'").split()),
+                         ["leader", "standby", "voter", "voter"])
+        end = self.sh("cairn cluster log -o json | jq .next_position").strip()
+        self.assertTrue(self.transfer(1, -1))
+        self.wait(f"cairn -s 10.0.0.1 cluster log -o json | jq -e '.history.local_from >= {end}'")
+        self.wait("ssh 10.0.0.1 cairn backup verify /var/backups/cairn/2")
+        for file in self.machines.glob("10.0.0.[123]/etc/cairn/cairn.toml"):
+            self.assertIn('\njoin = "10.0.0.1:7080,10.0.0.2:7080,10.0.0.3:7080"', file.read_text())
+
 
 if __name__ == "__main__":
     isolate()

@@ -36,8 +36,9 @@ class TwoSites(Operator):
         self.tls.load_cert_chain(self.dir / "certs/admin.crt", self.dir / "certs/admin.key")
         self.acknowledged, self.numbers = {}, itertools.count()  # the transfer at each offset
 
-    def add_standby(self, number):
+    def add_standby(self, number, setting=""):
         self.sh("\n".join(ten_commands()[3:7]).replace("in 1 2 3", f"in {number}"))
+        self.sh(f"echo '{setting}' | ssh 10.0.0.{number} 'cat >> /etc/cairn/cairn.toml'")
         self.done = {one for one in self.done if one[0] != "operate/standby"}
         printed = self.follow("operate/standby", instead={"10.0.0.4": f"10.0.0.{number}"})
         self.assertRegex(printed, rf"n{number} +\w+ +standby .* west")
