@@ -13,6 +13,7 @@ cairn_library(storage
     files/paths.cpp
     files/posix_env.cpp
     files/posix_file.cpp
+    files/retired_file.cpp
     files/second_copy.cpp
     files/slot_file.cpp
     files/whole_file.cpp

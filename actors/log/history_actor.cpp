@@ -42,7 +42,7 @@ caf::behavior history_state::make_behavior() {
 }
 
 void history_state::drive() {
-  if (config_.admission->closing() || config_.admission->fenced()) return;
+  if (config_.admission->closing() || config_.admission->halted()) return;
   const auto busy = stats_.enter();
   config_.admission->bucket_idle_at = log_index{};
   history_effects out = keeper_->work();

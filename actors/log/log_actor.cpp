@@ -63,17 +63,13 @@ caf::behavior log_state::make_behavior() {
       [this](apply_retention) {
         const auto busy = stats_.enter();
         apply_retention_now();
-        refresh_segments();
-        fence_if_needed();
-        start_chores();
+        after_upkeep();
       },
       [this](const trim_log& decided) {
         const auto busy = stats_.enter();
         if (self_->current_sender() == self_->ctrl()) trim_goes_on_ = false;
         trim(decided);
-        refresh_segments();
-        fence_if_needed();
-        start_chores();
+        after_upkeep();
       },
       [this](segments_changed& changed) {
         const auto busy = stats_.enter();
@@ -93,6 +89,7 @@ caf::behavior log_state::make_behavior() {
         const auto busy = stats_.enter();
         return asked.lists_segments ? report() : report_totals();
       },
+      [this](caf::ping_atom) { retire_if_deleted(); },
       [this](close_log) { return close(); },
       [this](describe) {
         const auto busy = stats_.enter();
@@ -152,8 +149,14 @@ void log_state::after_write() {
   start_chores();
 }
 
+void log_state::after_upkeep() {
+  refresh_segments();
+  fence_if_needed();
+  start_chores();
+}
+
 void log_state::trim(const trim_log& unused) {
-  if (closed_) return;
+  if (closed_ || is_retired()) return;
   const log_index first = store_->log().first_index();
   const auto trimmed = store_->trim(unused, k_trim_step_segments);
   if (!trimmed) return;
@@ -169,6 +172,7 @@ void log_state::trim(const trim_log& unused) {
 }
 
 void log_state::apply_retention_now() {
+  if (is_retired()) return;
   trim({});  // a segment may be sealed by now
   const admission_control& admission = store_->admission();
   const std::uint64_t settings_changes = store_->streams()->settings_changes();
@@ -194,7 +198,10 @@ log_closed log_state::close() {
   const auto busy = stats_.enter();
   store_->admission().set_closing();
   if (closed_) return {};
+  retire_if_deleted();
   closed_ = true;
+  // The path may belong to another node by now.
+  if (store_->log().is_deleted()) return {};
   const auto closed = store_->close();
   if (closed.ok()) return {};
   return {.code = closed.code(), .detail = closed.error().detail};
@@ -203,7 +210,14 @@ log_closed log_state::close() {
 void log_state::fence_if_needed() {
   if (!store_->fenced() || fence_reported_) return;
   fence_reported_ = true;
+  retire_if_deleted();
   self_->send(config_.node, log_fenced{store_->fence_reason()});
+}
+
+// Only this actor replaces the active segment, so a file that it has removed itself never counts.
+void log_state::retire_if_deleted() {
+  if (!closed_ && store_->log().is_deleted())
+    store_->admission().retirement.begin(retirement_cause::deleted, {});
 }
 
 // --- segments ------------------------------------------------------------------------------------
@@ -356,7 +370,7 @@ void log_state::segment_down(const caf::down_msg& down) {
 // --- other messages ------------------------------------------------------------------------------
 
 void log_state::start_chores() {
-  if (chores_running_) return;
+  if (chores_running_ || is_retired()) return;
   chores_running_ = !store_->log().background()->empty();
   store_->admission().log_has_chores.store(chores_running_, std::memory_order_release);
   if (chores_running_) self_->send(config_.maintenance, run_chores{});

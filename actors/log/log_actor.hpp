@@ -61,9 +61,12 @@ private:
   void trim(const trim_log& unused);
   /// Work that can wait until the answer has been sent.
   void after_write();
+  void after_upkeep();
 
   log_closed close();
   void fence_if_needed();
+  void retire_if_deleted();
+  [[nodiscard]] bool is_retired() const { return store_->admission().retirement.is_retired(); }
 
   // Segments.
   /// Calls match_segments() if the log's segments have changed; cheap otherwise. True when a new

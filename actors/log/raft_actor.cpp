@@ -73,6 +73,7 @@ caf::message_handler raft_state::client_handlers() {
       },
       [this](const read_barrier& request) -> caf::result<barrier_answer> {
         entered();
+        if (has_last_copy()) return barrier_answer{.detail = {}, .end = replica_.range().next};
         auto promise = self_->make_response_promise<barrier_answer>();
         barriers_.emplace(++last_request_, promise);
         replica_.barrier(self_->id(), last_request_, request.deadline_ns);
@@ -88,6 +89,12 @@ caf::message_handler raft_state::client_handlers() {
       [this](flush_due) { entered(); },
       [this](raft_tick) { tick(); },
   };
+}
+
+// No other node can have newer records, and a backup needs linearizable reads to save these.
+bool raft_state::has_last_copy() const {
+  return retired_ && config_.admission->retirement.facts().cause == retirement_cause::deleted &&
+         !members_->joint() && members_->voters == raft::node_set{config_.replica.core.self};
 }
 
 caf::message_handler raft_state::storage_handlers() {

@@ -52,7 +52,7 @@ caf::behavior streams_actor_state::make_behavior() {
       [this](close_log) {
         // If this checkpoint fails, the next start just takes longer. On a full disk, each one
         // would take some of the reserve.
-        const bool skips = config_.admission->fenced() || config_.admission->in_reserve.load();
+        const bool skips = config_.admission->halted() || config_.admission->in_reserve.load();
         const status saved = std::exchange(closed_, true) || skips ? status() : store_->save();
         return saved.code() == errc::io_error ? log_closed{saved.code(), saved.error().detail}
                                               : log_closed{};
@@ -65,6 +65,8 @@ caf::behavior streams_actor_state::make_behavior() {
 }
 
 caf::result<repair_result> streams_actor_state::repair(const await_repair& request) {
+  if (config_.admission->halted())
+    return repair_result{errc::unavailable, config_.admission->closed_reason()};
   if (closed_ || waiting_count_ >= repair_state::k_waiting_max)
     return repair_result{errc::overloaded, "too many reads are waiting for a repair"};
   auto promise = self_->make_response_promise<repair_result>();
@@ -87,7 +89,7 @@ void streams_actor_state::receive(const peer_envelope& envelope) {
 }
 
 void streams_actor_state::drive() {
-  if (closed_ || config_.admission->fenced()) return;
+  if (closed_ || config_.admission->halted()) return;
   const auto busy = stats_.enter();
   ++drives_;
   const log_index was_idle_at = config_.admission->files_idle_at.exchange({});

@@ -2,6 +2,7 @@
 
 #include "storage/base/log_line.hpp"
 #include "storage/base/text.hpp"
+#include "storage/files/retired_file.hpp"
 
 #include <fmt/format.h>
 
@@ -34,10 +35,7 @@ caf::behavior node_state::make_behavior() {
       },
       [this](const list_actors& request) { return list(request); },
       [this](const list_alarm& alarm) { finish(alarm.list); },
-      [this](const log_fenced& fenced) {
-        const auto busy = stats_.enter();
-        fatal(fenced.reason);
-      },
+      [this](const log_fenced& told) { fenced(told); },
       [this](describe) {
         const auto busy = stats_.enter();
         return own_report();
@@ -60,6 +58,17 @@ void node_state::down(const caf::down_msg& message) {
   if (!must_live(facts.kind)) return;
   fatal(fmt::format("{} {} ended: {}", facts.kind, facts.name,
                     message.reason ? caf::to_string(message.reason) : "it gave no reason"));
+}
+
+// A retired node writes nothing more, and its open files may be the last copy.
+void node_state::fenced(const log_fenced& told) {
+  const auto busy = stats_.enter();
+  if (config_.retirement.is_retired()) return;
+  if (self_->current_sender() != self_->ctrl() && storage::tells_of_missing_file(told.reason)) {
+    self_->delayed_send(self_, config_.deletion_patience, told);
+    return;
+  }
+  fatal(told.reason);
 }
 
 void node_state::fatal(const std::string& reason) {

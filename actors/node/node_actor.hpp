@@ -1,6 +1,6 @@
 #pragma once
 // NodeActor: the root actor. It keeps a list of all actors, asks them for reports, and stops the
-// node if an essential actor dies or a log is fenced.
+// node if an essential actor dies or a log is fenced, unless the node is retired.
 //
 // Concurrent requests for all actors share their answers, so each actor is asked only once at a
 // time.
@@ -9,6 +9,7 @@
 #include "actors/events/node_events.hpp"
 #include "actors/messages.hpp"
 #include "actors/type_ids.hpp"
+#include "storage/base/retirement.hpp"
 
 #include <caf/event_based_actor.hpp>
 #include <caf/response_promise.hpp>
@@ -28,6 +29,9 @@ struct node_actor_config {
   /// Actors that do not answer in time are listed without their state.
   std::chrono::milliseconds list_timeout{1'000};
   node_events_ptr events{};  ///< may be null
+  shared_retirement retirement{};
+  /// After a write has missed a file: time to find out that the data directory was deleted.
+  std::chrono::milliseconds deletion_patience{3'000};
 };
 
 class node_state {
@@ -57,6 +61,7 @@ private:
   void finish(std::uint64_t gathering_id);
   void started(const actor_started& facts);
   void down(const caf::down_msg& message);
+  void fenced(const log_fenced& told);
   void fatal(const std::string& reason);
   [[nodiscard]] actor_report own_report();
   void add_events(actor_report& report) const;

@@ -251,6 +251,8 @@ void read_scheduler::repaired(request_id id, repair_result result) {
 // --- waiting -------------------------------------------------------------------------------------
 
 void read_scheduler::wait(request_id id, const read_outcome& seen) {
+  if (admission_.retirement.is_retired())
+    return finish(id, {errc::unavailable, admission_.retirement.reason()});
   if (!admission_.waiting_readers.try_add(1)) {
     return finish(id, {errc::overloaded, fmt::format("{} reads are already waiting for new records",
                                                      admission_.waiting_readers.max())});

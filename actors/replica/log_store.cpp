@@ -3,6 +3,7 @@
 #include "actors/replica/entry_frames.hpp"
 #include "actors/streams/stored_entry.hpp"
 #include "storage/base/log_line.hpp"
+#include "storage/files/retired_file.hpp"
 #include "storage/segment/frame.hpp"
 
 #include <algorithm>
@@ -399,9 +400,12 @@ status log_store::fence(const char* attempted, const error& cause) {
         .field("code", to_string(cause.code))
         .say(
             "{} failed: {}. The node must stop, because the state of its last writes is unknown. "
-            "Acknowledged records are safe. Check the disk (dmesg, smartctl), then start the node "
-            "again.",
-            attempted, cause.detail);
+            "{}",
+            attempted, cause.detail,
+            storage::tells_of_missing_file(cause.detail) || log_->is_deleted()
+                ? "Check whether its data directory was deleted or renamed."
+                : "Acknowledged records are safe. Check the disk (dmesg, smartctl), then start the "
+                  "node again.");
   }
   return error{cause.code == errc::disk_full ? errc::io_error : cause.code, fence_reason_};
 }

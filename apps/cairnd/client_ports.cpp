@@ -26,6 +26,8 @@ status client_ports::bind_kafka(node_config& config, const client_protocols& pro
                                                 .partitions = config.kafka.partitions,
                                                 .auto_create = config.auto_create,
                                                 .queue_bytes = config.limits.queued_bytes_max})});
+    // Kafka's clients move to another node only when they lose their connection.
+    early_.back().closes_on_retirement = true;
   }
   return {};
 }

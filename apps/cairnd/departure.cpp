@@ -47,6 +47,7 @@ void depart_from_cluster(const node_config& config, node_actors& actors) {
                   .say("{}", departure_failed(config.leave, done.detail));
             } else if (config.leave) {
               log_info(log_component::node).say("left the cluster");
+              actors.config().retirement.begin(retirement_cause::removed, {});
             } else {
               log_info(log_component::node)
                   .field("peer", done.leader)

@@ -95,6 +95,14 @@ void node_lifecycle::check_settings(const settings_report& now) {
   }
 }
 
+void node_lifecycle::retired(const retirement_facts& facts) {
+  if (std::exchange(retired_, true)) return;
+  report(facts.cause == retirement_cause::removed ? log_level::warning : log_level::error,
+         "retired")
+      .field("cause", to_string(facts.cause))
+      .say("{}.", facts.reason());
+}
+
 void node_lifecycle::stopping(const std::optional<std::string>& failure) {
   if (!failure)
     return report(log_level::info, "ending")

@@ -4,6 +4,7 @@
 
 #include "actors/events/node_events.hpp"
 #include "storage/base/cluster_settings.hpp"
+#include "storage/base/retirement.hpp"
 #include "storage/log/recovery.hpp"
 
 #include <cstdint>
@@ -30,6 +31,8 @@ public:
   void check_connections(std::uint64_t connected, std::uint64_t connected_max);
   /// Call periodically. Reports values that have changed, and warns once of each conflict.
   void check_settings(const settings_report& now);
+  /// Reports it once.
+  void retired(const retirement_facts& facts);
   /// `failure`: empty when stopped by a signal.
   void stopping(const std::optional<std::string>& failure);
 
@@ -41,6 +44,7 @@ private:
   std::string version_;
   std::optional<std::string> reported_;  // latest reasons without digits; "" means ready
   bool crowded_ = false;
+  bool retired_ = false;
   std::optional<cluster_settings> settings_;  // at the last check
   std::vector<settings_conflict> conflicts_;  // likewise
 };

@@ -35,6 +35,7 @@ const std::string& actor_backend::node_id() const {
 }
 
 std::vector<std::string> actor_backend::unready_reasons() const {
+  if (actors_.config().retirement.is_retired()) return {actors_.config().retirement.reason()};
   if (!actors_.has_log()) return {actors_.why_no_log()};
   auto reasons = actors_.admission()->unready_reasons(actors_.env().monotonic_ns());
   if (auto why = *actors_.cluster_view()->unready.get(); !why.empty())

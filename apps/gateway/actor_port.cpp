@@ -208,6 +208,8 @@ void actor_port::writer_down() {
 
 request_id actor_port::pull(pull_request request, net::completion<leases> done) {
   const auto id = next_id_++;
+  if (const auto& retirement = backend_.actors().config().retirement; retirement.is_retired())
+    return fail_later(id, std::move(done), make_failure(errc::unavailable, retirement.reason()));
   // A follower could still get leases from the leader, but neither apply nor deliver them.
   if (backend_.actors().has_log() && backend_.actors().admission()->disk_full()) {
     return fail_later(

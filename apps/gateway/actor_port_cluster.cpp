@@ -191,6 +191,8 @@ request_id actor_port::change_cluster(net::cluster_change change,
     return fail_later(id, std::move(done), make_failure(code, std::move(detail)));
   };
   if (auto missing = missing_log()) return refuse(missing->code, missing->detail);
+  if (const auto& retirement = backend_.actors().config().retirement; retirement.is_retired())
+    return refuse(errc::unavailable, retirement.reason());
   const auto& cluster = backend_.actors().cluster();
   if (!cluster) return refuse(errc::unsupported, "this node is not part of a cluster");
   if (change.what == net::cluster_change::action::add_member) {

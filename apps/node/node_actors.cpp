@@ -72,10 +72,12 @@ node_actors::node_actors(caf::actor_system& system, storage::env& env, node_acto
       directory_(std::make_shared<actors::segment_directory>()) {
   if (!config_.observer) config_.observer = std::make_shared<actors::log_observer>();
   why_no_log_->set(fmt::format("node {} is not a member of a cluster yet", config_.node_id));
-  node_ = system_.spawn<actors::node_actor>(actors::node_actor_config{.env = &env_,
-                                                                      .node_id = config_.node_id,
-                                                                      .on_fatal = config_.on_fatal,
-                                                                      .events = config_.events});
+  node_ = system_.spawn<actors::node_actor>(
+      actors::node_actor_config{.env = &env_,
+                                .node_id = config_.node_id,
+                                .on_fatal = config_.on_fatal,
+                                .events = config_.events,
+                                .retirement = config_.retirement});
   spawn_inspect();
 }
 

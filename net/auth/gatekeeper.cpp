@@ -156,9 +156,10 @@ struct caller::state {
 
   std::optional<failure> check_requirement() {
     if (auto refused = refresh(); refused || !what) return refused;
-    if (!can_decide(*what)) return state_not_loaded();
+    if (!can_decide(*what)) return keeper->known.current().unknown_state();
     if (needs_owner && !standing->rights.is_owner()) return refuse(why_no_owner());
     if (allows(*what)) return std::nullopt;
+    if (const auto from = keeper->known.current(); from.retired) return from.unknown_state();
     const bool hides = called != nullptr && !allows(action::read);
     failure why{.code = errc::forbidden,
                 .detail = sentence("lacks", hides),
@@ -226,7 +227,8 @@ std::optional<failure> caller::require_owner() {
 }
 
 std::optional<failure> caller::require_state() const {
-  if (state_ && state_->standing && state_->standing->is_partial) return state_not_loaded();
+  if (state_ && state_->standing && state_->standing->is_partial)
+    return state_->keeper->known.current().unknown_state();
   return std::nullopt;
 }
 
@@ -334,6 +336,10 @@ void gatekeeper::use_store(std::shared_ptr<const access_store> store) {
 
 void gatekeeper::store_changed() {
   impl_->known.store_changed();
+}
+
+void gatekeeper::retire(std::string reason) {
+  impl_->known.retire(std::move(reason));
 }
 
 const access_store& gatekeeper::store() const {

@@ -146,6 +146,9 @@ public:
   /// Call it when the store is loaded, its rules change or a token goes, and before a later record
   /// can be read. Quick, and does not ask the store.
   void store_changed();
+  /// From now on only the policy file counts, and only its owners reach streams. All others, and
+  /// all issued tokens, get unavailable with `reason`. Known revocations still hold. Quick.
+  void retire(std::string reason);
   /// @pre use_store() has been called.
   [[nodiscard]] const access_store& store() const;
 

@@ -36,7 +36,7 @@ std::string objection_to(const token_claims& claims, const auth_config& config) 
 
 // A failure is no forgery: it costs one hash, and is usually the retry of a revoked token.
 std::optional<failure> verify_issued(const standings::sources& from, standing& made) {
-  if (from.store && !from.is_loaded) return state_not_loaded();
+  if (from.retired || (from.store && !from.is_loaded)) return from.unknown_state();
   const std::string id(id_of_issued_token(made.token));
   if (id.empty()) return unauthenticated("malformed token: expected cairn_ID_SECRET", true);
   const auto stored = from.store ? from.store->find_token(id) : std::nullopt;
@@ -73,7 +73,8 @@ subject_id id_of_subject(std::string_view name) {
   return load_le<subject_id>(as_byte_span(sha256_of(name)).data());
 }
 
-failure state_not_loaded() {
+failure standings::sources::unknown_state() const {
+  if (retired) return {errc::unavailable, *retired};
   return {errc::unavailable,
           "this node has not yet loaded the cluster's rules and tokens; /readyz says why"};
 }
@@ -111,6 +112,13 @@ void standings::set(std::shared_ptr<const access_store> store) {
 void standings::store_changed() {
   const std::lock_guard lock(mutex_);
   sources_.is_loaded = true;
+  ++version_;
+}
+
+void standings::retire(std::string reason) {
+  auto next = std::make_shared<const std::string>(std::move(reason));
+  const std::lock_guard lock(mutex_);
+  sources_.retired.swap(next);
   ++version_;
 }
 
@@ -234,8 +242,10 @@ void standings::judge(const sources& from, standing& made) {
   if (!made.token.empty() && made.objection.empty() && by.is_revoked(made.claims.id))
     made.objection = "the token has been revoked";
   made.id = id_of_subject(made.claims.subject);
-  made.rights = by.rights_of(made.claims.subject);
-  made.is_partial = !all && !(from.is_loaded && made.rights.is_owner());
+  // A retired node never hears of a later revocation, so the cluster's rules grant nothing there.
+  const bool has_all = all && !from.retired;
+  made.rights = (has_all ? *all : *from.file).rights_of(made.claims.subject);
+  made.is_partial = !has_all && !(from.is_loaded && made.rights.is_owner());
 }
 
 }  // namespace cairn::net

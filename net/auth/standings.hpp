@@ -34,8 +34,6 @@ struct standing {
   std::shared_ptr<const verified_jwt> jwt;  ///< null: it is none
 };
 
-/// The refusal of a node that does not know the cluster's rules and tokens yet.
-[[nodiscard]] failure state_not_loaded();
 [[nodiscard]] failure unauthenticated(std::string detail, bool has_token);
 
 /// Remembers what it has found. It checks a signature again only when the keys have changed.
@@ -55,8 +53,12 @@ public:
   struct sources {
     std::shared_ptr<const policy> file;
     std::shared_ptr<const token_keys> keys = std::make_shared<token_keys>();
-    std::shared_ptr<const access_store> store;  ///< null: the files alone count
-    bool is_loaded = false;                     ///< the store may be asked
+    std::shared_ptr<const access_store> store;     ///< null: the files alone count
+    bool is_loaded = false;                        ///< the store may be asked
+    std::shared_ptr<const std::string> retired{};  ///< the reason; null: the node is not retired
+
+    /// The refusal of a node that does not know the cluster's rules and tokens.
+    [[nodiscard]] failure unknown_state() const;
   };
 
   /// `config` outlives it. Set a policy before the first question.
@@ -67,6 +69,7 @@ public:
   void set(token_keys keys);
   void set(std::shared_ptr<const access_store> store);
   void store_changed();
+  void retire(std::string reason);
 
   [[nodiscard]] std::uint64_t version() const { return version_; }
   [[nodiscard]] sources current() const;

@@ -64,6 +64,8 @@ public:
   virtual void resume(exchange&) {}
   /// The gateway is stopping: answer or end soon instead of waiting.
   virtual void drain(exchange&) {}
+  /// The node gets no more records: end the response, with the reason if its format allows.
+  virtual void end_early(exchange& x, const failure& /*why*/) { drain(x); }
   /// The client does not read and is about to be disconnected. If a few more bytes can end the
   /// response properly and say how to resume, write them now.
   virtual void cut_short(exchange&) {}

@@ -77,19 +77,19 @@ void session::tick() {
     exchange& x = *exchanges_[i];
     if (now() >= x.deadline) x.expire();
     if (x.done || !(x.waits || (x.body && !x.has_written()))) continue;
+    // This node gets no more records, so waiting readers must move to another one.
+    const auto excluded =
+        x.waits && x.route->needs != permission::observe ? x.excluded() : std::nullopt;
+    if (excluded && x.status == 0) {
+      x.fail(x.about(*excluded));
+    } else if (excluded && x.body) {
+      x.body->end_early(x, *excluded);
+    }
+    if (!is_open()) return;
     // A long response must end when its permission expires or is revoked.
-    if (const auto refused = x.who.recheck()) {
+    if (const auto refused = x.done ? std::nullopt : x.who.recheck()) {
       if (x.status != 0) return close();
       x.fail(*refused);
-    }
-    if (x.done || !x.waits || x.route->needs == permission::observe) continue;
-    // This node gets no more records, so waiting readers must move to another one.
-    const auto excluded = x.excluded();
-    if (!excluded) continue;
-    if (x.status == 0) {
-      x.fail(x.about(*excluded));
-    } else if (x.body) {
-      x.body->drain(x);
     }
   }
   if (has_output() && now() - write_progress_ > limits().write) return evict();

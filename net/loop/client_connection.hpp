@@ -122,6 +122,7 @@ private:
   steady_time close_at_;  // ends the handshake, or lingering
   std::uint64_t discarded_bytes_ = 0;
   std::size_t place_ = 0;  // in the loop's list
+  std::size_t protocol_number_ = 0;
   std::optional<std::list<client_connection*>::iterator> stranger_place_;
   client_limit::claim claim_;
   client_table::counts* counted_in_ = nullptr;  // null before the first request, and once closed

@@ -104,7 +104,9 @@ void event_loop::adopt(int descriptor, std::size_t protocol_number, arrival how)
     if (config_.keeper && how != arrival::overflow) add_stranger(*one, false);
     one->place_ = connections_.size();
     connections_.push_back(one);
+    one->protocol_number_ = protocol_number;
     one->start(descriptor);
+    if (std::ranges::count(closed_protocols_, protocol_number) > 0) return one->close();
     if (service_.draining) drain_one(*one);
     if (ticking_) return;
     clients_since_ = service_.now;
@@ -171,6 +173,16 @@ void event_loop::report_clients() {
 void event_loop::drain_one(client_connection& one) {
   if (one.is_open()) return one.drain();
   if (one.phase_ == client_connection::phase::handshake) one.close();
+}
+
+void event_loop::close_protocol(std::size_t number) {
+  boost::asio::post(io_, [this, number] {
+    begin_round();
+    closed_protocols_.push_back(number);
+    for (const connection_ptr& one : std::vector(connections_)) {
+      if (one->protocol_number_ == number) one->close();
+    }
+  });
 }
 
 void event_loop::drain(std::function<void()> idle) {

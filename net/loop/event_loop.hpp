@@ -64,6 +64,8 @@ public:
   [[nodiscard]] std::shared_ptr<const std::vector<client_activity>> clients() const {
     return reported_clients_.get();
   }
+  /// Closes the connections of a protocol, also those that are adopted later.
+  void close_protocol(std::size_t number);
   /// Stops accepting requests. Calls `idle` on this loop's thread when no connection is busy.
   void drain(std::function<void()> idle);
   /// Closes all connections and ends run().
@@ -112,6 +114,7 @@ private:
   steady_time clients_since_;  // the start of the table's period
   latest<std::vector<client_activity>> reported_clients_;
   std::vector<std::unique_ptr<protocol>> protocols_;
+  std::vector<std::size_t> closed_protocols_;
   std::vector<connection_ptr> connections_;     // all that are not closed; each stores its index
   std::list<client_connection*> strangers_;     // the next to be replaced first
   std::atomic<std::size_t> stranger_count_{0};  // its size

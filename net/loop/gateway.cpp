@@ -68,6 +68,16 @@ std::vector<client_activity> gateway::clients() const {
   return busiest_clients(all, k_named_max);
 }
 
+void gateway::retire() {
+  // Each port has added one protocol to every loop.
+  for (std::size_t i = 0; i < impl_->ports.size(); ++i) {
+    if (!std::exchange(impl_->ports[i].closes_on_retirement, false)) continue;
+    impl_->listeners[i]->close();
+    for (const auto& loop : impl_->loops)
+      loop->close_protocol(i);
+  }
+}
+
 void gateway::stop(std::chrono::milliseconds deadline) {
   if (impl_->threads.empty()) return;
   for (const auto& one : impl_->listeners)

@@ -58,6 +58,7 @@ using protocol_maker = std::function<std::unique_ptr<protocol>(event_loop&)>;
 struct gateway_port {
   std::shared_ptr<listening_socket> socket;
   protocol_maker speaks;
+  bool closes_on_retirement = false;
 };
 
 /// A running gateway. One thread starts and stops it; requests run on its own threads.
@@ -78,6 +79,9 @@ public:
   [[nodiscard]] std::size_t connections() const;
   /// The 100 busiest clients of about the last second, and then all others as one. Thread-safe.
   [[nodiscard]] std::vector<client_activity> clients() const;
+
+  /// Closes the ports that have `closes_on_retirement`, and their connections. Idempotent.
+  void retire();
 
   /// Shuts down gracefully: stops accepting, closes idle connections, ends event streams and
   /// waiting reads, and gives running requests up to `deadline` to finish. Then closes all

@@ -209,6 +209,11 @@ std::uint64_t segmented_log::size_bytes() const {
   return sealed_bytes_ + (active_ ? active_->extent.end_bytes : 0);
 }
 
+// A failed truncation or reset may have removed the file itself.
+bool segmented_log::is_deleted() const {
+  return active_ && !active_->removed && active_->handles && active_->handles->store->is_unlinked();
+}
+
 std::vector<segment_info> segmented_log::segments() const {
   std::vector<segment_info> out;
   const auto list = shared_->segments();

@@ -199,6 +199,8 @@ public:
   /// True after a failed write or sync: the state on disk is unknown. Every later write fails with
   /// io_error.
   [[nodiscard]] bool fenced() const;
+  /// True if somebody has deleted the file of the active segment. Costs one system call.
+  [[nodiscard]] bool is_deleted() const;
 
   /// The readers' side. Thread-safe; may outlive the log.
   [[nodiscard]] std::shared_ptr<log_reader> reader() const;

@@ -33,6 +33,7 @@ public:
 
   void resume(exchange& x) override;
   void drain(exchange& x) override;
+  void end_early(exchange& /*x*/, const failure& why) override { fail(why); }
   void cut_short(exchange& x) override;
 
 private:

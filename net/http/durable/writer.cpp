@@ -100,7 +100,7 @@ private:
     const auto patience = undecided ? service.limits.unknown_outcome
                                     : std::chrono::milliseconds(x_.parameters.timeout_ms);
     if ((undecided || what.code == errc::unavailable) && !service.draining &&
-        service.now < *first_attempt_ + patience) {
+        !service.config.retirement.is_retired() && service.now < *first_attempt_ + patience) {
       pauses_ = true;
       x_.deadline = service.now + std::chrono::milliseconds(20);
       return;
