@@ -2,8 +2,10 @@
 #include "apps/first_release_data/migration.hpp"
 #include "net/explain/advice.hpp"
 #include "net/explain/human.hpp"
+#include "net/explain/retirement_text.hpp"
 #include "storage/files/paths.hpp"
 #include "storage/files/posix_env.hpp"
+#include "storage/files/retired_file.hpp"
 
 #include <algorithm>
 #include <cstring>
@@ -216,6 +218,11 @@ status check_directory(const std::string& path, std::vector<finding>& into) {
   check_owners(path, top, into);
   const auto env = storage::make_posix_env();
   into.push_back(judge_contents(*env, path));
+  // judge_contents() has reported a directory that cannot be read.
+  if (const auto retired = storage::read_retired_file(*env, path); retired) {
+    if (const std::optional<retirement_facts>& facts = *retired)
+      into.push_back(retirement_finding("The node", *facts));
+  }
   const auto free = env->free_bytes(path);
   if (!free) return free.error();
   const bool tight = *free < k_free_bytes_min;

@@ -2,5 +2,5 @@
 cairn_library(net_explain KIND cold
   SRCS explain.cpp explain_election.cpp explain_replicas.cpp explain_subscriptions.cpp
     actor_types.cpp explain_transactions.cpp
-    explain_trace.cpp human.cpp settings_text.cpp to_json.cpp
+    explain_trace.cpp human.cpp retirement_text.cpp settings_text.cpp to_json.cpp
   DEPS cairn::json cairn::proto fmt::fmt)

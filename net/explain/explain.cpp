@@ -2,6 +2,7 @@
 
 #include "net/explain/advice.hpp"
 #include "net/explain/human.hpp"
+#include "net/explain/retirement_text.hpp"
 #include "proto/unready_words.hpp"
 
 #include <algorithm>
@@ -120,7 +121,7 @@ void explain_why_none_is_elected(const situation& seen, const std::set<std::stri
       add(into, weight::bad,
           fmt::format("{} cannot take part, because its log is fenced: {}.", one.node,
                       raft.fence_reason()),
-          k_advice_fenced);
+          advice_for_fence(one.node, raft.fence_reason()));
     }
     if (raft.disk_full()) {
       add(into, weight::bad,
@@ -206,6 +207,8 @@ std::string_view weight_name(weight how) {
 
 std::string headline(const situation& seen, const std::vector<finding>& findings) {
   if (via_was_removed(seen)) return seen.via + " was removed from its cluster.";
+  if (const auto retired = retirement_of(node_in(seen, seen.via)))
+    return fmt::format("{} is retired ({}).", seen.via, to_string(retired->cause));
   const auto* leader = leader_in(seen);
   const auto voters = voters_in(seen);
   if (voters.empty()) return seen.via + " is not a member of a cluster yet.";
@@ -249,11 +252,14 @@ std::string headline(const situation& seen, const std::vector<finding>& findings
 
 bool via_was_removed(const situation& seen) {
   const auto* own = node_in(seen, seen.via);
+  if (const auto retired = retirement_of(own)) return retired->cause == retirement_cause::removed;
   return own != nullptr && std::ranges::count(own->facts.unready(), proto::k_unready_removed) > 0;
 }
 
 std::vector<finding> explain(const situation& seen) {
-  if (via_was_removed(seen)) {
+  if (const auto retired = retirement_of(node_in(seen, seen.via)))
+    return {retirement_finding(seen.via, *retired)};
+  if (via_was_removed(seen)) {  // a node of an older release
     return {{k_topic_leader, weight::bad,
              seen.via + " is no longer a member. It gets no new records and refuses appends.",
              "Use another node. To add this one again, give it an empty data directory."}};

@@ -2,6 +2,7 @@
 #include "net/explain/advice.hpp"
 #include "net/explain/explain.hpp"
 #include "net/explain/human.hpp"
+#include "net/explain/retirement_text.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
@@ -51,7 +52,7 @@ std::string why_behind(const situation& seen, const node_view& leader, const v1:
   const auto who = peer.node();
   const bool here = view != nullptr && !view->silent;
   if (here && !view->no_raft && view->raft.fenced()) {
-    advice = k_advice_fenced;
+    advice = advice_for_fence(who, view->raft.fence_reason());
     return fmt::format("{} {}: its log is fenced ({}).", who, lag, view->raft.fence_reason());
   }
   if (here && !view->no_raft && view->raft.disk_full()) {
@@ -153,7 +154,7 @@ std::string why_refused(const node_view& one, std::string& advice) {
   }
   if (one.no_raft) return "it has no replica of the log: " + one.no_raft->detail;
   if (raft.fenced()) {
-    advice = k_advice_fenced;
+    advice = advice_for_fence(one.node, raft.fence_reason());
     return fmt::format("its log is fenced: {}", raft.fence_reason());
   }
   if (raft.disk_full()) {
@@ -313,9 +314,11 @@ void explain_nodes(const situation& seen, std::vector<finding>& into) {
       continue;
     }
     for (const auto& why : one.facts.unready()) {
-      into.push_back({k_topic_nodes, weight::bad,
-                      fmt::format("{} is not ready: {}.", one.node, why),
-                      "If this lasts, read its journal; 'journalctl -k' shows a disk that hangs."});
+      into.push_back(
+          {k_topic_nodes, weight::bad, fmt::format("{} is not ready: {}.", one.node, why),
+           why == one.raft.fence_reason()
+               ? advice_for_fence(one.node, why)
+               : "If this lasts, read its journal; 'journalctl -k' shows a disk that hangs."});
     }
     explain_reloads(one, into);
     for (const auto& clock : one.raft.wrong_clocks()) {
