@@ -6,6 +6,7 @@
 #include "apps/cairnd/recover_command.hpp"
 #include "apps/config/node_config.hpp"
 
+#include <csignal>
 #include <cstdio>
 #include <fmt/format.h>
 #include <malloc.h>
@@ -29,6 +30,9 @@ void bound_retained_memory() {
 
 int main(int argc, char** argv) {
   using namespace cairn;
+  // Log rotation sends it, and so does a lost terminal. There is nothing to do: the log goes to
+  // stderr, and files are reloaded when they change.
+  static_cast<void>(std::signal(SIGHUP, SIG_IGN));
   bound_retained_memory();
   apps::fit_thread_stacks();
   if (argc > 1 && std::string_view(argv[1]) == "recover")

@@ -37,7 +37,8 @@ constexpr const char* k_footer =
     "  1  failed: data directory in use, damaged or too new, port in use, disk write failed\n"
     "  2  invalid configuration, a --node-id that does not match the data directory, or the\n"
     "     cluster refused to let this node join\n"
-    "A second SIGTERM or SIGINT ends the process immediately. Acknowledged records are safe.";
+    "A second SIGTERM or SIGINT ends the process immediately. Acknowledged records are safe.\n"
+    "SIGHUP is ignored: certificates, keys and the policy are reloaded when their files change.";
 
 error bad(const std::string& where, const std::string& what) {
   return invalid("{}: {}", where, what);

@@ -22,7 +22,6 @@ std::string_view cause_of(int signal_number, bool sent) {
     case SIGXCPU:
     case SIGXFSZ:
       return "the process has reached a limit on CPU time or file size. Check ulimit";
-    case SIGHUP:
     case SIGINT:
     case SIGQUIT:
       return "it came from the terminal";

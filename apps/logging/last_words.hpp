@@ -13,9 +13,9 @@
 namespace cairn::apps {
 
 /// The signals that end a process by default, and that the node can expect to get.
-inline constexpr std::array k_fatal_signals{SIGABRT, SIGSEGV, SIGBUS,  SIGFPE,  SIGILL,  SIGTRAP,
-                                            SIGSYS,  SIGXCPU, SIGXFSZ, SIGHUP,  SIGQUIT, SIGINT,
-                                            SIGTERM, SIGUSR1, SIGUSR2, SIGALRM, SIGPWR};
+inline constexpr std::array k_fatal_signals{SIGABRT, SIGSEGV, SIGBUS,  SIGFPE,  SIGILL, SIGTRAP,
+                                            SIGSYS,  SIGXCPU, SIGXFSZ, SIGQUIT, SIGINT, SIGTERM,
+                                            SIGUSR1, SIGUSR2, SIGALRM, SIGPWR};
 
 class last_words {
 public:
