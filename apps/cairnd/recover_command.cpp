@@ -9,6 +9,7 @@
 #include "actors/replica/survivor.hpp"
 #include "actors/state/kafka/transaction_table.hpp"
 #include "actors/state/stream_state.hpp"
+#include "actors/state/subscriptions/subscription_table.hpp"
 #include "actors/state/upkeep/history_table.hpp"
 #include "actors/streams/files/file_set.hpp"
 #include "actors/streams/live/stream_holes.hpp"
@@ -19,6 +20,7 @@
 #include "storage/base/checksum.hpp"
 #include "storage/base/text.hpp"
 #include "storage/files/posix_env.hpp"
+#include "storage/files/retired_file.hpp"
 #include "storage/log/verify.hpp"
 
 #include <CLI/CLI.hpp>
@@ -34,6 +36,7 @@ struct at_risk {
   std::vector<std::string> open_transactions;  // escaped
   bool has_packs = false;
   std::vector<std::string> compacted_streams;
+  std::vector<std::string> webhooks;  // each with its URL
 };
 
 at_risk find_risks(const actors::stream_state& state) {
@@ -44,6 +47,11 @@ at_risk find_risks(const actors::stream_state& state) {
   found.has_packs = state.history().object_after(0) != nullptr;
   for (const auto* const s : state.streams()) {
     if (s->settings().compact != 0) found.compacted_streams.push_back(s->name);
+  }
+  for (const auto& [name, one] : state.subscriptions().all()) {
+    if (!one->settings().has_webhook() || one->settings().paused()) continue;
+    found.webhooks.push_back(
+        fmt::format("{} ({})", name, clean_text(one->settings().webhook().url())));
   }
   return found;
 }
@@ -90,10 +98,12 @@ struct remains {
   at_risk risks{};
 };
 
-/// What the operator has agreed to lose.
-struct accepted_losses {
-  bool damage = false;
-  bool holes = false;
+struct recover_options {
+  std::string path;
+  std::string confirmation;
+  bool replaces = false;
+  bool accepts_damage = false;
+  bool accepts_holes = false;
 };
 
 result<remains> read_remains(actors::log_store& store) {
@@ -245,30 +255,69 @@ void print_remains(const node_identity& node, const remains& found) {
   }
 }
 
+/// Older nodes do not understand the refusal `replaced`.
+bool can_replace(const remains& found) {
+  return found.context.version >= proto::k_cluster_version_one_history;
+}
+
+void print_fate_of_old_cluster(const remains& found, bool replaces) {
+  if (!can_replace(found)) {
+    fmt::print(
+        "- WARNING: --replace has no effect below cluster version {}; this cluster has version "
+        "{}.\n"
+        "  Nothing stops the old nodes if they return.\n",
+        proto::k_cluster_version_one_history, found.context.version);
+  } else if (replaces) {
+    fmt::print(
+        "- With --replace, each old node retires when it reaches this one at its old address.\n");
+  } else {
+    fmt::print(
+        "- Without --replace, the old cluster is left alone, as a drill needs. If it is gone, add\n"
+        "  --replace: each old node then retires when it reaches this one at its old address.\n");
+  }
+  if (replaces || found.risks.webhooks.empty()) return;
+  fmt::print(
+      "- A drill would CALL these webhooks, unless the node starts without --webhook-allow:\n  "
+      "{}\n",
+      first_names(found.risks.webhooks));
+}
+
 status preview_recovery(storage::env& env, const data_directory& data, const remains& found,
-                        accepted_losses accepted) {
+                        const recover_options& asked) {
   const auto damaged = print_damage(env, data);
   if (!damaged) return damaged.error();
+  const auto retired = storage::read_retired_file(env, data.path());
+  if (!retired) return retired.error();
   print_remains(data.identity(), found);
+  if (const std::optional<retirement_facts>& facts = *retired) {
+    fmt::print("- The recovery ends its retirement: {}.\n", facts->what());
+  } else if (!found.members.joint() &&
+             found.members.voters == raft::node_set{raft::node_id(data.identity().number)}) {
+    fmt::print("- This node is the only voter. Unless this directory is a copy, just start it.\n");
+  }
+  print_fate_of_old_cluster(found, asked.replaces);
   if (*damaged > 0) {
     fmt::print(
         "- The damaged records will be LOST. While they are in the log, backups fail and\n"
         "  new nodes cannot catch up. After the recovery, start the node once, stop it, and run\n"
         "  'cairnd accept-loss'.\n");
-    if (!accepted.damage) {
+    if (!asked.accepts_damage) {
       return error{errc::corruption, data.path() +
                                          " is damaged: use another node, or a backup. If you have "
                                          "neither, add --accept-damage"};
     }
   }
+  const std::string command = fmt::format("cairnd recover --data-dir {} --confirm {}{}",
+                                          data.path(), confirmation_code(data.identity(), found),
+                                          asked.accepts_holes ? " --accept-holes" : "");
   fmt::print(
       "\nRecovery has not started.\n"
       "1. On each remaining node, run 'cairnd recover' WITHOUT --confirm.\n"
       "2. Choose the node with the highest term; if equal, the highest index.\n"
-      "3. Keep all other nodes stopped. On the chosen node only, run:\n"
-      "  cairnd recover --data-dir {} --confirm {}{}\n",
-      data.path(), confirmation_code(data.identity(), found),
-      accepted.holes ? " --accept-holes" : "");
+      "3. Keep all other nodes stopped. On the chosen node only, run one of these.\n"
+      "   For a drill, or another copy of a cluster that goes on:\n  {0}\n"
+      "   If the old cluster is gone:\n  {0} --replace\n",
+      command);
   return {};
 }
 
@@ -287,40 +336,64 @@ void print_next_steps(const node_identity& node) {
       node.node_id, node.cluster_id);
 }
 
-status recover_directory(const std::string& path, const std::string& confirmation,
-                         accepted_losses accepted) {
-  const auto env = storage::make_posix_env();
-  auto data = open_stopped_node(*env, path);
-  if (!data) return data.error();
-  const node_identity& node = data->identity();
-  if (node.recovering) {
-    print_next_steps(node);
+status check_code(const recover_options& asked, const node_identity& node, const remains& found) {
+  if (asked.confirmation == confirmation_code(node, found)) return {};
+  return error{errc::invalid_argument,
+               fmt::format("--confirm {}: wrong code for the current log in {}; run the command "
+                           "without --confirm first",
+                           asked.confirmation, asked.path)};
+}
+
+/// Until the node starts, the command may be repeated, also to add a forgotten --replace.
+status repeat_recovery(storage::env& env, data_directory& data, const recover_options& asked) {
+  if (auto ended = storage::remove_retired_file(env, data.path()); !ended) return ended;
+  node_identity old = data.identity();
+  old.cluster_id = old.recovered_from;
+  if (old.cluster_id.empty() || std::ranges::count(old.replaced_clusters, old.cluster_id) > 0) {
+    print_next_steps(data.identity());
     return {};
   }
+  const auto found = find_remains(env, data);
+  if (!found) return found.error();
+  const bool replaces = asked.replaces && !asked.confirmation.empty() && can_replace(*found);
+  if (replaces) {
+    if (auto right = check_code(asked, old, *found); !right) return right;
+    if (auto replaced = data.replace_old_cluster(); !replaced) return replaced;
+  }
+  print_next_steps(data.identity());
+  print_fate_of_old_cluster(*found, replaces);
+  if (!replaces && can_replace(*found)) {
+    fmt::print(
+        "Until the node starts, you can add it:\n  cairnd recover --data-dir {} --confirm {} "
+        "--replace\n",
+        data.path(), confirmation_code(old, *found));
+  }
+  return {};
+}
+
+status recover_directory(const recover_options& asked) {
+  const auto env = storage::make_posix_env();
+  auto data = open_stopped_node(*env, asked.path);
+  if (!data) return data.error();
+  const node_identity& node = data->identity();
+  if (node.recovering) return repeat_recovery(*env, *data, asked);
   if (!node.is_member())
-    return error{errc::invalid_argument, path + " does not belong to a cluster"};
+    return error{errc::invalid_argument, asked.path + " does not belong to a cluster"};
   const auto found = find_remains(*env, *data);
   if (!found) return found.error();
-  if (!found->members.joint() &&
-      found->members.voters == raft::node_set{raft::node_id(node.number)}) {
-    return error{
-        errc::invalid_argument,
-        fmt::format("node {} is the only voter and needs no recovery: start it", node.node_id)};
-  }
-  if (auto whole = check_holes(path, *found, accepted.holes); !whole) return whole;
-  if (confirmation.empty()) return preview_recovery(*env, *data, *found, accepted);
-  if (confirmation != confirmation_code(node, *found)) {
-    return error{errc::invalid_argument,
-                 fmt::format("--confirm {}: wrong code for the current log in {}; run the command "
-                             "without --confirm first",
-                             confirmation, path)};
-  }
+  if (auto whole = check_holes(asked.path, *found, asked.accepts_holes); !whole) return whole;
+  if (asked.confirmation.empty()) return preview_recovery(*env, *data, *found, asked);
+  if (auto right = check_code(asked, node, *found); !right) return right;
   if (found->half_filled) {
     if (const auto again = find_remains(*env, *data, true); !again) return again.error();
   }
-  if (auto begun = data->begin_recovery(); !begun) return begun;
-  print_next_steps(data->identity());
-  print_changed_settings(data->identity(), *found);
+  if (auto begun = data->begin_recovery(asked.replaces && can_replace(*found)); !begun)
+    return begun;
+  // Last: with its old cluster id, the node must stay retired.
+  if (auto ended = storage::remove_retired_file(*env, data->path()); !ended) return ended;
+  print_next_steps(node);
+  print_changed_settings(node, *found);
+  print_fate_of_old_cluster(*found, asked.replaces);
   return {};
 }
 
@@ -329,23 +402,29 @@ status recover_directory(const std::string& path, const std::string& confirmatio
 int run_recover(int argc, char** argv) {
   CLI::App app{
       "Makes a stopped node the only member of a new cluster, with the records that it has.\n"
-      "Use it only if a majority is lost permanently: acknowledged records may be lost.\n"
+      "Use it if a majority is lost permanently: acknowledged records may be lost.\n"
+      "Use it also before you start a copy of a data directory, and to end a retirement.\n"
       "Without --confirm, it only shows what would happen.",
       "cairnd recover"};
-  std::string path;
-  std::string confirmation;
-  accepted_losses accepted;
-  app.add_option("--data-dir", path, "the node's data directory")->type_name("DIR")->required();
-  app.add_option("--confirm", confirmation, "confirmation code; run without --confirm to get it")
+  recover_options asked;
+  app.add_option("--data-dir", asked.path, "the node's data directory")
+      ->type_name("DIR")
+      ->required();
+  app.add_option("--confirm", asked.confirmation,
+                 "confirmation code; run without --confirm to get it")
       ->type_name("CODE");
-  app.add_flag("--accept-damage", accepted.damage, "print the code even if stored data is damaged");
-  app.add_flag("--accept-holes", accepted.holes, "continue even if the node was still catching up");
+  app.add_flag("--replace", asked.replaces,
+               "the old cluster is gone: retire its nodes. Not for a drill");
+  app.add_flag("--accept-damage", asked.accepts_damage,
+               "print the code even if stored data is damaged");
+  app.add_flag("--accept-holes", asked.accepts_holes,
+               "continue even if the node was still catching up");
   try {
     app.parse(argc, argv);
   } catch (const CLI::ParseError& e) {
     return app.exit(e) == 0 ? k_exit_ok : k_exit_bad_configuration;
   }
-  return exit_code_of(app.get_name(), recover_directory(path, confirmation, accepted));
+  return exit_code_of(app.get_name(), recover_directory(asked));
 }
 
 }  // namespace cairn::apps

@@ -3,6 +3,7 @@
 #include "apps/first_release_data/migration.hpp"
 #include "apps/node/directory_copies.hpp"
 #include "storage/base/units.hpp"
+#include "storage/files/retired_file.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
@@ -125,8 +126,17 @@ result<node_identity> new_identity(storage::env& env, const std::string& path,
                              "unknown; restore the file, or start with an empty directory",
                              path, k_meta_name, path)};
   }
+  // A node may have written it while its directory was being emptied.
+  if (auto removed = storage::remove_retired_file(env, path); !removed) return removed.error();
   return node_identity{
       .node_id = node_id, .data_id = random_id(env), .cluster_id = {}, .number = 0, .fresh = true};
+}
+
+void add_replaced(node_identity& identity) {
+  constexpr std::size_t k_replaced_max = 16;
+  auto& all = identity.replaced_clusters;
+  if (std::ranges::count(all, identity.recovered_from) == 0) all.push_back(identity.recovered_from);
+  if (all.size() > k_replaced_max) all.erase(all.begin());
 }
 
 }  // namespace
@@ -204,9 +214,17 @@ status data_directory::raise_version(std::uint32_t version) {
   return update(std::move(raised));
 }
 
-status data_directory::begin_recovery() {
+status data_directory::replace_old_cluster() {
+  CAIRN_CHECK(!identity_.recovered_from.empty(), "the node has not been recovered");
+  auto next = identity_;
+  add_replaced(next);
+  return update(std::move(next));
+}
+
+status data_directory::begin_recovery(bool replaces) {
   auto alone = identity_;
-  alone.cluster_id = random_id(*env_);
+  alone.recovered_from = std::exchange(alone.cluster_id, random_id(*env_));
+  if (replaces) add_replaced(alone);
   alone.fresh = false;
   alone.recovering = true;
   return update(std::move(alone));

@@ -4,6 +4,7 @@
 //   DIR/lock             held while a node runs
 //   DIR/meta.toml        node id and data id; for members also cluster id, number and version
 //   DIR/ports.json       where the running node listens; ports.json.next reserves space for it
+//   DIR/retired          why the node is retired, if it is
 //   DIR/logs/default/    the log (storage)
 
 #include "proto/cluster_version.hpp"
@@ -32,7 +33,7 @@ struct node_identity {
   bool recovering = false;
   /// The cluster id before the latest recovery; empty: there was none.
   std::string recovered_from{};
-  /// The clusters that `recover --replace` has declared gone; the oldest first.
+  /// The latest 16 clusters that `recover --replace` has declared gone; the oldest first.
   std::vector<std::string> replaced_clusters{};
 
   [[nodiscard]] bool is_member() const { return number != 0; }
@@ -77,8 +78,12 @@ public:
   /// Durable on return. io_error, disk_full.
   [[nodiscard]] status raise_version(std::uint32_t version);
 
-  /// Moves the node to a new cluster id, in one atomic and durable step. io_error, disk_full.
-  [[nodiscard]] status begin_recovery();
+  /// Moves the node to a new cluster id, in one atomic and durable step. `replaces`: the old
+  /// cluster is gone for good. io_error, disk_full.
+  [[nodiscard]] status begin_recovery(bool replaces = false);
+  /// Adds `recovered_from` to the replaced clusters. Durable on return; idempotent.
+  /// @pre it is not empty. io_error, disk_full.
+  [[nodiscard]] status replace_old_cluster();
 
   /// Records that the log is no longer empty and belongs to this cluster. Durable on return;
   /// idempotent. io_error, disk_full.
