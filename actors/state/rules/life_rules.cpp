@@ -87,6 +87,7 @@ void remove_stream(state_tables& state, const stream_row& s, const write_step& a
   state.retention.remove(s);
   state.kept.give_up(id);
   state.quotas.resize(s, state.usage.of(s).bytes, 0);
+  state.quotas.resize_tombstones(s, state.usage.tombstone_bytes(s), 0);
   state.usage.remove(s);
   state.streams.erase(s);
 }

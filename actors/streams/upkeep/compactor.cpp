@@ -184,6 +184,9 @@ void compactor::report(std::uint64_t in_packs, bool copying, log_index unwanted)
             2 * transactions.aborted().size() >= transactions.limits().aborted_ranges_max;
         own.is_critical =
             4 * transactions.aborted().size() >= 3 * transactions.limits().aborted_ranges_max;
+        const tombstone_load tombstones = state.quotas().tombstones();
+        own.tombstones_pile_up = tombstones != tombstone_load::light;
+        own.tombstones_block = tombstones == tombstone_load::blocking;
         return state.compaction().any_may_have_gaps();
       });
   // Twice the reserve, so that the round begins before appends are refused.

@@ -70,7 +70,9 @@ bool round_ledger::goes_on_without(const heard& standby, const own_facts& own, b
   if (now_ns - waits_since_ns_ <= k_round_silence_ns) return false;
   const bool is_silent = now_ns - standby.at_ns > k_round_silence_ns;
   if (standby.report.works && !is_silent ? own.is_critical : own.is_pressing) return true;
-  return needs_room && status_.delay_ms > (is_silent ? k_restart_ms : k_round_overdue_ms);
+  if (own.tombstones_block && is_silent) return true;
+  return (needs_room || own.tombstones_pile_up) &&
+         status_.delay_ms > (is_silent ? k_restart_ms : k_round_overdue_ms);
 }
 
 round_ledger::messages round_ledger::update(const own_facts& own, std::uint64_t now_ns) {

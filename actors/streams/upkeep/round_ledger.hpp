@@ -31,6 +31,8 @@ public:
     std::string obstacle{};    ///< what rounds leave undone, and why; follows the node's name
     bool is_critical = false;  ///< aborted ranges are near their limit
     log_index awaited{};       ///< standbys are asked until they have applied this entry
+    bool tombstones_pile_up = false;  ///< they will soon use up a quota
+    bool tombstones_block = false;    ///< they have
   };
 
   /// All members, with learners. Until they include `self`, no round counts as passed.
