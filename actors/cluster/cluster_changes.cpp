@@ -168,6 +168,16 @@ void cluster_state::admit_node(const raft_report& group, const proto::announce_r
   }
   const auto number = admitted->number;
   if (!admitted->needed) return complete_ok(number);
+  // A copy of a member may reach a follower that has lost the original. The stored address tells
+  // the two apart, so only the process that has the link to the leader may change it.
+  if (const auto* const stored = context_.by_number(number);
+      stored != nullptr && stored->peer != ask.node.peer && running_->forwarded &&
+      linked_.contains(ask.node.node_id)) {
+    return complete(refusal(
+        errc::unavailable,
+        fmt::format("node {} must tell its new address over its own link", ask.node.node_id),
+        false));
+  }
   const auto what = admitted->known    ? "has new addresses or flags"
                     : ask.node.standby ? "joins as a standby"
                                        : "joins as a learner";

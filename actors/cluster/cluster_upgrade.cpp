@@ -27,6 +27,7 @@ std::uint32_t cluster_state::common_version(
 bool cluster_state::announcement_lost() const {
   const auto* const known = context_.by_number(config_.self.number);
   if (known == nullptr) return false;
+  if (known->peer != config_.self.peer) return true;  // a copy of this node has announced its own
   if (version_ >= proto::k_cluster_version_kafka && known->kafka != config_.self.kafka) return true;
   if (check_takes_standbys(version_) && known->standby != config_.self.standby &&
       !members_->is_voter(raft::node_id(known->number)))
