@@ -26,10 +26,12 @@ cairn_library(node KIND cold
     cairnd/first_release_start.cpp
     cairnd/memory_shares.cpp
     cairnd/node.cpp
+    cairnd/node_guard.cpp
     cairnd/node_hub.cpp
     cairnd/node_parts.cpp
     cairnd/node_lifecycle.cpp
     cairnd/node_security.cpp
+    cairnd/other_clusters.cpp
     cairnd/node_webhooks.cpp
     cairnd/recover_command.cpp
     cairnd/service_manager.cpp

@@ -44,6 +44,12 @@ groups:
         annotations:
           summary: "{{ $labels.peer }} is {{ $value }} records behind"
           what_to_do: "Wait if LAG in `cairn cluster members` falls. If it grows, that node's disk or network is too slow."
+      - alert: CairnOtherCluster
+        expr: cairn_peer_other_cluster > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} finds another cluster at {{ $labels.address }}"
+          what_to_do: "Both may take writes. Decide which one stays (docs/runbooks/other_cluster.md)."
       - alert: CairnStandbyLags
         expr: cairn_standby_lag_seconds > 60
         labels: {severity: warning}

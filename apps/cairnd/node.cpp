@@ -9,6 +9,7 @@
 #include "apps/cairnd/file_shares.hpp"
 #include "apps/cairnd/first_release_start.hpp"
 #include "apps/cairnd/memory_shares.hpp"
+#include "apps/cairnd/node_guard.hpp"
 #include "apps/cairnd/node_hub.hpp"
 #include "apps/cairnd/node_lifecycle.hpp"
 #include "apps/cairnd/node_parts.hpp"
@@ -53,6 +54,8 @@ constexpr const char* k_log_name = "default";
 // Shutdown takes at most the sum of these and node_log's timeouts; we promise 10 s.
 constexpr milliseconds k_drain_ms{4'000};
 constexpr milliseconds k_close_ms{3'500};
+/// At the start: time for the members to say that this node is a copy, or was replaced.
+constexpr milliseconds k_first_dials_ms{1'000};
 /// Interval for readiness checks and for retries of ports.json.
 constexpr int k_look_ms = 1'000;
 static_assert(k_transfer_ms + k_drain_ms + k_close_ms + node_log::k_end_patience +
@@ -149,6 +152,8 @@ struct running_node {
   node_security security;
   std::shared_ptr<cairn::actors::strand_pool> threads =
       std::make_shared<cairn::actors::strand_pool>();
+  other_clusters others{*registry};
+  node_guard guard{cluster_version, retirement, others};
   std::unique_ptr<node_peer_hub> hub;
   actor_settings settings;
   caf::actor_system system{settings};
@@ -289,6 +294,7 @@ void start_actors(running_node& node, const data_directory& data) {
     node.has_entries = true;
     node.end.wake();
   };
+  parts.await_members = [&node] { node.hub->await_members(k_first_dials_ms); };
   parts.pause = [&node, &data](milliseconds time) {
     (void)start_gateway(node, data);  // an error is reported when the log is open
     return node.end.wait_for_wake(static_cast<int>(time.count()));
@@ -296,6 +302,7 @@ void start_actors(running_node& node, const data_directory& data) {
   const auto keeper = node.security.keeper;
   if (keeper) parts.on_access = [keeper] { keeper->store_changed(); };
   node.actors.emplace(node.system, *node.env, std::move(parts));
+  node.guard.watch(*node.actors, node.hub->address());
   if (keeper) keeper->use_store(applied_access_of(*node.actors));
   node.backend.emplace(*node.actors,
                        append_rules{node.config.max_record_bytes, node.config.auto_create});
@@ -340,6 +347,7 @@ std::optional<int> become_member(running_node& node, data_directory& data) {
 int end_node(running_node& node, const data_directory& data) {
   const auto failure = node.end.wait();
   const auto begun = clock::now();
+  node.guard.resign();
   node.lifecycle.stopping(failure);
   node.backups.request_stop();
   node.webhooks.request_stop();
@@ -424,6 +432,8 @@ int serve(running_node& node, data_directory& data) {
   for (push(); node.end.wait_for_wake(k_look_ms); push()) {
     if (node.retirement.is_retired()) node.hub->stop();
     node.subscriptions.tick();
+    if (node.guard.is_active())
+      node.others.tick(*node.hub, *actors.cluster_view()->get(), actors.config().hints);
     node.clients->set(node.gateway->clients());
     node.lifecycle.check_settings(actors.streams()->report_settings());
     node.lifecycle.check_readiness(node.backend->unready_reasons());
@@ -495,8 +505,9 @@ int run_node(const node_config& wanted, const client_protocols& protocols) {
     return failed("cannot set up webhooks", key.error());
   node.cluster_id->set(identity.cluster_id);
   node.cluster_version = identity.cluster_version;
-  auto hub = start_hub(config, *data, node.cluster_id, node.registry, node.security,
-                       node.cluster_version, node.threads, node.http_url);
+  auto hub =
+      start_hub(config, *data, node.cluster_id, node.registry, node.security, node.cluster_version,
+                node.threads, node.http_url, node.guard.for_hub(identity));
   if (!hub) return failed("cannot listen for other nodes (--peer)", hub.error());
   node.hub = *std::move(hub);
   if (auto bound = node.ports.bind_grpc(config, protocols); !bound)

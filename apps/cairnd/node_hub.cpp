@@ -9,7 +9,8 @@ result<std::unique_ptr<node_peer_hub>> start_hub(
     const node_config& config, const data_directory& data,
     std::shared_ptr<const latest<std::string>> cluster_id, std::shared_ptr<node_registry> registry,
     const node_security& security, const std::atomic<std::uint32_t>& cluster_version,
-    std::shared_ptr<actors::strand_pool> threads, const latest<std::string>& http_url) {
+    std::shared_ptr<actors::strand_pool> threads, const latest<std::string>& http_url,
+    net::identity_guard guard) {
   peer_hub_config hub;
   hub.http_url = [&http_url] { return *http_url.get(); };
   hub.on_dial_failed = [](const std::string&, std::string_view why, const std::string& reason) {
@@ -30,6 +31,7 @@ result<std::unique_ptr<node_peer_hub>> start_hub(
   hub.listen_host = config.peer.host;
   hub.listen_port = config.peer.port;
   if (!config.advertise_host.empty()) hub.advertise = advertised(config, config.peer);
+  hub.guard = std::move(guard);
   hub.tls = security.tls;
   hub.keeper = security.keeper;
   hub.registry = std::move(registry);

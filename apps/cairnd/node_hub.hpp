@@ -17,6 +17,7 @@ namespace cairn::apps {
     const node_config& config, const data_directory& data,
     std::shared_ptr<const latest<std::string>> cluster_id, std::shared_ptr<node_registry> registry,
     const node_security& security, const std::atomic<std::uint32_t>& cluster_version,
-    std::shared_ptr<actors::strand_pool> threads, const latest<std::string>& http_url);
+    std::shared_ptr<actors::strand_pool> threads, const latest<std::string>& http_url,
+    net::identity_guard guard);
 
 }  // namespace cairn::apps

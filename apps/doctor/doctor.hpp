@@ -22,6 +22,13 @@ inline constexpr std::uint64_t k_free_bytes_min = 1'000'000'000;
 [[nodiscard]] status check_cluster(net::log_client& client, const net::client_options& options,
                                    const std::string& only_node, std::vector<finding>& into);
 
+/// Reports the other clusters that `node` has found. `metrics` is its GET /metrics.
+void check_other_clusters(const std::string& node, std::string_view metrics,
+                          std::vector<finding>& into);
+/// Names each of `options.servers` that is not in the cluster of `known`.
+void compare_servers(const net::log_client& known, net::client_options options,
+                     std::vector<finding>& into);
+
 /// Checks the addresses that Kafka clients are told. `members` are those of GET /v1/cluster.
 /// Connects to nothing, and adds nothing if no member has a Kafka port.
 void check_kafka_addresses(const std::vector<boost::json::object>& members,

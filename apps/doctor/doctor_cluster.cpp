@@ -459,6 +459,7 @@ void check_member(const json::object& member, net::log_client& client,
   for (const auto check :
        {check_disk, check_open_files, check_certificates, check_backup, check_undo})
     check(of, into);
+  check_other_clusters(node, of.text, into);
   check_backup_reach(of, client, into);
   check_history(of, reached ? **direct : client, into);
 }

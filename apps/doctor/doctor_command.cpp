@@ -55,6 +55,9 @@ int run_doctor(const doctor_options& options, const global_options& global) {
     done = console::check_cluster(*client, client_options_of(global), options.node, findings);
     if (!done && done.code() != errc::invalid_argument)
       return report_failure(*client, done.error(), global);
+    // The default names the ports of two set-ups.
+    if (global.servers != global_options().servers)
+      console::compare_servers(*client, client_options_of(global), findings);
   }
   if (interrupted()) return exit_interrupted;
   if (!done) {

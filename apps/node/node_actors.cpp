@@ -148,11 +148,23 @@ status node_actors::open_and_spawn(storage::recovery_report& report,
     suspects = (*store)->log().scrubber().take_suspects();
     return boot ? streams.error() : boot.error();
   }
+  if (config_.await_members && !config_.retirement.is_retired()) {
+    dial_members(boot->configs.empty() ? boot->start_config : boot->configs.back().config);
+    config_.await_members();
+  }
   reader_ = (*store)->reader();
   streams_ = (*store)->streams();
   streams_->watch_access(config_.on_access);
   spawn(std::move(*store), *std::move(boot), *std::move(streams));
   return {};
+}
+
+void node_actors::dial_members(const raft::configuration& members) const {
+  const auto context = actors::context_of(members);
+  if (!context) return;  // a new node has none; the ClusterActor reports a broken one
+  for (const auto& member : actors::current_members(members, *context)) {
+    if (member.number != member_.self.number) config_.hub->connect(member.node_id, member.peer);
+  }
 }
 
 // Number 1 created the cluster. Nodes that join get their log from the others.

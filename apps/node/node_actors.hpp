@@ -72,6 +72,9 @@ struct node_actors_config {
   /// Pauses open_log() while it waits for other members to repair the log. False: give up. May be
   /// empty.
   std::function<bool(std::chrono::milliseconds)> pause;
+  /// Called by open_log() once the hub dials all members, before this node can lead. It may block
+  /// for a moment. May be empty.
+  std::function<void()> await_members;
   /// Called once, from any thread, when the node must stop; must not block.
   std::function<void(const std::string& reason)> on_fatal;
   /// Called once, from any thread, when the log is no longer empty; must not block. May be empty.
@@ -159,6 +162,7 @@ private:
   /// If it fails, `suspects` names the segments that may be damaged.
   [[nodiscard]] status open_and_spawn(storage::recovery_report& report,
                                       std::vector<log_index>& suspects);
+  void dial_members(const raft::configuration& members) const;
   // node_repair.cpp
   /// Ok: something was repaired, so try again. Otherwise `why`, with the reason added.
   [[nodiscard]] status repair_log(const std::vector<log_index>& suspects, const error& why);

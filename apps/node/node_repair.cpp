@@ -66,15 +66,12 @@ status node_actors::repair_log(const std::vector<log_index>& suspects, const err
   if (!log || log->configs.empty()) return why;
   auto members = raft::decode_configuration(log->configs.back().payload);
   if (!members || members->members().size() < 2) return why;
-  const auto context = actors::context_of(*members);
-  if (!context) return why;
+  if (!actors::context_of(*members)) return why;
   why_no_log_->set("the log is being repaired: " + why.detail);
   log_warning(log_component::log)
       .say("{}. Asking the other members for a good copy, for up to {} s.", why.detail,
            k_repair_patience.count());
-  for (const auto& member : actors::current_members(*members, *context)) {
-    if (member.number != member_.self.number) config_.hub->connect(member.node_id, member.peer);
-  }
+  dial_members(*members);
   if (!config_.pause(k_repair_pause)) return why;  // usually enough for the links
 
   const std::uint64_t repaired_before = admission_->repaired_entries;

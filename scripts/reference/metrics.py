@@ -32,6 +32,7 @@ LABELS = {
     "peer_cut": "role: node, observer",
     "peer_dropped": "reason",
     "peer_link_up": "peer",
+    "peer_other_cluster": "address",
     "peer_refused": "reason, dialled_by",
     "peer_sent": "lane: control, bulk",
     "quota": "log, prefix",
