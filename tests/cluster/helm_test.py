@@ -13,6 +13,7 @@ import threading
 
 from harness.backups import holders
 from harness.case import REPOSITORY, bin_dir
+from harness.cluster import Member
 from harness.cluster_case import Case, main, wait_until
 from harness.faults.network import Network
 from harness.node import clean_environment
@@ -86,7 +87,7 @@ class Chart(Case):
     def test_an_upgrade_that_reuses_older_values_renders_the_same(self):
         later = ("env envFrom volumes volumeMounts serviceAccount service startupProbe livenessProbe readinessProbe "
                  "auth.issuer auth.audience tls.publicSecretName webhooks kafka history securityContext "
-                 "updateStrategy").split()
+                 "updateStrategy networkPolicy.peers").split()
         objects = render(*TLS, "--set", ",".join(f"{name}=null" for name in later))
         self.assertEqual(objects, render(*TLS))
         _, container = pod_of(objects)
@@ -166,6 +167,12 @@ class Chart(Case):
         self.assertEqual(service["spec"]["loadBalancerSourceRanges"], ["203.0.113.0/24"])
         self.assertEqual(list(service["metadata"]["annotations"].values()), ["log.example"])
         self.assertEqual((certificate["dnsNames"][-1], certificate["ipAddresses"]), ("log.example", ["192.0.2.1"]))
+
+    def test_the_nodes_of_another_site_reach_the_peer_port(self):
+        policy = render(*example(self.dir, "--standby"))["NetworkPolicy/cairn"]["spec"]
+        self.assertEqual([rule["from"] for rule in policy["ingress"] if {"port": 7080} in rule["ports"]],
+                         [[{"podSelector": policy["podSelector"]}, {"ipBlock": {"cidr": "10.1.0.0/16"}}]])
+        self.assertIn("peers", helm("template", ".", "--set-json", "networkPolicy.peers=[{}]").stderr)
 
     def test_the_kafka_port_is_only_for_clients_inside(self):
         self.assertNotIn("9092", json.dumps([one for name, one in render().items() if name != "ConfigMap/cairn"]))
@@ -301,6 +308,37 @@ class Rehearsal(Case):
         release.publish()
         release.restore()
         self.assertEqual(self.settled(), cluster_id)
+
+    def test_a_second_site_creates_no_cluster_however_it_is_told(self):
+        east = self.enterContext(Member(self.dir / "east", "east", host="10.77.0.254")).start()
+        self.release.write("Secret/west", {"CAIRN_STANDBY": "true", "CAIRN_JOIN": east.peer})
+        self.release.write("Secret/file", {"west.toml": f"standby=true\r\njoin = [ # east\r\n  '{east.peer}',\r\n]"})
+        file = {"volumes": [{"name": "file", "secret": {"secretName": "file"}}],
+                "volumeMounts": [{"name": "file", "mountPath": "/file"}]}
+        variable = {"env": [{"name": "CAIRN_STANDBY", "value": True}]}
+        for role, is_added, values in (
+                ("standby", True, variable),
+                ("standby", True, {"args": ["--standby=1"]}),
+                ("standby", False, {"args": ["--standby", f"--join={east.peer}"], "replicas": 2}),
+                ("standby", False, {"envFrom": [{"secretRef": {"name": "west"}}]}),
+                ("standby", False, {**file, "args": ["--config", "/file/west.toml"]}),
+                ("standby", False, {**file, "env": [{"name": "CAIRN_CONFIG", "value": "/file/west.toml"}]}),
+                ("voter", False, {**variable, "args": ["--join", east.peer, "--standby=false"]})):
+            values = {"replicas": 1, "drainSeconds": 0, **values}
+            values["args"] = [*values.get("args", []), "--prefill-bytes=1MiB"]
+            (self.dir / "values.json").write_text(json.dumps(values))
+            self.release.install(render("-f", self.dir / "values.json"))
+            pods = [self.release.create(ordinal) for ordinal in range(values["replicas"])]
+            if is_added:
+                wait_until(lambda pod=pods[0]: pod.passes(pod.container["livenessProbe"]), PATIENCE_S, values)
+                self.tool("cairn", "-s", east.url, "cluster", "add", pods[0].name, f"{pods[0].address}:7080")
+            self.release.restore()
+            for pod in pods:
+                self.assertRegex(self.tool("cairn", "-s", east.url, "cluster", "members"),
+                                 rf"{pod.name} +\w+ +{role}", values)
+                self.tool("cairn", "-s", east.url, "--retry", "60", "cluster", "remove", pod.name)
+                self.release.kill(pod.ordinal)
+                shutil.rmtree(self.dir / f"data-{pod.name}")
 
     def test_pods_back_up_to_a_volume(self):
         self.release.write("Secret/settings", {"every": "1s"})

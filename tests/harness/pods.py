@@ -186,12 +186,16 @@ class Release:
                 hosts += f"{pod.address} {SERVICE}\n"
         self.write("root/etc", {"hosts": hosts})
 
-    def apply(self, objects):
-        """helm upgrade --install --wait, and what the StatefulSet's controller then does."""
+    def install(self, objects):
+        """Stores the objects, and touches no pod."""
         self.objects, self.statefulset = objects, objects["StatefulSet/cairn"]["spec"]
         for name, one in objects.items():
             if one["kind"] == "ConfigMap":
                 self.write(name, one["data"])
+
+    def apply(self, objects):
+        """helm upgrade --install --wait, and what the StatefulSet's controller then does."""
+        self.install(objects)
         wanted = range(self.statefulset["replicas"])
         for ordinal in set(self.pods) - set(wanted):
             self.delete(ordinal)

@@ -17,7 +17,7 @@ resources:
   limits: { memory: 2Gi }
 
 # More flags of cairnd, such as --election-ms=1000.
-# With --standby, the pods create no cluster, and wait for "cairn cluster add" (docs/operate/standby.md).
+# With --standby or --join, the pods create no cluster: see "A second site" in README.md.
 args: []
 # More variables, volumes and mounts, written as in a pod. README.md has examples for backups.
 env: []
@@ -103,6 +103,8 @@ networkPolicy:
   # With a LoadBalancer or NodePort, everyone may use HTTP and gRPC unless this list is empty or has an ipBlock.
   clients:
     - podSelector: {}
+  # The nodes of another site, such as { ipBlock: { cidr: 10.2.0.0/16 } }. They may use the peer port and HTTP.
+  peers: []
 
 serviceMonitor:
   enabled: false

@@ -61,13 +61,39 @@ cluster_is_new() {
   done
 }
 
+# The value of a key in the TOML file $config, without quotes. A list is joined with commas.
+in_file() {
+  [ -r "$config" ] || return 0
+  sed 's/#.*//' "$config" | tr "\r\n\t'" '   "' |
+    grep -oE "(^|[^a-z_-])$1\"? *= *(\[( *\"[^\"]*\" *,?)*|\"[^\"]*\"|true)" | sed 's/^[^=]*= *\[*//' | tr -d '" '
+}
+
+# Reads "standby" and "join" as cairnd does: a flag overrides a variable, and that the file. --join leaves the
+# arguments, and returns below with the other pods.
+config=${CAIRN_CONFIG:-} standby=${CAIRN_STANDBY:-} join='' previous=''
+for word; do
+  shift
+  case $previous:$word in
+    --join:* | *:--join=*) join=$join,${word#--join=} ;;
+    *:--join) ;;
+    *) set -- "$@" "$word" ;;
+  esac
+  case $previous:$(printf %s "$word" | tr '[:upper:]' '[:lower:]') in
+    --config:* | *:--config=*) config=${word#--config=} ;;
+    *:--standby=[0fn-]* | *:--standby=off | *:--standby=disable) standby=false ;;
+    *:--standby | *:--standby=*) standby=true ;;
+  esac
+  previous=$word
+done
+standby=${standby:-$(in_file standby)}
+join=${join:-${CAIRN_JOIN:-$(in_file join)}}
+
 grep -q "^$CAIRN_NODE_ID\." /etc/cairn/pods ||
   echo "warning: the chart does not list $CAIRN_NODE_ID: set the value replicas with helm upgrade" >&2
-# Standbys belong to a cluster in another site.
-case " $* " in *' --standby '* | *' --standby=true '*) founder=none ;; *) founder=0 ;; esac
-if [ "$ordinal" = "$founder" ] && cluster_is_new; then
+# With either setting, the pods belong to a cluster in another site.
+if [ "$ordinal" = 0 ] && [ "$standby" != true ] && [ -z "$join" ] && cluster_is_new; then
   exec cairnd --bootstrap "$@"
 fi
 # Members need the names too, to find each other when all have new addresses.
-peers=$(others | sed 's/$/:7080/' | paste -sd,)
+peers=$({ echo "$join" | tr , '\n' && others | sed 's/$/:7080/'; } | grep -vx -e none -e '' | paste -sd,)
 exec cairnd --join "${peers:-none}" "$@"

@@ -47,7 +47,7 @@
 {{- if eq .name "CAIRN_ALLOWED_HOSTS" }}
 {{- fail "env: the chart overrides CAIRN_ALLOWED_HOSTS; list the names in hosts" }}
 {{- end }}
-{{- if regexMatch "^CAIRN_(NODE_ID|ADVERTISE_HOST|DATA_DIR|HTTP|GRPC|PEER|JOIN|BOOTSTRAP|SERVER|CA|CERT|KEY)$" .name }}
+{{- if regexMatch "^CAIRN_(NODE_ID|ADVERTISE_HOST|DATA_DIR|HTTP|GRPC|PEER|BOOTSTRAP|SERVER|CA|CERT|KEY)$" .name }}
 {{- fail (printf "env: the chart sets %s itself" .name) }}
 {{- end }}
 {{- if and ($.Values.kafka).enabled (has .name (list "CAIRN_KAFKA" "CAIRN_KAFKA_ADVERTISE")) }}

@@ -11,6 +11,9 @@ spec:
       from:
         - podSelector:
             matchLabels: {{- include "cairn.selector" . | nindent 14 }}
+        {{- range .Values.networkPolicy.peers }}
+        - {{ toJson . }}
+        {{- end }}
     {{- $clients := .Values.networkPolicy.clients }}
     {{- if include "cairn.admitsAll" . }}
     # A client from outside may arrive with its own address, or with that of a machine or the load balancer.
