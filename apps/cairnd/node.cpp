@@ -73,6 +73,19 @@ int failed(const char* what, const error& why) {
   return why.code == errc::invalid_argument ? k_exit_bad_configuration : k_exit_failed;
 }
 
+/// A member ignores --bootstrap, so only a directory without a cluster shows the conflict.
+result<data_directory> open_data(storage::env& env, const node_config& config, bool joins) {
+  const auto how = joins || config.standby ? first_start::join
+                   : config.bootstrap      ? first_start::bootstrap
+                                           : first_start::alone;
+  auto data =
+      data_directory::open(env, config.data_dir, config.node_id, how, config.max_cluster_version);
+  if (!data || data->identity().is_member() || !config.bootstrap) return data;
+  return error{errc::invalid_argument,
+               "--bootstrap and --standby: use one of them: a standby creates no cluster, but "
+               "joins one with --join"};
+}
+
 node_actors_config actors_config(const node_config& config, const data_directory& data,
                                  node_peer_hub& hub, end_signal& end) {
   node_actors_config out;
@@ -480,11 +493,7 @@ int run_node(const node_config& wanted, const client_protocols& protocols) {
   node.security = *std::move(security);
 
   const bool joins = !config.join.empty() || config.wait_to_be_added;
-  const auto how = config.bootstrap          ? first_start::bootstrap
-                   : joins || config.standby ? first_start::join
-                                             : first_start::alone;
-  auto data = data_directory::open(*node.env, config.data_dir, config.node_id, how,
-                                   config.max_cluster_version);
+  auto data = open_data(*node.env, config, joins);
   if (!data) return failed("cannot use the data directory", data.error());
   if (node.security.keeper) node.security.keeper->start_fetching(data->path() + "/jwks.cache");
   fit_to_disk(config);

@@ -75,6 +75,14 @@ class Refusals(Case):
                 self.assert_refused(2, arguments[0], *arguments)
         self.assertFalse((self.dir / "data" / "ports.json").exists())
 
+    def test_a_standby_creates_no_cluster(self):
+        self.assert_refused(2, "--standby", "--bootstrap", "--standby")
+        self.assert_refused(2, "--standby", "--bootstrap", env={"CAIRN_STANDBY": "true"})
+        with Node(self.dir / "data").start() as node:  # a member ignores both flags
+            self.assertEqual(node.stop(), 0)
+            node.args = ["--standby"]
+            node.start()
+
     def test_bad_variables_and_files(self):
         self.assert_refused(2, "CAIRN_SEGMENT_BYTES", env={"CAIRN_SEGMENT_BYTES": "12"})
         self.assert_refused(2, "CAIRN_HTTP", env={"CAIRN_HTTP": "x"})
