@@ -115,8 +115,8 @@ class Writer(threading.Thread):
 
 
 class Load:
-    def __init__(self):
-        self.writers = [Writer(number) for number in range(6)]
+    def __init__(self, first=0):
+        self.writers = [Writer(first + number) for number in range(6)]
         for writer in self.writers:
             writer.start()
 
@@ -241,6 +241,20 @@ def stop_and_start():
     wait_until(all_are_voters, READY_S, "all nodes are back after a stop of all")
 
 
+def down_and_up():
+    """New containers on a new network get the old volumes. None may take itself for a copy."""
+    compose("down")
+    compose("up", "-d")
+    wait_until(all_are_voters, READY_S, "all nodes are back after down and up")
+    load = Load(first=6)  # other values than before
+    load.wait_progress("writes after down and up")
+    acknowledged = load.end()
+    for node in NODES:
+        inside(node, "test", "!", "-e", "/var/lib/cairn/retired")
+    say("no node has retired after down and up")
+    return acknowledged
+
+
 def main():
     assert shutil.which("kcat"), "no kcat: run scripts/setup --test"
     try:
@@ -258,6 +272,7 @@ def main():
         stop_and_start()
         check_records(acknowledged)
         check_kafka("after")
+        check_records(acknowledged | down_and_up())
     except BaseException:
         for node in NODES:
             said = run("docker", "logs", "--tail", "15", container(node), check=False)

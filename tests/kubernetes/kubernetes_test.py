@@ -26,6 +26,35 @@ class Operations(ReleaseCase):
         self.assertIn("--set replicas=3", self.attempt(UPGRADE).stderr)
         self.sh(f"{UPGRADE} --set replicas=3")
 
+    def test_pods_that_move_never_retire(self):
+        def addresses():
+            return {name: pod["status"]["podIP"] for name, pod in self.pods().items()}
+        self.install()
+        stored = []
+        everyone = "cairn-0 cairn-1 cairn-2"
+        for words in ("cairn-0", "cairn-1", "cairn-2 --grace-period=1", everyone, f"{everyone} --grace-period=1"):
+            before = addresses()
+            self.sh(f"kubectl delete pod {words}")
+            self.wait_ready(0, 1, 2)
+            self.note(f"{words}: from {before} to {addresses()}")
+            stored.append(str(len(stored)))
+            self.cairn("append", stored[-1])
+            self.assert_all_pods_have(" ".join(stored))
+            for pod in before:
+                self.sh(f"kubectl exec {pod} -- sh -c 'test ! -e /var/lib/cairn/retired'")
+
+    def test_a_second_release_keeps_standbys(self):
+        self.install("replicas=1")
+        self.cairn("append", "7")
+        self.sh(f"helm install cairn-west {CHART} --set '{SMALL},image.name={self.image},replicas=2' "
+                f"--set env[0].name=CAIRN_STANDBY,env[0].value=true --set 'args={{--prefill-bytes=1MiB,"
+                f"--join=cairn-0.cairn-peers.{self.namespace}.svc.cluster.local:7080}}' "
+                """--set-json 'networkPolicy.peers=[{"podSelector":{}}]'\n"""
+                f"""{UPGRADE} --set-json 'networkPolicy.peers=[{{"podSelector":{{}}}}]'\n"""
+                "kubectl rollout status statefulset/cairn-west --timeout 300s")
+        self.assertEqual(len(re.findall(r"cairn-west-\d +alive +standby", self.cairn("cluster members"))), 2)
+        self.assert_all_pods_have("7")
+
     def test_an_upgrade_keeps_the_majority_and_can_repair_a_pod(self):
         self.install()
         self.break_pod(0)
