@@ -19,6 +19,7 @@ cairn_library(config_values KIND cold
 cairn_library(node KIND cold
   SRCS
     cairnd/accept_loss_command.cpp
+    cairnd/anchored_env.cpp
     cairnd/client_ports.cpp
     cairnd/departure.cpp
     cairnd/end_signal.cpp
@@ -34,6 +35,7 @@ cairn_library(node KIND cold
     cairnd/other_clusters.cpp
     cairnd/node_webhooks.cpp
     cairnd/recover_command.cpp
+    cairnd/retirement_keeper.cpp
     cairnd/service_manager.cpp
     cairnd/stopped_node.cpp
     config/node_config.cpp

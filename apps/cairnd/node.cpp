@@ -15,6 +15,7 @@
 #include "apps/cairnd/node_parts.hpp"
 #include "apps/cairnd/node_security.hpp"
 #include "apps/cairnd/node_webhooks.hpp"
+#include "apps/cairnd/retirement_keeper.hpp"
 #include "apps/cairnd/service_manager.hpp"
 #include "apps/config/version.hpp"
 #include "apps/gateway/actor_backend.hpp"
@@ -34,7 +35,7 @@
 #include "net/http/api/first_release_routes.hpp"
 #include "net/http/http_protocol.hpp"
 #include "storage/base/log_line.hpp"
-#include "storage/files/posix_env.hpp"
+#include "storage/files/retired_file.hpp"
 
 #include <algorithm>
 #include <caf/send.hpp>
@@ -145,10 +146,14 @@ struct running_node {
   node_log& log;
   clock::time_point begun = clock::now();
   end_signal end;
-  shared_retirement retirement{[this] { end.wake(); }};
+  shared_retirement retirement{[this] {
+    if (security.keeper) security.keeper->retire(retirement.reason());
+    end.wake();
+  }};
   std::atomic<bool> has_entries = false;  ///< from now on, an empty log means lost data
   std::atomic<std::uint32_t> cluster_version = proto::k_cluster_version_first;
-  std::unique_ptr<storage::env> env = storage::make_posix_env();
+  std::unique_ptr<anchored_env> env = std::make_unique<anchored_env>();
+  retirement_keeper retired_file{*env, config.data_dir, retirement};
   unix_ms started_ms = env->now_ms();
   std::shared_ptr<latest<std::string>> cluster_id = std::make_shared<latest<std::string>>();
   std::shared_ptr<latest<std::string>> http =
@@ -243,6 +248,13 @@ void remember_version(running_node& node, data_directory& data) {
   if (!fits) node.end.fail(fits.error().detail);
 }
 
+void update_directory(running_node& node, data_directory& data) {
+  if (!node.ports_written)
+    node.ports_written = write_ports(data, node.config, node.gateway->port(), node.hub->port());
+  if (node.has_entries) remember_log_begun(data);
+  remember_version(node, data);
+}
+
 actors::version_settings versions_of(running_node& node) {
   return {.known = node.cluster_version,
           .max = node.config.max_cluster_version,
@@ -255,6 +267,22 @@ actors::version_settings versions_of(running_node& node) {
 /// Has port 0 if the system is to choose one and has not done so yet.
 listen_address http_address(const running_node& node) {
   return {node.config.http.host, node.gateway ? node.gateway->port() : node.config.http.port};
+}
+
+/// Stops what a retired node must not run, as far as it has started. Idempotent.
+void follow_retirement(running_node& node) {
+  if (!node.retirement.is_retired()) return;
+  node.retired_file.save();
+  node.lifecycle.retired(node.retirement.facts());
+  for (const peer_link_facts& link : node.hub->links())
+    node.hub->forget(link.node);  // unlike stop(), this tells the actors
+  node.hub->stop();
+  if (node.gateway) node.gateway->retire();
+  for (std::jthread* const job : {&node.backups, &node.webhooks, &node.migrated_start})
+    job->request_stop();
+  // No leader will bring the rules up to date, and the policy file's owners do not need them.
+  if (node.actors && node.actors->has_log() && node.actors->streams()->awaits_access())
+    node.actors->streams()->trust_access();
 }
 
 /// Idempotent. Called when the log is open, or earlier if the node has to wait for other nodes.
@@ -288,6 +316,7 @@ status start_gateway(running_node& node, const data_directory& data) {
   auto gateway = net::gateway::start(std::move(http), *node.backend, *std::move(ports));
   if (!gateway) return gateway.error();
   node.gateway = *std::move(gateway);
+  follow_retirement(node);
   log_ports(node.config);
   node.http->set(to_text(http_address(node)));
   node.http_url.set(node.config.scheme() + ("://" + advertised(node.config, http_address(node))));
@@ -371,7 +400,8 @@ int end_node(running_node& node, const data_directory& data) {
   node.gateway->stop(drain);
   if (node.tracer) node.tracer->stop(std::min(drained, clock::now() + k_last_traces_ms));
   if (!failure) node.webhooks = {};  // it has given its leases back meanwhile
-  data.remove_ports();
+  if (!node.env->is_gone()) data.remove_ports();
+  node.retired_file.save();
   if (failure) {
     report_recorder_dump(node.config.data_dir, node.actors->recorder(), *failure);
     end_process(node.log, k_exit_failed);
@@ -379,11 +409,16 @@ int end_node(running_node& node, const data_directory& data) {
   if (const auto closed = node.actors->stop(k_close_ms); !closed) {
     log_critical(log_component::node)
         .field("code", to_string(closed.code()))
-        .say(
-            "could not close the log: {}. Acknowledged records are safe; the next start will scan "
-            "the log to recover.",
-            closed.error().detail);
+        .say("could not close the log: {}. {}.", closed.error().detail,
+             node.env->is_gone() || storage::tells_of_missing_file(closed.error().detail)
+                 ? "Check whether its data directory was deleted"
+                 : "Acknowledged records are safe; the next start will scan the log to recover");
     end_process(node.log, k_exit_failed);
+  }
+  if (node.retirement.is_retired() && node.retirement.facts().cause == retirement_cause::deleted) {
+    log_error(log_component::node)
+        .say("stopped. Its data directory was deleted: records that only this node had are lost.");
+    end_process(node.log, k_exit_ok);  // another node may be using the directory
   }
   const auto took = std::chrono::duration_cast<milliseconds>(clock::now() - begun);
   log_info(log_component::node)
@@ -429,6 +464,7 @@ int serve(running_node& node, data_directory& data) {
                              .bucket = actors.config().log.history.target});
   add_node_metrics(*node.registry, *node.sampler->sources.get());
   add_node_log_metrics(*node.registry, node.log);
+  node.registry->add_source([&node](metric_families& to) { node.retired_file.report(to); });
   node.subscriptions.start(*node.registry, *node.sampler->sources.get(), node.security.keeper);
   node.migrated_start = share_migrated_start(*node.env, data, *node.backend);
   if (!config.backup.target.empty())
@@ -443,7 +479,8 @@ int serve(running_node& node, data_directory& data) {
     keep_pushing(node.webhooks, node.config, node.security.webhooks, *node.backend, *node.registry);
   };
   for (push(); node.end.wait_for_wake(k_look_ms); push()) {
-    if (node.retirement.is_retired()) node.hub->stop();
+    caf::anon_send(actors.log(), caf::ping_atom_v);  // has its directory been deleted?
+    follow_retirement(node);
     node.subscriptions.tick();
     if (node.guard.is_active())
       node.others.tick(*node.hub, *actors.cluster_view()->get(), actors.config().hints);
@@ -452,13 +489,26 @@ int serve(running_node& node, data_directory& data) {
     node.lifecycle.check_readiness(node.backend->unready_reasons());
     node.lifecycle.check_connections(node.gateway->connections(),
                                      config.http_limits.max_connections);
-    if (!node.ports_written) {
-      node.ports_written = write_ports(data, config, node.gateway->port(), node.hub->port());
-    }
-    if (node.has_entries) remember_log_begun(data);
-    remember_version(node, data);
+    if (!node.retirement.is_retired()) update_directory(node, data);
   }
   return end_node(node, data);
+}
+
+/// Lowers the limits in `config` to the files and memory that this process may use.
+status fit_to_process(node_config& config) {
+  raise_open_files_max();
+  const auto wanted = config.http_limits.max_connections;
+  if (auto fits = fit_to_open_files(config, process_open_files_max()); !fits) return fits;
+  if (config.http_limits.max_connections < wanted) {
+    log_warning(log_component::node)
+        .field("open_files_max", process_open_files_max())
+        .say(
+            "serving at most {} clients at a time instead of {} (--max-connections), because this "
+            "process may open only {} files. Raise the limit with 'ulimit -n' or LimitNOFILE=.",
+            config.http_limits.max_connections, wanted, process_open_files_max());
+  }
+  fit_to_memory(config, process_memory_limit());
+  return {};
 }
 
 }  // namespace
@@ -473,20 +523,7 @@ int run_node(const node_config& wanted, const client_protocols& protocols) {
   log_crashes();
   warn_of_unknown_variables();
   std::signal(SIGPIPE, SIG_IGN);
-  raise_open_files_max();
-  if (auto fits = fit_to_open_files(config, process_open_files_max()); !fits) {
-    return failed("cannot start", fits.error());
-  }
-  if (config.http_limits.max_connections < wanted.http_limits.max_connections) {
-    log_warning(log_component::node)
-        .field("open_files_max", process_open_files_max())
-        .say(
-            "serving at most {} clients at a time instead of {} (--max-connections), because this "
-            "process may open only {} files. Raise the limit with 'ulimit -n' or LimitNOFILE=.",
-            config.http_limits.max_connections, wanted.http_limits.max_connections,
-            process_open_files_max());
-  }
-  fit_to_memory(config, process_memory_limit());
+  if (auto fits = fit_to_process(config); !fits) return failed("cannot start", fits.error());
   running_node node(config, lines);
   auto security = start_security(config, *node.registry, node.events);
   if (!security) return failed("cannot set up security", security.error());
@@ -495,6 +532,9 @@ int run_node(const node_config& wanted, const client_protocols& protocols) {
   const bool joins = !config.join.empty() || config.wait_to_be_added;
   auto data = open_data(*node.env, config, joins);
   if (!data) return failed("cannot use the data directory", data.error());
+  node.env->anchor(config.data_dir);
+  if (auto read = data->identity().is_member() ? node.retired_file.resume() : status(); !read)
+    return failed("cannot use the data directory", read.error());
   if (node.security.keeper) node.security.keeper->start_fetching(data->path() + "/jwks.cache");
   fit_to_disk(config);
   data->remove_ports();  // may be left over from a killed process
@@ -519,6 +559,7 @@ int run_node(const node_config& wanted, const client_protocols& protocols) {
                 node.threads, node.http_url, node.guard.for_hub(identity));
   if (!hub) return failed("cannot listen for other nodes (--peer)", hub.error());
   node.hub = *std::move(hub);
+  follow_retirement(node);
   if (auto bound = node.ports.bind_grpc(config, protocols); !bound)
     return failed("cannot serve gRPC (--grpc)", bound.error());
   if (auto bound = node.ports.bind_kafka(config, protocols); !bound)
@@ -526,7 +567,7 @@ int run_node(const node_config& wanted, const client_protocols& protocols) {
   const int code = serve(node, *data);
   node.stop();  // while the data directory is still locked
   remember_version(node, *data);
-  data->remove_ports();
+  if (!node.env->is_gone()) data->remove_ports();
   return code;
 }
 
