@@ -2,6 +2,7 @@
 #include "apps/cairn/context.hpp"
 #include "apps/cairn/json_fields.hpp"
 #include "apps/doctor/doctor.hpp"
+#include "apps/doctor/doctor_retirement.hpp"
 #include "net/explain/advice.hpp"
 #include "net/explain/human.hpp"
 #include "net/text/rfc3339.hpp"
@@ -175,6 +176,13 @@ void check_disk(const scrape& of, std::vector<finding>& into) {
         verdict("space", *free < k_free_bytes_min,
                 fmt::format("{} has {:.1f} GiB of free disk space.", of.node, *free / (1U << 30U)),
                 k_advice_full));
+  }
+  if (of.find("cairn_data_directory_moved") > 0) {
+    into.push_back({"data", weight::bad,
+                    "The data directory of " + of.node +
+                        " was renamed or moved, or a link to it was switched. The node still uses "
+                        "it, but would not find it after a restart.",
+                    "Move it back, or correct --data-dir before the node restarts."});
   }
   if (of.find("cairn_log_damaged_entries") > 0 || of.find("cairn_streams_damaged_files") > 0) {
     into.push_back({"damage", weight::bad, of.node + " has damaged data that is not repaired yet.",
@@ -473,6 +481,7 @@ status check_cluster(net::log_client& client, const net::client_options& options
   const auto cluster = get_object(client, "/v1/cluster");
   if (!cluster) return cluster.error();
   add_explanation(*explained, into);
+  if (is_from_retired_node(into)) return {};  // it cannot know the cluster's state
   auto members = objects_in(*cluster, "members");
   std::erase_if(members, [](const auto& one) { return text_in(one, "state") == "left"; });
   if (!members.empty()) check_members(*cluster, members, into);
@@ -491,6 +500,7 @@ status check_cluster(net::log_client& client, const net::client_options& options
     const auto before_ms = wall_clock_ms();
     const auto told = get_object(client, "/v1/node?node=" + node);
     if (!told) {
+      if (check_silent_member(node, text_in(member, "http"), client, options, into)) continue;
       into.push_back({"unchecked", weight::bad,
                       fmt::format("Cannot check {}: {}.", node, told.error().detail),
                       k_advice_down});
