@@ -15,7 +15,7 @@ function(cairn_typescript_test name)
     COMMAND node ${CMAKE_CURRENT_SOURCE_DIR}/typescript_${name}_test.mjs LABELS clients TIMEOUT 600 ${ARGN})
 endfunction()
 
-foreach(name browser client cluster kafka worker)
+foreach(name browser client cluster kafka retired worker)
   cairn_typescript_test(${name})
 endforeach()
 cairn_typescript_test(package TIER long)

@@ -103,6 +103,26 @@ class Failover(Case):
         with cairn.Client([hung.http, *servers], timeout=1, retry_for=LIMIT_S) as other:
             self.assertEqual(other.append("after", 1).offset, 0)
 
+    def test_readers_writers_and_workers_leave_a_retired_node(self):
+        cluster = self.enterContext(Cluster(self.dir, 2, SMALL)).start()
+        first, gone = cluster
+        writer, reader, follower, worker = (
+            self.enterContext(cairn.Client([gone.http, first.http], retry_for=LIMIT_S)) for _ in range(4))
+        writer.append("s", 0)
+        writer.create_subscription("jobs", stream="s")
+        worked, stop = [], threading.Event()
+        self.addCleanup(stop.set)
+        working = Background(worker.work, "jobs", lambda job: worked.append(job.value), stop=stop)
+        following = follower.follow("s", limit=2)
+        self.assertEqual(next(following).value, 0)
+        self.assertEqual(cluster.remove("n2").status, 200)
+        gone.wait_metric('cairn_node_retired{cause="removed"}', 1)
+        self.assertEqual(writer.append("s", 1).offset, 1)
+        self.assertEqual((values(reader.read("s")), values(following)), ([0, 1], [1]))
+        wait_until(lambda: 1 in worked, LIMIT_S, cluster.said)
+        stop.set()
+        working.result()
+
     def test_a_standby_serves_reads_and_stale_ones_without_the_first_site(self):
         east = self.enterContext(Member(self.dir / "east", "east")).start()
         west = self.enterContext(Member(self.dir / "west", "west", join=[east.peer], args=["--standby"])).start()

@@ -189,7 +189,7 @@ class LostMajority(Case):
         self.assert_has(n2.start(), ["kept"])
         self.assertEqual([replica["node"] for replica in n2.ask(LOG)["replicas"]], ["n2"])
         n2.stop()
-        self.assertEqual(recover(n2.directory).returncode, 2, "it is the only voter")
+        self.assertIn("the only voter. Unless this directory is a copy, just start it", recover(n2.directory).stdout)
 
 
 if __name__ == "__main__":

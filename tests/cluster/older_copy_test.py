@@ -1,11 +1,13 @@
 #!/usr/bin/env python3
 """A voter's data directory is replaced by an older copy. Nodes that notice stop serving and say why."""
 
+import json
 import shutil
 
 from harness.cluster import LOG, STREAM, Cluster
 from harness.cluster_case import Case, main, wait_until
 from harness.history import OK, History
+from harness.node import cairn
 from harness.workload import append
 
 
@@ -59,6 +61,20 @@ class OlderCopies(Case):
         old.spawn().wait_listening()
         self.assert_stopped_serving(old, "missing")
         self.append(leader, 5)
+
+        for asked in (leader, old):
+            found = json.loads(cairn("-s", asked.url, "doctor", "--output", "json").stdout)["findings"]
+            advice = {one["advice"] for one in found
+                      if one["text"].startswith(f"{old.node_id} ") and "older copy" in one["text"]}
+            self.assertEqual(len(advice), 1, found)
+            self.assertRegex(advice.pop(), f"stop it, run 'cairn cluster remove {old.node_id}'.* empty data directory")
+        self.assertEqual(old.stop(), 0)
+        self.assertEqual(cairn("-s", leader.url, "cluster", "remove", old.node_id).returncode, 0)
+        shutil.rmtree(old.directory)
+        old.join = [leader.peer]
+        old.start()
+        self.cluster.wait_voters(self.cluster.nodes)
+        self.assertEqual(old.wait_idle().ask(STREAM)["next_offset"], 65)
 
     def test_the_last_one_that_has_the_lost_records_stops_serving_and_keeps_them(self):
         leader = self.cluster.wait_leader()

@@ -1,5 +1,6 @@
 #include "apps/node/data_directory.hpp"
 
+#include "storage/files/retired_file.hpp"
 #include "storage/files/whole_file.hpp"
 #include "storage/sim/sim_env.hpp"
 
@@ -120,6 +121,47 @@ TEST_CASE("data directory: a recovery that is cut off at any write happens wholl
     CHECK(after->identity().recovering == (after->identity().cluster_id != old_id));
     if (done) CHECK(after->identity().recovering);
   }
+}
+
+TEST_CASE("data directory: it remembers the latest 16 clusters that it has replaced") {
+  sim_env env;
+  std::vector<std::string> replaced;
+  for (int i = 0; i < 20; ++i) {
+    auto data = data_directory::open(env, "/data", "n1", first_start::alone);
+    REQUIRE(data.ok());
+    CHECK(data->identity().replaced_clusters == replaced);
+    const std::string old_id = data->identity().cluster_id;
+    const bool replaces = i != 3;
+    REQUIRE(data->begin_recovery(replaces).ok());
+    CHECK(data->identity().recovered_from == old_id);
+    if (replaces) replaced.push_back(old_id);
+    if (replaced.size() > 16) replaced.erase(replaced.begin());
+  }
+}
+
+TEST_CASE("data directory: the file 'retired' keeps cause and detail, and any text retires") {
+  sim_env env;
+  REQUIRE(env.make_directories("/data").ok());
+  const auto read = [&env] { return *storage::read_retired_file(env, "/data"); };
+  CHECK_FALSE(read().has_value());
+  using enum retirement_cause;
+  for (const retirement_cause cause : {copy, replaced, removed, deleted, unknown}) {
+    for (const char* const detail : {"", "n2 (at 10.0.0.2:7080): said so"}) {
+      REQUIRE(storage::write_retired_file(env, "/data", {cause, detail}).ok());
+      env.crash(testing::crash_keep::none);
+      CHECK(read().value().cause == cause);
+      CHECK(read().value().detail == detail);
+    }
+  }
+  const std::string whole = retirement_facts{copy, "x"}.reason() + std::string(5000, '\0');
+  for (std::size_t size = 0; size < whole.size(); size += 1 + size / 100) {
+    const std::string_view cut = std::string_view(whole).substr(0, size);
+    REQUIRE(storage::replace_whole_file(env, "/data/retired", as_byte_span(cut)).ok());
+    CHECK(read().has_value());
+  }
+  // The directory has no identity, so the file is left over from another node.
+  REQUIRE(data_directory::open(env, "/data", "n1", first_start::join).ok());
+  CHECK_FALSE(read().has_value());
 }
 
 TEST_CASE("data directory: another node id is refused with both names") {
