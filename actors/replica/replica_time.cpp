@@ -176,20 +176,21 @@ void replica::watch_expiry() {
   }
 }
 
-// Workers could not renew their leases during an election or a pause, so leases get that time
-// again. Every node measures it, because any may be the next leader.
+// Workers could not renew their leases during an election, a pause or a full disk, so leases get
+// that time again. Every node measures it, because any may be the next leader.
 void replica::watch_subscriptions() {
   if (core_.leader() == raft::k_nobody) return;
   const std::uint64_t now_ns = now_.monotonic_ns;
   // After its start, a node does not know how long the cluster was down.
   const std::uint64_t gap_ns = served_ns_ ? now_ns - *served_ns_ : UINT64_MAX / 2;
-  if (was_paused(config_, gap_ns) || served_term_ != core_.term()) {
+  const bool lacks_room = disk_full() || !why_majority_lacks_room().empty();
+  if (lacks_room || was_paused(config_, gap_ns) || served_term_ != core_.term()) {
     // An election starts some time after the leader has gone, and clients need time to return.
     const std::uint64_t left_ns = outage_ns_ - std::min(outage_ns_, now_ns - outage_end_ns_);
     outage_ns_ = std::max(left_ns, std::min(gap_ns, k_renewal_ns_max) + hold_ns());
     outage_end_ns_ = now_ns;
   }
-  served_ns_ = now_ns;
+  if (!lacks_room) served_ns_ = now_ns;
   served_term_ = core_.term();
   if (!leads_since_ns_) return;
   // An idle leader takes several ticks at once, and these would not be found again at the next.

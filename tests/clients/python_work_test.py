@@ -14,6 +14,7 @@ from datetime import datetime, timedelta, timezone
 import cairn
 from cairn import Ack, Append
 from harness.case import long, main, wait_until
+from harness.faults.space import ballast
 from harness.mounts import tmpfs
 from harness.node import Node
 
@@ -371,7 +372,12 @@ class Work(NodeCase):
         with self.assertLogs("cairn") as logs:
             worker = Background(self.work, handle)
             wait_until(lambda: logs.output, LIMIT_S, "the warning")
-            self.wait_renewals(6)
+            with ballast(node, 0):
+                with self.assertRaises(cairn.Unavailable):  # until there is no room for renewals either
+                    while True:
+                        self.client.trim_stream("filling", 0)
+                wait_until(lambda: all(row.due < datetime.now(timezone.utc) for row in self.client.pending(self.name)),
+                           LIMIT_S, "the end of the lease")
             self.client.delete_stream("filling")
             worker.result()
         self.assertEqual((calls, len(list(self.client.read(self.out)))), ([0], 1))
