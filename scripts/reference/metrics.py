@@ -43,6 +43,7 @@ LABELS = {
     "subscription_rows": "subscription, state: leased, delayed, parked",
     "subscription_": "subscription",
     "tls_expiry": "certificate: node, ca, public",
+    "token_": "subject",
     "traces": "result: exported, partial, failed, dropped",
     "webhook_requests_total": "result: done, retry, unavailable, gone",
     "compaction|erasure|history|log|raft|streams|undo|upkeep": "log",
