@@ -2,6 +2,7 @@
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/screen.hpp"
 #include "apps/doctor/doctor.hpp"
+#include "apps/doctor/doctor_retirement.hpp"
 
 #include <boost/json/serialize.hpp>
 #include <fmt/format.h>
@@ -50,14 +51,21 @@ int run_doctor(const doctor_options& options, const global_options& global) {
   if (options.directory) {
     done = console::check_directory(*options.directory, findings);
   } else {
-    auto client = open_client(global);
-    if (!client) return exit_usage;
-    done = console::check_cluster(*client, client_options_of(global), options.node, findings);
-    if (!done && done.code() != errc::invalid_argument)
-      return report_failure(*client, done.error(), global);
+    net::client_options asked = client_options_of(global);
     // The default names the ports of two set-ups.
-    if (global.servers != global_options().servers)
-      console::compare_servers(*client, client_options_of(global), findings);
+    const bool is_given = global.servers != global_options().servers;
+    if (is_given) asked.servers = console::leave_out_retired(asked, findings);
+    if (findings.empty() || !asked.servers.empty()) {
+      auto client = open_client(asked);
+      if (!client) return exit_usage;
+      done = console::check_cluster(*client, asked, options.node, findings);
+      if (!done && done.code() != errc::invalid_argument) {
+        for (const console::finding& retired : findings)
+          print_error(retired.text + ' ' + retired.advice);
+        return report_failure(*client, done.error(), global);
+      }
+      if (is_given) console::compare_servers(*client, client_options_of(global), findings);
+    }
   }
   if (interrupted()) return exit_interrupted;
   if (!done) {

@@ -1,10 +1,8 @@
 // Checks that the nodes which should be one cluster are not several.
 #include "apps/doctor/doctor.hpp"
-#include "apps/doctor/doctor_retirement.hpp"
 #include "net/client/server_address.hpp"
 #include "net/text/scan.hpp"
 
-#include <algorithm>
 #include <fmt/format.h>
 
 namespace cairn::console {
@@ -42,12 +40,6 @@ void compare_servers(const net::log_client& known, net::client_options options,
     const auto client = net::log_client::open(options);
     // Every node answers this. One that is down is reported if it is a member.
     if (!client || !(*client)->get("/livez")) continue;
-    const auto names_it = [&](const finding& one) {
-      return one.text.find(server.authority() + " is retired") != std::string::npos;
-    };
-    if (std::ranges::any_of(into, names_it) ||
-        check_retirement(**client, "The server " + server.authority(), into))
-      continue;
     const std::string id = (*client)->cluster_id();
     if (id.empty() || id == known.cluster_id()) continue;
     into.push_back({"cluster", weight::bad,

@@ -6,16 +6,18 @@
 
 namespace cairn::console {
 
-/// Asks the only server of `node`. If it is retired, adds a finding that begins with `who`.
-bool check_retirement(net::log_client& node, std::string_view who, std::vector<finding>& into);
+/// If `options.servers` names several, adds a finding for each one that is retired. Returns the
+/// others, because only they know the cluster's state; empty: there are none.
+[[nodiscard]] std::string leave_out_retired(net::client_options options,
+                                            std::vector<finding>& into);
 
-/// The same for the member `id`, which the others do not reach. `known` and `options`: as for
-/// cli::open_member(). If it is retired, removes the findings that advise to restart it.
+/// Asks the member `id`, which the others do not reach. `known` and `options`: as for
+/// cli::open_member(). If it is retired, says so in place of the findings that advise a restart.
 bool check_silent_member(const std::string& id, const std::string& address,
                          const net::log_client& known, net::client_options options,
                          std::vector<finding>& into);
 
-/// True if `explained`, the findings of GET /v1/explain, are those of a retired node.
-[[nodiscard]] bool is_from_retired_node(const std::vector<finding>& explained);
+/// True if `findings` ends with what GET /v1/explain says on a retired node.
+[[nodiscard]] bool is_from_retired_node(const std::vector<finding>& findings);
 
 }  // namespace cairn::console
