@@ -554,9 +554,8 @@ int run_node(const node_config& wanted, const client_protocols& protocols) {
     return failed("cannot set up webhooks", key.error());
   node.cluster_id->set(identity.cluster_id);
   node.cluster_version = identity.cluster_version;
-  auto hub =
-      start_hub(config, *data, node.cluster_id, node.registry, node.security, node.cluster_version,
-                node.threads, node.http_url, node.guard.for_hub(identity));
+  auto hub = start_hub(config, *data, node.cluster_id, node.registry, node.security,
+                       node.cluster_version, node.threads, node.http_url, node.guard);
   if (!hub) return failed("cannot listen for other nodes (--peer)", hub.error());
   node.hub = *std::move(hub);
   follow_retirement(node);

@@ -5,6 +5,7 @@
 #include "apps/cairnd/other_clusters.hpp"
 #include "apps/node/data_directory.hpp"
 #include "apps/node/node_actors.hpp"
+#include "apps/peer/peer_hub.hpp"
 #include "net/peer/identity_guard.hpp"
 #include "storage/base/latest.hpp"
 #include "storage/base/retirement.hpp"
@@ -29,6 +30,14 @@ public:
   void watch(const node_actors& actors, std::string address);
   /// From now on, another process may take this one's place.
   void resign() { resigned_ = true; }
+
+  // A removed node learns of its removal over a link. It gets none while a later member has its id,
+  // so the refusal must tell it.
+
+  /// Why `peer` cannot have a link, if that is the case; else empty.
+  [[nodiscard]] std::string object_to_reused_id(const peer_identity& peer) const;
+  /// Retires this node if `reason` has such an objection, and `target` is a member.
+  void dial_was_refused(const std::string& target, std::string_view reason);
 
 private:
   struct sources {
