@@ -2,7 +2,7 @@
 """Data directories of all released versions still open and give the same answers.
 
 `golden_test.py --write [RELEASE]` adds the archive for the cluster version of the programs in CAIRN_BIN_DIR.
-It has a data directory, its bucket, a backup, and the answers of those programs.
+It has a data directory, its bucket, a backup, and the answers of those programs. A second directory has stalled undos.
 `golden_test.py --write-many-tables` adds one with so many run tables that a file of its own lists them.
 """
 
@@ -22,6 +22,7 @@ from harness.kafka.golden import check_kafka, check_kafka_goes_on, connect, writ
 from harness.node import Node, address_of, cairn
 from harness.receiver import Receiver
 from harness.secure import Certs
+from harness.stalled_undos import check_stalled_undos, write_stalled_undos
 from harness.streams import Streams, path
 from harness.subscriptions import NEVER_MS, Subscription
 
@@ -145,8 +146,8 @@ def write_gaps(node, name):
         api.call("POST", "/v1/append", {"appends": [{"stream": name, "records": records}]}, 201)
     wait_until(lambda: api.get(path(name))["purged_offset"] == 6, 60, "a purge")
     node.wait_idle()
-    work = Subscription(node, name).create(stream=name)
-    lease = work.one(records=2)  # from version 14, it spans a gap
+    work = Subscription(node, name).create(stream=name, span_gaps=True)
+    lease = work.one(records=2)  # it spans a gap
     extension = {"acks": [{"lease": lease["lease"], "action": "extend"}]}
     return [*(("GET", path(name, rest), None, {}) for rest in ("", "/records?from=0", "/records/5")),
             ("POST", f"{work.path}/ack", extension, {})]
@@ -274,6 +275,7 @@ def write_access(node, name):
 def write_archive(folder, *release):
     """Each command occurs four times: in packs, compressed, in a checkpoint, and only in the killed node's log."""
     (folder / "bucket").mkdir()
+    write_stalled_undos(folder / "stalled")
     with node_in(folder) as node:
         leases, topics = {}, {}
         requests = write_and_restore(node.start(), "packed", leases, topics)
@@ -320,7 +322,7 @@ def write_archive(folder, *release):
         node.kill()
         assert not (missing := [kind for kind in KINDS if not list(folder.rglob(kind))]), missing
         with tarfile.open(GOLDEN / ("_".join([f"cluster_v{version}", *release]) + ".tar.xz"), "x:xz") as archive:
-            for part in ("data", "bucket", "backup", "answers.json"):
+            for part in ("data", "bucket", "backup", "stalled", "answers.json"):
                 archive.add(folder / part, part)
 
 
@@ -393,6 +395,8 @@ class Golden(Case):
 
     def check(self, folder, recorded, env):
         correct_oldest(recorded)
+        if (folder / "stalled").exists():
+            check_stalled_undos(self, folder / "stalled", env)
         with node_in(folder, env=env) as node:
             for life in range(2):  # the second run reads what this build has added
                 self.run_cairn("verify", node.directory)
@@ -466,6 +470,9 @@ class Golden(Case):
         hook.wait_for(done=2)
         [sent] = node.receiver.requests
         self.assertEqual((sent.json["value"], sent.headers["webhook-signature"]), ("waiting", sent.signature(secret)))
+        [then] = [answer["body"]["settings"] for request, answer in recorded["answers"] if request[1] == queue.path]
+        queue.create(200, stream=then["stream"], order="none", dead_letter=then["dead_letter"])
+        self.assertEqual(queue.describe()["settings"]["span_gaps"], then.get("span_gaps"))  # 0.14.0 has set it unasked
         with connect(node) as kafka:
             check_kafka_goes_on(self, kafka, recorded["topics"][prefix])
 

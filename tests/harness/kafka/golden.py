@@ -17,6 +17,7 @@ RECORDS = [Record(b"\xff", b"", ((b"h", b"1"), (b"h", None)), TIME_MS + 5),
            Record(None, b"deleted", (), TIME_MS - 5),
            Record(b"", None, (), TIME_MS)]
 PRODUCER = {"producer": 1 << 62, "epoch": 3}
+SKIPPER = {"producer": (1 << 62) + 1, "epoch": 0}
 SESSION_MS = 1_800_000  # longer than any run
 
 
@@ -26,13 +27,21 @@ def connect(node):
 
 def restore_topic(node, kafka, name):
     errors = [kafka.create(name, 2, SETTINGS), kafka.produce(name, batch(*RECORDS), 1)[0],
-              kafka.commit(name, 2, 1, group=name, text="saved")]
+              kafka.commit(name, 2, 1, group=name, text="saved"),
+              kafka.commit(name, -2, 1, group=f"{name} earliest")]
     with tempfile.TemporaryDirectory() as target:
         cairn("-s", node.url, "backup", target, "--prefix", name, check=True)
         errors += [kafka.call(wire.DELETE_GROUPS, groups=[name]).groups[0].error,
                    kafka.call(wire.DELETE_TOPICS, names=[name]).topics[0].error]
         cairn("-s", node.url, "restore", target, "--prefix", name, check=True)
     assert not any(errors), errors
+
+
+def skip_a_batch(kafka, name):
+    """The producer gives up a batch that is too large, and goes on with the next number."""
+    errors = [kafka.produce(name, batch(value, sequence=sequence, **SKIPPER), 1)[0]
+              for sequence, value in ((0, b"first"), (1, bytes(6000)), (2, b"third"), (2, b"third"))]
+    assert errors == [Error.NONE, Error.MESSAGE_TOO_LARGE, Error.NOT_ENOUGH_REPLICAS, Error.NONE], errors
 
 
 def write_kafka(node, kafka, name):
@@ -50,17 +59,26 @@ def write_kafka(node, kafka, name):
               kafka.call(wire.DELETE_TOPICS, names=[gone]).topics[0].error]
     member = Member(kafka, name, instance="static")
     errors += [member.begin_join(session_ms=SESSION_MS)().error, member.send_sync([(member, b"\xffall")])().error,
-               member.commit(name, 9, partition=2, text="beyond the end")]
+               member.commit(name, 9, partition=2, text="beyond the end"),
+               kafka.commit(name, -2, group=f"{name} earliest")]
     assert not any(errors), errors
+    skip_a_batch(kafka, name)
     reads = [path(stream, part) for stream in (name, f"{name}~2") for part in ("/records?from=earliest", "/cursors")]
     return ([("GET", target, None, {}) for target in reads],
-            {"name": name, "id": kafka.describe(name).id.hex(), "member": member.identity})
+            {"name": name, "id": kafka.describe(name).id.hex(), "member": member.identity,
+             "negative": -2, "skipped": 1})
 
 
 def commits_of(kafka, group):
     response = kafka.call(wire.OFFSET_FETCH, group=group, topics=None)
     assert response.error == Error.NONE, response
     return [(topic.name, one.index, one.offset, one.text) for topic in response.topics for one in topic.partitions]
+
+
+def check_negative_commits(case, kafka, written):
+    if "negative" in written:  # from cluster version 15
+        for topic, partition in ((written["name"], 0), (f"{written['name']}-restored", 1)):
+            case.assertEqual(commits_of(kafka, f"{topic} earliest"), [(topic, partition, written["negative"], "")])
 
 
 def check_kafka(case, kafka, written):
@@ -87,6 +105,11 @@ def check_kafka(case, kafka, written):
     case.assertEqual(commits_of(kafka, f"{name} idle"), [(name, 0, 1, "é")])
     case.assertEqual(commits_of(kafka, restored), [(restored, 1, 2, "saved")])
     case.assertEqual(commits_of(kafka, f"{name}-gone"), [])
+    check_negative_commits(case, kafka, written)
+    if "skipped" in written:
+        repeated = batch(b"third", sequence=written["skipped"] + 1, **SKIPPER)
+        case.assertEqual(kafka.produce(name, repeated, 1), (Error.NONE, 1))
+        case.assertEqual(kafka.values(name, 1), [b"first", b"third"])
     member = Member(kafka, name)
     member.identity = written["member"]
     case.assertEqual((member.heartbeat(), member.send_sync()().assignment), (Error.NONE, b"\xffall"))
@@ -97,6 +120,7 @@ def check_kafka_goes_on(case, kafka, written):
     name = written["name"]
     kafka.wait_coordinating()
     case.assertEqual(len(kafka.describe(name).partitions), 3)
+    check_negative_commits(case, kafka, written)
     case.assertEqual(kafka.produce(name, batch(b"new")), (Error.NONE, 2))
     member = Member(kafka, f"{name} idle")
     case.assertEqual((member.begin_join()().error, member.send_sync([(member, b"")])().error), (Error.NONE, Error.NONE))
