@@ -279,6 +279,33 @@ TEST_CASE("cluster: standbys are recovered and promoted, while access and quotas
   CHECK(std::ranges::min(counts) > 0);
 }
 
+TEST_CASE("cluster: packs stay for standbys, and lost ones for removals") {
+  const auto with_bucket = [](sim::swarm& s) {
+    sim::swarm chosen;
+    for (const auto kept : {&sim::swarm::power_cut_ms, &sim::swarm::erase_ms, &sim::swarm::undo_ms,
+                            &sim::swarm::transfer_ms})
+      chosen.*kept = s.*kept;
+    s = chosen;
+    s.nodes = 4;
+    s.standbys = 1;
+    s.clients = s.streams = 3;
+    s.segment_bytes = 4096;
+    s.think_ms = s.upload_ms = 200;
+    s.manage_ms = 400;
+    s.mishap = sim::bucket_mishap::packs_given_up;
+  };
+  std::uint64_t absences = 0;
+  std::uint64_t lost = 0;
+  for (std::uint64_t seed = 1; seed <= seed_count() / 25 || (seed <= 30 && absences * lost == 0);
+       ++seed) {
+    const sim::seed_result result = sim::run_seed(seed, 0, with_bucket);
+    CHECK_MESSAGE(result.ok(), sim::failure_text(seed, 0, result));
+    absences += result.report.standbys.absences;
+    lost += result.report.mishaps.lost_packs;
+  }
+  CHECK(absences * lost > 0);
+}
+
 TEST_CASE("cluster: a seed that failed once does not fail again") {
   for (const std::uint64_t seed : seeds_that_failed()) {
     const sim::seed_result result = sim::run_seed(seed);
