@@ -216,6 +216,9 @@ class AllFeatures(Case):
         for prefix, bytes_max in (("", 10 ** 12), ("frozen/", 0)):
             Streams(first).call("PATCH", "/v1/quotas", {"prefix": prefix, "bytes_max": bytes_max}, 200)
         Streams(first).append("frozen/a", 1, 409, Idempotency_Key="k")
+        Streams(first).call("PUT", path("frozen/table"), {"compact": True}, 201)
+        deletion = {"stream": "frozen/table", "records": [{"key": "k", "tombstone": True}]}
+        Streams(first).call("POST", "/v1/append", {"appends": [deletion]}, 201)  # the meter reads it
         self.transactor.init_transactions(PATIENCE_S)
         members = [self.kafka.member("group", ["kafka"]) for _ in range(2)]
         wait_shared(members, 1)
