@@ -275,7 +275,7 @@ class AllFeatures(Case):
             self.assertEqual(self.records_of(restored), sent)
             self.wait_compacted(restored)
             self.assert_table(restored)
-            table = Subscription(restored, "table").create(stream="table", order="none")
+            table = Subscription(restored, "table").create(stream="table", order="none", span_gaps=True)
             self.assertEqual(table.one(records=1000)["records"],
                              list(Streams(restored).pages(path("table", "/records?limit=100"), "offset", 0)))
             self.assertEqual(restored.stop(), 0, restored.output())
