@@ -324,7 +324,10 @@ void record_response::fail(const failure& what) {
   // A JSON page ends early, and the request for its next_offset gets the error.
   std::string last;
   append_page_end(last);
-  if (shape_ == shape::events) {
+  if (shape_ == shape::events && what.code == errc::unavailable && x_.excluded()) {
+    // Only a comment: the client must reconnect, as when a node stops. It then gets the 503.
+    last = fmt::format(": {}\n\n", what.detail);
+  } else if (shape_ == shape::events) {
     told = std::move(told).with_fact(unit, pages_.next().value());
     last = "event: error\ndata: " + to_json(told, write_outcome::not_a_write) + "\n";
   }
