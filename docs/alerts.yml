@@ -181,7 +181,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "An undo has written nothing for 15 minutes. Its streams refuse appends, and it keeps removed records on the disks"
-          what_to_do: "`cairn doctor` names it. Run the undo again, or delete its streams to give up."
+          what_to_do: "`cairn doctor` names it. Run the undo again, or delete its streams to give up (docs/runbooks/deletion.md)."
       - alert: CairnLogCursorExpired
         expr: max without (instance, pod) (cairn_log_cursors_expired and on (job, instance) cairn_raft_leads == 1) > 0
         for: 5m
@@ -222,7 +222,7 @@ groups:
         annotations:
           summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           what_to_do: "Replace its files (docs/operate/certificates.md). The node needs no restart."
-      # A follower that is cut off knows no new token.
+      # Only the leader counts: a follower that is cut off does not know that a token was replaced.
       - alert: CairnTokenExpires
         expr: min without (instance, pod) ((cairn_token_expiry_timestamp_seconds - time() < 14 * 86400 unless cairn_token_expiry_timestamp_seconds - time() > cairn_token_warning_seconds unless cairn_token_warning_seconds == 0) unless on (job, instance) cairn_raft_leads == 0)
         labels: {severity: warning}

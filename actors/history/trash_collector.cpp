@@ -135,8 +135,8 @@ std::vector<due_object> trash_collector::find_due(const cluster_settings& settin
   node_.streams->rounds.await_standbys(newest_);
   if (late.empty()) return due;
   standby_trouble_ = fmt::format(
-      "cannot delete old packs, so the bucket grows: a standby has not answered that it can do "
-      "without them. If {} has replaced this cluster, it needs them: stop this one. Otherwise "
+      "cannot delete old packs, so the bucket grows: a standby has not answered that it no longer "
+      "needs them. If {} has replaced this cluster, stop this cluster. Otherwise "
       "start the standby, check its link and its disk, or remove it",
       fmt::join(late, " or "));
   return due;

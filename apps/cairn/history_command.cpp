@@ -43,10 +43,9 @@ std::string compaction_note(const global_options& global) {
 int tell_takeover(const boost::json::object& history, const global_options& global) {
   if (const std::string foreign = net::text_of(history, "foreign"); !foreign.empty()) {
     print_error(fmt::format(
-        "the takeover has failed: another cluster still uses the bucket, and wrote {}. If it "
-        "must not go on, stop it, or withdraw its bucket key, and try again. For a drill, give "
-        "this "
-        "cluster a copy of the bucket",
+        "the takeover has failed: another cluster still uses the bucket, and wrote {}. To replace "
+        "that cluster, stop it, or withdraw its bucket key, and try again. For a drill, give "
+        "this cluster a copy of the bucket",
         foreign));
     return exit_failed;
   }

@@ -21,9 +21,9 @@ struct holding_kind {
 };
 
 constexpr std::array<holding_kind, 11> k_holding_kinds{{
-    {"file_owner", "Owners by the policy file, whom the cluster's rules cannot restrict",
+    {"file_owner", "Owners in the policy file, whom the cluster's rules cannot restrict",
      "Remove them from the policy file of every node.", true},
-    {"webhook", "Webhooks, which go on pushing unless they are paused",
+    {"webhook", "Webhooks, which keep sending unless they are paused",
      "Stop each with 'cairn subscriptions pause NAME', or 'cairn subscriptions delete NAME'.",
      true},
     {"subscription", "Subscriptions, which keep their lag and dead letters",
@@ -112,14 +112,14 @@ void print_report(const holding_list& all, const global_options& global) {
   constexpr std::size_t k_reported_max = 20;
   const std::string text = holdings_text(all, k_reported_max, global.quiet);
   if (text.empty()) return;
-  print_error("warning: this change does not end the following. End what should not go on.");
+  print_error("warning: the following stay active after this change. Remove what is not needed.");
   print_visibly(stderr, text + std::string(global.quiet ? "" : k_not_listed));
 }
 
 void warn_of_no_report(const error& why) {
   print_error(fmt::format(
-      "warning: the change is made, but what outlives it cannot be listed: {}. Webhooks go on "
-      "pushing: check 'cairn subscriptions list' and 'cairn tokens list'",
+      "warning: the change is made, but what outlives it cannot be listed: {}. Webhooks keep "
+      "sending: check 'cairn subscriptions list' and 'cairn tokens list'",
       why.detail));
 }
 
@@ -140,7 +140,8 @@ int show_holdings(const std::string& subject, bool as_json, const global_options
   const std::string text = holdings_text(all_holdings_in(*client, *body), SIZE_MAX, false);
   print_visibly(stdout, (text.empty() ? "Nothing found.\n" : text) + std::string(k_not_listed));
   if (const auto omitted = net::number_of(net::answer_object(*body), "omitted"); omitted > 0U)
-    print_error(fmt::format("warning: {} more are not shown; end these, and ask again", *omitted));
+    print_error(
+        fmt::format("warning: {} more are not shown; remove these, and run it again", *omitted));
   return exit_ok;
 }
 

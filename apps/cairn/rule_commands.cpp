@@ -89,7 +89,7 @@ void warn_of_patterns(const rule_list& texts) {
   std::set<std::string> warnings;
   for (const net::policy_rule& rule : read_rules(texts)) {
     if (rule.kind == net::rule_kind::permission && rule.object.ends_with('.'))
-      warnings.insert(fmt::format("'{0}' is no prefix; did you mean '{0}**'?", rule.object));
+      warnings.insert(fmt::format("'{0}' is not a prefix; did you mean '{0}**'?", rule.object));
   }
   warn_of_each(warnings);
 }

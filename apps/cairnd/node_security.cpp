@@ -77,7 +77,7 @@ void collect_token_expiry(const net::gatekeeper& keeper, metric_families& to) {
       add_sample(family, {{"subject", one.subject}}, one.*ms / 1000);
   };
   each("cairn_token_expiry_timestamp_seconds",
-       "Unix time at which an issued token expires that is not replaced; the 100 most urgent "
+       "Unix time at which an issued token without a successor expires; the 100 most urgent "
        "subjects",
        &net::token_expiry::expires_ms);
   each("cairn_token_warning_seconds",

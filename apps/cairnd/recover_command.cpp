@@ -315,7 +315,7 @@ status preview_recovery(storage::env& env, const data_directory& data, const rem
       "1. On each remaining node, run 'cairnd recover' WITHOUT --confirm.\n"
       "2. Choose the node with the highest term; if equal, the highest index.\n"
       "3. Keep all other nodes stopped. On the chosen node only, run one of these.\n"
-      "   For a drill, or another copy of a cluster that goes on:\n  {0}\n"
+      "   For a drill, or any other copy of a cluster that still runs:\n  {0}\n"
       "   If the old cluster is gone:\n  {0} --replace\n",
       command);
   return {};
@@ -364,8 +364,8 @@ status repeat_recovery(storage::env& env, data_directory& data, const recover_op
   print_fate_of_old_cluster(*found, replaces);
   if (!replaces && can_replace(*found)) {
     fmt::print(
-        "Until the node starts, you can add it:\n  cairnd recover --data-dir {} --confirm {} "
-        "--replace\n",
+        "Until the node starts, you can still add --replace:\n"
+        "  cairnd recover --data-dir {} --confirm {} --replace\n",
         data.path(), confirmation_code(old, *found));
   }
   return {};

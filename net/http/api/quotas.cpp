@@ -50,7 +50,8 @@ void run_list_quotas(exchange& x, const request_head&, std::string_view) {
                     [&x](const quota_info& one) { return !is_own_quota(x.who, one.prefix); });
     // An empty list would say that no quota applies, but a wider one may.
     if (auto refused = shown.empty() ? x.who.require(action::observe) : std::nullopt) {
-      refused->detail += ". It is not needed for a quota on your own prefix, but there is none";
+      refused->detail +=
+          ". Without it you see only quotas on your own prefixes, and there are none";
       return x.fail(*std::move(refused));
     }
     std::string out = "{";
