@@ -285,9 +285,10 @@ void draw_tenants(swarm& s, testing::sim_random& random) {
   dice d(random);
   s.access_ms = d.sometimes(3, 200, 1000);
   s.quota_ms = d.sometimes(3, 300, 1500);
-  if (random.one_in(3))
-    s.old_version =
-        (random.coin() ? proto::k_cluster_version_access : proto::k_cluster_version_scale) - 1;
+  if (!random.one_in(3)) return;
+  constexpr std::array k_upgrades{proto::k_cluster_version_access, proto::k_cluster_version_scale,
+                                  proto::k_cluster_version_one_history};
+  s.old_version = k_upgrades.at(random.below(k_upgrades.size())) - 1;
 }
 
 std::string intervals_of(const swarm& s) {
