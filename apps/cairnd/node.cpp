@@ -336,7 +336,10 @@ void start_actors(running_node& node, const data_directory& data) {
     node.has_entries = true;
     node.end.wake();
   };
-  parts.await_members = [&node] { node.hub->await_members(k_first_dials_ms); };
+  parts.await_members = [&node](std::uint64_t number, const raft::boot_state& boot) {
+    node.guard.log_opened(number, boot);
+    node.hub->await_members(k_first_dials_ms);
+  };
   parts.pause = [&node, &data](milliseconds time) {
     (void)start_gateway(node, data);  // an error is reported when the log is open
     return node.end.wait_for_wake(static_cast<int>(time.count()));
@@ -554,8 +557,9 @@ int run_node(const node_config& wanted, const client_protocols& protocols) {
     return failed("cannot set up webhooks", key.error());
   node.cluster_id->set(identity.cluster_id);
   node.cluster_version = identity.cluster_version;
-  auto hub = start_hub(config, *data, node.cluster_id, node.registry, node.security,
-                       node.cluster_version, node.threads, node.http_url, node.guard);
+  auto hub =
+      start_hub(config, *data, node.cluster_id, node.registry, node.security, node.cluster_version,
+                node.threads, node.http_url, node.guard.for_hub(identity));
   if (!hub) return failed("cannot listen for other nodes (--peer)", hub.error());
   node.hub = *std::move(hub);
   follow_retirement(node);

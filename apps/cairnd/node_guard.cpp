@@ -1,21 +1,15 @@
 #include "apps/cairnd/node_guard.hpp"
 
-#include "net/text/scan.hpp"
-
 #include <algorithm>
 #include <fmt/format.h>
 
 namespace cairn::apps {
-namespace {
-
-/// Part of the protocol: a number follows, and then a comma.
-constexpr std::string_view k_reused_id_words = "this id now belongs to member ";
-
-}  // namespace
 
 net::identity_guard node_guard::for_hub(const node_identity& identity) {
   return {.is_active = [this] { return is_active(); },
           .standing = [this] { return standing(); },
+          .progress = [this] { return progress(); },
+          .has_removed = [this](const net::peer_hello& hello) { return has_removed(hello); },
           .replaces =
               [this, identity](const net::peer_hello& hello) {
                 if (std::ranges::count(identity.replaced_clusters, hello.cluster_id) > 0)
@@ -27,8 +21,9 @@ net::identity_guard node_guard::for_hub(const node_identity& identity) {
               },
           .on_disowned =
               [this](net::peer_refusal why, const std::string& node, const std::string& reason) {
-                retirement_.begin(why == net::peer_refusal::copy ? retirement_cause::copy
-                                                                 : retirement_cause::replaced,
+                retirement_.begin(why == net::peer_refusal::copy      ? retirement_cause::copy
+                                  : why == net::peer_refusal::removed ? retirement_cause::removed
+                                                                      : retirement_cause::replaced,
                                   fmt::format("node {} says: {}", node, reason));
               }};
 }
@@ -38,35 +33,30 @@ bool node_guard::is_active() const {
 }
 
 void node_guard::watch(const node_actors& actors, std::string address) {
-  sources_.set({actors.admission(), actors.cluster_view(), std::move(address)});
+  sources_.set({actors.admission(), actors.cluster_view(), actors.raft_view(), std::move(address)});
 }
 
-// Only while that member is linked: this node may lag, and need `peer` to catch up.
-std::string node_guard::object_to_reused_id(const peer_identity& peer) const {
-  const auto from = sources_.get();
-  if (!from->cluster) return {};
-  const auto report = from->cluster->get();
-  for (const auto& member : report->members) {
-    if (member.node_id == peer.node_id && member.data_id != peer.data_id && member.linked) {
-      return fmt::format("{}{}, which has another data directory: node ids must be unique",
-                         k_reused_id_words, member.number);
-    }
-  }
-  return {};
+void node_guard::log_opened(std::uint64_t number, const raft::boot_state& boot) {
+  const log_index members = boot.configs.empty() ? boot.start.index : boot.configs.back().index;
+  at_start_.set({number, members.value(), boot.last.value()});
 }
 
-// Numbers only rise, and an id is free only after a removal. A lower number comes from a node that
-// lags.
-void node_guard::dial_was_refused(const std::string& target, std::string_view reason) {
+net::member_progress node_guard::progress() const {
   const auto from = sources_.get();
-  const auto at = reason.find(k_reused_id_words);
-  if (at == std::string_view::npos || !from->cluster) return;
-  reason.remove_prefix(at + k_reused_id_words.size());
-  const std::uint64_t number = net::parse_exact_u64(net::take_until(reason, ",")).value_or(0);
+  const auto now = from->raft ? from->raft->report.get() : nullptr;
+  if (!now || !now->members) return *at_start_.get();
+  return {now->self.value(), now->members_index.value(), now->last.value()};
+}
+
+// A removed node hears of that over a link, but gets none while a later member has its id. Numbers
+// only rise, and an id is free only after a removal. So this holds even if this node lags.
+bool node_guard::has_removed(const net::peer_hello& hello) const {
+  const auto from = sources_.get();
+  if (!from->cluster || hello.number == 0) return false;
   const auto report = from->cluster->get();
-  const auto is_target = [&target](const auto& member) { return member.node_id == target; };
-  if (number > report->number && std::ranges::any_of(report->members, is_target))
-    retirement_.begin(retirement_cause::removed, "a later member has its id");
+  return std::ranges::any_of(report->members, [&hello](const auto& member) {
+    return member.node_id == hello.node_id && member.number > hello.number;
+  });
 }
 
 // A process that has moved finds its address in its own log only after all entries that the member

@@ -5,7 +5,6 @@
 #include "apps/cairnd/other_clusters.hpp"
 #include "apps/node/data_directory.hpp"
 #include "apps/node/node_actors.hpp"
-#include "apps/peer/peer_hub.hpp"
 #include "net/peer/identity_guard.hpp"
 #include "storage/base/latest.hpp"
 #include "storage/base/retirement.hpp"
@@ -28,29 +27,26 @@ public:
   [[nodiscard]] bool is_active() const;
   /// Until this call, the process does not claim to be the member. `address` is its peer address.
   void watch(const node_actors& actors, std::string address);
+  void log_opened(std::uint64_t number, const raft::boot_state& boot);
   /// From now on, another process may take this one's place.
   void resign() { resigned_ = true; }
-
-  // A removed node learns of its removal over a link. It gets none while a later member has its id,
-  // so the refusal must tell it.
-
-  /// Why `peer` cannot have a link, if that is the case; else empty.
-  [[nodiscard]] std::string object_to_reused_id(const peer_identity& peer) const;
-  /// Retires this node if `reason` has such an objection, and `target` is a member.
-  void dial_was_refused(const std::string& target, std::string_view reason);
 
 private:
   struct sources {
     std::shared_ptr<const actors::admission_control> admission;
     std::shared_ptr<const actors::cluster_view> cluster;
+    std::shared_ptr<const actors::raft_view> raft;
     std::string address;
   };
+  [[nodiscard]] net::member_progress progress() const;
+  [[nodiscard]] bool has_removed(const net::peer_hello& hello) const;
   [[nodiscard]] net::peer_standing standing() const;
 
   const std::atomic<std::uint32_t>& cluster_version_;
   shared_retirement retirement_;
   other_clusters& others_;
   latest<sources> sources_;
+  latest<net::member_progress> at_start_;
   std::atomic<bool> resigned_ = false;
 };
 

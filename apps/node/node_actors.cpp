@@ -150,7 +150,7 @@ status node_actors::open_and_spawn(storage::recovery_report& report,
   }
   if (config_.await_members && !config_.retirement.is_retired()) {
     dial_members(boot->configs.empty() ? boot->start_config : boot->configs.back().config);
-    config_.await_members();
+    config_.await_members(member_.self.number, *boot);
   }
   reader_ = (*store)->reader();
   streams_ = (*store)->streams();

@@ -74,7 +74,7 @@ struct node_actors_config {
   std::function<bool(std::chrono::milliseconds)> pause;
   /// Called by open_log() once the hub dials all members, before this node can lead. It may block
   /// for a moment. May be empty.
-  std::function<void()> await_members;
+  std::function<void(std::uint64_t number, const raft::boot_state&)> await_members;
   /// Called once, from any thread, when the node must stop; must not block.
   std::function<void(const std::string& reason)> on_fatal;
   /// Called once, from any thread, when the log is no longer empty; must not block. May be empty.

@@ -12,22 +12,27 @@ address_probe::address_probe(boost::asio::io_context& io, settings how)
 void address_probe::start(name_lookups& lookups, const std::string& address) {
   lookups.find(address, [self = shared_from_this()](const result<name_lookups::endpoints>& found) {
     if (self->over_) return;
-    if (!found) return self->finish({});
-    self->connect(*found);
+    if (found.code() == errc::not_found) return self->finish({});
+    self->await_silence();
+    if (found) self->connect(*found);
   });
 }
 
-void address_probe::connect(const name_lookups::endpoints& found) {
+// Other failures prove nothing, so they count as silence. A member that runs dials meanwhile.
+void address_probe::await_silence() {
   deadline_.expires_after(how_.silence);
   deadline_.async_wait([self = shared_from_this()](const boost::system::error_code& ec) {
     if (!ec) self->finish({});
   });
+}
+
+void address_probe::connect(const name_lookups::endpoints& found) {
   boost::asio::async_connect(
       socket_, found,
       [self = shared_from_this()](const boost::system::error_code& ec, const auto& /*where*/) {
         if (self->over_) return;
-        if (ec) return self->finish({});
-        self->greet();
+        if (ec == boost::asio::error::connection_refused) return self->finish({});
+        if (!ec) self->greet();
       });
 }
 
@@ -36,9 +41,9 @@ void address_probe::greet() {
   connection_ = std::make_shared<peer_connection>(io_, how_.wrap(std::move(socket_)), "");
   connection_->send(encode_hello(peer_frame_type::hello, how_.self),
                     [self = shared_from_this()](bool ok) {
-                      if (!ok) return self->finish({});
+                      if (!ok) return;
                       self->connection_->receive([self](const result<peer_frame>& frame) {
-                        self->finish(frame ? self->read(*frame) : probe_answer{});
+                        if (frame) self->finish(self->read(*frame));
                       });
                     });
 }

@@ -35,6 +35,7 @@ public:
   void cancel();
 
 private:
+  void await_silence();
   void connect(const name_lookups::endpoints& found);
   void greet();
   [[nodiscard]] probe_answer read(const peer_frame& frame) const;

@@ -178,6 +178,10 @@ peer_endpoint::impl::objection peer_endpoint::impl::object_to_cluster(
             fmt::format("node {} belongs to {}, node {} to {}", hello.node_id,
                         named(hello.cluster_id), config_.self.node_id, named(cluster))};
   }
+  if (config_.guard && cluster == hello.cluster_id && config_.guard->has_removed(hello)) {
+    return {peer_refusal::removed,
+            fmt::format("a later member has the id {}: node ids must be unique", hello.node_id)};
+  }
   if (config_.refuse) {
     auto reason = config_.refuse(hello);
     if (!reason.empty()) return {peer_refusal::policy, std::move(reason)};
@@ -195,11 +199,15 @@ peer_endpoint::impl::objection peer_endpoint::impl::object_to_newcomer(const pee
                                        is_member ? member->second->address : ""};
   const auto* const link = table_.find(hello.node_id);
   if (link != nullptr && link->data_id != hello.data_id) return {};  // link_table refuses it
-  const auto linked = link != nullptr ? std::optional(link->incarnation) : std::nullopt;
-  switch (newcomers_.judge(asked, hello.data_id, linked, clock::now())) {
+  switch (newcomers_.judge(asked, hello.data_id, link, clock::now())) {
     case newcomer_table::verdict::admit:
       return {};
     case newcomer_table::verdict::copy:
+      // The member may have moved since, and left an old process behind.
+      if (config_.guard->progress().last_index < hello.members_index) {
+        return {peer_refusal::busy, fmt::format("node {} lags, and may have an old address of {}",
+                                                config_.self.node_id, hello.node_id)};
+      }
       return {peer_refusal::copy,
               fmt::format("node {} runs at {}, and another process uses a copy of its data "
                           "directory",
@@ -261,6 +269,11 @@ peer_hello peer_endpoint::impl::own_hello(std::size_t lane, std::uint64_t sessio
   out.incarnation = incarnation_;
   out.session = session;
   out.cluster_id = config_.cluster_id();
+  if (config_.guard) {
+    const member_progress own = config_.guard->progress();
+    out.number = own.number;
+    out.members_index = own.members_index;
+  }
   out.transport = config_.transports.at(lane);
   return out;
 }
@@ -288,7 +301,8 @@ void peer_endpoint::impl::hand_over(const peer_hello& hello, bool dialled,
     return config_.on_link(std::move(made));
   }
   observers_.erase(hello.node_id);
-  table_.linked(hello.node_id, {hello.session, hello.incarnation, hello.data_id, clock::now()});
+  table_.linked(hello.node_id,
+                {hello.session, hello.incarnation, hello.data_id, clock::now(), hello.address});
   for (auto& [key, t] : targets_) {
     if (t->node != hello.node_id && t->met != hello.node_id) continue;
     t->linked_at = clock::now();

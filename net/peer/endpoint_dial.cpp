@@ -220,13 +220,15 @@ void peer_endpoint::impl::on_answer(const std::string& key, const attempt_ptr& a
   on_welcome(key, a, lane, std::move(*welcome));
 }
 
-/// Anybody may listen at an address that a member once had, and `copy` and `replaced` stop this
+/// Anybody may listen at an address that a member once had, and some refusals stop this
 /// node. So they count only from the member itself, at its stored address.
 void peer_endpoint::impl::on_refusal(const std::string& key, const attempt_ptr& a, std::size_t lane,
                                      const peer_refusal_note& note) {
   const std::string member = targets_.at(key)->node;
   const bool same_cluster = note.cluster_id == config_.cluster_id();
-  const bool disowns = note.why == (same_cluster ? peer_refusal::copy : peer_refusal::replaced);
+  const bool disowns = same_cluster
+                           ? note.why == peer_refusal::copy || note.why == peer_refusal::removed
+                           : note.why == peer_refusal::replaced;
   if (disowns && config_.guard && !member.empty() && note.node_id == member) {
     peer_hello sender;
     sender.node_id = member;

@@ -16,7 +16,7 @@ constexpr std::size_t k_address_bytes_max = 300;  // host names have at most 253
 constexpr std::size_t k_transport_bytes_max = 512;
 constexpr std::size_t k_reason_bytes_max = 400;
 static_assert(k_magic.size() == 8);
-static_assert(25 + 3 * k_id_bytes_max + k_address_bytes_max + k_transport_bytes_max + 10 <
+static_assert(41 + 3 * k_id_bytes_max + k_address_bytes_max + k_transport_bytes_max + 10 <
               k_peer_body_bytes_max);
 
 void put_short_text(std::string& to, std::string_view text) {
@@ -86,6 +86,8 @@ std::string_view to_string(peer_refusal why) {
       return "copy";
     case peer_refusal::replaced:
       return "replaced";
+    case peer_refusal::removed:
+      return "removed";
   }
   return "unknown";
 }
@@ -101,6 +103,10 @@ std::string encode_hello(peer_frame_type type, const peer_hello& hello) {
     put_short_text(body, *text);
   }
   put_fixed(body, hello.cluster_version_max);
+  if (hello.number != 0) {
+    put_fixed(body, hello.number);
+    put_fixed(body, hello.members_index);
+  }
   return frame(type, body);
 }
 
@@ -143,6 +149,10 @@ result<peer_hello> decode_hello(std::string_view body) {
   out.address = take_short_text(in, k_address_bytes_max);
   out.transport = take_short_text(in, k_transport_bytes_max);
   if (!in.empty()) out.cluster_version_max = in.fixed<std::uint32_t>();
+  if (in.rest().size() >= 2 * sizeof(std::uint64_t)) {
+    out.number = in.fixed<std::uint64_t>();
+    if (out.number != 0) out.members_index = in.fixed<std::uint64_t>();
+  }
   if (!in.ok()) return invalid("the hello is truncated or has a field that is too long");
   if (out.lane >= k_peer_lane_count) return invalid("unknown lane {}", out.lane);
   if (out.node_id.empty() || !visible(out.node_id)) return invalid("missing or invalid node id");

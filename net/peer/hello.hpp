@@ -45,8 +45,9 @@ enum class peer_refusal : std::uint8_t {
   tls = 16,             ///< the handshake failed, or the certificate does not name the peer
   copy = 17,            ///< another process with this data directory runs at the stored address
   replaced = 18,        ///< this node was recovered to replace the sender's cluster
+  removed = 19,         ///< a later member has the sender's node id
 };
-inline constexpr std::size_t k_peer_refusals = 19;
+inline constexpr std::size_t k_peer_refusals = 20;
 
 /// "wrong-cluster" and so on, for metrics.
 [[nodiscard]] std::string_view to_string(peer_refusal why);
@@ -83,6 +84,9 @@ struct peer_hello {
   std::string transport;   ///< opaque data for the layer above
   /// The highest cluster version that the sender allows. Programs of version 1 do not send it.
   std::uint32_t cluster_version_max = 1;
+  // Of a member with an open log. Programs before cluster version 15 do not send them.
+  std::uint64_t number = 0;
+  std::uint64_t members_index = 0;  ///< its configuration is from this entry, or an earlier one
 };
 
 [[nodiscard]] inline bool is_observer(const peer_hello& hello) {

@@ -29,6 +29,7 @@ public:
     std::uint64_t incarnation = 0;
     std::string data_id;
     time_point since;
+    std::string address{};  ///< that the process advertises
   };
 
   /// How to react to the first hello of a session.

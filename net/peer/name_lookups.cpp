@@ -22,7 +22,10 @@ result<name_lookups::endpoints> ask_resolver(const std::string& address, int fla
   addrinfo* list = nullptr;
   const int failure = ::getaddrinfo(std::string(parts.bare_host()).c_str(),
                                     std::string(parts.port).c_str(), &hints, &list);
-  if (failure != 0) return error{errc::unavailable, ::gai_strerror(failure)};
+  if (failure != 0) {
+    const bool is_final = failure == EAI_NONAME || failure == EAI_NODATA;
+    return error{is_final ? errc::not_found : errc::unavailable, ::gai_strerror(failure)};
+  }
   name_lookups::endpoints found;
   for (const addrinfo* one = list; one != nullptr; one = one->ai_next) {
     auto& endpoint = found.emplace_back();

@@ -19,7 +19,8 @@ namespace cairn::net {
 class name_lookups {
 public:
   using endpoints = std::vector<boost::asio::ip::tcp::endpoint>;
-  /// Gets at least one endpoint, or `unavailable` with the resolver's reason.
+  /// Gets at least one endpoint, or the resolver's reason. not_found: the name has no address;
+  /// unavailable: the lookup has failed.
   using callback = std::function<void(const result<endpoints>&)>;
 
   explicit name_lookups(boost::asio::io_context& io);

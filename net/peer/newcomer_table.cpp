@@ -5,11 +5,12 @@
 namespace cairn::net {
 
 newcomer_table::verdict newcomer_table::judge(const question& asked, const std::string& data_id,
-                                              std::optional<std::uint64_t> linked, time_point now) {
-  if (linked == asked.incarnation) return verdict::admit;
-  if (asked.address.empty()) return linked ? verdict::linked_else : verdict::admit;
+                                              const link_table::link* linked, time_point now) {
+  if (linked != nullptr && linked->incarnation == asked.incarnation) return verdict::admit;
+  const verdict if_nobody = linked != nullptr ? verdict::linked_else : verdict::admit;
+  if (asked.address.empty()) return if_nobody;
   const auto trusted = trusted_.find(asked.node);
-  if (!linked && trusted != trusted_.end() && trusted->second == asked.incarnation)
+  if (linked == nullptr && trusted != trusted_.end() && trusted->second == asked.incarnation)
     return verdict::admit;
 
   std::erase_if(findings_, [&](const auto& one) {
@@ -24,20 +25,18 @@ newcomer_table::verdict newcomer_table::judge(const question& asked, const std::
   if (!known->second.at) return verdict::wait;
 
   const auto& holder = known->second.holder;
-  if (holder && holder->data_id == data_id && holder->incarnation != asked.incarnation) {
-    switch (standing_of(*holder)) {
-      case peer_standing::member:
-        return verdict::copy;
-      case peer_standing::undecided:
-        known->second = {};  // it decides soon, so ask again
-        return verdict::probe;
-      case peer_standing::resigned:
-        // It keeps its links for operators. They must not lock out the process that has the data.
-        if (linked == holder->incarnation) return verdict::admit;
-        break;
-    }
+  if (!holder || holder->data_id != data_id) return if_nobody;
+  // The stored address wins against a link to a process that is elsewhere.
+  if (holder->incarnation == asked.incarnation)
+    return linked != nullptr && linked->address != asked.address ? verdict::admit : if_nobody;
+  if (standing_of(*holder) == peer_standing::member) return verdict::copy;
+  if (standing_of(*holder) == peer_standing::undecided) {
+    known->second = {};  // it decides soon, so ask again
+    return verdict::probe;
   }
-  return linked ? verdict::linked_else : verdict::admit;
+  // It keeps its links for operators. They must not lock out the process that has the data.
+  return linked != nullptr && linked->incarnation == holder->incarnation ? verdict::admit
+                                                                         : if_nobody;
 }
 
 void newcomer_table::found(const question& asked, std::optional<peer_hello> holder,

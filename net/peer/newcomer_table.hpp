@@ -3,6 +3,7 @@
 // its original, so only the member's stored address can tell them apart. Pure: the caller probes.
 
 #include "net/peer/hello.hpp"
+#include "net/peer/link_table.hpp"
 
 #include <chrono>
 #include <cstdint>
@@ -39,9 +40,9 @@ public:
     copy,         ///< another process with this data directory runs at the address
   };
 
-  /// `linked`: the incarnation that has the link to this node now.
+  /// `linked`: the link to this node; null: there is none.
   [[nodiscard]] verdict judge(const question& asked, const std::string& data_id,
-                              std::optional<std::uint64_t> linked, time_point now);
+                              const link_table::link* linked, time_point now);
   /// `holder`: the process at the address, if it has the member's node id and cluster.
   void found(const question& asked, std::optional<peer_hello> holder, time_point now);
 

@@ -177,6 +177,35 @@ class Copies(Case):
         self.wait_retired(copy)
         self.assert_nobody_retired()
 
+    def test_a_clone_that_advertises_the_address_of_its_original_retires(self):
+        self.begin()
+        original = self.cluster.followers()[0]
+        clone = self.copy_of(original, self.snapshot(original), "--advertise-host", "127.0.0.1")
+        clone.peer = original.peer.replace("127.0.0.1", "127.0.0.2")
+        self.wait_retired(clone.spawn())
+        self.assert_nobody_retired()
+
+    def test_a_member_that_has_missed_a_move_does_not_retire_the_moved_node(self):
+        self.begin(args=())
+        first, left_behind, late = self.cluster
+        late.stop()
+        left_behind.stop()
+        moved = self.cluster.nodes["n2"] = self.copy_of(left_behind, left_behind.directory).start()
+        self.addCleanup(left_behind.close)
+        wait_until(lambda: self.cluster.members()["n2"]["peer"] == moved.peer, 60, self.cluster.said)
+        self.settle([first, moved])
+        first.stop()
+        moved.pause()
+        left_behind.args += ["--election-ms", "60000"]
+        late.args += ["--election-ms", "60000"]
+        start_all([left_behind, late])
+        late.wait_metric("cairn_peer_links", 1)
+        moved.resume()
+        wait_until(lambda: "n3 lags" in moved.output(), 60, moved.output)
+        left_behind.kill()
+        first.start()
+        self.assert_nobody_retired()
+
     def test_an_old_copy_never_makes_its_original_retire(self):
         self.begin()
         leader, (original, _) = self.cluster.wait_leader(), self.cluster.followers()

@@ -23,6 +23,11 @@ struct guarded_world {
     };
     config.guard = {.is_active = [] { return true; },
                     .standing = [this] { return standing.load(); },
+                    .progress =
+                        [] {
+                          return member_progress{1, 10, 20};
+                        },
+                    .has_removed = [](const peer_hello& hello) { return hello.number == 7; },
                     .replaces = [](const peer_hello& hello) { return hello.cluster_id == "c0"; },
                     .on_disowned = [this](peer_refusal why, const std::string&,
                                           const std::string&) { disowned = why; }};
@@ -83,12 +88,17 @@ TEST_CASE_FIXTURE(guarded_world, "guard: only the replaced cluster hears `replac
 }
 
 TEST_CASE_FIXTURE(guarded_world, "guard: only the member itself at its address makes a copy") {
-  const auto newcomer = testing::right_hello("n2", "c1");
+  auto newcomer = testing::right_hello("n2", "c1");
+  newcomer.number = 2;
+  newcomer.members_index = 20;
   auto holder = newcomer;
   holder.incarnation += 1;
   bool is_copy = false;
   SUBCASE("the original") {
     is_copy = true;
+  }
+  SUBCASE("this node has missed a change of the members") {
+    newcomer.members_index = 21;
   }
   SUBCASE("another node") {
     holder.node_id = "n3";
@@ -104,12 +114,30 @@ TEST_CASE_FIXTURE(guarded_world, "guard: only the member itself at its address m
   CHECK((greet(newcomer).refusal.why == peer_refusal::copy) == is_copy);
 }
 
+TEST_CASE_FIXTURE(guarded_world, "guard: a node's own objection to a welcome does not retire it") {
+  auto removed = testing::right_hello("n3", "c1");
+  removed.number = 7;
+  CHECK(greet(removed).refusal.why == peer_refusal::removed);
+  endpoint->connect("n2", stored.address());
+  auto caller = stored.accept();
+  REQUIRE(caller);
+  const auto first = caller->receive_frame();
+  REQUIRE(first);
+  removed.session = decode_hello(first->body)->session;
+  REQUIRE(caller->send(encode_hello(peer_frame_type::welcome, removed)));
+  REQUIRE(stored.accept());  // its next dial
+  CHECK(disowned == peer_refusal::none);
+}
+
 TEST_CASE_FIXTURE(guarded_world, "guard: a refusal counts only from a member's stored address") {
   peer_refusal_note note{peer_refusal::copy, "why", "n2", "c1"};
   std::string dialled = "n2";
   auto believed = peer_refusal::none;
   SUBCASE("copy") {
     believed = peer_refusal::copy;
+  }
+  SUBCASE("removed") {
+    note.why = believed = peer_refusal::removed;
   }
   SUBCASE("replaced") {
     note.why = believed = peer_refusal::replaced;

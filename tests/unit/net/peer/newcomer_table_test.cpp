@@ -21,7 +21,8 @@ struct newcomer_world {
     return x;
   }
   verdict judge(std::optional<std::uint64_t> linked = {}) {
-    return table.judge(asked, "d", linked, now);
+    const link_table::link link{0, linked.value_or(0), "d", {}, linked_at};
+    return table.judge(asked, "d", linked ? &link : nullptr, now);
   }
   verdict after_probe(std::optional<peer_hello> holder, std::optional<std::uint64_t> linked = {}) {
     REQUIRE(judge(linked) == verdict::probe);
@@ -32,6 +33,7 @@ struct newcomer_world {
 
   newcomer_table table;
   newcomer_table::question asked{"b", 2, "b:1"};
+  std::string linked_at = "b:1";
   newcomer_table::time_point now;
 };
 
@@ -71,6 +73,16 @@ TEST_CASE_FIXTURE(newcomer_world, "newcomers: a link that still answers keeps it
 
 TEST_CASE_FIXTURE(newcomer_world, "newcomers: a process that has stopped serving loses its link") {
   CHECK(after_probe(process(1, k_peer_resigned), 1) == verdict::admit);
+}
+
+TEST_CASE_FIXTURE(newcomer_world, "newcomers: the stored address wins against a link elsewhere") {
+  linked_at = "b:2";
+  SUBCASE("the newcomer is there") {
+    CHECK(after_probe(process(2), 1) == verdict::admit);
+  }
+  SUBCASE("nobody is there") {
+    CHECK(after_probe({}, 1) == verdict::linked_else);
+  }
 }
 
 TEST_CASE_FIXTURE(newcomer_world, "newcomers: an undecided process is asked again") {
