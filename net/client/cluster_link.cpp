@@ -22,6 +22,22 @@ constexpr std::chrono::milliseconds k_learnt_connect_timeout = 1s;
 constexpr std::size_t k_nodes_max = 64;
 constexpr const char* k_members_target = "/v1/cluster";
 
+bool is_retirement(const http_answer& answer) {
+  return answer.status == 503 &&
+         to_problem(answer).detail.find("this node is retired") != std::string::npos;
+}
+
+/// A retired node never recovers, and what it still answers is outdated.
+bool is_from_retired_node(http_client& node, const http_request& request,
+                          const http_answer& answer) {
+  if (request.target.starts_with("/readyz")) return false;  // the caller asks about one node
+  if (request.method != "GET") return is_retirement(answer) && !to_problem(answer).outcome_unknown;
+  if (request.target != k_members_target || answer.status != 200) return is_retirement(answer);
+  if (!text_of(answer_object(answer.body), "leader").empty()) return false;
+  const auto ready = node.exchange({.target = "/readyz"});
+  return ready && is_retirement(*ready);
+}
+
 }  // namespace
 
 cluster_link::cluster_link(client_options options, const std::vector<server_address>& servers,
@@ -124,6 +140,7 @@ result<http_answer> cluster_link::finish_sent(const http_request& request) {
 result<http_answer> cluster_link::attempt(const http_request& request, node_choice to) {
   drop_unanswered();
   std::string tried;
+  std::optional<std::pair<node*, http_answer>> retired;  // counts only if no other node answers
   for (node* one : candidates(to)) {
     if (is_interrupted(options_)) break;
     reused_ = one->http.is_connected();
@@ -139,12 +156,22 @@ result<http_answer> cluster_link::attempt(const http_request& request, node_choi
     latest_server_ = one->http.server().authority();
     if (to == node_choice::follower) one->read_turn = ++read_turn_;
     auto answer = one->http.exchange(request);
+    if (answer && nodes_.size() > 1 && is_from_retired_node(one->http, request, *answer)) {
+      avoid(*one);
+      retired.emplace(one, *std::move(answer));
+      continue;
+    }
     const bool wrong_port =
         answer && answer->status == 400 && to_problem(*answer).code == "wrong-port";
     if (!answer || (answer->status != 421 && !wrong_port)) return judge(std::move(answer));
     // Addresses are reused, for example by the pods of another cluster.
     tried += (tried.empty() ? "" : "; ") + latest_server_ + ": " + to_problem(*answer).detail;
     avoid(*one);
+  }
+  if (retired) {
+    latest_ = retired->first;
+    latest_server_ = latest_->http.server().authority();
+    return judge(std::move(retired->second));
   }
   return fail({client_phase::unreachable},
               {errc::unavailable, fmt::format("cannot reach any node ({})", tried)});

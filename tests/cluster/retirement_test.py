@@ -16,7 +16,7 @@ from harness.access import Access, GuardedCluster, owner_rules
 from harness.case import bin_dir, main, wait_until
 from harness.cluster import LOG, Cluster, Member
 from harness.node import STEADY_LEADER, Node, address_of, cairn
-from harness.rpc import RpcCase, api, health
+from harness.rpc import RpcCase, health
 from harness.secure import SecureCase
 from harness.streams import Streams, path
 
@@ -111,6 +111,19 @@ class Removed(RpcCase):
         for said in (doctor("-s", node.url, "doctor"), doctor("doctor", node.directory)):
             self.assertRegex(said, "is retired, because it was removed.*--join")
             self.assertNotIn("recover", said)
+
+    def test_commands_pass_over_a_retired_server(self):
+        cluster = self.enterContext(Cluster(self.dir, 2, STEADY_LEADER)).start()
+        first, gone = cluster
+        self.assertEqual(cluster.remove(gone.node_id).status // 100, 2)
+        wait_retired(gone, "removed")
+        Streams(first).append("later", 1)
+        read = cairn("-s", f"{gone.http},{first.http}", "read", "--stream", "later", "--format", "raw", text=True)
+        self.assertEqual((read.returncode, read.stdout, read.stderr), (0, "1\n", ""))
+        first.kill()
+        alone = cairn("-s", f"{gone.http},{first.http}", "undo", text=True)
+        self.assertEqual(alone.returncode, 1)
+        self.assertIn("is retired", alone.stderr)
 
     def test_a_removed_node_refuses_in_every_protocol_also_after_a_restart(self):
         cluster = self.enterContext(Cluster(self.dir, 2, [*STEADY_LEADER, "--kafka", "127.0.0.1:0"])).start()
