@@ -21,16 +21,17 @@ constexpr std::array<retirement_words, 5> k_retirement_words{{
      "use the cluster's other nodes. Stop this one, and empty its data directory; or run 'cairnd "
      "recover' on it to make it a cluster of its own"},
     {"replaced", "this node is retired, because a recovered cluster has replaced its own",
-     "use the recovered cluster. Save any records that only this node has; then stop it, empty its "
+     "use the recovered cluster. Use 'cairn read' for records that only this node has; then stop "
+     "it, empty its "
      "data directory, and start it with --join. If 'recover --replace' was a mistake, stop the "
      "recovered node, delete the file 'retired' here, and restart"},
     {"removed", "this node is retired, because it was removed from its cluster",
      "use the cluster's other nodes. To add this one again, stop it, empty its data directory, and "
      "start it with --join"},
     {"deleted", "this node is retired, because its data directory was deleted",
-     "unless other nodes or a backup have its records, read them before you stop it: its open "
-     "files are the last copy. Then remove it from its cluster, and start it with an empty "
-     "directory"},
+     "if it is the only voter, save what 'cairn backup' or reads can still get before you stop it: "
+     "only its open files are left. Otherwise remove it from its cluster, and let it join with an "
+     "empty directory"},
     {"unknown", "this node is retired, because its data directory has the file 'retired'",
      "see its log for the cause. Stop it, and empty its data directory; or run 'cairnd recover' on "
      "it to make it a cluster of its own"},
