@@ -64,7 +64,7 @@ int run_doctor(const doctor_options& options, const global_options& global) {
           print_error(retired.text + ' ' + retired.advice);
         return report_failure(*client, done.error(), global);
       }
-      if (is_given) console::compare_servers(*client, client_options_of(global), findings);
+      if (is_given) console::compare_servers(*client, asked, findings);
     }
   }
   if (interrupted()) return exit_interrupted;

@@ -53,7 +53,8 @@ std::string why_behind(const situation& seen, const node_view& leader, const v1:
   const bool here = view != nullptr && !view->silent;
   if (here && !view->no_raft && view->raft.fenced()) {
     advice = advice_for_fence(who, view->raft.fence_reason());
-    return fmt::format("{} {}: its log is fenced ({}).", who, lag, view->raft.fence_reason());
+    return fmt::format("{} {}: its log is fenced ({}).", who, behind == 0 ? "stores nothing" : lag,
+                       view->raft.fence_reason());
   }
   if (here && !view->no_raft && view->raft.disk_full()) {
     advice = k_advice_full;
