@@ -52,6 +52,14 @@ private:
   storage::env& env_;
 };
 
+/// An only voter and its copy each elect themselves. In one term, a learner would take their
+/// entries for the same ones, and mix two histories. In different terms it stops serving.
+void skip_terms(raft::hard_state& state, storage::env& env) {
+  constexpr std::uint64_t k_skipped_max = 10'000;
+  state.term = term_id(state.term.value() + 1 + env.random_u64() % k_skipped_max);
+  state.vote = raft::k_nobody;
+}
+
 }  // namespace
 
 actor_settings::actor_settings() {
@@ -149,7 +157,11 @@ status node_actors::open_and_spawn(storage::recovery_report& report,
     return boot ? streams.error() : boot.error();
   }
   if (config_.await_members && !config_.retirement.is_retired()) {
-    dial_members(boot->configs.empty() ? boot->start_config : boot->configs.back().config);
+    const auto& members = boot->configs.empty() ? boot->start_config : boot->configs.back().config;
+    dial_members(members);
+    if (members.voters == raft::node_set{raft::node_id(member_.self.number)} &&
+        !members.learners.empty())
+      skip_terms(boot->state, env_);
     config_.await_members(member_.self.number, *boot);
   }
   reader_ = (*store)->reader();

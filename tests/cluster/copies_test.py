@@ -177,6 +177,23 @@ class Copies(Case):
         self.wait_retired(copy)
         self.assert_nobody_retired()
 
+    def test_a_standby_never_mixes_the_records_of_an_only_voter_and_its_old_copy(self):
+        self.begin(size=1)
+        original, standby = self.cluster["n1"], self.cluster.make_standby().start()
+        self.settle([standby])
+        snapshot = self.snapshot(original)
+        original.stop()
+        self.assertEqual(append(original.start(), "of the original").status, 201)
+        self.settle([standby])
+        original.stop()
+        standby.pause()
+        copy = self.copy_of(original, snapshot).start()
+        for _ in range(10):
+            self.assertEqual(append(copy, "of the copy").status, 201)
+        standby.resume()
+        wait_until(lambda: "stopped serving" in standby.output(), 60, lambda: standby.ask(f"{STREAM}/records"))
+        self.assertEqual(append(original.start(), "still here").status, 201)
+
     def test_a_clone_that_advertises_the_address_of_its_original_retires(self):
         self.begin()
         original = self.cluster.followers()[0]
