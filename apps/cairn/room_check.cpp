@@ -38,7 +38,7 @@ void room_check::guard_undo(backup::restore_options& options, bool force) {
     status fits = connect();
     watches_cap_ = !force && room_.cap_bytes() != 0;
     if (fits) fits = check_cap_first(size);
-    if (fits && !force && !room_.awaits_uploads()) fits = check_disks(size);
+    if (fits && !force) fits = check_disks(size);
     return fits ? warn_of_quotas(size) : fits;
   };
   options.recheck_room = [this](const backup::copy_size& size) { return check_cap(size, true); };
@@ -151,6 +151,13 @@ status room_check::check_disks(backup::copy_size& size) {
     if (disk_bytes == 0 || room >= size.disk_bytes() || member_stands_by(*client_, name)) continue;
     if (auto known = size.measure(); !known) return known;
     if (room >= size.disk_bytes()) continue;
+    if (room_.awaits_uploads()) {
+      warn_(fmt::format(
+          "the copy takes {}, but {} has room for {}, so the undo will wait for uploads. While a "
+          "disk is full, appends may be refused, and other removals become final",
+          bytes_text(size.disk_bytes()), name, bytes_text(room)));
+      return {};
+    }
     return error{errc::disk_full,
                  fmt::format("nothing was restored: the copy takes {}, but {} has room for {}. A "
                              "full disk refuses appends.\n  Make room. Or save the records with "

@@ -167,7 +167,7 @@ class Cap(RoomCase):
             end = [self.api.append("a", os.urandom(250_000).hex()) for _ in range(16)][-1]["position"] + 1
             wait_moved([self.node], end)
         self.delete("a")
-        self.cairn("undo", "a")
+        self.assertIn("other removals become final", self.said("undo", "a"))
         self.assertEqual(self.bounds("a"), (0, 80))
 
 
