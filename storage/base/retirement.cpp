@@ -18,13 +18,14 @@ struct retirement_words {
 
 constexpr std::array<retirement_words, 5> k_retirement_words{{
     {"copy", "this node is retired, because its data is a copy of another running node's",
-     "use the cluster's other nodes. Stop this one, and empty its data directory; or run 'cairnd "
-     "recover' on it to make it a cluster of its own"},
+     "use the cluster's other nodes. Use 'cairn read' for records that only this node has; then "
+     "stop it, and empty its data directory. Or run 'cairnd recover' on it to make it a cluster of "
+     "its own"},
     {"replaced", "this node is retired, because a recovered cluster has replaced its own",
      "use the recovered cluster. Use 'cairn read' for records that only this node has; then stop "
-     "it, empty its "
-     "data directory, and start it with --join. If 'recover --replace' was a mistake, stop the "
-     "recovered node, delete the file 'retired' here, and restart"},
+     "it, empty its data directory, and start it with --join. If 'recover --replace' was a "
+     "mistake, stop the recovered node, delete the file 'retired' here, restart, and remove the "
+     "recovered node from this cluster"},
     {"removed", "this node is retired, because it was removed from its cluster",
      "use the cluster's other nodes. To add this one again, stop it, empty its data directory, and "
      "start it with --join"},
