@@ -35,8 +35,9 @@ std::string recovery_drill::run(watched_bucket& original, const model& records,
   const auto is_well = [this] {
     const auto shown = node_.store().admission().uploads.get();
     const v1::HistoryRow head = head_of(node_.store());
-    // A merge that has got wrong bytes rests for ten minutes.
-    const bool is_calm = shown->trouble.empty() || shown->trouble.starts_with("cannot merge");
+    // A merge that has got wrong bytes rests for ten minutes, and a sweep until the next one.
+    const bool is_calm = shown->trouble.empty() || shown->trouble.starts_with("cannot merge") ||
+                         shown->trouble.starts_with("cannot remove dead records");
     return shown->writes && !shown->takes_over && is_calm && !head.may_have_holes() &&
            head.findings().missing_packs() == 0;
   };
