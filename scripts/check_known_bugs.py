@@ -3,7 +3,7 @@
 
 usage: check_known_bugs.py [ROOT]
 
-Every bug from 1 to 100 must have a row. All files, tests and scripts that a row names must exist.
+Every bug from 1 to 102 must have a row. All files, tests and scripts that a row names must exist.
 Prints one line per problem, and exits with 1 if there are any.
 """
 
@@ -11,7 +11,7 @@ import re
 import sys
 from pathlib import Path
 
-BUGS = 100
+BUGS = 102
 PLANTED = "sim/planted_bug_test.cpp"
 
 

@@ -29,6 +29,7 @@ LABELS = {
     "kafka_(unsupported_)?requests": "api",
     "log_append_failures": "log, code",
     "log_cursors_expired": "",
+    "node_retired": "cause: copy, replaced, removed, deleted, unknown",
     "peer_cut": "role: node, observer",
     "peer_dropped": "reason",
     "peer_link_up": "peer",
