@@ -18,6 +18,15 @@ def heartbeats(member, node):
 
 
 class Failover(Case):
+    def group_or_none(self):
+        """librdkafka asks every listed broker, and fails if the dead one's error comes last."""
+        try:
+            return Rdkafka(self, self.cluster.wait_leader().bootstrap).member_ids("billing")
+        except confluent_kafka.KafkaException as failed:
+            if failed.args[0].code() != confluent_kafka.KafkaError._TRANSPORT:
+                raise
+            return None
+
     def setUp(self):
         super().setUp()
         self.cluster = self.enterContext(BrokerCluster(self.dir, args=["--kafka-partitions", str(PARTITIONS)])).start()
@@ -62,7 +71,7 @@ class Failover(Case):
                 heartbeats(member, node) >= count + 2 for node, count in zip(self.cluster.live(), counts, strict=True)),
                 LIMIT_S, lambda: f"heartbeats of {members}; {self.cluster.said()}")
         self.assertEqual([member.changes for member in members], changes)
-        self.assertEqual(Rdkafka(self, self.cluster.wait_leader().bootstrap).member_ids("billing"), group)
+        self.assertEqual(wait_until(self.group_or_none, LIMIT_S, self.cluster.said), group)
 
         for member in members:
             member.close()
