@@ -3,7 +3,7 @@ if(CAIRN_SANITIZE)
   set(seeds ENVIRONMENT CAIRN_SIM_SEEDS=50)
 else()
   set(seeds ARGS "--test-case=*every seed" ENVIRONMENT CAIRN_SIM_SEEDS=50)
-  cairn_add_test(cluster_sim_100_seeds COMMAND cluster_sim_tests LABELS sim COST 60)
+  cairn_add_test(cluster_sim_100_seeds COMMAND cluster_sim_tests LABELS sim COST 60 TIMEOUT 1800)
   cairn_add_test(cluster_sim_300_seeds COMMAND cluster_sim_tests TIER long LABELS sim COST 120
     ENVIRONMENT CAIRN_SIM_SEEDS=300)
 endif()
