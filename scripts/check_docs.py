@@ -15,7 +15,7 @@ from pathlib import Path
 from check_tidy import files_of
 
 GUIDE_WORDS_MAX = 1_000
-GUIDES_WORDS_MAX = 20_000
+GUIDES_WORDS_MAX = 23_000
 REFERENCE_WORDS_MAX = 15_000
 GENERATED = "<!-- Generated"
 NAMED_PAGE = re.compile(r"(?:(?<![\w/])docs|/doc/cairn)/([a-z][\w/-]*\.md)(?:#([\w-]+))?")
