@@ -18,7 +18,7 @@ cairn_library(cli KIND cold
     bench_command.cpp
     cluster_command.cpp completion_command.cpp first_release_commands.cpp json_fields.cpp
     history_command.cpp largest_streams.cpp quotas_command.cpp
-    settings_command.cpp transactions_command.cpp
+    settings_command.cpp stream_choice.cpp transactions_command.cpp
     log_level_command.cpp numbers.cpp progress_bar.cpp read_command.cpp ready_command.cpp
     recorder_command.cpp removal.cpp replay_command.cpp replay_printer.cpp room_check.cpp
     screen.cpp sim_command.cpp streams_command.cpp suggestion.cpp undo_command.cpp verify_command.cpp

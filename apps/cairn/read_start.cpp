@@ -4,8 +4,10 @@
 #include "net/client/server_address.hpp"
 #include "net/text/rfc3339.hpp"
 #include "net/text/scan.hpp"
+#include "storage/base/amount.hpp"
 
 #include <algorithm>
+#include <chrono>
 #include <fmt/format.h>
 
 namespace cairn::cli {
@@ -73,6 +75,24 @@ std::optional<std::string> http_time_of(std::string_view text) {
   time += time_of_day_at(in);
   time += zone_at(in);
   return net::parse_time(time) ? std::optional(time) : std::nullopt;
+}
+
+std::optional<unix_ms> moment_of(std::string_view text) {
+  if (const auto exact = http_time_of(text)) return net::parse_time(*exact);
+  const auto since_epoch = std::chrono::system_clock::now().time_since_epoch();
+  auto left = static_cast<std::uint64_t>(since_epoch / std::chrono::milliseconds(1));
+  if (text == "now") return static_cast<unix_ms>(left);
+  if (text.ends_with(" ago")) text.remove_suffix(4);
+  if (text.starts_with('-')) text.remove_prefix(1);  // as for journalctl
+  do {
+    const std::size_t unit = text.find_first_not_of("0123456789");
+    const std::string_view part = text.substr(0, text.find_first_of("0123456789", unit));
+    const auto age_ms = milliseconds_from_text(part);
+    if (unit == std::string_view::npos || !age_ms) return std::nullopt;
+    left -= std::min(left, *age_ms);
+    text.remove_prefix(part.size());
+  } while (!text.empty());
+  return static_cast<unix_ms>(left);
 }
 
 result<start_option> parse_start_option(std::string_view from, std::string_view time) {

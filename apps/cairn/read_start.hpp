@@ -2,6 +2,7 @@
 // The options --from and --from-time: where a read starts.
 
 #include "net/client/log_client.hpp"
+#include "storage/base/ids.hpp"
 #include "storage/base/result.hpp"
 
 #include <cstdint>
@@ -21,6 +22,12 @@ struct start_option {
 /// A time as the HTTP API takes it, from that form or from a date with an optional time of day and
 /// zone, such as "2026-11-22" or "2026/11/22 21:00 +0100". Without a zone it is UTC.
 [[nodiscard]] std::optional<std::string> http_time_of(std::string_view text);
+
+inline constexpr std::string_view k_moments_expected =
+    "a time such as 2026-11-22 or '2026-11-22 21:00' (UTC), or an age such as 90s, 30m, 1h or 7d";
+
+/// What http_time_of() takes, "now", or an age such as "1h" or "1h30m", by this machine's clock.
+[[nodiscard]] std::optional<unix_ms> moment_of(std::string_view text);
 
 /// `time` is used unless it is empty. invalid_argument: the message names the option.
 [[nodiscard]] result<start_option> parse_start_option(std::string_view from, std::string_view time);

@@ -3,6 +3,7 @@
 
 #include "apps/cairn/choice.hpp"
 #include "apps/cairn/numbers.hpp"
+#include "apps/cairn/stream_choice.hpp"
 #include "proto/topics.hpp"
 #include "storage/base/amount.hpp"
 #include "storage/base/topic.hpp"
@@ -36,21 +37,6 @@ inline CLI::Option* add_text_option(CLI::App& command, const std::string& flag,
                                     std::optional<std::string>& into, const std::string& help) {
   return command.add_option_function<std::string>(
       flag, [&into](const std::string& word) { into = word; }, help);
-}
-
-/// --topic T, which is --prefix T~. @pre the command has --prefix.
-inline CLI::Option* add_topic_option(CLI::App& command, std::optional<std::string>& prefix,
-                                     const std::string& help) {
-  const auto take = [&prefix](const std::string& topic) {
-    prefix = proto::stream_of_topic(topic) + k_partition_mark;
-  };
-  const auto check = [](const std::string& topic) {
-    const bool is_name = !topic.empty() && topic.find(k_partition_mark) == std::string::npos;
-    return is_name ? "" : "expected the name of a topic, without ~ and a partition";
-  };
-  return command.add_option_function<std::string>("--topic", take, help)
-      ->check(check)
-      ->excludes("--prefix");
 }
 
 inline void add_subscription_operand(CLI::App& command, std::string& into) {

@@ -22,3 +22,16 @@ TEST_CASE("start time: dates and ordinary times are UTC unless they name a zone"
         "2026-01-02 9", "2026-01-02 24:00", "2026-01-02 09:30 CET", "2026-01-02 09:30 pm", "-5"})
     CHECK_MESSAGE(!cairn::cli::http_time_of(bad), bad);
 }
+
+TEST_CASE("start time: an age counts back from now, and needs a unit in each part") {
+  using cairn::cli::moment_of;
+  for (const std::string age : {"90m", "1h30m", "-90m", "90m ago", "5400s"}) {
+    const auto before = moment_of("now").value_or(0);
+    const auto now = moment_of(age).value_or(0) + 5'400'000;
+    CHECK_MESSAGE((before <= now && now <= moment_of("now")), age);
+  }
+  CHECK(moment_of("2026-01-02") == 1'767'312'000'000);
+  CHECK(moment_of("999999d") == 0);
+  for (const std::string bad : {"", "-", "h", "-5", "1h30", "1.5h", "1M", "1 h", " ago"})
+    CHECK_MESSAGE(!moment_of(bad), bad);
+}
