@@ -78,6 +78,18 @@ proto::compaction_mark mark_since(const stream_state& state, const v1::RemovalRo
           then == nullptr || purged > then->purged_offset() ? purged : 0};
 }
 
+/// The runs below this floor were dead before the removal. It does not rise during an undo.
+storage::run_floor dead_before(const stream_state& state, const last_seen& s) {
+  if (const auto* const then = stream_in(*s.removal, s.view.id)) return floor_before(*then);
+  return {.position = state.kept().floor_of(s.view.id).value_or(storage::run_floor{}).position};
+}
+
+storage::run as_gap(storage::run r) {
+  shared_bytes none;
+  cut_to({r.offset + r.cut, r.end_offset(), true}, r, none);
+  return r;
+}
+
 class removed_search : run_search {
 public:
   removed_search(const read_source& source, read_outcome& out)
@@ -259,6 +271,7 @@ private:
   status copy(const removed_place& place) {
     next_ = append_end_ = place.offset;
     read_end_ = place.end;
+    dead_ = {};
     while (wants_more()) {
       storage::run_floor from{.offset = next_};
       const auto s = source_.streams.with_state(
@@ -266,7 +279,9 @@ private:
             if (source_.streams.is_stale(state)) return stale_files();
             round_ = state.compaction().finished_round();
             from.position = state.applied().kept_below.value();
-            return last_seen_at(state, place, tables);
+            auto seen = last_seen_at(state, place, tables);
+            if (seen && seen->view.may_have_gaps) dead_ = dead_before(state, *seen);
+            return seen;
           });
       if (!s) return s.error();
       if (read_end_ > s->view.info.bounds.next.value())
@@ -291,9 +306,11 @@ private:
         for (const run& r : runs_) {
           // Gap rows overlap, so a later row may have the offset.
           if (!wants_more() || r.end_offset() <= next_ || r.offset + r.cut > next_) continue;
-          bytes_ += chosen.add(state, r, page_);
+          // A gap row can span the floor. The node that had it has then named too low a start.
+          const bool is_gap = r.is_gap() || !dead_.keeps(r);
+          bytes_ += chosen.add(state, is_gap ? as_gap(r) : r, page_);
           next_ = r.end_offset();
-          if (!r.is_gap()) append_end_ = next_ + r.rest_count;
+          if (!is_gap) append_end_ = next_ + r.rest_count;
         }
       });
       if (s.may_have_gaps && is_overtaken(source_.streams, tables.cleaned(table).get(),
@@ -317,6 +334,7 @@ private:
   // Of the stream that is being copied.
   std::uint64_t next_ = 0;
   std::uint64_t append_end_ = 0;
+  storage::run_floor dead_;  // see dead_before()
   std::uint64_t round_ = 0;  // the finished one when its tables were taken
 };
 

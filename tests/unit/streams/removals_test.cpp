@@ -4,7 +4,7 @@
 #include "storage/base/text.hpp"
 #include "tests/support/keyed_writes.hpp"
 #include "tests/unit/streams/checked_state.hpp"
-#include "tests/unit/streams/tiered_streams.hpp"
+#include "tests/unit/streams/modelled_stream.hpp"
 
 namespace cairn::testing::removals_test {
 
@@ -370,6 +370,45 @@ TEST_CASE("removals: a lost pack is given up only when those that keep its recor
   CHECK(s.head().findings().missing_packs() == 0);
   CHECK(s.status.trouble == "");
   CHECK(s.log->streams()->summary().kept_removals == 1);
+}
+
+// Another node may have a gap row there, which begins below the floor.
+TEST_CASE("removals: an undo that starts too low gets gaps for what had expired before") {
+  gap_reads_test::modelled_stream s;
+  s.write({.what = op::patch_settings{patch_of("undo_ms", k_hour_ms)}});
+  const auto keep_for = [&s](std::uint64_t ms) {
+    settings_change change;
+    change[number_of_setting(&stream_settings::retention_ms)] = ms;
+    s.write({"s", op::configure{change}});
+  };
+  keep_for(60'000);
+  s.append("ab");
+  s.begin_round();
+  s.env.advance_ms(40'000);
+  s.append("cd");
+  s.env.advance_ms(30'000);
+  s.write_control();
+  const stream_info was = s.info();
+  REQUIRE(was.bounds.lowest.value() == 2);
+  SUBCASE("a deletion") {
+    s.write({"s", op::remove{}});
+  }
+  SUBCASE("a shorter retention") {
+    keep_for(1000);
+  }
+  const std::uint64_t removal = s.log->streams()->with_state(
+      [](const actors::stream_state& now, const auto&) { return now.kept().head().last_number(); });
+
+  const actors::read_outcome got =
+      s.ask({removed_query{.places = {{removal, was.stream_id, 0, 0, 4}}}});
+  REQUIRE_MESSAGE(got.code == errc::none, got.detail);
+  const auto page = proto::decode_page(got.as<backup_reply>().page);
+  REQUIRE(page.ok());
+  std::string runs;
+  for (const proto::saved_run& r : page->runs) {
+    if (r.count > 0) runs += fmt::format("{}+{}{} ", r.offset, r.count, r.is_gap() ? " gap" : "");
+  }
+  CHECK(runs == "0+2 gap 2+2 ");
 }
 
 TEST_CASE("removals: a catalog stays as long as the packs that only it names") {
