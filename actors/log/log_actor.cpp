@@ -114,6 +114,7 @@ void log_state::write(const persist& request) {
   } else {
     answer.times = store_->last_write();
     answer.segment = store_->log().active_base_index();
+    retire_if_deleted();  // a sync also succeeds in a file without a name
   }
   answer.room_bytes = store_->room_bytes();
   answer.room_frames = store_->room_frames();

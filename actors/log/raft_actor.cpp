@@ -91,6 +91,11 @@ caf::message_handler raft_state::client_handlers() {
   };
 }
 
+void raft_state::follow_retirement() {
+  if (config_.admission->retirement.is_retired() && !std::exchange(retired_, true))
+    replica_.retire(config_.admission->retirement.reason());
+}
+
 // No other node can have newer records, and a backup needs linearizable reads to save these.
 bool raft_state::has_last_copy() const {
   return retired_ && config_.admission->retirement.facts().cause == retirement_cause::deleted &&
@@ -102,6 +107,7 @@ caf::message_handler raft_state::storage_handlers() {
       [this](const persisted& done) {
         entered();
         time_written(done);
+        follow_retirement();  // this write may have found the data directory deleted
         replica_.persisted(done.ticket, done.code, done.detail,
                            {done.room_bytes, done.room_frames, done.short_of_room});
       },
@@ -213,8 +219,7 @@ void raft_state::flush() {
   flush_queued_ = false;
   now_ns_ = config_.env->monotonic_ns();
   replica_.set_time({now_ns_, config_.env->now_ms()});
-  if (config_.admission->retirement.is_retired() && !std::exchange(retired_, true))
-    replica_.retire(config_.admission->retirement.reason());
+  follow_retirement();
   replica_effects out = replica_.take();
   share_time();
   time_taken(out, now_ns_);

@@ -70,6 +70,7 @@ private:
   [[nodiscard]] caf::message_handler client_handlers();
   [[nodiscard]] caf::message_handler storage_handlers();
   [[nodiscard]] caf::message_handler group_handlers();
+  void follow_retirement();
   [[nodiscard]] bool has_last_copy() const;
   void entered();
   void queue_flush();

@@ -157,8 +157,12 @@ public:
   }
 
   bool is_unlinked() override {
-    struct stat facts {};
-    return ::fstat(opened_.number(), &facts) == 0 && facts.st_nlink == 0;
+    // This runs after each write. Asking for the times too would make the next write update them.
+    struct statx facts {};
+    if (::statx(opened_.number(), "", AT_EMPTY_PATH, STATX_NLINK, &facts) == 0)
+      return (facts.stx_mask & STATX_NLINK) != 0 && facts.stx_nlink == 0;
+    struct stat all {};  // some sandboxes deny statx()
+    return ::fstat(opened_.number(), &all) == 0 && all.st_nlink == 0;
   }
 
   void drop_cache() override { ::posix_fadvise(opened_.number(), 0, 0, POSIX_FADV_DONTNEED); }
