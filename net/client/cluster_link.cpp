@@ -22,20 +22,14 @@ constexpr std::chrono::milliseconds k_learnt_connect_timeout = 1s;
 constexpr std::size_t k_nodes_max = 64;
 constexpr const char* k_members_target = "/v1/cluster";
 
-bool is_retirement(const http_answer& answer) {
-  return answer.status == 503 &&
-         to_problem(answer).detail.find("this node is retired") != std::string::npos;
-}
-
-/// A retired node never recovers, and what it still answers is outdated.
-bool is_from_retired_node(http_client& node, const http_request& request,
-                          const http_answer& answer) {
-  if (request.target.starts_with("/readyz")) return false;  // the caller asks about one node
-  if (request.method != "GET") return is_retirement(answer) && !to_problem(answer).outcome_unknown;
-  if (request.target != k_members_target || answer.status != 200) return is_retirement(answer);
-  if (!text_of(answer_object(answer.body), "leader").empty()) return false;
-  const auto ready = node.exchange({.target = "/readyz"});
-  return ready && is_retirement(*ready);
+/// A retired node never recovers, and what it still answers is outdated. But whoever names only
+/// that node wants its records.
+bool should_ask_another(const http_request& request, const http_answer& answer, bool has_choice) {
+  if (!answer.retired || request.target.starts_with("/readyz")) return false;
+  if (answer.status == 503) return request.method == "GET" || !to_problem(answer).outcome_unknown;
+  const bool has_passed_lines = answer.status == 200 && request.on_line;
+  return request.method == "GET" && !has_passed_lines &&
+         (has_choice || request.target == k_members_target);
 }
 
 }  // namespace
@@ -105,7 +99,10 @@ result<http_answer> cluster_link::judge(result<http_answer> answer) {
   }
   if (access_.cluster_id.empty()) access_.cluster_id = answer->cluster_id;
   if (answer->status / 100 == 2) {
-    latest_->avoided_for = 0s;
+    if (!answer->retired) latest_->avoided_for = 0s;
+    if (answer->retired && !std::exchange(has_warned_of_retirement_, true))
+      warn(fmt::format("{} is retired, so its answers may be outdated; its /readyz says why",
+                       latest_server_));
     return answer;
   }
   const auto refusal = to_problem(*answer);
@@ -156,7 +153,8 @@ result<http_answer> cluster_link::attempt(const http_request& request, node_choi
     latest_server_ = one->http.server().authority();
     if (to == node_choice::follower) one->read_turn = ++read_turn_;
     auto answer = one->http.exchange(request);
-    if (answer && nodes_.size() > 1 && is_from_retired_node(one->http, request, *answer)) {
+    if (answer && nodes_.size() > 1 &&
+        should_ask_another(request, *answer, options_.servers.find(',') != std::string::npos)) {
       avoid(*one);
       retired.emplace(one, *std::move(answer));
       continue;

@@ -113,6 +113,7 @@ private:
   std::uint64_t term_ = 0;
   bool found_cluster_ = false;
   bool has_read_ = false;
+  bool has_warned_of_retirement_ = false;
   clock::time_point learn_at_;
   std::minstd_rand random_{std::random_device{}()};
   std::uint64_t read_turn_ = std::minstd_rand::max();

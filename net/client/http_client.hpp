@@ -37,6 +37,7 @@ struct http_answer {
   std::string cluster_id;       ///< Cairn-Cluster
   std::uint64_t stream_id = 0;  ///< Cairn-Stream-Id
   bool no_leader = false;       ///< Cairn-No-Leader: true
+  bool retired = false;         ///< Cairn-Retired
 };
 
 /// Not thread-safe. `options` and `access` must outlive it.

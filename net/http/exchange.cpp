@@ -85,6 +85,8 @@ void exchange::write_head(int answer_status, std::string_view content_type,
   out += status_line_of(answer_status);
   context_->refresh();
   out += context_->common_lines;
+  if (const shared_retirement& retirement = context_->config.retirement; retirement.is_retired())
+    out += fmt::format("Cairn-Retired: {}\r\n", to_string(retirement.facts().cause));
   if (!stream.empty() && answer_status != 401 && answer_status != 403) {
     if (const auto next = service().node.next_offset(stream)) {
       out += "Cairn-Next-Offset: ";

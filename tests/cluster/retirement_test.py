@@ -115,12 +115,20 @@ class Removed(RpcCase):
     def test_commands_pass_over_a_retired_server(self):
         cluster = self.enterContext(Cluster(self.dir, 2, STEADY_LEADER)).start()
         first, gone = cluster
+        Streams(first).append("earlier", 1)
+        wait_until(lambda: Streams(gone).call("GET", "/v1/streams/earlier").status == 200, PATIENCE_S, "a copy")
+        self.assertNotIn("cairn-retired", Streams(gone).call("GET", "/v1/streams").headers)
         self.assertEqual(cluster.remove(gone.node_id).status // 100, 2)
         wait_retired(gone, "removed")
         Streams(first).append("later", 1)
         read = cairn("-s", f"{gone.http},{first.http}", "read", "--stream", "later", "--format", "raw", text=True)
         self.assertEqual((read.returncode, read.stdout, read.stderr), (0, "1\n", ""))
+        self.assertIn("later", cairn("-s", f"{gone.http},{first.http}", "streams", "list", text=True).stdout)
         first.kill()
+        self.assertEqual(Streams(gone).call("GET", "/v1/streams").headers["cairn-retired"], "removed")
+        old = cairn("-s", gone.http, "streams", "list", text=True)
+        self.assertIn("earlier", old.stdout)
+        self.assertEqual(old.stderr.count("is retired, so its answers may be outdated"), 1, old.stderr)
         alone = cairn("-s", f"{gone.http},{first.http}", "undo", text=True)
         self.assertEqual(alone.returncode, 1)
         self.assertIn("is retired", alone.stderr)
@@ -208,6 +216,7 @@ class Directories(RpcCase):
         client = Streams(self.node)
         client.append("s", 1)
         shutil.rmtree(self.node.wait_idle().directory)
+        self.assertIn(client.append("s", 2, None).status, (503, 504))  # not even the first one is acknowledged
         wait_retired(self.node, "deleted")
         self.assertEqual(client.append("s", 2, 503)["outcome"], "rejected")
         wait_until(lambda: not client.get(LOG)["leader"], PATIENCE_S, "it steps down")
