@@ -5,8 +5,10 @@
 #include "net/records/json_text.hpp"
 #include "net/records/record_limits.hpp"
 #include "net/text/base64.hpp"
+#include "net/text/rfc3339.hpp"
 
 #include <algorithm>
+#include <list>
 #include <optional>
 #include <simdjson.h>
 #include <string>
@@ -16,6 +18,10 @@ namespace cairn::net::detail {
 namespace {
 
 namespace ondemand = simdjson::ondemand;
+
+constexpr std::string_view k_base64_expected = "expected base64 with padding (RFC 4648, section 4)";
+/// As many as a Kafka client may send, so that any stored record can be appended again.
+constexpr std::size_t k_listed_headers_max = 65'536;
 
 std::string child(std::string_view path, std::string_view name) {
   constexpr std::size_t k_shown_bytes = 64;
@@ -27,17 +33,23 @@ std::string child(std::string_view path, std::string_view name) {
 struct pending_record {
   std::optional<std::string_view> json;    // view into the body
   std::optional<std::string_view> base64;  // view into the parser's strings
+  std::optional<std::string_view> text;
   std::optional<std::string_view> key;
   std::optional<bool> tombstone;
+  std::optional<std::int64_t> producer_time_ms;
   bool has_headers = false;
   std::vector<proto::header_view> headers;
   std::string bytes;
+  std::list<std::string> decoded;  // keys and headers that came in base64
 
   void clear() {
     json.reset();
     base64.reset();
+    text.reset();
     key.reset();
     tombstone.reset();
+    producer_time_ms.reset();
+    decoded.clear();
     has_headers = false;
     headers.clear();
     bytes.clear();
@@ -133,7 +145,61 @@ private:
     if (name == "key") return read_string(value, pending_.key, child(path, name));
     if (name == "headers") return read_headers(value, child(path, name));
     if (name == "tombstone") return read_tombstone(value, child(path, name));
+    if (name == "value_text") return read_string(value, pending_.text, child(path, name));
+    if (name == "key_base64") return read_base64(value, pending_.key, child(path, name));
+    if (name == "header_list") return read_header_list(value, child(path, name));
+    if (name == "producer_timestamp" || name == "producer_timestamp_ms")
+      return read_producer_time(value, child(path, name));
     return at(child(path, name), "unknown field");
+  }
+
+  status read_base64(ondemand::value value, std::optional<std::string_view>& out,
+                     const std::string& path) {
+    if (auto good = read_string(value, out, path); !good) return good;
+    std::string& bytes = pending_.decoded.emplace_back();
+    if (!decode_base64(out.value_or(""), bytes)) return at(path, k_base64_expected);
+    out = bytes;
+    return {};
+  }
+
+  status read_producer_time(ondemand::value value, const std::string& path) {
+    if (pending_.producer_time_ms) return at(path, "duplicate field");
+    if (path.ends_with("_ms")) {
+      const auto code = value.get_int64().get(pending_.producer_time_ms.emplace());
+      return code == simdjson::SUCCESS ? status() : broken(path, code, "a whole number");
+    }
+    std::optional<std::string_view> text;
+    if (auto good = read_string(value, text, path); !good) return good;
+    pending_.producer_time_ms = parse_time(text.value_or(""));
+    return pending_.producer_time_ms ? status() : at(path, "expected a time in RFC 3339");
+  }
+
+  // These follow Kafka's rules: any name, also repeated, and any bytes or null.
+  status read_header_list(ondemand::value value, const std::string& path) {
+    if (std::exchange(pending_.has_headers, true)) return at(path, "duplicate field");
+    ondemand::array list;
+    if (const auto code = value.get_array().get(list)) return broken(path, code, "an array");
+    for (auto element : list) {
+      if (pending_.headers.size() == k_listed_headers_max)
+        return at(path, fmt::format("more than {} headers", k_listed_headers_max));
+      std::optional<std::string_view> name;
+      std::optional<std::string_view> bytes;
+      bool is_null = false;
+      const auto read = [&](std::string_view field, ondemand::value inner) -> status {
+        if (field == "name") return read_string(inner, name, child(path, field));
+        if (field == "value_base64") return read_base64(inner, bytes, child(path, field));
+        if (field != "value") return at(child(path, field), "unknown field");
+        if (bytes || trim_json_end(inner.raw_json_token()) != "null")
+          return read_string(inner, bytes, child(path, field));
+        is_null = true;
+        bytes.emplace();
+        return {};
+      };
+      if (auto good = for_each_field(element, path, read); !good) return good;
+      if (!name || !bytes) return at(path, "each header needs a name, and value or value_base64");
+      pending_.headers.push_back({*name, as_byte_span(*bytes), is_null});
+    }
+    return {};
   }
 
   status read_tombstone(ondemand::value value, const std::string& path) {
@@ -212,21 +278,27 @@ private:
     if (pending_.json && pending_.base64) {
       return at(path, "value and value_base64 exclude each other");
     }
+    if (pending_.text && (pending_.json || pending_.base64))
+      return at(path, "value_text excludes value and value_base64");
     proto::new_record record;
+    record.producer_time_ms = pending_.producer_time_ms;
     if (pending_.tombstone.value_or(false)) {
-      if (pending_.json || pending_.base64) return at(path, "a tombstone has no value");
-      if (!pending_.key) return at(path, "a tombstone needs the key that it deletes");
+      if (pending_.json || pending_.base64 || pending_.text)
+        return at(path, "a tombstone has no value");
+      if (!pending_.key && !record.producer_time_ms)  // Kafka allows a record of two nulls
+        return at(path, "a tombstone needs the key that it deletes");
       record.kind = proto::value_kind::bytes;
       record.tombstone = true;
     } else if (pending_.json) {
       record.value = as_byte_span(*pending_.json);
+    } else if (pending_.text) {
+      record.value = as_byte_span(*pending_.text);
+      record.kind = proto::value_kind::text;
     } else if (pending_.base64) {
       const auto size = base64_decoded_bytes(*pending_.base64);
       if (auto good = check_size(size, options_, [&] { return path; }); !good) return good;
-      if (!decode_base64(*pending_.base64, pending_.bytes)) {
-        return at(child(path, "value_base64"),
-                  "expected base64 with padding (RFC 4648, section 4)");
-      }
+      if (!decode_base64(*pending_.base64, pending_.bytes))
+        return at(child(path, "value_base64"), k_base64_expected);
       record.value = as_byte_span(pending_.bytes);
       record.kind = proto::value_kind::bytes;
     } else {
