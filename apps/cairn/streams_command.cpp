@@ -10,6 +10,7 @@
 #include "net/records/record_format.hpp"
 #include "storage/base/amount.hpp"
 #include "storage/base/stream.hpp"
+#include "storage/base/topic.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
@@ -33,6 +34,7 @@ struct streams_options {
   bool largest = false;
   bool confirmed = false;
   std::uint64_t before_offset = 0;
+  std::optional<std::uint64_t> partitions;
   net::stream_condition only_if;
 };
 
@@ -124,8 +126,24 @@ result<std::string> describe_stream(net::log_client& client, const streams_optio
   return std::string();
 }
 
+/// Like log_client::create(). A topic gets its settings in a second step.
+result<bool> create_topic(net::log_client& client, const streams_options& options) {
+  if (const auto expiry = options.settings.find("expire_ms");
+      options.partitions > 1U && expiry != options.settings.end() && expiry->second > 0U)
+    return error{errc::invalid_argument, "a topic with several partitions cannot have --expire-ms"};
+  auto is_new = client.create(options.stream, {{"partitions", options.partitions}});
+  if (!is_new || options.settings.empty()) return is_new;
+  if (!*is_new) return client.create(options.stream, options.settings);
+  const status set = client.configure(options.stream, options.settings);
+  if (set) return true;
+  return error{set.code(), fmt::format("{} was created, but its settings were not applied: {}. "
+                                       "Apply them with 'cairn streams set'",
+                                       options.stream, set.error().detail)};
+}
+
 result<std::string> create_stream(net::log_client& client, const streams_options& options) {
-  const auto is_new = client.create(options.stream, options.settings);
+  const auto is_new = options.partitions ? create_topic(client, options)
+                                         : client.create(options.stream, options.settings);
   if (!is_new) return is_new.error();
   if (options.output == "json") return describe_stream(client, options);
   return options.stream + (*is_new ? " was created." : " already exists with these settings.");
@@ -309,6 +327,12 @@ void add_streams_command(CLI::App& app, const global_options& global, int& code)
                    "orders --before-offset 1000");
   auto& remove =
       add("delete", delete_stream, "Delete a stream with its records and cursors", "orders");
+  create
+      .add_option("--partitions", options->partitions,
+                  "Create a Kafka topic with this many partitions. Limits such as "
+                  "--retention-bytes apply to each partition")
+      ->transform(whole_number(1, k_partitions_max))
+      ->option_text("COUNT");
   add_list_options(list, options->list);
   list.add_flag("--largest", options->largest,
                 "Show the 20 largest, or --limit; with --delimiter, add up each folder");

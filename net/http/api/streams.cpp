@@ -1,11 +1,14 @@
 // Lists, describes and manages streams, with their cursors, defaults and limits.
 #include "net/http/api/handlers.hpp"
 #include "net/http/api/json_members.hpp"
+#include "net/records/json_text.hpp"
 #include "net/records/stream_bodies.hpp"
 #include "net/service/catalog.hpp"
 #include "net/service/groups.hpp"
 #include "net/service/names.hpp"
 #include "net/service/writes.hpp"
+#include "proto/json_path.hpp"
+#include "proto/topics.hpp"
 
 namespace cairn::net {
 namespace {
@@ -138,6 +141,40 @@ void on_changed(exchange& x, const proto::operation& kind, const std::string& bo
   answer_read(x, std::holds_alternative<op::create>(kind) && !receipt.replayed ? 201 : 200);
 }
 
+// The log's command for a topic has neither conditions nor all settings of a stream.
+void create_partitioned(exchange& x, std::string_view body) {
+  const auto count = parse_number_field(body, "partitions");
+  if (!count) return x.fail(bad_argument(count.error().detail + "; PATCH sets a topic's settings"));
+  if (*count < 1 || *count > k_partitions_max)
+    return x.fail(bad_argument(fmt::format("partitions: expected 1 to {}", k_partitions_max)));
+  if (x.expected || x.only_if.any())
+    return x.fail(bad_argument("partitions: a topic cannot be created under a condition"));
+  // Names with two underscores are Kafka's own.
+  if (const std::string_view name = proto::topic_of_stream(x.stream);
+      !proto::is_kafka_topic_name(name) || name.starts_with("__")) {
+    return x.fail(bad_argument(fmt::format(
+        "partitions: Kafka's clients need a name of at most {} characters from A-Z a-z 0-9 . _ -",
+        proto::k_topic_name_bytes_max)));
+  }
+  v1::KafkaCommand wanted;
+  wanted.mutable_create_topic()->set_stream(x.stream);
+  wanted.mutable_create_topic()->mutable_row()->set_partitions(static_cast<std::uint32_t>(*count));
+  const std::string encoded = wanted.SerializeAsString();
+  proto::command c{.what = op::kafka{encoded}};
+  x.write({&c, 1}, [&x, count = *count](outcome<append_receipt> got) {
+    auto* const failed = std::get_if<failure>(&got);
+    const auto topic = x.service().node.topic_of(x.stream);
+    const bool exists = failed != nullptr && failed->code == errc::already_exists && topic;
+    if (exists && topic->partitions == count) {
+      got = append_receipt{};
+      std::get<append_receipt>(got).replayed = true;
+    } else if (exists) {
+      failed->detail += fmt::format(", and its number of partitions is {}", topic->partitions);
+    }
+    on_changed(x, op::create{}, {}, std::move(got));
+  });
+}
+
 }  // namespace
 
 std::optional<problem> check_description(exchange& x, check_input& in) {
@@ -201,6 +238,9 @@ std::optional<problem> check_change_stream(exchange& x, check_input& in) {
 
 void run_command(exchange& x, const proto::operation& kind, std::string_view body) {
   proto::command c{.stream = x.stream, .what = kind, .expected = x.expected, .only_if = x.only_if};
+  if (c.is<op::create>() && thread_json_checker().check(body) &&
+      proto::find_json_path(body, "partitions"))
+    return create_partitioned(x, body);
   if (c.is<op::set_cursor>()) c.what = op::set_cursor{x.parameters.item};
   if (c.is<op::remove_cursor>()) c.what = op::remove_cursor{x.parameters.item};
   std::string prefix;
