@@ -74,12 +74,13 @@ result<std::string> appends_array(cluster_link& link, const std::vector<append_p
 }
 
 cluster_call call_to_append(const append_call& append, const std::optional<producer_place>& place) {
-  cluster_call call{.request = {"POST",
-                                stream_path(append.stream) + "/records",
-                                {},
-                                append.content_type,
-                                append.body},
-                    .to = node_choice::leader};
+  cluster_call call{
+      .request = {"POST",
+                  append.has_parts ? "/v1/append" : stream_path(append.stream) + "/records",
+                  {},
+                  append.content_type,
+                  append.body},
+      .to = node_choice::leader};
   auto& fields = call.request.fields;
   add_condition(call, {append.expected_offset, append.expected_stream_id});
   if (!append.idempotency_key.empty())

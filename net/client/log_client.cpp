@@ -124,7 +124,18 @@ result<http_answer> run_read(cluster_link& link, cluster_call& call, read_mode& 
 result<receipt> run_append(cluster_link& link, cluster_call& call) {
   const auto answer = link.run(call);
   if (!answer) return answer.error();
-  return take_receipt(link, *answer, answer_object(answer->body));
+  const auto told = answer_object(answer->body);
+  if (!told.contains("appends")) return take_receipt(link, *answer, told);
+  std::optional<receipt> all;
+  for (const auto& part : array_of(told, "appends")) {
+    if (!part.is_object()) return invalid_answer(link, *answer, true);
+    const auto one = take_receipt(link, *answer, part.get_object());
+    if (!one) return one.error();
+    if (all) all->count += one->count;
+    if (!all) all = *one;
+  }
+  if (!all) return invalid_answer(link, *answer, true);
+  return *all;
 }
 
 }  // namespace

@@ -43,6 +43,9 @@ struct append_call {
   std::string_view idempotency_key{};  ///< 1 to 255 printable ASCII characters
   std::optional<producer_place> producer{};
   std::optional<std::uint64_t> expected_stream_id{};  ///< 0: the stream must not exist
+  /// `body` is that of POST /v1/append, with its conditions, and `stream` is its first part. The
+  /// receipt is that part's, but counts the records of all.
+  bool has_parts = false;
 };
 
 /// One stream's part of an atomic append. Without records it only checks its conditions.
