@@ -1,13 +1,11 @@
-"""The page of error codes, from the enum `errc` and the switches that give each code its status."""
+"""The page of error codes, from the switches that give each `errc` its status, and the codes of HTTP alone."""
 
 import re
 from collections.abc import Iterator
 from pathlib import Path
 
+from error_meanings import MEANINGS
 from markup import table
-
-# A value with the comment after it, or else the one above it.
-VALUE = re.compile(r"(?:// (.*)\n)? +(\w+) =\s+[1-9]\d*,(?: +///< (.*))?")
 
 
 def switch(source: Path, function: str) -> dict[str, str]:
@@ -20,14 +18,14 @@ def switch(source: Path, function: str) -> dict[str, str]:
 def page(root: Path) -> Iterator[str]:
     http = switch(root / "net/http/problem.cpp", "status_of")
     grpc = switch(root / "net/grpc/wire.cpp", "code_of")
-    rows = {name.replace("_", "-"): (http[name], grpc[name].upper(), after or above)
-            for above, name, after in VALUE.findall((root / "storage/base/errc.hpp").read_text())}
-    assert len(rows) == len(http.keys() - {"none"}), "errc.hpp has changed its form"
+    rows = {name.replace("_", "-"): (http[name], grpc[name].upper()) for name in http.keys() - {"none"}}
     for source in sorted((root / "net").rglob("*.cpp")):
         for status, code in re.findall(r'make_problem\(\s*(\d+),\s*"([a-z-]+)"', source.read_text()):
-            rows.setdefault(code, (status, "", "only over HTTP; see `detail`"))
+            rows.setdefault(code, (status, ""))
+    assert rows.keys() == MEANINGS.keys(), f"update error_meanings.py: {sorted(rows.keys() ^ MEANINGS.keys())}"
     yield "# Error codes"
     yield ("An HTTP error is a [problem document](routes.md#problem-object), with a `code` for programs and a `detail` "
-           "for people.\nOver gRPC, the code is in the trailer `cairn-code`. A failed write also has an "
-           "[`outcome`](../build/write.md#retry-safely).")
-    yield table(("code", "HTTP", "gRPC", "meaning"), ((f"`{code}`", *row) for code, row in sorted(rows.items())))
+           "for people.\nOver gRPC, the code is in the trailer `cairn-code`; those without a gRPC status occur only "
+           "over HTTP. A failed write also has an\n[`outcome`](../build/write.md#retry-safely).")
+    yield table(("code", "HTTP", "gRPC", "meaning, and what to do"),
+                ((f"`{code}`", *row, MEANINGS[code]) for code, row in sorted(rows.items())))
