@@ -1,10 +1,10 @@
 # What the commands do for each record. It is hot, and its fuzzer needs no commands.
 cairn_library(cli_base
   SRCS append_session.cpp bench_load.cpp context.cpp csv_header.cpp csv_row.cpp csv_sample.cpp
-    json_joiner.cpp line_batch.cpp line_source.cpp read_start.cpp record_labels.cpp record_printer.cpp
-    text_input.cpp visible_text.cpp
-  DEPS cairn::net_client cairn::net_compression cairn::net_explain cairn::net_records cairn::storage
-    simdjson::simdjson)
+    json_joiner.cpp line_batch.cpp line_source.cpp printed_record.cpp raw_json.cpp read_start.cpp
+    record_labels.cpp record_printer.cpp text_input.cpp topic_batch.cpp visible_text.cpp
+  DEPS cairn::net_client cairn::net_compression cairn::net_explain cairn::net_records cairn::proto
+    cairn::storage simdjson::simdjson)
 
 # The parts of `cairn work` and `cairn subscriptions` that need no parser of options.
 cairn_library(cli_consumers KIND cold
@@ -14,7 +14,8 @@ cairn_library(cli_consumers KIND cold
 
 # The commands are a library, so that tests can link them.
 cairn_library(cli KIND cold
-  SRCS append_advice.cpp append_command.cpp backup_commands.cpp backup_link.cpp backup_names.cpp
+  SRCS append_advice.cpp append_command.cpp append_target.cpp
+    backup_commands.cpp backup_link.cpp backup_names.cpp
     bench_command.cpp
     cluster_command.cpp completion_command.cpp first_release_commands.cpp json_fields.cpp
     history_command.cpp largest_streams.cpp quotas_command.cpp

@@ -1,13 +1,18 @@
 #include "apps/cairn/append_advice.hpp"
 #include "apps/cairn/append_session.hpp"
+#include "apps/cairn/append_target.hpp"
 #include "apps/cairn/choice.hpp"
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/first_release_commands.hpp"
 #include "apps/cairn/numbers.hpp"
 #include "apps/cairn/progress_bar.hpp"
+#include "apps/cairn/stream_choice.hpp"
 #include "apps/cairn/visible_text.hpp"
 #include "net/records/record_format.hpp"
 #include "net/text/scan.hpp"
+#include "proto/command.hpp"
+#include "storage/base/amount.hpp"
+#include "storage/base/topic.hpp"
 
 #include <cctype>
 #include <cerrno>
@@ -27,6 +32,9 @@ constexpr std::string_view k_key_advice = "Add --key-field FIELD or --record-key
 constexpr const char* k_csv_group = "CSV";
 
 struct append_options : append_settings {
+  std::optional<std::string> named_stream;
+  std::optional<std::string> topic_prefix;
+  std::string file_advice;  // for when `file` cannot be read
   std::string file = "-";
   line_format format = line_format::json;
   csv_options csv;
@@ -122,7 +130,8 @@ append_invocation invocation_of(const append_options& options, const global_opti
     if (value != usual) made.words.insert(made.words.end(), {flag, value});
   };
   std::ranges::move(connection_words(global), std::back_inserter(made.words));
-  add("--stream", options.stream);
+  add(options.topic_prefix ? "--topic" : "--stream", options.stream);
+  add("--format", options.format == line_format::records ? "records" : "");
   add("--format", options.format == line_format::text ? "text" : "");
   add("--format", options.format == line_format::csv ? "csv" : "");
   if (options.format == line_format::json && is_named_as_table(options.file))
@@ -168,6 +177,9 @@ line_source_options source_options_of(const append_options& options, bool is_fil
   // A repeated run must produce the same batches, and input from a pipe may pause at any time. So
   // each line becomes a batch, to be sent when it arrives.
   if (!options.producer.empty() && !is_file && !options.batch_records) made.batch_lines_max = 1;
+  // Partition 0 is a part of every append.
+  if (options.topic.partitions > proto::k_parts_max)
+    made.batch_lines_max = std::min<std::uint64_t>(made.batch_lines_max, proto::k_parts_max - 1);
   if (!options.idempotency_key.empty() || options.atomic) {
     made.batch_lines_max = k_append_lines_max;
     made.batch_bytes_max = k_append_bytes_max;
@@ -212,8 +224,9 @@ int append_atomically(line_source& source, const append_options& options,
 int run_append(const append_options& options, const global_options& global) {
   const input_file input(options.file);
   if (input.descriptor() < 0 || input.is_directory()) {
-    print_error(fmt::format("{}: {}", options.file,
-                            input.descriptor() < 0 ? std::strerror(errno) : "is a directory"));
+    print_error(fmt::format("{}: {}{}", options.file,
+                            input.descriptor() < 0 ? std::strerror(errno) : "is a directory",
+                            options.file_advice));
     return exit_failed;
   }
   const auto total_bytes = input.size_bytes();
@@ -241,13 +254,14 @@ int run_append(const append_options& options, const global_options& global) {
   };
   const auto client = open_client(std::move(patient));
   if (!client) return exit_usage;
-  const auto outcome =
+  auto outcome =
       append_session(*client, source, options)
           .run([&](const append_outcome& now, std::string waits_for) {
             shown = {now.stored_count + now.found_count, now.stored_bytes + now.found_bytes,
                      source.is_converted() ? std::nullopt : total_bytes, std::move(waits_for)};
             bar.update(shown);
           });
+  if (options.topic.partitions > 1) outcome.first_offset = outcome.next_offset = std::nullopt;
   const auto elapsed_s = bar.elapsed_s();
   bar.clear();
   if (outcome.failure) {
@@ -266,6 +280,10 @@ int run_append(const append_options& options, const global_options& global) {
   }
   if (!outcome.failure && !global.quiet && source.is_one_array())
     print_error(fmt::format("note: the array is stored as one record{}", k_split_array_advice));
+  if (!outcome.failure && !global.quiet && source.is_printed())
+    print_error(
+        "note: each line is stored as a value; to load what 'cairn read' printed, with keys and "
+        "headers, use --format records");
   if (options.output == "json") print_json(options, outcome, elapsed_s);
   return outcome.code;
 }
@@ -287,6 +305,31 @@ void settle_format(const CLI::App& command, append_options& options) {
   }
   if (!for_csv.empty() && options.format != line_format::csv)
     throw CLI::ValidationError(for_csv.front()->get_name(), "needs --format csv");
+  if (options.format == line_format::records && (!options.labels.empty() || options.skip_stored))
+    throw CLI::ValidationError(
+        "--format records",
+        "the input has the keys and headers; leave out the options that set them");
+}
+
+/// Returns the exit code.
+int settle_target(const CLI::App& command, append_options& options, const global_options& global) {
+  if (options.atomic && names_stream(command))
+    print_error("warning: --stream is ignored: with --atomic each line names its stream");
+  if (options.atomic) return exit_ok;
+  if (options.topic_prefix) {
+    options.stream = topic_of_prefix(*options.topic_prefix);
+    return find_topic_layout(options, global);
+  }
+  options.stream = options.named_stream.value_or(options.stream);
+  if (options.file != "-" && !names_stream(command)) {
+    if (::access(options.file.c_str(), F_OK) != 0 && errno == ENOENT &&
+        means_stream(options.file, global))
+      options.stream = std::exchange(options.file, "-");
+    options.file_advice = stream_advice(options.file);
+  }
+  if (options.labels.key || options.format == line_format::records)
+    warn_of_partitions(options.stream, global);
+  return exit_ok;
 }
 
 std::string check_utf8(const std::string& word) {
@@ -303,7 +346,8 @@ void add_label_options(CLI::App& command, record_labels& labels) {
         ->excludes("--atomic");
   };
   add_key("--record-key", false, "Give every record this key")->option_text("KEY");
-  add_key("--key-field", true, "Take each record's key from this field or column")
+  add_key("--key-field", true,
+          "Take each record's key from this field or column, or a path such as after.id")
       ->option_text("FIELD")
       ->excludes("--record-key");
   const auto add_header = [&](const char* flag, bool is_field, const char* help) {
@@ -406,17 +450,22 @@ void add_identity_options(CLI::App& command, append_options& options) {
 }
 
 constexpr const char* k_append_footer =
+    "A stream is created if it does not exist.\n"
     "The input may be UTF-8, UTF-16 or UTF-32, and compressed with gzip or zstd.\n"
     "Lines are sent in batches, and each batch is stored completely or not at all. An invalid\n"
     "line stops the command; the lines before it are stored. Nothing is stored twice, even\n"
     "after a lost answer. If a node fails, the command continues with another one, or waits\n"
-    "with --retry.\n\n"
+    "with --retry.\n"
+    "With --topic the key chooses the partition, as in Java's producer. Records without a key\n"
+    "go to one partition after another, 100 lines at a time.\n\n"
     "Examples:\n"
     "  cairn append events.ndjson.gz\n"
     "  journalctl -f -o json | cairn append -\n"
     "  cairn append --format text notes.txt\n"
     "  cairn append orders.csv\n"
     "  cairn append --stream prices --key-field sku prices.ndjson\n"
+    "  cairn append --topic orders --key-field customer.id orders.ndjson\n"
+    "  cairn read orders | cairn append --stream copy --format records\n"
     "  cairn append --stream jobs --header due=2027-01-01T09:00:00Z jobs.ndjson\n"
     "  cairn append --producer host-1 events.ndjson    # safe to repeat\n"
     "  echo '{\"order\":17}' | cairn append --idempotency-key order-17 -\n";
@@ -428,30 +477,33 @@ void add_append_command(CLI::App& app, const global_options& global, int& code) 
   auto* command = app.add_subcommand("append", "Append the lines of a file, one record each");
   command->add_option("FILE", options->file, "File to append; - for standard input")
       ->capture_default_str();
-  command
-      ->add_option("--stream", options->stream,
-                   "The stream to append to; created if it does not exist")
-      ->envname("CAIRN_STREAM")
-      ->capture_default_str();
+  add_stream_choice(*command, options->named_stream, options->topic_prefix,
+                    {.verb = "Append to", .takes_prefix = false, .takes_variable = true});
   const std::map<std::string, line_format> formats{{"json", line_format::json},
                                                    {"text", line_format::text},
                                                    {"csv", line_format::csv},
-                                                   {"tsv", line_format::csv}};
+                                                   {"tsv", line_format::csv},
+                                                   {"records", line_format::records}};
   command
       ->add_option(
           "--format", options->format,
           "json: each line is a JSON value, stored byte for byte; an indented value is stored on "
           "one line; blank lines are skipped. text: each line is stored as a JSON string, or as "
           "bytes if it is not UTF-8. csv: each row below the header is stored as an object of "
-          "strings; the default for *.csv and *.tsv")
+          "strings; the default for *.csv and *.tsv. records: what 'cairn read' printed, with keys "
+          "and headers")
       ->transform(choice_of(formats))
-      ->option_text("json|text|csv [json]");
+      ->option_text("json|text|csv|records [json]");
   add_csv_options(*command, *options);
   command->add_option("--batch-records", options->batch_records, "Maximum lines per request")
       ->transform(whole_number(1, 100'000))
       ->option_text(fmt::format("COUNT [{}]", k_batch_records));
   command->add_option("--batch-bytes", options->batch_bytes, "Maximum bytes per request")
       ->transform(whole_number(1, 16'000'000))
+      ->transform([](const std::string& word) {  // CLI11 runs this one first
+        const auto bytes = bytes_from_text(word);
+        return bytes ? std::to_string(*bytes) : word;
+      })
       ->capture_default_str();
   command->add_option("--from-line", options->from_line, "Skip the lines before this one")
       ->transform(whole_number(1, std::uint64_t{1} << 62U))
@@ -463,14 +515,15 @@ void add_append_command(CLI::App& app, const global_options& global, int& code) 
                  R"({"stream":"a","records":[{"value":1}]}, optionally with "expected_offset" )"
                  R"(and "expected_stream_id". Prints a receipt for each line)")
       ->option_text(" ")  // the list of what it excludes is too wide for the help
-      ->excludes("--producer", "--format", "--batch-records", "--batch-bytes");
+      ->excludes("--producer", "--format", "--batch-records", "--batch-bytes", "--topic");
   add_label_options(*command, options->labels);
   add_output_option(*command, options->output);
   add_first_release_append_options(*command, *options);
   command->footer(k_append_footer);
   command->callback([command, options, &global, &code] {
     settle_format(*command, *options);
-    code = run_append(*options, global);
+    code = settle_target(*command, *options, global);
+    if (code == exit_ok) code = run_append(*options, global);
   });
 }
 

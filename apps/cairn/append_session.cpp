@@ -181,10 +181,17 @@ bool append_session::settle(std::size_t kept_count, const observer& progressed) 
 net::append_call append_session::call_for(numbered_batch& batch) const {
   net::append_call call;
   call.stream = settings_.stream;
-  batch.with_bytes =
-      batch.lines.has_bytes() || !batch.lines.labels.empty() ? batch.lines.records_body() : "";
-  call.content_type =
-      batch.with_bytes.empty() ? "application/x-ndjson" : "application/vnd.cairn.records+json";
+  call.has_parts = settings_.topic.partitions > 1;
+  if (call.has_parts) {
+    const std::string identity = settings_.has_identity()
+                                     ? settings_.producer + settings_.idempotency_key
+                                     : client_.producer_id();
+    batch.with_bytes = topic_body(batch.lines, settings_.stream, settings_.topic, identity);
+  } else {
+    batch.with_bytes = batch.lines.is_ndjson() ? "" : batch.lines.records_body();
+    call.content_type =
+        batch.with_bytes.empty() ? "application/x-ndjson" : "application/vnd.cairn.records+json";
+  }
   call.body = batch.with_bytes.empty() ? batch.lines.body : batch.with_bytes;
   call.idempotency_key = settings_.idempotency_key;
   if (!settings_.producer.empty()) {
@@ -226,12 +233,15 @@ bool append_session::on_refused(const line_batch& batch, const error& why) {
   const auto lines = lines_of(batch);
   switch (why.code) {
     case errc::key_reused:
-      return fail({why.code,
-                   fmt::format("{} differ from what was first stored with this {}: {}", lines,
-                               settings_.producer.empty() ? "key" : "producer",
-                               settings_.producer.empty() ? "use a new key"
-                                                          : "use a higher --epoch for new input")},
-                  exit_failed);
+      return fail(
+          {why.code,
+           fmt::format(
+               "{} differ from what was first stored with this {}{}: {}", lines,
+               settings_.producer.empty() ? "key" : "producer",
+               settings_.topic.partitions > 1 ? ", or the topic has more partitions now" : "",
+               settings_.producer.empty() ? "use a new key"
+                                          : "use a higher --epoch for new input")},
+          exit_failed);
     case errc::invalid_argument:
     case errc::too_large:  // the node numbers lines within the batch
       if (batch.count() > 1) {

@@ -12,6 +12,7 @@
 
 #include "apps/cairn/context.hpp"
 #include "apps/cairn/line_source.hpp"
+#include "apps/cairn/topic_batch.hpp"
 #include "net/client/append_pipeline.hpp"
 
 #include <cstdint>
@@ -37,6 +38,9 @@ struct append_settings {
   /// Usually empty. Removes the lines that are stored already from each batch, and counts them. It
   /// gets an empty batch first. An error ends the session.
   std::function<status(net::log_client&, line_batch&, append_outcome&)> skip_stored{};
+
+  /// With several partitions, `stream` is the first, and the outcome's offsets mean nothing.
+  topic_layout topic{};
 
   [[nodiscard]] bool has_identity() const { return !idempotency_key.empty() || !producer.empty(); }
 };

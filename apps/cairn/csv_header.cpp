@@ -94,7 +94,17 @@ status check_first_row(const std::vector<csv_sample>& samples, std::vector<std::
   }
   const row_look look = look_of(best.rows);
   if (look == row_look::values) return invalid("line {}: this looks like values, not names", line);
-  if (best.has_title) {
+  // A header may start with '#' too, so only a sentence above a row of words is refused.
+  const std::string& start = best.rows.front().fields.front();
+  const bool may_be_comment = start.starts_with('#') && best.rows.size() > 1 &&
+                              std::ranges::none_of(best.rows[1].fields, is_figure);
+  if (may_be_comment && std::ranges::count(start, ' ') > 1)
+    return invalid("line {}: this looks like a comment, not names", line);
+  if (may_be_comment) {
+    warnings.push_back(
+        fmt::format("line {} is taken as the header; if it is a comment, use --header-line {}",
+                    line, best.rows[1].line));
+  } else if (best.has_title) {
     warnings.push_back(
         fmt::format("the header is in line {}; the title above it is skipped", line));
   } else if (look == row_look::doubtful || best.rows.size() == 1) {

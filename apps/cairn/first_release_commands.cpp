@@ -192,7 +192,8 @@ void add_first_release_append_options(CLI::App& append, append_settings& setting
   };
   // Not excludes(), which would show the hidden options in the help of the others.
   const auto alone = [&append](const std::string&) -> std::string {
-    for (const char* other : {"--producer", "--idempotency-key", "--atomic", "--unconditional"}) {
+    for (const char* other :
+         {"--producer", "--idempotency-key", "--atomic", "--unconditional", "--topic"}) {
       if (append.count(other) > 0) return fmt::format("cannot be used with {}", other);
     }
     return {};

@@ -27,7 +27,7 @@ line_batch line_batch::take_front(std::size_t front_count) {
     return lines;
   };
   const auto end = records.begin() + static_cast<std::ptrdiff_t>(front_count);
-  line_batch front{{records.begin(), end}, take_lines(body), take_lines(labels)};
+  line_batch front{{records.begin(), end}, take_lines(body), take_lines(labels), has_objects};
   records.erase(records.begin(), end);
   return front;
 }
@@ -36,22 +36,30 @@ bool line_batch::has_bytes() const {
   return std::ranges::any_of(records, &line_record::is_bytes);
 }
 
-std::string line_batch::records_body() const {
-  std::string out = R"({"records":[)";
+void line_batch::for_each_object(
+    const std::function<void(const line_record&, std::string_view)>& take) const {
   std::string_view rest = body;
   std::string_view rest_of_labels = labels;
+  std::string out;
   for (const line_record& record : records) {
     const std::string_view line = net::take_until(rest, "\n");
-    if (&record != records.data()) out += ',';
-    (out += '{') += net::take_until(rest_of_labels, "\n");
+    (out = '{') += net::take_until(rest_of_labels, "\n");
     if (record.is_bytes) {
       net::append_base64(out += R"("value_base64":")", as_byte_span(line));
       out += "\"}";
-    } else {
+    } else if (!has_objects) {
       out.append(R"("value":)").append(line) += '}';
     }
+    take(record, has_objects ? line : out);
   }
   CAIRN_CHECK(rest.empty(), "the body has more lines than the batch has records");
+}
+
+std::string line_batch::records_body() const {
+  std::string out = R"({"records":[)";
+  for_each_object([&](const line_record& record, std::string_view object) {
+    out.append(&record == records.data() ? "" : ",").append(object);
+  });
   return out += "]}";
 }
 

@@ -2,6 +2,7 @@
 // Consecutive records of an input, which are stored with one append.
 
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -22,6 +23,7 @@ struct line_batch {
   std::string body;
   /// Empty, or a line for each record: record_labels::members_for().
   std::string labels{};
+  bool has_objects = false;  ///< the lines of `body` are whole records: printed_record::object
 
   [[nodiscard]] std::uint64_t count() const { return records.size(); }
   [[nodiscard]] std::uint64_t input_bytes() const;
@@ -32,8 +34,10 @@ struct line_batch {
   /// Removes the first records, and returns them. @pre `front_count` <= count()
   [[nodiscard]] line_batch take_front(std::size_t front_count);
 
-  /// False: `body` is NDJSON.
   [[nodiscard]] bool has_bytes() const;
+  [[nodiscard]] bool is_ndjson() const { return !has_objects && labels.empty() && !has_bytes(); }
+  /// Passes on each record of records_body(). A key is its first member.
+  void for_each_object(const std::function<void(const line_record&, std::string_view)>& take) const;
   /// The records as application/vnd.cairn.records+json, which can carry bytes and labels.
   [[nodiscard]] std::string records_body() const;
 };

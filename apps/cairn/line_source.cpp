@@ -1,10 +1,13 @@
 #include "apps/cairn/line_source.hpp"
 
 #include "apps/cairn/context.hpp"
+#include "apps/cairn/printed_record.hpp"
+#include "apps/cairn/raw_json.hpp"
 #include "apps/cairn/visible_text.hpp"
 #include "net/text/file_kind.hpp"
 #include "net/text/json_out.hpp"
 #include "net/text/scan.hpp"
+#include "storage/base/topic.hpp"
 
 #include <algorithm>
 #include <bit>
@@ -59,8 +62,18 @@ constexpr std::string_view k_second_value =
     "a second JSON value starts on the same line; 'jq -c . FILE' puts each on its own line";
 constexpr std::string_view k_other_formats =
     " (for CSV use --format csv, for plain text use --format text)";
+constexpr std::string_view k_keyed_lines =
+    " (for a key, a tab and a value on each line use --format csv --delimiter tab --no-header "
+    "--columns key,value --key-field key)";
 constexpr std::string_view k_json_not_utf8 =
     "invalid UTF-8; if the whole file is Latin-1, convert it: 'iconv -f latin1 -t utf8 FILE'";
+
+std::string_view format_advice(std::string_view first_line) {
+  const std::size_t tab = first_line.find('\t');
+  const bool is_keyed =
+      tab != std::string_view::npos && first_line.find_first_of("{[", tab) == tab + 1;
+  return is_keyed ? k_keyed_lines : k_other_formats;
+}
 
 }  // namespace
 
@@ -70,6 +83,7 @@ line_source::line_source(int descriptor, line_source_options options)
 result<std::optional<line_batch>> line_source::next() {
   if (interrupted().load()) return error{errc::unavailable, "interrupted"};
   line_batch batch;
+  batch.has_objects = options_.format == line_format::records;
   // Batches are alike, and growing one costs as much as filling it.
   batch.records.reserve(previous_count_);
   batch.body.reserve(previous_bytes_ + previous_bytes_ / 8);
@@ -163,6 +177,9 @@ status line_source::read_record(bool wait) {
         case line_format::csv:
           take_csv(*line);
           break;
+        case line_format::records:
+          take_printed(*line);
+          break;
       }
       if (pending_ && !options_.labels.empty()) label_pending(pending_->text);
     } else if (at_end_) {
@@ -231,7 +248,13 @@ void line_source::check_start() {
 
 // CR ends lines only in an input without LF. Otherwise it is text, as in a progress bar.
 void line_source::detect_cr_line_ends() {
-  if (buffer_.find('\n') != std::string::npos) return;
+  if (const std::size_t first_lf = buffer_.find('\n'); first_lf != std::string::npos) {
+    // An editor may have added one to the end of a table. But a CR in quotes is part of a field.
+    const auto first_row = std::string_view(buffer_).substr(0, buffer_.find('\r'));
+    if (options_.format != line_format::csv || first_lf + 1 < buffer_.size() ||
+        std::ranges::count(first_row, '"') % 2 != 0)
+      return;
+  }
   const auto count = std::ranges::count(buffer_, '\r');
   if (count == 0) return;
   if (options_.format == line_format::text
@@ -323,13 +346,44 @@ void line_source::take_json(std::string_view line) {
   const auto state = joiner_.add(line);
   if (state == json_joiner::state::followed) {
     const bool may_be_csv = !any_record_ && !line.starts_with('{') && !line.starts_with('[');
-    refuse(fmt::format("{}{}", k_second_value, may_be_csv ? k_other_formats : ""), line_);
+    refuse(fmt::format("{}{}", k_second_value, may_be_csv ? format_advice(line) : ""), line_);
   } else if (state == json_joiner::state::complete && !net::is_utf8(line)) {
     refuse(k_json_not_utf8, line_);
   } else if (state != json_joiner::state::open) {
     const bool broken = state == json_joiner::state::broken;
     refuse_json_line(line, good.error().detail + (broken ? excerpt_of(joiner_) : ""));
   }
+}
+
+void line_source::take_printed(std::string_view line) {
+  // The array of `cairn read --format json` has a record on each line.
+  if (!joiner_.is_open() && (line == "[" || line == "]" || line == "[]")) line = {};
+  if (!joiner_.is_open() && line.ends_with("},")) line.remove_suffix(1);
+  take_json(line);
+  if (!pending_) return;
+  auto record = parse_printed_record(pending_->text);
+  pending_.reset();
+  if (!record)
+    return refuse(record.error().detail,
+                  any_record_ || skips_start_ ? std::optional(line_) : std::nullopt);
+  const auto warn = [this](std::string_view what) {
+    if (options_.warn)
+      options_.warn(fmt::format("{}, line {} {}", options_.name, next_line_, what));
+  };
+  if (record->object.empty()) {
+    if (!std::exchange(has_skipped_event_, true))
+      warn("tells of a deletion or a trim; such lines are skipped");
+    next_line_ = line_;
+    return;
+  }
+  const std::string stream = record->stream.starts_with('"') ? text_of_string(record->stream) : "";
+  if (!source_topic_) source_topic_ = first_partition_of(stream);
+  if (!source_topic_->empty() && *source_topic_ != first_partition_of(stream)) {
+    warn("is from another stream than the lines before; all are appended to one stream or topic");
+    source_topic_->clear();
+  }
+  object_ = std::move(record->object);
+  pending_ = {object_, false};
 }
 
 void line_source::join_json(std::string_view line) {
@@ -361,8 +415,14 @@ void line_source::join_json(std::string_view line) {
 }
 
 void line_source::label_pending(std::string_view text) {
-  const auto members =
-      options_.labels.members_for(options_.format == line_format::text ? "null" : text);
+  if (options_.format == line_format::text) text = "null";
+  const auto& key = options_.labels.key;
+  if (!any_record_ && key && !key->is_field && options_.warn &&
+      !member_json(text, key->text).empty()) {
+    options_.warn(fmt::format(
+        "every record gets the key '{}'; for the value of that field use --key-field", key->text));
+  }
+  const auto members = options_.labels.members_for(text);
   if (members) {
     labels_ = *members + '\n';
     return;
@@ -385,6 +445,8 @@ void line_source::add_pending(line_batch& batch) {
   next_line_ = line_;
   is_one_array_ =
       !any_record_ && options_.format == line_format::json && pending_->text.starts_with('[');
+  if (!any_record_ && options_.format == line_format::json)
+    is_printed_ = looks_printed(pending_->text);
   any_record_ = true;
   pending_.reset();
 }
@@ -408,7 +470,8 @@ void line_source::refuse_json_line(std::string_view line, const std::string& why
         "expected JSON, found NUL bytes: binary data, or UTF-16 without a byte order mark", line_);
   // After the first record, starting again in another format would store lines twice.
   if (any_record_ || line.starts_with("{\"")) return refuse(why, line_);
-  refuse(why + std::string(k_other_formats), next_line_ == 1 ? std::nullopt : std::optional(line_));
+  refuse(why + std::string(format_advice(line)),
+         next_line_ == 1 ? std::nullopt : std::optional(line_));
 }
 
 // Also finds the line after the value, as far as that needs no waiting.

@@ -22,9 +22,10 @@ namespace cairn::cli {
 
 /// Format of the input lines.
 enum class line_format : std::uint8_t {
-  json,  ///< JSON values; blank lines are skipped
-  text,  ///< text, stored as JSON strings; lines that are not UTF-8 are stored as bytes
-  csv,   ///< rows below a header, stored as objects of strings
+  json,     ///< JSON values; blank lines are skipped
+  text,     ///< text, stored as JSON strings; lines that are not UTF-8 are stored as bytes
+  csv,      ///< rows below a header, stored as objects of strings
+  records,  ///< as `cairn read` prints them, with keys and headers
 };
 
 /// Ends the message about an array that is too large.
@@ -40,7 +41,7 @@ struct line_source_options {
   /// Batches depend only on the input, not on its timing: next() waits until a batch is full.
   bool full_batches = false;
   csv_options csv{};
-  record_labels labels{};
+  record_labels labels{};  ///< none with line_format::records
   /// Called once for each kind of thing that is skipped, guessed or stored as bytes.
   std::function<void(const std::string&)> warn{};
 };
@@ -81,6 +82,8 @@ public:
 
   /// True if the only record so far is a JSON array, as in an export.
   [[nodiscard]] bool is_one_array() const { return is_one_array_; }
+  /// True if the input is taken as plain JSON, but starts like the output of `cairn read`.
+  [[nodiscard]] bool is_printed() const { return is_printed_; }
 
 private:
   struct pending_record {
@@ -105,6 +108,7 @@ private:
   [[nodiscard]] bool skips_repeated_header();
   void take_text(std::string_view line);
   void take_json(std::string_view line);
+  void take_printed(std::string_view line);
   void join_json(std::string_view line);
   void label_pending(std::string_view text);
   void add_pending(line_batch& batch);
@@ -118,7 +122,8 @@ private:
   json_joiner joiner_;
   csv_header header_;
   csv_row row_;
-  std::string object_;  // row_ as JSON
+  std::string object_;                       // row_ as JSON, or a printed record
+  std::optional<std::string> source_topic_;  // of the first printed record; empty after a warning
   std::string labels_;  // of pending_, with a newline; empty without options_.labels
   std::string buffer_;
   std::size_t taken_ = 0;    // bytes of buffer_ already returned
@@ -130,6 +135,8 @@ private:
   bool is_damaged_ = false;
   bool any_record_ = false;
   bool is_one_array_ = false;
+  bool is_printed_ = false;
+  bool has_skipped_event_ = false;
   bool has_header_ = false;
   // Invariant: next_line_ <= line_. The lines between them are those of the current record.
   std::uint64_t next_line_ = 1;

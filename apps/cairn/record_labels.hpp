@@ -13,7 +13,7 @@ namespace cairn::cli {
 
 struct record_label {
   std::string text;       ///< valid UTF-8
-  bool is_field = false;  ///< `text` names a field of the record
+  bool is_field = false;  ///< `text` names a member of the record, or else a path
 };
 
 struct record_labels {

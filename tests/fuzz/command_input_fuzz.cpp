@@ -2,7 +2,9 @@
 // terminal.
 #include "apps/cairn/line_source.hpp"
 #include "apps/cairn/read_start.hpp"
+#include "apps/cairn/topic_batch.hpp"
 #include "apps/cairn/visible_text.hpp"
+#include "net/records/append_body.hpp"
 #include "net/text/rfc3339.hpp"
 #include "net/text/scan.hpp"
 
@@ -42,6 +44,20 @@ void check_joining(std::string_view text) {
   CAIRN_CHECK(joined == checker.check(text).ok(), "joining changed the verdict");
 }
 
+// Whatever the node accepts for a stream, it accepts for a topic, with the same number of records.
+void check_topic_body(const line_batch& batch) {
+  net::append_body_options options;
+  options.content_type = "application/vnd.cairn.records+json";
+  const auto whole = net::parse_append_body(batch.records_body(), options);
+  const auto parts = net::parse_appends(topic_body(batch, "t", {3, 1}, "p"));
+  CAIRN_CHECK(whole.ok() == parts.ok(), "the partitions changed the verdict");
+  if (!parts) return;
+  std::uint64_t count = 0;
+  for (const net::stream_append& part : *parts)
+    count += part.batch.record_count;
+  CAIRN_CHECK(count == batch.count(), "{} of {} records", count, batch.count());
+}
+
 void check_batches(std::string_view bytes, line_source_options options) {
   const int file = ::memfd_create("input", MFD_CLOEXEC);
   const auto written = ::pwrite(file, bytes.data(), bytes.size(), 0);
@@ -64,6 +80,7 @@ void check_batches(std::string_view bytes, line_source_options options) {
       next_line = record.next_line;
     }
     CAIRN_CHECK(rest.empty(), "more lines than records");
+    check_topic_body(*got);
     for (rest = got->labels; !rest.empty();) {
       const std::string object = '{' + std::string(net::take_until(rest, "\n")) + R"("value":0})";
       CAIRN_CHECK(net::thread_json_checker().check(object).ok(), "invalid key or headers");
@@ -87,10 +104,14 @@ extern "C" int command_input_fuzz(const std::uint8_t* data, std::size_t size) {
     cli::check_batches(bytes, {.format = cli::line_format::text});
     cli::check_batches(bytes, {.format = cli::line_format::csv});
     cli::check_batches(bytes, {.format = cli::line_format::csv, .csv = {.has_no_header = true}});
+    cli::check_batches(bytes, {.format = cli::line_format::records});
     cli::check_batches(bytes, {.labels = {.key = cli::record_label{"a", true}}});
+    cli::check_batches(bytes, {.labels = {.key = cli::record_label{"a.b", true}}});
   }
   const auto time = cli::http_time_of(bytes);
   CAIRN_CHECK(!time || net::parse_time(*time), "a node would refuse the time");
+  CAIRN_CHECK(!time || cli::moment_of(bytes), "a time is no moment");
+  CAIRN_CHECK(time || cli::moment_of(bytes).value_or(0) >= 0, "an age goes past 1970");
   const std::string shown = cli::visible_text(bytes);
   CAIRN_CHECK(net::is_utf8(shown) && shown.find('\033') == std::string::npos &&
                   cli::visible_text(shown) == shown,
