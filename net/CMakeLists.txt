@@ -50,7 +50,7 @@ cairn_library(net_changes KIND cold
 # The service, the loop and the HTTP server read the same large headers, so they are one unit.
 cairn_library(net
   SRCS service/client_limit.cpp service/cursors.cpp service/groups.cpp service/names.cpp
-    service/filter_scan.cpp service/follower.cpp
+    service/filter_scan.cpp service/follower.cpp service/group_changes.cpp
     service/request.cpp service/subscriptions.cpp service/writes.cpp
     loop/client_connection.cpp loop/client_table.cpp
     loop/event_loop.cpp loop/gateway.cpp loop/listener.cpp

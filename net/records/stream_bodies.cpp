@@ -201,6 +201,21 @@ result<std::vector<std::string>> parse_string_fields(std::string_view body,
   return values;
 }
 
+result<group_reset> parse_group_reset(std::string_view body) {
+  simdjson::dom::parser parser;
+  const auto fields = fields_of_body(parser, body, {"to", "topic"}, 1);
+  if (!fields) return fields.error();
+  std::string_view text;
+  if (fields->front()->get_string().get(text) != simdjson::SUCCESS)
+    return at("to", "expected a string: earliest, latest or an RFC 3339 time");
+  group_reset reset{std::string(text)};
+  if (const body_field& topic = fields->back(); topic && !topic->is_null()) {
+    if (topic->get_string().get(text) != simdjson::SUCCESS) return at("topic", "expected a string");
+    reset.topic = text;
+  }
+  return reset;
+}
+
 result<std::uint64_t> parse_number_field(std::string_view body, std::string_view name) {
   simdjson::dom::parser parser;
   const auto fields = fields_of_body(parser, body, {name}, 1);

@@ -28,6 +28,13 @@ struct quota_change {
 /// Does not check the prefix. invalid_argument names the field.
 [[nodiscard]] result<quota_change> parse_quota_change(std::string_view body);
 
+struct group_reset {
+  std::string to;
+  std::optional<std::string> topic{};
+};
+/// Checks only the types. invalid_argument names the field.
+[[nodiscard]] result<group_reset> parse_group_reset(std::string_view body);
+
 /// Both check only the types of the fields. invalid_argument names the field.
 [[nodiscard]] status parse_policy_patch(std::string_view body, v1::PolicyPatch& to);
 [[nodiscard]] status parse_token_issue(std::string_view body, v1::TokenIssue& to);

@@ -101,6 +101,11 @@ change_text of_kafka(v1::KafkaCommand c) {
     const std::string& id = c.remove_group().group();
     return {"delete" + named("group", proto::cursor_of_group(id)), proto::permission_of_group(id)};
   }
+  if (c.has_commit()) {
+    const std::string& id = c.commit().group();
+    return {"commit offsets" + named("group", proto::cursor_of_group(id)),
+            proto::permission_of_group(id)};
+  }
   if (!c.has_create_topic() && !c.has_change_topic()) return {"restore group"};
   auto& topic = c.has_create_topic() ? *c.mutable_create_topic() : *c.mutable_change_topic();
   change_text out{c.has_create_topic() ? "create" : "configure", topic.stream()};

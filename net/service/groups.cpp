@@ -7,16 +7,17 @@
 
 namespace cairn::net {
 
+std::optional<failure> check_group_access(caller& who, std::string_view id) {
+  if (proto::is_group_id(id)) return who.require(action::read, proto::permission_of_group(id));
+  return bad_argument(
+      fmt::format("the group id '{}' is too long: the name of its cursors may have {} bytes",
+                  clean_text(id, 80), proto::k_group_name_bytes_max));
+}
+
 void describe_groups(request& from, groups_query query, bool linearizable,
                      std::function<void(const std::shared_ptr<const v1::StoredGroups>&)> done) {
   if (!query.id.empty()) {
-    if (!proto::is_group_id(query.id)) {
-      return from.fail(bad_argument(
-          fmt::format("the group id '{}' is too long: the name of its cursors may have {} bytes",
-                      clean_text(query.id, 80), proto::k_group_name_bytes_max)));
-    }
-    if (auto refused = from.who.require(action::read, proto::permission_of_group(query.id)))
-      return from.fail(*refused);
+    if (auto refused = check_group_access(from.who, query.id)) return from.fail(*refused);
   }
   query.page.shown = consumers_readable_by(from);
   query.memory = std::make_shared<request_memory>(from.service().usage, from.who.id());

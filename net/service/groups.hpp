@@ -13,6 +13,9 @@ namespace cairn::net {
 void describe_groups(request& from, groups_query query, bool linearizable,
                      std::function<void(const std::shared_ptr<const v1::StoredGroups>&)> done);
 
+/// invalid_argument, or the caller lacks `read` on the group. @pre `id` is not empty
+[[nodiscard]] std::optional<failure> check_group_access(caller& who, std::string_view id);
+
 /// The inverse of proto::cursor_of_group(). Nothing: no id gives this name.
 [[nodiscard]] std::optional<std::string> group_of_cursor(std::string_view name);
 

@@ -61,6 +61,7 @@ extern "C" int access_fuzz(const std::uint8_t* data, std::size_t size) {
   cairn::actors::table_list tables;
   cairn::actors::access_table table(tables);
   static_cast<void>(cairn::net::parse_quota_change(text));
+  static_cast<void>(cairn::net::parse_group_reset(text));
   try_patch(text);
   try_issue(text, table);
   try_secrets(text);

@@ -30,6 +30,9 @@ void run_list_stream_cursors(exchange& x, const request_head& head, std::string_
 
 std::optional<problem> check_groups(exchange& x, check_input& in);
 void run_describe_groups(exchange& x, const request_head& head, std::string_view body);
+std::optional<problem> check_change_group(exchange& x, check_input& in);
+void run_reset_group(exchange& x, const request_head& head, std::string_view body);
+void run_delete_group(exchange& x, const request_head& head, std::string_view body);
 
 std::optional<problem> check_abort_transaction(exchange& x, check_input& in);
 void run_list_transactions(exchange& x, const request_head& head, std::string_view body);

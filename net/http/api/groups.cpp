@@ -1,9 +1,12 @@
-// GET /v1/groups and /v1/groups/{id}: Kafka's consumer groups with their lag.
+// /v1/groups: shows Kafka's consumer groups with their lag, and resets and deletes them.
 #include "net/service/groups.hpp"
 
 #include "net/http/api/consumers.hpp"
 #include "net/http/api/json_members.hpp"
+#include "net/records/stream_bodies.hpp"
+#include "net/service/group_changes.hpp"
 #include "net/text/base64.hpp"
+#include "net/text/scan.hpp"
 
 #include <deque>
 
@@ -145,9 +148,43 @@ private:
   std::deque<std::function<void(std::string&)>> parts_;  // they point into list_
 };
 
+// An id is any bytes, and a path cannot hold all of them. The name of its cursors can stand for it.
+std::optional<problem> take_group_id(check_input& in, std::string& id) {
+  bool is_escaped = false;
+  if (auto wrong = take_group_flag(in.query, "escaped", is_escaped)) return wrong;
+  const auto given = is_escaped ? group_of_cursor(in.item) : std::string(in.item);
+  if (!given) return bad_argument("with escaped=true, the path must have the `cursor` of a group");
+  id = *given;
+  return std::nullopt;
+}
+
+void append_moved_offset(std::string& out, const moved_offset& one) {
+  const std::string_view stream = one.stream;
+  const std::string_view first = first_partition_of(stream);
+  member(out += '{', "topic", proto::topic_of_stream(first));
+  member(out, "partition",
+         first == stream ? 0 : parse_exact_u64(stream.substr(first.size() + 1)).value_or(0));
+  member(out, "stream", stream);
+  append_json_key(out, "old_offset");
+  append_or_null(out, one.before);
+  if (one.after) member(out, "offset", *one.after);
+  out += '}';
+}
+
+group_change_ends group_change_answers(exchange& x) {
+  const auto done = [&x](const std::vector<moved_offset>& offsets) {
+    std::string out = "{";
+    member(out, "group", x.parameters.item);
+    list_member(out, "offsets", offsets, [&](const auto& one) { append_moved_offset(out, one); });
+    x.answer(200, k_json_type, out += "}\n");
+  };
+  return {done, [&x](std::string detail) {
+            x.fail(make_problem(409, "group-not-empty", std::move(detail)));
+          }};
+}
+
 }  // namespace
 
-// An id is any bytes, and a path cannot hold all of them. The name of its cursors can stand for it.
 std::optional<problem> check_groups(exchange& x, check_input& in) {
   if (auto wrong = in.item.empty() ? std::nullopt : x.who.require_some(action::read)) return wrong;
   if (auto wrong = check_consumers(x, in)) return wrong;
@@ -163,12 +200,23 @@ std::optional<problem> check_groups(exchange& x, check_input& in) {
     query.page.after = *after;
     return std::nullopt;
   }
-  bool is_escaped = false;
-  if (auto wrong = take_group_flag(in.query, "escaped", is_escaped)) return wrong;
-  const auto id = is_escaped ? group_of_cursor(in.item) : std::string(in.item);
-  if (!id) return bad_argument("with escaped=true, the path must have the `cursor` of a group");
-  query.id = *id;
-  return std::nullopt;
+  return take_group_id(in, query.id);
+}
+
+std::optional<problem> check_change_group(exchange& x, check_input& in) {
+  if (auto wrong = x.who.require_some(action::read)) return wrong;
+  if (auto wrong = check_consumer_change(x, in)) return wrong;
+  return take_group_id(in, x.parameters.item);
+}
+
+void run_reset_group(exchange& x, const request_head&, std::string_view body) {
+  const auto wanted = parse_group_reset(body);
+  if (!wanted) return x.fail(wanted.error());
+  reset_group(x, x.parameters.item, wanted->to, wanted->topic, group_change_answers(x));
+}
+
+void run_delete_group(exchange& x, const request_head&, std::string_view) {
+  delete_group(x, x.parameters.item, group_change_answers(x));
 }
 
 void run_describe_groups(exchange& x, const request_head&, std::string_view) {

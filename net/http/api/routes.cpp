@@ -82,6 +82,8 @@ constexpr auto k_routes = std::to_array<route>({
     {get, "/v1/cursors", subject, check_consumers, run_list_stream_cursors},
     {get, "/v1/groups", subject, check_groups, run_describe_groups},
     {get, "/v1/groups/{id}", subject, check_groups, run_describe_groups},
+    {del, "/v1/groups/{id}", subject, check_change_group, run_delete_group},
+    {post, "/v1/groups/{id}/reset", subject, check_change_group, run_reset_group},
     {get, "/v1/transactions", observe, check_consumers, run_list_transactions},
     {post, "/v1/transactions/{id}/abort", admin, check_abort_transaction, run_abort_transaction},
 
