@@ -3,6 +3,7 @@
 #include "actors/wire/envelope_parts.hpp"
 #include "proto/unready_words.hpp"
 #include "storage/base/log_line.hpp"
+#include "storage/base/plural.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
@@ -81,10 +82,11 @@ caf::behavior cluster_state::make_behavior() {
         const auto busy = stats_.enter();
         return stats_.report(
             self_->id(), self_->mailbox().size(),
-            fmt::format("{} members, {} links, leader {}, {} operations{}",
-                        current_members(*members_, context_).size(), linked_.size(),
+            fmt::format("{}, {}, leader {}, {}{}",
+                        plural(current_members(*members_, context_).size(), "member"),
+                        plural(linked_.size(), "link"),
                         leader_name().empty() ? "unknown" : leader_name(),
-                        waiting_.size() + (running_ ? 1 : 0),
+                        plural(waiting_.size() + (running_ ? 1 : 0), "operation"),
                         removed_.empty() ? "" : "; removed from the cluster"));
       },
   };

@@ -3,6 +3,7 @@
 #include "actors/cluster/roster.hpp"
 #include "actors/wire/swim_codec.hpp"
 #include "storage/base/log_line.hpp"
+#include "storage/base/plural.hpp"
 #include "storage/base/text.hpp"
 
 #include <algorithm>
@@ -220,9 +221,9 @@ std::string membership_state::state_line() const {
   const std::string health =
       score == 0 ? "healthy"
                  : fmt::format("probing {} times slower after missed answers", score + 1);
-  return fmt::format("{} alive, {} suspect, {} failed, {} left; {}; {} messages sent",
-                     members.count(alive), members.count(suspect), members.count(failed),
-                     members.count(left), health, counters_.sent);
+  return fmt::format("{} alive, {} suspect, {} failed, {} left; {}; {} sent", members.count(alive),
+                     members.count(suspect), members.count(failed), members.count(left), health,
+                     plural(counters_.sent, "message"));
 }
 
 }  // namespace cairn::actors

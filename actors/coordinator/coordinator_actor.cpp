@@ -4,6 +4,7 @@
 #include "actors/cluster/roster.hpp"
 #include "actors/state/stream_state.hpp"
 #include "storage/base/log_line.hpp"
+#include "storage/base/plural.hpp"
 #include "storage/base/text.hpp"
 
 namespace cairn::actors {
@@ -117,8 +118,9 @@ caf::behavior coordinator_state::make_behavior() {
         const auto busy = stats_.enter();
         return stats_.report(self_->id(), self_->mailbox().size(),
                              core_.serves()
-                                 ? fmt::format("{} consumer groups in {} bytes, {} calls waiting",
-                                               core_.group_count(), core_.bytes(), calls_.size())
+                                 ? fmt::format("{} in {} bytes, {} waiting",
+                                               plural(core_.group_count(), "consumer group"),
+                                               core_.bytes(), plural(calls_.size(), "call"))
                                  : "this node does not coordinate consumer groups");
       },
   };

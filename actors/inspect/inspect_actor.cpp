@@ -3,6 +3,7 @@
 #include "actors/inspect/inspect_question.hpp"
 #include "actors/wire/envelope_parts.hpp"
 #include "storage/base/log_line.hpp"
+#include "storage/base/plural.hpp"
 #include "storage/base/text.hpp"
 
 #include <algorithm>
@@ -321,9 +322,10 @@ std::string inspect_state::members_line() const {
 
 std::string inspect_state::state_line() const {
   return fmt::format(
-      "{} questions pending, {} of them waiting for events; {} answered, {} forwarded, {} refused, "
-      "{} answers too late, {} invalid messages",
-      open_.size(), waiting_, answered_, passed_on_, overloaded_, late_, refused_);
+      "{} pending, {} of them waiting for events; {} answered, {} forwarded, {} refused, "
+      "{} too late, {}",
+      plural(open_.size(), "question"), waiting_, answered_, passed_on_, overloaded_,
+      plural(late_, "answer"), plural(refused_, "invalid message"));
 }
 
 }  // namespace cairn::actors

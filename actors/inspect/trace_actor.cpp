@@ -3,6 +3,7 @@
 #include "actors/inspect/inspect_question.hpp"
 #include "proto/record_codec.hpp"
 #include "proto/trace_words.hpp"
+#include "storage/base/plural.hpp"
 
 #include <algorithm>
 #include <caf/send.hpp>
@@ -214,7 +215,7 @@ void trace_state::fail(std::uint64_t ticket, errc code, std::string detail) {
 }
 
 std::string trace_state::state_line() const {
-  return fmt::format("{} traces running, {} done", open_.size(), traced_);
+  return fmt::format("{} running, {} done", plural(open_.size(), "trace"), traced_);
 }
 
 inspect_handler trace_hook(const caf::actor& tracer) {

@@ -1,6 +1,7 @@
 #include "actors/inspect/trace_steps.hpp"
 
 #include "proto/trace_words.hpp"
+#include "storage/base/plural.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
@@ -67,13 +68,12 @@ void add_leader_steps(const entry_timeline& timeline, const std::string& leader,
   steps to(out, begin_of(way));
   to.lasting(leader, "raft", fmt::format("{} during the previous write", words::k_queued),
              way.entry.received_ns, way.proposed_ns);
-  to.moment(
-      leader, "raft",
-      fmt::format("{} {} of term {}, {}", words::k_proposed, way.entry.index.value(),
-                  way.term.value(),
-                  way.entry.appends == 1 ? std::string("the only append in it")
-                                         : fmt::format("with {} others", way.entry.appends - 1)),
-      way.proposed_ns);
+  to.moment(leader, "raft",
+            fmt::format("{} {} of term {}, {}", words::k_proposed, way.entry.index.value(),
+                        way.term.value(),
+                        way.entry.appends == 1 ? std::string("the only append in it")
+                                               : "with " + plural(way.entry.appends - 1, "other")),
+            way.proposed_ns);
   to.lasting(leader, "log", "sent to the LogActor", way.proposed_ns, way.write.begun_ns);
   to.lasting(leader, "log",
              fmt::format("{} segment {}", words::k_written, timeline.segment.value()),

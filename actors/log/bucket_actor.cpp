@@ -1,5 +1,7 @@
 #include "actors/log/bucket_actor.hpp"
 
+#include "storage/base/plural.hpp"
+
 #include <fmt/format.h>
 
 namespace cairn::actors {
@@ -20,9 +22,9 @@ caf::behavior bucket_state::make_behavior() {
       },
       [this](describe) {
         const auto busy = stats_.enter();
-        return stats_.report(
-            self_->id(), self_->mailbox().size(),
-            fmt::format("{} reads running, {} waiting", running_.size(), waiting_.size()));
+        return stats_.report(self_->id(), self_->mailbox().size(),
+                             fmt::format("{} running, {} waiting", plural(running_.size(), "read"),
+                                         waiting_.size()));
       },
   };
 }

@@ -4,6 +4,7 @@
 #include "actors/log/segment_actor.hpp"
 #include "actors/streams/files/pack_reader.hpp"
 #include "storage/base/log_line.hpp"
+#include "storage/base/plural.hpp"
 #include "storage/log/background_work.hpp"
 
 #include <algorithm>
@@ -414,11 +415,11 @@ log_report log_state::report_totals() {
 std::string log_state::state_line() const {
   const auto range = store_->range();
   const auto* state = closed_ ? "closed" : store_->fenced() ? "fenced" : "open";
-  return fmt::format(
-      "{} in term {}, positions [{}, {}) of {}, {} bytes in {} segments, {} writes, {} loads",
-      state, store_->term().value(), range.lowest.value(), range.next.value(),
-      store_->log().next_offset().value(), store_->log().size_bytes(), log_segments_, writes_,
-      loads_);
+  return fmt::format("{} in term {}, positions [{}, {}) of {}, {} bytes in {}, {}, {}", state,
+                     store_->term().value(), range.lowest.value(), range.next.value(),
+                     store_->log().next_offset().value(), store_->log().size_bytes(),
+                     plural(log_segments_, "segment"), plural(writes_, "write"),
+                     plural(loads_, "load"));
 }
 
 }  // namespace cairn::actors

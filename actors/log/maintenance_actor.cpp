@@ -1,5 +1,7 @@
 #include "actors/log/maintenance_actor.hpp"
 
+#include "storage/base/plural.hpp"
+
 #include <fmt/format.h>
 
 namespace cairn::actors {
@@ -28,7 +30,7 @@ caf::behavior maintenance_state::make_behavior() {
       [this](describe) {
         const auto busy = stats_.enter();
         return stats_.report(self_->id(), self_->mailbox().size(),
-                             fmt::format("{} tasks done", chores_));
+                             plural(chores_, "task") + " done");
       },
   };
 }

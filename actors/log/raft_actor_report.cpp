@@ -4,6 +4,7 @@
 #include "actors/recorder/describe.hpp"
 #include "actors/replica/promotion.hpp"
 #include "storage/base/log_line.hpp"
+#include "storage/base/plural.hpp"
 #include "storage/base/text.hpp"
 
 #include <fmt/ranges.h>
@@ -126,14 +127,14 @@ std::string raft_state::state_line() const {
   const raft::core& core = replica_.core();
   const log_range range = replica_.range();
   return fmt::format(
-      "{}{} in term {}, leader {}, entries ({}, {}] committed to {}, positions [{}, {}), {} "
-      "voters, "
-      "{} appends waiting, {} in flight, {} writes",
+      "{}{} in term {}, leader {}, entries ({}, {}] committed to {}, positions [{}, {}), {}, "
+      "{} waiting, {} in flight, {}",
       core.fenced() ? "fenced " : "", name_of(core.as()), core.term().value(),
       core.leader() == raft::k_nobody ? "unknown" : peers_.name_of(core.leader()),
       core.log().start().index.value(), core.log().last_index().value(),
       core.commit_index().value(), range.lowest.value(), range.next.value(),
-      core.members().voters.size(), replica_.waiting_count(), replica_.open_count(), groups_);
+      plural(core.members().voters.size(), "voter"), plural(replica_.waiting_count(), "append"),
+      replica_.open_count(), plural(groups_, "write"));
 }
 
 }  // namespace cairn::actors

@@ -1,6 +1,7 @@
 #include "actors/log/reader_actor.hpp"
 
 #include "actors/replica/log_store.hpp"
+#include "storage/base/plural.hpp"
 
 #include <fmt/format.h>
 
@@ -26,7 +27,7 @@ caf::behavior reader_state::make_behavior() {
         const auto busy = stats_.enter();
         return stats_.report(
             self_->id(), self_->mailbox().size(),
-            fmt::format("{} bytes read from the disk, {} faults", read_bytes_, faults_));
+            fmt::format("{} bytes read from the disk, {}", read_bytes_, plural(faults_, "fault")));
       },
   };
 }

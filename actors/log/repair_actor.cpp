@@ -1,5 +1,7 @@
 #include "actors/log/repair_actor.hpp"
 
+#include "storage/base/plural.hpp"
+
 #include <fmt/format.h>
 
 namespace cairn::actors {
@@ -46,8 +48,8 @@ caf::behavior repair_state::make_behavior() {
         const repair_counts counts = repair_.counts();
         return stats_.report(
             self_->id(), self_->mailbox().size(),
-            fmt::format("{} bytes checked, {} entries repaired, {} still damaged",
-                        counts.checked_bytes, counts.repaired_entries, counts.damaged_entries));
+            fmt::format("{} bytes checked, {} repaired, {} still damaged", counts.checked_bytes,
+                        plural(counts.repaired_entries, "entry"), counts.damaged_entries));
       },
   };
 }

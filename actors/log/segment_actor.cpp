@@ -1,5 +1,7 @@
 #include "actors/log/segment_actor.hpp"
 
+#include "storage/base/plural.hpp"
+
 #include <caf/result.hpp>
 #include <fmt/format.h>
 
@@ -113,11 +115,11 @@ std::string segment_state::state_line() const {
   // An open segment grows with each append, which sends no message to this actor.
   const record_offset end =
       facts.closed ? facts.end : std::max(config_.id.begin, config_.reader->end_offset());
-  return fmt::format(
-      "{}, positions [{}, {}), {} bytes; {} reads, {} merged, {} waiting, {} bytes read", state,
-      config_.id.begin.value(), end.value(),
-      facts.closed ? facts.size_bytes : config_.reader->active_bytes(), read_count_, merged_count_,
-      reads_.waiting + downloads_ + for_repair, read_bytes_);
+  return fmt::format("{}, positions [{}, {}), {} bytes; {}, {} merged, {} waiting, {} bytes read",
+                     state, config_.id.begin.value(), end.value(),
+                     facts.closed ? facts.size_bytes : config_.reader->active_bytes(),
+                     plural(read_count_, "read"), merged_count_,
+                     reads_.waiting + downloads_ + for_repair, read_bytes_);
 }
 
 }  // namespace cairn::actors

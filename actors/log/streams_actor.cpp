@@ -2,6 +2,7 @@
 
 #include "actors/log/repair_actor.hpp"
 #include "actors/replica/promotion.hpp"
+#include "storage/base/plural.hpp"
 
 namespace cairn::actors {
 
@@ -191,10 +192,9 @@ void streams_actor_state::report(const stream_event& event) const {
 
 std::string streams_actor_state::state_line() const {
   const stream_store_counts counts = store_->counts();
-  return fmt::format(
-      "{} checkpoints; {} bytes dead, {} freed, {} rewritten, {} copied from other nodes",
-      counts.checkpoints, counts.dead_bytes, counts.freed_bytes, counts.rewritten_bytes,
-      counts.copied_bytes);
+  return fmt::format("{}; {} bytes dead, {} freed, {} rewritten, {} copied from other nodes",
+                     plural(counts.checkpoints, "checkpoint"), counts.dead_bytes,
+                     counts.freed_bytes, counts.rewritten_bytes, counts.copied_bytes);
 }
 
 }  // namespace cairn::actors

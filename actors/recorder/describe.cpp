@@ -1,5 +1,7 @@
 #include "actors/recorder/describe.hpp"
 
+#include "storage/base/plural.hpp"
+
 #include <array>
 #include <fmt/format.h>
 
@@ -8,10 +10,6 @@ namespace {
 
 std::string at(const raft::log_position& position) {
   return fmt::format("{} (term {})", position.index.value(), position.term.value());
-}
-
-std::string plural(std::uint64_t count, std::string_view what) {
-  return fmt::format("{} {}{}", count, what, count == 1 ? "" : "s");
 }
 
 std::uint64_t payload_bytes(const std::vector<raft::entry>& entries) {

@@ -64,10 +64,10 @@ void print_report(const std::string& directory, const storage::verify_report& re
     fmt::print("{}: {}: at byte {}: {}\n", level_name(finding), finding.file,
                finding.position_bytes, finding.what);
   }
-  fmt::print("{}: {} to {}, {} positions in {} frames in {} segments, {}: {}\n", directory,
-             report.lowest_offset.value(), report.next_offset.value(), count_text(report.records),
-             count_text(report.frames), report.segments, bytes_text(report.bytes),
-             report.damaged() ? "DAMAGED" : "clean");
+  fmt::print("{}: {} to {}, {} in {} in {}, {}: {}\n", directory, report.lowest_offset.value(),
+             report.next_offset.value(), count_of(report.records, "position"),
+             count_of(report.frames, "frame"), count_of(report.segments, "segment"),
+             bytes_text(report.bytes), report.damaged() ? "DAMAGED" : "clean");
 }
 
 std::string report_json(const std::string& directory, const storage::verify_report& report) {

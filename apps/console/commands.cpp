@@ -59,6 +59,9 @@ const std::vector<command>& commands() {
 }
 
 const command* find_command(std::string_view name) {
+  if (name == "actors") name = "tree";
+  if (name == "status") name = "explain";
+  if (name == "leader") name = "raft";
   for (const auto& one : commands()) {
     if (one.name == name) return &one;
   }
@@ -197,6 +200,11 @@ std::string help_text(const command& of, const screen& on) {
 }
 
 std::string unknown_command_text(std::string_view name) {
+  for (const std::string_view outside : {"groups", "subscriptions", "settings", "quotas", "read",
+                                         "tail", "append", "transactions", "doctor"}) {
+    if (name == outside)
+      return fmt::format("unknown command \"{0}\"; run 'cairn {0}' outside the console", name);
+  }
   const command* nearest = nullptr;
   std::size_t nearest_distance = 3;
   for (const auto& one : commands()) {

@@ -66,7 +66,7 @@ TEST_CASE("CoordinatorActor: it stores a generation, expels a dead member, and t
   const auto& synced = world.send(world.lead());
   REQUIRE(synced.ok());
   CHECK(synced.value()->assignment() == "all");
-  CHECK(world.report().state.starts_with("1 consumer groups"));
+  CHECK(world.report().state.starts_with("1 consumer group in"));
   CHECK(log.count(log_component::gateway, log_level::info, "'line?break' is stable") == 1);
 
   world.pass(milliseconds(3000));

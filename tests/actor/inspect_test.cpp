@@ -483,7 +483,7 @@ TEST_CASE("inspect: it describes itself") {
   world.run();
   REQUIRE(report);
   CHECK(report->kind == "inspect");
-  CHECK(report->state.starts_with("1 questions pending"));
+  CHECK(report->state.starts_with("1 question pending"));
 }
 
 }  // namespace cairn::testing
