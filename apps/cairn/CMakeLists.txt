@@ -9,14 +9,14 @@ cairn_library(cli_base
 # The parts of `cairn work` and `cairn subscriptions` that need no parser of options.
 cairn_library(cli_consumers KIND cold
   SRCS consumers/job.cpp consumers/job_process.cpp consumers/requeue.cpp
-       consumers/subscription_text.cpp consumers/worker.cpp
+       consumers/offset_position.cpp consumers/subscription_text.cpp consumers/worker.cpp
   DEPS cairn::cli_base cairn::json Threads::Threads)
 
 # The commands are a library, so that tests can link them.
 cairn_library(cli KIND cold
   SRCS append_advice.cpp append_command.cpp append_target.cpp
     backup_commands.cpp backup_link.cpp backup_names.cpp
-    bench_command.cpp
+    bench_command.cpp name_advice.cpp
     cluster_command.cpp completion_command.cpp first_release_commands.cpp json_fields.cpp
     history_command.cpp largest_streams.cpp quotas_command.cpp
     settings_command.cpp stream_choice.cpp transactions_command.cpp

@@ -4,8 +4,10 @@
 #include "apps/cairn/backup_names.hpp"
 #include "apps/cairn/choice.hpp"
 #include "apps/cairn/commands.hpp"
+#include "apps/cairn/name_advice.hpp"
 #include "apps/cairn/numbers.hpp"
 #include "apps/cairn/progress_bar.hpp"
+#include "apps/cairn/read_start.hpp"
 #include "apps/cairn/removal.hpp"
 #include "apps/cairn/room_check.hpp"
 #include "net/text/rfc3339.hpp"
@@ -92,6 +94,7 @@ public:
     warn(std::string(k_wider_consumers), made->partial);
     if (made->stream_count == 0)
       warn(fmt::format("no stream name starts with '{}'", flags_.prefix));
+    warn_of_wide_prefix(global_, flags_.prefix);
     if (!made->warning.empty()) warn(made->warning);
     if (made->has_old_offsets)
       warn(
@@ -454,10 +457,16 @@ private:
 
 void add_restore_flags(CLI::App& command, backup_flags& flags) {
   const auto take_time = [&flags](const std::string& word) {
-    flags.point.time_ms = net::parse_time(word);
+    // No age such as 1h, because the same command must resume a restore.
+    flags.point.time_ms = net::parse_time(http_time_of(word).value_or(""));
     if (!flags.point.time_ms)
       throw CLI::ValidationError(
           "--time", fmt::format("'{}': expected a time such as 2026-12-24T18:00:00Z", word));
+    constexpr unix_ms k_year_ms = unix_ms{365} * 86'400'000;
+    if (*flags.point.time_ms < k_year_ms) {
+      print_error(fmt::format("warning: --time {} means {}: a number counts milliseconds", word,
+                              utc_text(*flags.point.time_ms)));
+    }
   };
   auto* number =
       command

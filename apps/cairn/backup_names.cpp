@@ -1,6 +1,7 @@
 #include "apps/cairn/backup_names.hpp"
 
 #include "apps/cairn/context.hpp"
+#include "apps/cairn/name_advice.hpp"
 #include "net/text/scan.hpp"
 #include "storage/base/topic.hpp"
 
@@ -63,7 +64,19 @@ result<std::string> full_target_name(const std::string& target, bool creates) {
 }
 
 status check_new_names(const backup::restore_plan& plan, const backup::restore_options& flags) {
+  std::vector<std::string> names;
+  names.reserve(plan.streams.size());
+  for (const auto& [id, s] : plan.streams)
+    names.push_back(s.name);
+  warn_of_wide_prefix(flags.prefix, names);
   if (!flags.as) return {};
+  if ((flags.prefix.empty() || flags.prefix.ends_with('/')) && !names.empty() &&
+      !flags.as->empty() && std::isalnum(static_cast<unsigned char>(flags.as->back())) != 0) {
+    print_error(
+        fmt::format("warning: --as adds no slash, so '{0}' becomes '{1}{2}'; for a "
+                    "folder use --as {1}/",
+                    names[0], *flags.as, names[0].substr(flags.prefix.size())));
+  }
   for (const auto& [id, s] : plan.streams) {
     const std::string name = *flags.as + s.name.substr(flags.prefix.size());
     if (net::is_stream_name(first_partition_of(name)) &&

@@ -17,7 +17,8 @@ namespace cairn::cli {
 /// mistyped command.
 [[nodiscard]] result<std::string> full_target_name(const std::string& target, bool creates);
 
-/// invalid_argument: --as would give one of the streams an invalid name.
+/// invalid_argument: --as would give one of the streams an invalid name. Warns on stderr if the
+/// prefix or the new names are probably not the ones that were meant.
 [[nodiscard]] status check_new_names(const backup::restore_plan& plan,
                                      const backup::restore_options& flags);
 

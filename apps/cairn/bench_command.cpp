@@ -360,9 +360,11 @@ void add_bench_command(CLI::App& app, const global_options& global, int& code) {
       ->capture_default_str();
   command->add_option("--duration,-d", options->duration_s, "Seconds to measure")
       ->check(decimal_number(0.1, 86'400.0))
+      ->transform(in_seconds("--duration"))
       ->capture_default_str();
   command->add_option("--warm-up", options->warm_up_s, "Seconds of load before measuring")
       ->check(decimal_number(0.0, 3600.0))
+      ->transform(in_seconds("--warm-up"))
       ->capture_default_str();
   add_output_option(*command, options->output);
   command->footer(k_bench_footer);

@@ -225,6 +225,7 @@ void add_change_options(CLI::App& command, cluster_options& options) {
   add_output_option(command, options.output);
   command.add_option("--wait", options.wait_s, "Seconds to wait for the change")
       ->transform(whole_number(1, 60))
+      ->transform(in_seconds("--wait"))
       ->capture_default_str();
 }
 

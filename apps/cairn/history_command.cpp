@@ -137,6 +137,7 @@ void add_history_command(CLI::App& app, const global_options& global, int& code)
   auto* takeover = history->add_subcommand("takeover", "Make this cluster the bucket's writer");
   takeover->add_option("--wait", options->wait_s, "Seconds to wait for the result; 0: do not wait")
       ->transform(whole_number(0, 86'400))
+      ->transform(in_seconds("--wait"))
       ->capture_default_str();
   takeover->footer(
       "Use it after 'cairnd recover', or when a copy of the cluster has written to the bucket.\n"

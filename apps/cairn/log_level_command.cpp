@@ -119,7 +119,9 @@ int run_log_level(const log_level_options& options, const global_options& global
   if (!parsed) return exit_failed;
   if (one_component && !keep_component(*parsed, options.component)) {
     print_error(
-        fmt::format("unknown component '{}'; see 'cairn log-level --help'", options.component));
+        fmt::format("unknown component '{}'; a level comes second, as in 'cairn log-level all "
+                    "debug'. See 'cairn log-level --help'",
+                    options.component));
     return exit_failed;
   }
   if (options.output == "json") {

@@ -57,6 +57,24 @@ CLI::Validator decimal_number(double lowest, double highest) {
       fmt::format("[{} - {}]", lowest, highest));
 }
 
+CLI::Validator in_seconds(std::string flag) {
+  const auto convert = [flag = std::move(flag)](std::string& word) {
+    constexpr std::uint64_t k_second_ms = 1000;
+    if (const auto bare = count_from_text(word)) {
+      if (*bare > 0 && *bare % k_second_ms == 0 && *bare < k_highest_told) {
+        print_error(fmt::format("warning: {0} {1} means {2}; for milliseconds, write {1}ms", flag,
+                                word, duration_text(*bare * k_second_ms)));
+      }
+    } else if (const auto time_ms = milliseconds_from_text(word)) {
+      word = fmt::format("{}", static_cast<double>(*time_ms) / k_second_ms);
+    } else if (word.ends_with('s') && word.find_first_not_of("0123456789.") == word.size() - 1) {
+      word.pop_back();
+    }
+    return std::string();
+  };
+  return {convert, ""};
+}
+
 void warn_of_missing_unit(std::string_view flag, std::string_view word) {
   const std::uint64_t number = count_from_text(word).value_or(0);
   const auto* const row = std::ranges::find_if(k_least_likely, [&](const auto& one) {
@@ -78,6 +96,12 @@ void add_rate_flag(CLI::App& command, std::uint64_t& rate_bytes) {
     if (!bytes)
       throw CLI::ValidationError("--rate", fmt::format("'{}': expected a size such as 50MB", word));
     rate_bytes = *bytes;
+    if (count_from_text(word) && rate_bytes > 0 && rate_bytes <= 10'000) {
+      print_error(
+          fmt::format("warning: --rate {0} means {0} bytes per second, not records; for "
+                      "more, add a unit, as in {0}MB",
+                      word));
+    }
   };
   command
       .add_option_function<std::string>(

@@ -15,6 +15,10 @@ namespace cairn::cli {
 /// For CLI::Option::check(): a number such as 0.25.
 [[nodiscard]] CLI::Validator decimal_number(double lowest, double highest);
 
+/// For the last CLI::Option::transform() of `flag`: turns 500ms, 1.5s or 2m into seconds. Warns of
+/// a bare number that looks like milliseconds.
+[[nodiscard]] CLI::Validator in_seconds(std::string flag);
+
 /// Warns if `word`, the value of `flag`, is a bare number that was almost surely meant in a larger
 /// unit than milliseconds or bytes.
 void warn_of_missing_unit(std::string_view flag, std::string_view word);

@@ -2,6 +2,8 @@
 #include "apps/cairn/choice.hpp"
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/json_fields.hpp"
+#include "apps/cairn/list_word.hpp"
+#include "apps/cairn/name_advice.hpp"
 #include "apps/cairn/numbers.hpp"
 #include "apps/cairn/screen.hpp"
 #include "apps/cairn/visible_text.hpp"
@@ -106,8 +108,15 @@ int change_quota(const space_options& options, const global_options& global,
 }
 
 int set_quota(const space_options& options, const global_options& global) {
-  if (const auto bytes_max = bytes_from_text(options.size))
-    return change_quota(options, global, bytes_max);
+  if (const auto bytes_max = bytes_from_text(options.size)) {
+    if (count_from_text(options.size) && *bytes_max > 0 && *bytes_max <= 1024) {
+      print_error(fmt::format("warning: the SIZE {0} means {1}; for more, add a unit, as in {0}GiB",
+                              options.size, count_of(*bytes_max, "byte")));
+    }
+    const int code = change_quota(options, global, bytes_max);
+    if (code == exit_ok) warn_of_wide_prefix(global, options.prefix);
+    return code;
+  }
   print_error(fmt::format("SIZE '{}': expected a whole number with a unit, such as 500MB or 10GiB",
                           options.size));
   return exit_usage;
@@ -118,14 +127,13 @@ int set_quota(const space_options& options, const global_options& global) {
 void add_quotas_command(CLI::App& app, const global_options& global, int& code) {
   auto options = std::make_shared<space_options>();
   auto* list = app.add_subcommand("quotas", "Show and limit the bytes that a prefix may store");
-  list->require_subcommand(0, 1);
   add_output_option(*list, options->output);
   list->footer(
       "While a quota is used up, appends to its streams are refused. Nothing is deleted.\n"
+      "It counts what is on the disks, not what is in the bucket.\n"
       "Without the permission 'observe', the list has only the quotas of your own prefixes.\n\n"
       "Examples:\n  cairn quotas\n  cairn quotas set team-a/ 1GB\n  cairn quotas reset team-a/\n");
-  list->callback([list, options, &global, &code] {
-    if (!list->get_subcommands().empty()) return;
+  add_list_word(*list, [options, &global, &code] {
     code = show_space(*options, global, "/v1/quotas", [](const boost::json::object& answer) {
       return quotas_text(objects_in(answer, "quotas"));
     });

@@ -35,7 +35,8 @@ struct removal_forecast {
   std::uint64_t count = 0;
   std::uint64_t count_by_size = 0;  // an estimate, because records differ in size
   bool deletes = false;
-  std::string cause{};  // for a setting, whose unit may have been mistaken
+  std::uint32_t topic_partitions = 1;  // also those that a trim leaves alone
+  std::string cause{};                 // for a setting, whose unit may have been mistaken
 };
 
 std::uint64_t wall_clock_ms() {
@@ -120,6 +121,7 @@ result<removal_forecast> forecast_of_stream(net::log_client& client, const remov
 result<removal_forecast> forecast_of(net::log_client& client, const removal& change) {
   auto all = forecast_of_stream(client, change);
   if (!all) return all;
+  all->topic_partitions = all->before.partitions;
   if (change.before_offset) all->before.partitions = 1;
   removal part = change;
   for (std::uint32_t i = 1; i < all->before.partitions; ++i) {
@@ -153,6 +155,20 @@ std::string removal_text(const removal& change, const removal_forecast& forecast
   return fmt::format("{} of {} from {}{}{}", count_of(count, "record"), count_text(total),
                      partitions > 1 ? fmt::format("the {} partitions of ", partitions) : "",
                      change.stream, forecast.cause.empty() ? "" : ": " + forecast.cause);
+}
+
+void warn_of_partitions(const removal& change, std::uint32_t partitions) {
+  if (partitions == 1) return;
+  if (change.before_offset) {
+    print_error(
+        fmt::format("warning: {0} is a topic with {1} partitions, and this trims only "
+                    "partition 0. Each has its own offsets: trim {0}~1 and the others "
+                    "too, or use 'cairn streams set {0} --retention-ms TIME'",
+                    change.stream, partitions));
+  } else if (new_limit(change, "retention_records") + new_limit(change, "retention_bytes") > 0) {
+    print_error(fmt::format("note: the limit applies to each of the {} partitions of {}",
+                            partitions, change.stream));
+  }
 }
 
 // Empty: nothing would be removed.
@@ -307,10 +323,11 @@ int run_removal(const removal& change, const global_options& global,
   if (const int code = asks && compacts ? confirm(of_compaction) : exit_ok; code != exit_ok)
     return code;
   std::optional<result<removal_forecast>> counted;
-  if (may_remove(change) && (asks || !global.quiet)) {
+  if (may_remove(change) && (asks || !global.quiet || change.before_offset)) {
     auto forecast = forecast_of(*client, change);
     if (!forecast && exit_code_of(client->failure()) != exit_failed)
       return report_failure(*client, forecast.error(), global);
+    if (forecast) warn_of_partitions(change, forecast->topic_partitions);
     const bool missing = forecast.code() == errc::not_found;  // `apply` will say so
     const std::string question = asks && !missing ? removal_question(change, forecast) : "";
     if (!question.empty()) {

@@ -235,7 +235,8 @@ int print_verdict(const security_flags& flags, net::action what, const net::poli
   return allowed ? exit_ok : exit_failed;
 }
 
-result<int> run_auth_can(const security_flags& flags, const global_options& global) {
+result<int> run_auth_can(security_flags flags, const global_options& global) {
+  flags.prefix = flags.prefix || flags.stream.ends_with('/');  // no stream's name ends so
   const auto what = net::parse_action(flags.action);
   if (!what) return what.error();
   if (net::is_about_streams(*what) && !flags.prefix &&
@@ -250,11 +251,16 @@ result<int> run_auth_can(const security_flags& flags, const global_options& glob
     print_error(fmt::format("warning: there is no {}; the nodes' file may decide otherwise", path));
     text = std::string();
   }
+  if (!text && !flags.with_cluster)
+    return error{text.code(), text.error().detail + ". To ask the cluster, add --cluster"};
   if (!text) return text.error();
   const auto policy = net::policy::parse(*text);
   if (!policy) return error{errc::invalid_argument, path + ": " + policy.error().detail};
-  if (!flags.with_cluster && ::isatty(STDERR_FILENO) == 1)
-    print_error("note: this checks only the file; --cluster adds the rules of 'cairn auth grant'");
+  if (!flags.with_cluster) {
+    print_error(
+        "note: this checks only the file, and the cluster may decide otherwise; --cluster adds the "
+        "rules of 'cairn auth grant' and 'cairn auth deny'");
+  }
   if (!flags.with_cluster) return print_verdict(flags, *what, *policy, path, *text);
   return with_cluster_rules(global, [&](net::log_client&, const cluster_rules& now) -> int {
     const auto both = policy->with_cluster(now.rules);

@@ -3,6 +3,7 @@
 #include "apps/cairn/choice.hpp"
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/json_fields.hpp"
+#include "apps/cairn/list_word.hpp"
 #include "apps/cairn/numbers.hpp"
 #include "apps/cairn/removal.hpp"
 #include "apps/cairn/screen.hpp"
@@ -10,6 +11,7 @@
 #include "net/explain/settings_text.hpp"
 #include "storage/base/amount.hpp"
 
+#include <boost/json/serialize.hpp>
 #include <fmt/format.h>
 
 namespace cairn::cli {
@@ -63,6 +65,14 @@ int print_cluster_settings(const settings_options& options, const std::string& b
     text += fmt::format("\n{}\n  {}\n", text_in(one, "text"), text_in(one, "advice"));
   print_visibly(stdout, text);
   return exit_ok;
+}
+
+std::string with_one_setting(const std::string& body, const std::string& name) {
+  boost::json::object settings;
+  const auto answer = net::answer_object(body);
+  if (const auto* const one = net::object_of(answer, "settings").if_contains(name))
+    settings[name] = *one;
+  return fmt::format("{{\"settings\":{}}}\n", boost::json::serialize(settings));
 }
 
 int patch_setting(const settings_options& options, const global_options& global,
@@ -133,7 +143,6 @@ int confirm_settings(const global_options& global, bool confirmed,
 void add_settings_command(CLI::App& app, const global_options& global, int& code) {
   auto options = std::make_shared<settings_options>();
   auto* show = app.add_subcommand("settings", "Show and change what the whole cluster keeps");
-  show->require_subcommand(0, 1);
   add_output_option(*show, options->output);
   show->footer(
       "A value that is set here overrides all nodes' flags. Otherwise, if their flags differ,\n"
@@ -142,19 +151,30 @@ void add_settings_command(CLI::App& app, const global_options& global, int& code
       "  cairn settings\n"
       "  cairn settings set retention_ms 30d\n"
       "  cairn settings reset retention_ms\n");
-  show->callback([show, options, &global, &code] {
-    if (!show->get_subcommands().empty()) return;
+  const auto print = [options, &global, &code] {
     code = with_response(global, "/v1/settings", [&](net::log_client&, const std::string& body) {
-      return print_cluster_settings(*options, body);
+      return print_cluster_settings(
+          *options, options->name.empty() ? body : with_one_setting(body, options->name));
     });
-  });
+  };
+  add_list_word(*show, print);
   std::vector<std::string> names(k_cluster_settings.size());
   std::ranges::transform(k_cluster_settings, names.begin(), &cluster_setting::name);
+  auto* get = show->add_subcommand("get", "Show one setting")->callback(print);
+  get->footer("Example:\n  cairn settings get undo_ms\n");
   auto* set = show->add_subcommand("set", "Set a value for all nodes, without a restart");
   auto* reset = show->add_subcommand("reset", "Let the nodes' flags decide again");
-  for (CLI::App* one : {set, reset}) {
-    one->add_option("NAME", options->name, "The setting")->required()->check(CLI::IsMember(names));
-    one->add_flag("--yes,-y", options->confirmed, "Do not ask before the cluster keeps less");
+  const auto as_name = [](std::string word) {  // from the spelling of its flag
+    std::ranges::replace(word, '-', '_');
+    return word;
+  };
+  for (CLI::App* one : {get, set, reset}) {
+    one->add_option("NAME", options->name, "The setting")
+        ->required()
+        ->check(CLI::IsMember(names))
+        ->transform(as_name);
+    if (one != get)
+      one->add_flag("--yes,-y", options->confirmed, "Do not ask before the cluster keeps less");
     add_output_option(*one, options->output);
   }
   set->add_option("VALUE", options->value, "As for the flag, such as 30d or 10GiB")->required();

@@ -2,6 +2,7 @@
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/json_fields.hpp"
 #include "apps/cairn/largest_streams.hpp"
+#include "apps/cairn/name_advice.hpp"
 #include "apps/cairn/numbers.hpp"
 #include "apps/cairn/removal.hpp"
 #include "apps/cairn/visible_text.hpp"
@@ -52,6 +53,8 @@ result<std::string> list_streams(net::log_client& client, const streams_options&
   if (options.largest) return told_after(print_largest_streams(client, options.list, as_json), "");
   constexpr std::string_view k_row = "{:<32} {:>14} {:>14} {:>10}  {}\n";
   auto call = options.list;
+  if (const std::string_view topic = topic_of_prefix(call.prefix); !topic.empty())
+    print_error(fmt::format("note: this leaves out partition 0, which is the stream {}", topic));
   auto left = call.limit.value_or(~std::uint64_t{0});
   std::string groups;
   const char* comma = "";
@@ -175,6 +178,12 @@ result<std::string> set_stream_defaults(net::log_client& client, const streams_o
   if (!options.settings.empty() || options.clear) {
     if (auto done = client.set_defaults(prefix, options.settings); !done) return done.error();
     if (all) say_dropped_defaults(*all, options);
+    if (const auto some = client.list({.prefix = prefix, .limit = 1});
+        some && !some->streams.empty())
+      print_error(
+          fmt::format("note: existing streams such as {} keep their settings; change them "
+                      "with 'cairn streams set'",
+                      some->streams[0].name));
     if (options.output != "json")
       return fmt::format("Replaced the defaults for the prefix '{}'.", prefix);
     all = client.get(target);
@@ -239,6 +248,8 @@ void add_settings(CLI::App& command, streams_options& options) {
     std::replace(flag.begin(), flag.end(), '_', '-');
     const auto take = [&options, type, name, flag](const std::string& word) {
       warn_of_missing_unit(flag, word);
+      if (type.parse(word) == 0U && (name.starts_with("retention_") || name == "expire_ms"))
+        print_error(fmt::format("note: {} {} means no limit, like 'none'", flag, word));
       options.settings[name] = type.parse(word);
     };
     const auto check = [type](const std::string& word) {
@@ -284,7 +295,8 @@ void add_condition_options(CLI::App& command, net::stream_condition& to) {
 }
 
 void add_list_options(CLI::App& command, net::list_call& list) {
-  command.add_option("--prefix", list.prefix, "Only names that start with this");
+  auto* prefix = command.add_option("--prefix", list.prefix, "Only names that start with this");
+  command.add_option("PREFIX", list.prefix, "The same as --prefix")->excludes(prefix);
   command.add_option("--after", list.after, "Only names after this one");
   command.add_option("--delimiter", list.delimiter, "'/': group names like directories");
   command.add_option("--limit,-n", list.limit, "Maximum number of streams")
@@ -299,7 +311,7 @@ void add_streams_command(CLI::App& app, const global_options& global, int& code)
   streams->require_subcommand(1);
   streams->footer(
       "Examples:\n"
-      "  cairn streams list --prefix users/\n"
+      "  cairn streams list users/\n"
       "  cairn streams create orders --retention-ms 30d\n"
       "  cairn streams describe orders\n");
   auto options = std::make_shared<streams_options>();
@@ -307,8 +319,10 @@ void add_streams_command(CLI::App& app, const global_options& global, int& code)
                        const char* example) -> CLI::App& {
     auto* command = streams->add_subcommand(name, help);
     command->footer(fmt::format("Example:\n  cairn streams {} {}\n", name, example));
-    command->callback(
-        [options, action, &global, &code] { code = run_streams(action, *options, global); });
+    command->callback([options, action, &global, &code] {
+      code = run_streams(action, *options, global);
+      if (code == exit_failed) explain_if_not_stream(global, options->stream);
+    });
     return *command;
   };
   auto& list = add("list", list_streams, "List streams in name order",

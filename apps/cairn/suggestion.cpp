@@ -4,6 +4,7 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <array>
 #include <utility>
 #include <vector>
 
@@ -31,6 +32,33 @@ void search(const CLI::App& group, const std::string& path, const std::string& w
   }
 }
 
+/// A row applies where its command exists.
+constexpr auto k_words_of_other_tools =
+    std::to_array<std::pair<std::string_view, std::string_view>>({
+        {"topics", "streams list"},
+        {"consumer-groups", "groups"},
+        {"produce", "append"},
+        {"consume", "read"},
+        {"ls", "list"},
+        {"list", "members"},
+        {"status", "members"},
+        {"rm", "delete"},
+        {"remove", "delete"},
+        {"delete", "reset"},
+        {"unset", "reset"},
+        {"get", "describe"},
+        {"show", "describe"},
+        {"show", "list"},
+        {"info", "describe"},
+        {"configure", "set"},
+        {"alter", "set"},
+        {"update", "set"},
+        {"reset", "seek"},
+        {"seek", "reset"},
+        {"reset-offsets", "reset"},
+        {"truncate", "trim"},
+    });
+
 constexpr std::size_t k_unlike = 6;
 
 /// Lower is nearer: the same, a slip, the start or end of the name, two slips, the same first word.
@@ -47,6 +75,11 @@ std::size_t option_distance(std::string_view word, std::string_view name) {
 }  // namespace
 
 std::string similar_command(const CLI::App& root, const std::string& word) {
+  for (const auto& [other, ours] : k_words_of_other_tools) {
+    const auto first = ours.substr(0, ours.find(' '));
+    const auto is_first = [first](const CLI::App* one) { return one->get_name() == first; };
+    if (other == word && std::ranges::any_of(below(root), is_first)) return std::string(ours);
+  }
   // Short words are similar to everything.
   candidate best{{}, word.size() < 4 ? std::size_t{2} : std::size_t{3}};
   search(root, "", word, best);

@@ -2,6 +2,7 @@
 #include "apps/cairn/choice.hpp"
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/json_fields.hpp"
+#include "apps/cairn/list_word.hpp"
 #include "apps/cairn/numbers.hpp"
 #include "apps/cairn/removal.hpp"
 #include "apps/cairn/screen.hpp"
@@ -59,13 +60,11 @@ int abort_transaction(const transactions_options& options, const global_options&
 void add_transactions_command(CLI::App& app, const global_options& global, int& code) {
   auto options = std::make_shared<transactions_options>();
   auto* list = app.add_subcommand("transactions", "List Kafka's open transactions, or abort one");
-  list->require_subcommand(0, 1);
   add_output_option(*list, options->output);
   list->footer(
       "Readers of a stream wait at its first open record. The oldest transaction comes first.\n\n"
       "Examples:\n  cairn transactions\n  cairn transactions abort billing-1\n");
-  list->callback([list, options, &global, &code] {
-    if (!list->get_subcommands().empty()) return;
+  add_list_word(*list, [options, &global, &code] {
     const auto show = [&](net::log_client&, const std::string& body) -> int {
       const auto answer = parse_response(body);
       if (!answer) return exit_failed;

@@ -235,7 +235,14 @@ void add_undo_command(CLI::App& app, const global_options& global, int& code) {
       "  cairn undo orders --as old/orders\n"
       "  cairn undo --prefix users/ --since 10m\n");
   command.callback([flags, stream, prefix, since, &global, &code] {
-    flags->choice.is_prefix = stream->empty();
+    // No stream's name ends in a slash.
+    flags->choice.is_prefix = stream->empty() || flags->choice.name.ends_with('/');
+    if (!stream->empty() && flags->choice.is_prefix && since->empty() && !flags->choice.position) {
+      throw CLI::ValidationError(fmt::format(
+          "'{0}' is a folder: say which removals to undo, as in 'cairn undo --prefix {0} --since "
+          "10m'",
+          flags->choice.name));
+    }
     const bool undoes =
         !stream->empty() || flags->choice.position || (!prefix->empty() && !since->empty());
     if (!undoes && (flags->options.as || flags->confirmed))

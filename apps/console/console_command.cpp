@@ -129,6 +129,7 @@ void add_console_command(CLI::App& app, const global_options& global, int& code)
   add_output_option(*command, flags->output, "text or json (one document per command)");
   command->add_option("--timeout", flags->timeout_s, "Seconds to wait for an answer")
       ->check(decimal_number(0.05, 600.0))
+      ->transform(in_seconds("--timeout"))
       ->capture_default_str();
   command->footer(
       std::string("The console connects to one node, shown in the prompt, and asks the others\n"

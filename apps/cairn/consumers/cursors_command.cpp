@@ -2,8 +2,12 @@
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/consumers/flags.hpp"
 #include "apps/cairn/consumers/subscription_text.hpp"
+#include "apps/cairn/json_fields.hpp"
+#include "apps/cairn/name_advice.hpp"
 #include "apps/cairn/read_start.hpp"
+#include "apps/cairn/stream_choice.hpp"
 #include "net/records/record_format.hpp"
+#include "proto/topics.hpp"
 
 #include <fmt/format.h>
 
@@ -92,6 +96,38 @@ std::string place_of_cursor(net::log_client& client, const cursors_options& opti
   return offset ? fmt::format("offset {}", *offset) : "";
 }
 
+/// A group has one such cursor in each partition, and none on the log.
+void warn_of_topic_or_group(net::log_client& client, const cursors_options& options) {
+  const std::string& name = options.moved.empty() ? options.deleted : options.moved;
+  const auto partitions =
+      options.all ? result<std::uint32_t>(1U) : partitions_of(client, options.stream);
+  const std::string_view topic = proto::topic_of_stream(first_partition_of(options.stream));
+  std::string instead = "cairn groups describe GROUP";
+  if (!options.deleted.empty()) instead = "cairn groups delete " + name;
+  if (!options.moved.empty()) {
+    instead = fmt::format("cairn groups reset {}{}{} --to earliest|latest|TIME", name,
+                          options.all ? "" : " --topic ", options.all ? "" : topic);
+  }
+  if (partitions && *partitions > 1) {
+    return print_error(fmt::format(
+        "warning: {0} is a topic with {1} partitions, and this is only about partition 0; the next "
+        "is {0}~1. For all of them, use '{2}'",
+        options.stream, *partitions, instead));
+  }
+  if (name.empty()) return;
+  // The list refuses nobody, so this leaves no denial in the audit log.
+  const auto groups = client.get("/v1/groups?limit=1000&details=false");
+  if (!groups) return;
+  for (const auto& group : objects_in(net::answer_object(*groups), "groups")) {
+    if (net::text_of(group, "cursor") != name) continue;
+    if (!options.all && net::text_of(group, "state") == "empty") continue;
+    print_error(fmt::format("warning: {} is a Kafka group, {}; use '{}'", name,
+                            options.all ? "which has no cursor on the log"
+                                        : "and its running members will overwrite this cursor",
+                            instead));
+  }
+}
+
 int run_cursors(const cursors_options& options, const global_options& global) {
   const auto to = parse_start_option(options.to, {});
   if (!to) {
@@ -114,11 +150,16 @@ int run_cursors(const cursors_options& options, const global_options& global) {
     if (done && !place.empty() && !global.quiet)
       fmt::print(stderr, "{} was at {}.\n", options.deleted, place);
   }
+  if (options.all && to->before_end) {
+    print_error(
+        fmt::format("note: --to {} counts positions of the whole log, not records", options.to));
+  }
   if (options.output == "json") told.clear();
   if (done && told.empty())
     done = (options.all ? print_log_cursors : print_stream_cursors)(*client, options);
   if (!done) return report_failure(*client, done.error(), global);
   if (!told.empty() && !global.quiet) fmt::print("{}\n", told);
+  warn_of_topic_or_group(*client, options);
   return exit_ok;
 }
 
@@ -144,13 +185,21 @@ void add_cursors_command(CLI::App& streams, const global_options& global, int& c
                   "Its reader gets only the streams that start with this")
       ->needs(set)
       ->needs(all);
+  add_topic_option(*command, options->prefix, "Its reader gets only this topic")->needs(set);
   add_output_option(*command, options->output);
   command->footer(
       "Examples:\n"
       "  cairn streams cursors orders\n"
       "  cairn streams cursors orders --set billing --to 2026-11-22\n"
       "  cairn streams cursors --all --set totals --to earliest --prefix orders/\n");
-  command->callback([options, &global, &code] { code = run_cursors(*options, global); });
+  command->callback([options, &global, &code] {
+    if (options->prefix && !options->all) {
+      throw CLI::ValidationError(
+          "--topic", "needs --all; for a Kafka group, use 'cairn groups reset GROUP --topic'");
+    }
+    code = run_cursors(*options, global);
+    if (code == exit_failed) explain_if_not_stream(global, options->stream);
+  });
 }
 
 }  // namespace cairn::cli

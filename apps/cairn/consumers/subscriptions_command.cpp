@@ -1,16 +1,20 @@
 // cairn subscriptions.
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/consumers/flags.hpp"
+#include "apps/cairn/consumers/offset_position.hpp"
 #include "apps/cairn/consumers/requeue.hpp"
 #include "apps/cairn/consumers/subscription_text.hpp"
+#include "apps/cairn/name_advice.hpp"
 #include "apps/cairn/numbers.hpp"
 #include "apps/cairn/read_start.hpp"
 #include "apps/cairn/removal.hpp"
+#include "apps/cairn/stream_choice.hpp"
 #include "apps/cairn/visible_text.hpp"
 #include "net/text/header_lines.hpp"
 #include "net/text/scan.hpp"
 #include "proto/subscriptions.hpp"
 #include "storage/base/invalid.hpp"
+#include "storage/base/text.hpp"
 
 #include <algorithm>
 #include <cerrno>
@@ -27,6 +31,8 @@ struct subscriptions_options {
   std::string name;
   std::string output = "table";
   net::subscription_settings settings;
+  std::optional<std::uint64_t> from_offset;  ///< becomes `settings.from_position`
+  bool is_from_bare_number = false;
   bool confirmed = false;
   std::string state;
   std::uint64_t limit = UINT64_MAX;
@@ -64,7 +70,10 @@ public:
           "give either --stream or --prefix, or else --topic; --prefix '' selects all streams");
       return exit_usage;
     }
-    const auto about = named_.create(options_.settings);
+    net::subscription_settings to = options_.settings;
+    if (const int code = resolve_start(to, to); code != exit_ok) return code;
+    const auto about = named_.create(to);
+    if (about && about->created && to.prefix) warn_of_wide_prefix(global_, *to.prefix);
     if (about && !about->warning.empty() && !global_.quiet)
       print_error("warning: " + about->warning);
     return changed(about,
@@ -137,6 +146,12 @@ public:
       total += *rows;
       more = *rows >= k_rows_of_a_call;
     }
+    if (call.stream && about->parked > 0 && total == 0) {
+      print_error(
+          fmt::format("warning: --stream means exactly one stream or partition, and {} has "
+                      "nothing parked; see 'cairn subscriptions pending {}'",
+                      *call.stream, about->name));
+    }
     if (about->settings.paused == true)
       print_error(fmt::format("{0} is paused: run 'cairn subscriptions unpause {0}'", about->name));
     if (!as_json())
@@ -147,9 +162,10 @@ public:
   }
 
   int seek() {
-    const net::subscription_settings& to = options_.settings;
+    net::subscription_settings to = options_.settings;
     const auto about = named_.describe();
     if (!about) return failed(about.error());
+    if (const int code = resolve_start(about->settings, to); code != exit_ok) return code;
     if (!agrees(fmt::format(
             "{} will lose its leases, and deliver every record from {} on, also "
             "finished ones. {}",
@@ -208,6 +224,34 @@ private:
   [[nodiscard]] bool as_json() const { return options_.output == "json"; }
   [[nodiscard]] int failed(const error& why) const { return report_failure(client_, why, global_); }
 
+  /// Turns offset:N into a position, and warns if a position looks like an offset.
+  int resolve_start(const net::subscription_settings& selects, net::subscription_settings& to) {
+    const std::string stream = selects.stream.value_or("");
+    if (options_.is_from_bare_number && to.from_position > 0U) {
+      print_error(fmt::format(
+          "warning: --from {0} is a position in the log of all streams, not an offset; write "
+          "{1}--from position:{0}{2}",
+          to.from_position.value_or(0),
+          stream.empty() ? ""
+                         : fmt::format("--from offset:{} for that offset of {}, or ",
+                                       to.from_position.value_or(0), stream),
+          stream.empty() ? " if you mean that" : ""));
+    }
+    if (!options_.from_offset) return exit_ok;
+    if (stream.empty()) {
+      print_error("--from offset:N needs a subscription to one stream; use a time, or position:N");
+      return exit_usage;
+    }
+    if (*options_.from_offset == 0) {
+      to.from_latest = false;
+      return exit_ok;
+    }
+    const auto position = position_of_offset(client_, stream, *options_.from_offset);
+    if (!position) return failed(position.error());
+    to.from_position = *position;
+    return exit_ok;
+  }
+
   std::vector<std::string> header_names() {
     const auto about = named_.describe();
     return about ? about->settings.webhook.header_names : std::vector<std::string>();
@@ -255,30 +299,36 @@ void add_either(CLI::App& command, const std::string& flag, std::optional<bool>&
       ->check(CLI::IsMember(std::vector<std::string>{yes, no}));
 }
 
-CLI::Option* add_subscription_start(CLI::App& command, net::subscription_settings& to,
+CLI::Option* add_subscription_start(CLI::App& command, subscriptions_options& options,
                                     const std::string& help) {
-  const auto take = [&to](const std::string& word) {
-    to.from_position = net::parse_exact_u64(word);
+  const auto take = [&options](const std::string& word) {
+    const auto number_after = [&word](std::string_view label) {
+      return word.starts_with(label) ? net::parse_exact_u64(word.substr(label.size()))
+                                     : std::nullopt;
+    };
+    net::subscription_settings& to = options.settings;
+    options.from_offset = number_after("offset:");
+    options.is_from_bare_number = number_after("").has_value();
+    to.from_position = number_after(options.is_from_bare_number ? "" : "position:");
     if (word == "earliest" || word == "latest") to.from_latest = word == "latest";
-    if (!to.from_position) to.from_time = http_time_of(word);
-    if (to.from_position || to.from_latest || to.from_time) return std::string();
-    return fmt::format(
-        "'{}': expected earliest, latest, a position in the log, or a time such as "
-        "'2026-11-22 21:00'",
-        word);
+    if (options.from_offset || to.from_position || to.from_latest) return std::string();
+    to.from_time = http_time_of(word);
+    if (const auto time_ms = moment_of(word); time_ms && !to.from_time)
+      to.from_time = utc_text(*time_ms);
+    if (to.from_time) return std::string();
+    return fmt::format("'{}': expected earliest, latest, offset:N, position:N, {}", word,
+                       k_moments_expected);
   };
   return command.add_option("--from", help)
       ->check(take)
-      ->option_text("earliest|latest|POSITION|TIME");
+      ->option_text("earliest|latest|offset:N|position:N|TIME");
 }
 
-void add_fixed_settings(CLI::App& command, net::subscription_settings& to) {
-  add_text_option(command, "--stream", to.stream, "Deliver the records of this stream");
-  add_text_option(command, "--prefix", to.prefix,
-                  "Deliver the records of all streams with this prefix");
-  add_topic_option(command, to.prefix, "Deliver the records of all partitions of this Kafka topic");
+void add_fixed_settings(CLI::App& command, subscriptions_options& options) {
+  net::subscription_settings& to = options.settings;
+  add_stream_choice(command, to.stream, to.prefix, {.verb = "Deliver the records of"});
   add_subscription_start(
-      command, to, "Where to start; latest: with the next record that is appended [earliest]");
+      command, options, "Where to start; latest: with the next record that is appended [earliest]");
   add_text_option(command, "--due-header", to.due_header,
                   "A record waits until the RFC 3339 time in this header");
   add_either(command, "--order", to.ordered, "stream", "none",
@@ -433,15 +483,15 @@ void add_subscriptions_command(CLI::App& app, const global_options& global, int&
           "mailer --state parked");
   auto& resume = add("resume", &run::resume, "Try parked records again, or skip them",
                      "mailer --stream orders/7 --skip");
-  auto& seek = add("seek", &run::seek, "Deliver all records from a position or a time on",
+  auto& seek = add("seek", &run::seek, "Deliver all records from an offset, position or time on",
                    "mailer --from '2026-11-22 21:00'");
-  add_subscription_start(seek, options->settings, "Where to go on")->required();
+  add_subscription_start(seek, *options, "Where delivery resumes")->required();
   add("redrive", &run::redrive, "Deliver the records of its dead letters again", "mailer")
       .add_option("--limit,-n", options->limit, "Maximum number of dead letters to read")
       ->transform(whole_number(1))
       ->option_text("COUNT [all]");
   add_requeue_command(*group, global, code);
-  add_fixed_settings(create, options->settings);
+  add_fixed_settings(create, *options);
   for (auto* command : {&create, &set})
     add_changeable_settings(*command, options->settings);
   pending.add_option("--state", options->state, "Only rows in this state")
