@@ -16,6 +16,7 @@ void add_streams_command(CLI::App& app, const global_options& global, int& code)
 /// Below `cairn streams`.
 void add_cursors_command(CLI::App& streams, const global_options& global, int& code);
 void add_subscriptions_command(CLI::App& app, const global_options& global, int& code);
+void add_groups_command(CLI::App& app, const global_options& global, int& code);
 /// `words`: the whole command line.
 void add_work_command(CLI::App& app, const global_options& global, int& code,
                       std::vector<std::string> words);

@@ -28,6 +28,15 @@ public:
     constexpr std::size_t k_columns = 68;  // after 30 columns for the option's name
     return cairn::console::wrapped(CLI::Formatter::make_option_desc(option), k_columns, 0);
   }
+
+  /// Scripts read the commands from "Subcommands:" to the next empty line, so groups get none.
+  std::string make_subcommands(const CLI::App* app, CLI::AppFormatMode mode) const override {
+    std::string text = CLI::Formatter::make_subcommands(app, mode);
+    if (app->get_parent() != nullptr) return text;
+    for (auto at = text.find("\n\n"); at != std::string::npos; at = text.find("\n\n", at))
+      text.erase(at, 1);
+    return "\nSubcommands:" + text;
+  }
 };
 
 /// Other tools use --key for a record's key, and without TLS nothing would open the file.
@@ -59,14 +68,17 @@ void add_global_options(CLI::App& app, global_options& options) {
            "Send the bearer token in this file, instead of the one in CAIRN_TOKEN");
   // Not a flag, because other users can see flags in the list of processes.
   if (const char* token = std::getenv("CAIRN_TOKEN")) who.token = token;
-  app.add_option("--timeout", options.timeout_s, "Seconds without progress before giving up")
+  app.add_option("--timeout", options.timeout_s,
+                 "Seconds without progress before giving up, or a time such as 500ms or 2m")
       ->check(decimal_number(0.001, 86'400.0))
+      ->transform(in_seconds("--timeout"))
       ->capture_default_str();
   app.add_option("--retry", options.retry_s,
                  "Keep trying for this many seconds if nodes are unreachable or busy; append and "
                  "bench always try the other nodes for 20 s. Without --retry, read and tail try to "
                  "reconnect for 20 s if they lose the connection")
       ->check(decimal_number(0.0, 86'400.0))
+      ->transform(in_seconds("--retry"))
       ->capture_default_str();
   app.add_flag("--quiet,-q", options.quiet, "Print no progress bar and no summary");
   app.parse_complete_callback([&app, &who] { warn_of_stray_key(app, who); });
@@ -170,7 +182,10 @@ bool told_better(const CLI::App& app, const CLI::ParseError& problem) {
     return true;
   }
   const CLI::App& command = *commands.front();
-  if (command.get_require_subcommand_min() > 0 && command.get_subcommands().empty()) {
+  const bool has_stray_word = !rest.empty() && !rest.front().starts_with('-') &&
+                              !command_names(command).empty() && command.get_name() != "backup";
+  if ((command.get_require_subcommand_min() > 0 || has_stray_word) &&
+      command.get_subcommands().empty()) {
     say_missing_subcommand(command, rest.empty() ? "" : rest.front());
     return true;
   }
@@ -191,31 +206,45 @@ bool told_better(const CLI::App& app, const CLI::ParseError& problem) {
 
 void add_all_commands(CLI::App& app, const global_options& global, int& code,
                       std::vector<std::string> words) {
+  // The help shows the commands that were added since the last call under this heading.
+  const auto group_as = [&app](const char* heading) {
+    for (CLI::App* one : app.get_subcommands({})) {
+      if (one->get_group() == app.get_group()) one->group(heading);
+    }
+  };
   add_append_command(app, global, code);
   add_read_command(app, global, code);
   add_tail_command(app, global, code);
   add_streams_command(app, global, code);
+  group_as("Write and read records");
   add_subscriptions_command(app, global, code);
   add_work_command(app, global, code, std::move(words));
+  add_groups_command(app, global, code);
+  add_transactions_command(app, global, code);
+  group_as("Process records");
   add_backup_commands(app, global, code);
   add_undo_command(app, global, code);
-  add_log_level_command(app, global, code);
-  add_doctor_command(app, global, code);
-  add_ready_command(app, global, code);
+  add_history_command(app, global, code);
+  group_as("Back up and recover");
   add_cluster_command(app, global, code);
   add_settings_command(app, global, code);
   add_quotas_command(app, global, code);
   add_usage_command(app, global, code);
-  add_history_command(app, global, code);
-  add_transactions_command(app, global, code);
-  add_console_command(app, global, code);
+  group_as("Run the cluster");
   add_security_commands(app, global, code);
+  group_as("Control access");
+  add_doctor_command(app, global, code);
+  add_ready_command(app, global, code);
+  add_console_command(app, global, code);
+  add_log_level_command(app, global, code);
   add_verify_command(app, global, code);
-  add_bench_command(app, global, code);
   add_recorder_command(app, global, code);
   add_replay_command(app, global, code);
+  group_as("Find problems");
+  add_bench_command(app, global, code);
   add_sim_command(app, global, code);
   add_completion_command(app, global, code);
+  group_as("Other tools");
   add_first_release_commands(app, global, code);
 }
 

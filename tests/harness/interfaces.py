@@ -127,12 +127,18 @@ OPTIONAL_REQUESTS = [
     (200, "GET /v1/streams/{stream}/cursors"), (200, "GET /v1/subscriptions"),
     (200, "GET /v1/subscriptions/{name}"), (200, "PATCH /v1/subscriptions/{name}", "{}", JSON),
     (409, "POST /v1/subscriptions/{name}/pull", "{}", JSON),
+    (409, "POST /v1/groups/{id}/reset?escaped=true", '{"to":"latest"}', JSON), (409, "DELETE /v1/groups/{id}?escaped=true"),
     (409, "POST /v1/log/history/discard", '{"unknown":9}', JSON), (202, "POST /v1/log/history/takeover"),
+]
+IDLE_GROUP_REQUESTS = [
+    *[(200, "POST /v1/groups/{id}/reset", '{"to":"latest","topic":"s"}', JSON)] * 2,  # the second has old offsets
+    (200, "DELETE /v1/groups/{id}"),
 ]
 OPTIONAL_COMMANDS = [
     "subscriptions describe c -o json", "subscriptions pending work -o json", "subscriptions pause work -o json",
     "subscriptions unpause work -o json", "subscriptions set work --lease-ms 1h -o json", "streams cursors s -o json",
-    "streams cursors --all -o json",
+    "streams cursors --all -o json", "groups reset idle --topic s --to latest -o json", "groups list -o json",
+    "groups describe g -o json", "groups delete idle -o json", "settings get undo_ms -o json",
 ]
 
 # Below these members are the user's data, names of nodes and stages, or Protobuf messages.
@@ -368,6 +374,8 @@ def optional_facts(directory):
         yield from (("file ports.json", name) for name in node.ports)
         for request in OPTIONAL_REQUESTS:
             yield from request_facts(client, {**PATH_WORDS, "id": "g"}, *request)
+        for request in IDLE_GROUP_REQUESTS:
+            yield from request_facts(client, {"id": "idle"}, *request)
         for line in OPTIONAL_COMMANDS:
             yield from command_facts(node, line)
 

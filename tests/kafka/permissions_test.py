@@ -67,8 +67,10 @@ ROUTES = {
                     (f"POST {SUB}/seek", {"from": "latest"}), (f"POST {SUB}/redrive", {})],
     "read append manage": [(f"PUT {SUB}", SETTINGS)],
     "read|admin": [f"GET /v1/usage?prefix={prefix}" for prefix in (PREFIX, f"{STREAM}~", f"{STREAM}~1")],
-    "group": [f"GET /v1/groups/{{id={GROUP}}}"],
+    "group": [f"GET /v1/groups/{{id={GROUP}}}", f"DELETE /v1/groups/{{id={GROUP}}}"],
     "read group": [(f"PUT {S}/cursors/{{name={GROUP}}}", {"offset": 0}), f"DELETE {S}/cursors/{{name={GROUP}}}",
+                   *((f"POST /v1/groups/{{id={GROUP}}}/reset", {"to": "earliest", **topic})
+                     for topic in ({}, {"topic": STREAM})),
                    (f"PUT /v1/streams/{{stream={STREAM}~1}}/cursors/{{name={GROUP}}}", {"offset": 0})],
     "observe": ["GET /v1/log", "GET /v1/log/raft", "GET /v1/settings", "GET /v1/actors", "GET /v1/actors/{id=1}",
                 "GET /v1/node", "GET /v1/log-levels", "GET /v1/recorder", "GET /v1/events", "GET /v1/explain",
