@@ -7,7 +7,7 @@ cairn_library(peer_hub
 cairn_library(gateway
   SRCS gateway/actor_backend.cpp gateway/actor_port.cpp gateway/actor_port_cluster.cpp
     gateway/actor_port_groups.cpp gateway/actor_port_reads.cpp gateway/port_consumers.cpp
-    gateway/applied_access.cpp
+    gateway/applied_access.cpp gateway/used_key.cpp
   DEPS cairn::actors cairn::config_values cairn::net
   PCH <caf/actor_companion.hpp> <caf/send.hpp> <fmt/format.h> <functional> <map> <string> <vector>)
 

@@ -46,6 +46,8 @@ struct append_identity {
   /// With `batch`: its client knows that the numbers before `seq` have failed, and has given them
   /// up. From k_cluster_version_one_history.
   bool skips = false;
+  /// Its client asks for command::forgets_refusal, and cannot do without it. Not stored.
+  bool retries_conflicts = false;
 
   bool operator==(const append_identity&) const = default;
 };

@@ -117,6 +117,11 @@ result<append_item> request_rules::prepare_write(std::span<proto::command> parts
     c.identity->skips = has_version(proto::k_cluster_version_one_history);
   if (const status spared = spare_groups_here(c, streams); !spared) return spared.error();
   if (streams == nullptr) return append_item{};
+  if (c.identity && c.identity->retries_conflicts && !c.identity->producer) {
+    const status known = require(proto::k_cluster_version_safeguards, "Cairn-Retry-Conflicts");
+    if (!known) return known.error();
+    c.forgets_refusal = true;
+  }
   if (const status known = check_settings(c); !known) return known.error();
   if (const status known = check_features(c); !known) return known.error();
   if (std::ranges::any_of(parts, has_later_condition) &&

@@ -135,7 +135,7 @@ request_id actor_port::submit(std::span<proto::command> parts, net::steady_time 
   item.access_epoch = parts[0].access_epoch;
   gathered_bytes_ += item.payload.size();
   gathered_.items.push_back(std::move(item));
-  appends_.emplace(id, open_append{std::move(done), now_ns});
+  appends_.emplace(id, open_append{std::move(done), now_ns, sent_key::of(parts)});
   if (gathered_bytes_ >= k_gathered_bytes_max) flush();
   return id;
 }
@@ -188,6 +188,8 @@ void actor_port::receive_appends(append_outcomes& outcomes) {
       const bool told = outcome.code == errc::sequence_gap ||
                         (outcome.code == errc::sequence_too_old && outcome.expected_seq > 0);
       if (told) failure.expected_seq = outcome.expected_seq;
+      if (const auto& key = pending.mapped().key)
+        explain_used_key(*key, outcome, *backend_.actors().streams(), failure);
       failure.entry = outcome.index;
       failure.durable = outcome.durable;
       done(std::move(failure));

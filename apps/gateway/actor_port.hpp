@@ -13,6 +13,7 @@
 #include "actors/requests/request_rules.hpp"
 #include "apps/gateway/actor_backend.hpp"
 #include "apps/gateway/port_inbox.hpp"
+#include "apps/gateway/used_key.hpp"
 #include "net/backend.hpp"
 
 #include <caf/actor_companion.hpp>
@@ -83,6 +84,7 @@ private:
   struct open_append {
     net::completion<net::append_receipt> done;
     std::uint64_t received_ns = 0;  // env::monotonic_ns()
+    std::optional<sent_key> key;
   };
   struct queue_share {
     net::client_limit::claim append;

@@ -77,6 +77,8 @@ server_problem to_problem(const http_answer& answer) {
   found.outcome_unknown = outcome == "unknown" || (outcome.empty() && answer.status >= 500);
   if (const auto next = number_of(document, "next_offset")) found.next_offset = next;
   found.lowest_offset = number_of(document, "lowest_offset");
+  if (text_of(document, "key_used") == "stored")
+    found.stored_offset = number_of(document, "offset");
   found.expected_seq = number_of(document, "expected_seq");
   if (const auto after = number_of(document, "retry_after_ms")) {
     found.retry_after_ms = static_cast<std::uint32_t>(std::min<std::uint64_t>(*after, 60'000));

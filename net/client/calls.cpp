@@ -85,6 +85,7 @@ cluster_call call_to_append(const append_call& append, const std::optional<produ
   add_condition(call, {append.expected_offset, append.expected_stream_id});
   if (!append.idempotency_key.empty())
     fields.emplace_back("Idempotency-Key", append.idempotency_key);
+  if (append.retry_conflicts) fields.emplace_back("Cairn-Retry-Conflicts", "true");
   if (place) {
     fields.emplace_back("Cairn-Producer-Id", place->id);
     fields.emplace_back("Cairn-Producer-Epoch", std::to_string(place->epoch));
@@ -103,7 +104,8 @@ result<receipt> take_receipt(cluster_link& link, const http_answer& answer,
 }
 
 result<std::vector<receipt>> post_appends(cluster_link& link, std::string target,
-                                          std::string_view body, std::string_view idempotency_key) {
+                                          std::string_view body, std::string_view idempotency_key,
+                                          bool retry_conflicts) {
   const auto key = idempotency_key.empty() ? random_identity() : std::string(idempotency_key);
   if (key.find_first_of("\r\n") != key.npos) {
     return link.fail({}, {errc::invalid_argument, fmt::format("line break in '{}'", key)});
@@ -111,6 +113,7 @@ result<std::vector<receipt>> post_appends(cluster_link& link, std::string target
   cluster_call call{
       .request = {"POST", std::move(target), {{"Idempotency-Key", key}}, "application/json", body},
       .to = node_choice::leader};
+  if (retry_conflicts) call.request.fields.emplace_back("Cairn-Retry-Conflicts", "true");
   auto answer = link.run(call);
   if (!answer) return answer.error();
   if (idempotency_key.empty()) answer->replayed = false;

@@ -36,7 +36,8 @@ result<receipt> take_receipt(cluster_link& link, const http_answer& answer,
 /// Posts a body with `appends` exactly once, and returns their receipts. An empty key is replaced
 /// by a random one.
 result<std::vector<receipt>> post_appends(cluster_link& link, std::string target,
-                                          std::string_view body, std::string_view idempotency_key);
+                                          std::string_view body, std::string_view idempotency_key,
+                                          bool retry_conflicts);
 
 /// Passes each object of the array `name` to `take`, from all pages of a linearizable list, until
 /// `take` returns false. `target` ends with '?' or '&'.

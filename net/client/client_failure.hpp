@@ -29,6 +29,8 @@ struct server_problem {
   std::uint32_t retry_after_ms = 0;
   std::string stream;  ///< the stream that the problem concerns, if any
   std::string state;   ///< of /readyz: "joining" if the node has never been a member
+  /// With "key-reused": where the first call with this key has stored its first record, if it has.
+  std::optional<std::uint64_t> stored_offset{};
 
   /// A sentence for users with the reason and relevant facts.
   [[nodiscard]] std::string sentence() const;

@@ -193,15 +193,17 @@ result<receipt> log_client::append(const append_call& call, bool is_sent, bool w
 }
 
 result<std::vector<receipt>> log_client::append_many(const std::vector<append_part>& parts,
-                                                     std::string_view idempotency_key) {
+                                                     std::string_view idempotency_key,
+                                                     bool retry_conflicts) {
   const auto appends = appends_array(*link_, parts);
   if (!appends) return appends.error();
-  return append_many_json(R"({"appends":)" + *appends + '}', idempotency_key);
+  return append_many_json(R"({"appends":)" + *appends + '}', idempotency_key, retry_conflicts);
 }
 
 result<std::vector<receipt>> log_client::append_many_json(std::string_view body,
-                                                          std::string_view idempotency_key) {
-  return post_appends(*link_, "/v1/append", body, idempotency_key);
+                                                          std::string_view idempotency_key,
+                                                          bool retry_conflicts) {
+  return post_appends(*link_, "/v1/append", body, idempotency_key, retry_conflicts);
 }
 
 // As JSON, because NDJSON cannot say how far the node has searched.

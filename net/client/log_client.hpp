@@ -46,6 +46,9 @@ struct append_call {
   /// `body` is that of POST /v1/append, with its conditions, and `stream` is its first part. The
   /// receipt is that part's, but counts the records of all.
   bool has_parts = false;
+  /// A missed condition leaves the key unused, so decide again and keep the key. If an earlier call
+  /// has stored another body, key_reused says where: see server_problem::stored_offset.
+  bool retry_conflicts = false;
 };
 
 /// One stream's part of an atomic append. Without records it only checks its conditions.
@@ -162,10 +165,12 @@ public:
   /// Stores all parts or none, and returns a receipt for each. Without a key it uses a random one,
   /// so that retries are safe. expected_offset_missed: failure().refused->stream names the stream.
   result<std::vector<receipt>> append_many(const std::vector<append_part>& parts,
-                                           std::string_view idempotency_key = {});
+                                           std::string_view idempotency_key = {},
+                                           bool retry_conflicts = false);
   /// The same for a complete body of POST /v1/append.
   result<std::vector<receipt>> append_many_json(std::string_view body,
-                                                std::string_view idempotency_key = {});
+                                                std::string_view idempotency_key = {},
+                                                bool retry_conflicts = false);
 
   /// Reads one page; continue at its `next`. A follower may be a moment behind, unless the call is
   /// linearizable.

@@ -189,14 +189,15 @@ result<ack_summary> subscription::ack(const std::vector<lease_ack>& acks) {
 
 result<std::vector<receipt>> subscription::ack_and_append(const std::vector<lease_ack>& acks,
                                                           const std::vector<append_part>& parts,
-                                                          std::string_view idempotency_key) {
+                                                          std::string_view idempotency_key,
+                                                          bool retry_conflicts) {
   if (parts.empty())
     return link_->fail({}, {errc::invalid_argument, "nothing to append: use ack() instead"});
   const auto appends = appends_array(*link_, parts);
   if (!appends) return appends.error();
   return post_appends(*link_, path_ + "/ack",
                       fmt::format(R"({{"acks":{},"appends":{}}})", acks_array(acks), *appends),
-                      idempotency_key);
+                      idempotency_key, retry_conflicts);
 }
 
 status subscription::pending(std::string_view state,

@@ -171,7 +171,8 @@ public:
   /// crash. lease_lost: drop the results. expected_offset_missed: the leases are as they were.
   result<std::vector<receipt>> ack_and_append(const std::vector<lease_ack>& acks,
                                               const std::vector<append_part>& parts,
-                                              std::string_view idempotency_key = {});
+                                              std::string_view idempotency_key = {},
+                                              bool retry_conflicts = false);
 
   /// Passes on the rows until `handler` returns false. `state` is "leased", "delayed", "parked", or
   /// empty for all. The rows come in pages, so they are not a snapshot.

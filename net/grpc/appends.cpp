@@ -114,6 +114,7 @@ std::optional<failure> take_conditions(const v1::AppendRequest& asked, proto::co
       return wrong;
     }
     to.identity = proto::identity_of_key(asked.idempotency_key());
+    to.identity->retries_conflicts = asked.retry_conflicts();
   } else if (asked.has_producer()) {
     const v1::Producer& producer = asked.producer();
     if (auto wrong = check_identity_name("field", "producer.id", producer.id())) return wrong;
@@ -173,6 +174,7 @@ bool take_appends(call& c, std::string_view message, atomic_append& to) {
     } else if (conditions.identity) {
       return c.check(bad_argument("appends: only the first may have an identity"));
     }
+    if (to.identity && asked.retry_conflicts()) to.identity->retries_conflicts = true;
     auto records = encoder.finish();
     to.appends.push_back(
         {.stream = asked.stream(),

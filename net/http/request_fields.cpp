@@ -39,6 +39,8 @@ std::string_view meant_by(std::string_view name) {
     return "Cairn-Expected-Offset";
   if (iequals(name, "Expected-Stream-Id") || iequals(name, "Cairn_Expected_Stream_Id"))
     return "Cairn-Expected-Stream-Id";
+  if (iequals(name, "Retry-Conflicts") || iequals(name, "Cairn-Retry-Conflicts"))
+    return "Cairn-Retry-Conflicts";
   for (const std::string_view start : {"Cairn-Expect", "Cairn-Header-", "Cairn-Producer-"}) {
     if (iequals(name.substr(0, start.size()), start)) return name;
   }

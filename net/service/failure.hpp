@@ -48,6 +48,9 @@ struct failure {
   token_fault token = token_fault::none;
   std::uint64_t stream_id = 0;        ///< the actual one, if expected_offset_missed; 0: none
   std::optional<quota_info> quota{};  ///< with quota_exceeded
+  /// What became of the first request with its key: "stored", at `offset` and `position`, or
+  /// "refused". Empty: the failure is not caused by a used key.
+  std::string_view key_used{};
 
   /// True if a write that fails like this, or an earlier attempt, may be stored. Otherwise nothing
   /// was stored and nothing will be.
@@ -86,6 +89,7 @@ struct failure {
     if (!leader.empty()) tell("leader", leader);
     if (expected_seq) tell("expected_seq", *expected_seq);
     if (retry_ms() != 0) tell("retry_after_ms", retry_ms());
+    if (!key_used.empty()) tell("key_used", key_used);
     if (offset) tell("offset", offset->value());
     if (position) tell("position", position->value());
   }

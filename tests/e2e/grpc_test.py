@@ -188,6 +188,13 @@ class Cairn(RpcCase):
         facts = self.refused("FAILED_PRECONDITION", client.append, b"3", producer={"id": "p", "seq": 5})
         self.assertEqual((facts["code"], facts["expected_seq"]), ("sequence-gap", "1"))
         self.assertEqual(values(client.read()), [b"1", b"2"])
+        loop = {"idempotency_key": "loop", "retry_conflicts": True}
+        self.refused("ABORTED", client.append, b"3", expected_offset=0, **loop)
+        parts = [api.AppendRequest(stream="default", expected_offset=0, records=[{"value": b"3"}], **loop)]
+        self.refused("ABORTED", client.cairn.AppendMany, api.AppendManyRequest(appends=parts))
+        self.assertEqual(client.append(b"4", expected_offset=2, **loop).offset, 2)
+        facts = self.refused("FAILED_PRECONDITION", client.append, b"5", expected_offset=3, **loop)
+        self.assertEqual((facts["key_used"], facts["offset"]), ("stored", "2"))
 
     def test_reads_start_and_end_where_they_are_told(self):
         client = self.start()

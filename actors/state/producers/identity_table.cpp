@@ -206,6 +206,16 @@ bool identity_table::knows_key(const proto::command& first) const {
   return key_index_.find(name_in_stream(first, 0)) != nullptr;
 }
 
+hash128 identity_table::name_of_key(const proto::command& first) {
+  return name_in_stream(first, 0);
+}
+
+std::optional<identity_table::key_use> identity_table::use_of_key(const hash128& name) const {
+  const receipt* const r = key_index_.find(name);
+  if (r == nullptr) return std::nullopt;
+  return r->term == 0 ? key_use{} : key_use{true, r->offset, r->position, r->stream_id};
+}
+
 void identity_table::remember(std::span<const proto::command> write, std::uint64_t stream_id,
                               const append_outcome& outcome) {
   const proto::command& first = write[0];

@@ -61,6 +61,18 @@ public:
   /// True if this command's key was used, even in a stream that has been deleted since.
   [[nodiscard]] bool knows_key(const proto::command& first) const;
 
+  /// What the first write with a key has done in its first stream.
+  struct key_use {
+    bool stored = false;  ///< false: it missed a condition, and the rest is 0
+    std::uint64_t offset = 0;
+    std::uint64_t position = 0;
+    std::uint64_t newest_stream_id = 0;  ///< of all its streams
+  };
+  /// Names a key together with its stream. @pre the command has a key.
+  [[nodiscard]] static hash128 name_of_key(const proto::command& first);
+  /// Nothing: the key is unused, or forgotten.
+  [[nodiscard]] std::optional<key_use> use_of_key(const hash128& name) const;
+
   [[nodiscard]] std::size_t key_count() const { return keys_.size(); }
   [[nodiscard]] std::size_t producer_count() const { return producers_.size(); }
 

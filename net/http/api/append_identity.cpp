@@ -12,6 +12,7 @@ namespace cairn::net {
 namespace {
 
 constexpr std::string_view k_key_name = "Idempotency-Key";
+constexpr std::string_view k_retry_conflicts_name = "Cairn-Retry-Conflicts";
 constexpr std::string_view k_producer_name = "Cairn-Producer-Id";
 constexpr std::string_view k_epoch_name = "Cairn-Producer-Epoch";
 constexpr std::string_view k_seq_name = "Cairn-Producer-Seq";
@@ -66,6 +67,14 @@ bool identity_fields::take(const header_field& field) {
   if (iequals(field.name, k_key_name)) {
     wrong = key_ ? std::optional<problem>(twice(k_key_name))
                  : parse_idempotency_key(field.value, key_.emplace());
+  } else if (iequals(field.name, k_retry_conflicts_name)) {
+    const bool wanted = iequals(field.value, "true");
+    if (!wanted && !iequals(field.value, "false")) {
+      wrong = bad_argument(fmt::format("the header {} is '{}': expected true or false",
+                                       k_retry_conflicts_name, clean_text(field.value, 80)));
+    } else if (std::exchange(retries_conflicts_, wanted).value_or(wanted) != wanted) {
+      wrong = twice(k_retry_conflicts_name);
+    }
   } else if (iequals(field.name, k_producer_name)) {
     wrong = producer_ ? std::optional(twice(k_producer_name))
                       : check_identity_name("header", k_producer_name, field.value);
@@ -89,7 +98,9 @@ std::optional<problem> identity_fields::finish(std::optional<proto::append_ident
         "the headers Idempotency-Key and Cairn-Producer-... exclude each other: an append has one "
         "identity");
   }
-  if (key_) out = proto::identity_of_key(*key_);
+  // Without a key, a conflict uses up nothing anyway.
+  if (key_)
+    out.emplace(proto::identity_of_key(*key_)).retries_conflicts = retries_conflicts_ == true;
   if (!of_producer) return std::nullopt;
   if (!producer_ || !epoch_ || !seq_) {
     return bad_argument(fmt::format("the header {} is missing: a producer must send {}, {} and {}",

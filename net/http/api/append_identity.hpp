@@ -1,5 +1,6 @@
 #pragma once
-// The identity of an append: the headers Idempotency-Key, Cairn-Producer-Id, -Epoch and -Seq.
+// The identity of an append: the headers Idempotency-Key, Cairn-Retry-Conflicts, Cairn-Producer-Id,
+// -Epoch and -Seq.
 
 #include "net/http/problem.hpp"
 #include "net/http/request.hpp"
@@ -21,7 +22,7 @@ namespace cairn::net {
 /// Collects the identity from the headers of a request.
 class identity_fields {
 public:
-  /// Returns false if `field` is not one of the four headers. finish() reports errors.
+  /// Returns false if `field` is not one of these headers. finish() reports errors.
   [[nodiscard]] bool take(const header_field& field);
 
   /// Call after the last field. Sets `out` if there is an identity. Returns 400 for a malformed,
@@ -34,6 +35,7 @@ private:
 
   std::optional<problem> wrong_;
   std::optional<std::string> key_;
+  std::optional<bool> retries_conflicts_;
   std::optional<std::string> producer_;
   std::optional<std::uint64_t> epoch_;
   std::optional<std::uint64_t> seq_;

@@ -90,6 +90,20 @@ TEST_CASE("client: a header too large to be written is a refusal, not a lost con
   CHECK(client->append(call_for("1\n")).ok());
 }
 
+TEST_CASE("client: an append that retries conflicts learns where its key is stored") {
+  fake_node node;
+  const auto client = client_of(node.url());
+  auto call = call_for("1\n");
+  call.idempotency_key = "k";
+  call.retry_conflicts = true;
+  for (const bool atomic : {false, true}) {
+    node.add_fault(testing::append_fault::key_stored_at_7);
+    CHECK((atomic ? client->append_many({{"s", {}, 0}}, "k", true).code()
+                  : client->append(call).code()) == errc::key_reused);
+    CHECK(client->failure().refused.value_or(server_problem{}).stored_offset == 7U);
+  }
+}
+
 TEST_CASE("client: from one address, appends find the leader and follow an election") {
   fake_cluster cluster;
   cluster.elect(1, 1);

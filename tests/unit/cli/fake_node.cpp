@@ -263,6 +263,10 @@ bool fake_node::answer_append(const request& asked, response& reply) {
   if (fault == append_fault::unknown_not_stored) {
     return refuse(http::status::gateway_timeout, "outcome-unknown", R"(,"outcome":"unknown")");
   }
+  if (fault == append_fault::key_stored_at_7 && asked["Cairn-Retry-Conflicts"] == "true") {
+    return refuse(http::status::unprocessable_entity, "key-reused",
+                  R"(,"key_used":"stored","offset":7,"outcome":"rejected")");
+  }
   if (fault == append_fault::too_large) {
     reply.keep_alive(false);
     return refuse(http::status::payload_too_large, "too-large", R"(,"outcome":"rejected")");

@@ -28,6 +28,7 @@ enum class append_fault : std::uint8_t {
   other_writer_drop,   ///< somebody else's record comes first, then the connection closes
   too_large,           ///< 413 before the body has been read, and the connection closes
   receipt_forgotten,   ///< it is stored, but answered like a retry whose receipt is gone
+  key_stored_at_7,     ///< 422, if the append retries conflicts
 };
 
 /// Serves one connection at a time on 127.0.0.1, port() says where.

@@ -1,0 +1,61 @@
+#include "apps/gateway/used_key.hpp"
+
+#include "actors/state/producers/identity_table.hpp"
+#include "actors/state/stream_state.hpp"
+
+#include <fmt/format.h>
+
+namespace cairn::apps {
+namespace {
+
+constexpr std::string_view k_spoilt_key_advice =
+    "A key stays unused after a conflict only if each request with it has the header "
+    "Cairn-Retry-Conflicts: true (retry_conflicts in gRPC and the libraries)";
+
+}  // namespace
+
+std::optional<sent_key> sent_key::of(std::span<const proto::command> write) {
+  const auto& identity = write[0].identity;
+  if (!identity || identity->producer) return std::nullopt;
+  return sent_key{actors::identity_table::name_of_key(write[0]), write.size() == 1,
+                  identity->retries_conflicts};
+}
+
+void explain_used_key(const sent_key& key, const append_outcome& outcome,
+                      const actors::applied_streams& streams, net::failure& failed) {
+  if (outcome.code == errc::expected_offset_missed && outcome.replayed) {
+    failed.key_used = "refused";
+    failed.detail = fmt::format(
+        "the first request with this idempotency key failed its condition (the next offset was "
+        "{}), so retries get the same answer. {}",
+        outcome.offset.value(), k_spoilt_key_advice);
+  }
+  if (outcome.code != errc::key_reused) return;
+  const auto use = streams.with_state([&](const actors::stream_state& state, const auto&) {
+    // An older state may have a former use of the same key.
+    const bool is_current = state.applied().entry.index >= outcome.index;
+    return is_current ? state.identities().use_of_key(key.name) : std::nullopt;
+  });
+  if (!use) {
+    if (!key.retries_conflicts) return;
+    failed.code = errc::unavailable;
+    failed.detail =
+        "this idempotency key was used before, but this node does not know yet whether that append "
+        "was stored; try again";
+  } else if (use->stored) {
+    failed.key_used = "stored";
+    failed.offset = record_offset(use->offset);
+    failed.position = record_offset(use->position);
+    if (key.one_stream) failed.stream_id = use->newest_stream_id;
+    failed.detail =
+        fmt::format("this key was used with a different body, stored at offset {}", use->offset);
+  } else {
+    failed.key_used = "refused";
+    failed.detail = fmt::format(
+        "this key was used with a different body, which missed its condition and was not stored. "
+        "{}",
+        k_spoilt_key_advice);
+  }
+}
+
+}  // namespace cairn::apps
