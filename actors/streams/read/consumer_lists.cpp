@@ -235,8 +235,7 @@ status answer_query(consumer_search& search, const log_cursors_query& query) {
   for (v1::LogCursor& cursor : *list.mutable_cursors()) {
     v1::SubscriptionSettings selection;
     selection.set_prefix(cursor.prefix());
-    const auto oldest =
-        search.first_selected(selection, {cursor.position(), cursor.end_position()});
+    const auto oldest = search.first_unread(selection, {cursor.position(), cursor.end_position()});
     if (!oldest) return oldest.error();
     cursor.set_lag_ms(search.age_ms(*oldest));
   }

@@ -245,8 +245,10 @@ result<std::optional<oldest_record>> consumer_search::first_selected(
       without_bucket([&] { next = scan(selection, where, k_oldest_runs_max, take_first); });
   if (pack) {
     // The search for one stream goes backwards, so its pack is the last one.
-    const later_streams later = streams_from(
-        streams_, selection, std::max(where.from, selection.has_prefix() ? pack->info.begin : 0));
+    std::uint64_t from = std::max(where.from, selection.has_prefix() ? pack->info.begin : 0);
+    // A run that begins before the stretch begins in the same pack.
+    if (where.splits_run) from = std::min(from, pack->info.begin);
+    const later_streams later = streams_from(streams_, selection, from);
     std::uint64_t time_ms = pack->info.last_ms;
     if (!later.complete && pack->info.first_ms != 0) time_ms = pack->info.first_ms;
     std::uint64_t shortest_ms = UINT64_MAX;
@@ -263,6 +265,40 @@ result<std::optional<oldest_record>> consumer_search::first_selected(
   if (found && !selection.has_prefix()) return first_live(found->stream, found->offset, UINT64_MAX);
   if (!found && *next < where.end) found = {0, 0, scanned_ms_};
   return found;
+}
+
+// The state knows where a stream's last run begins, but not where it ends. An estimate would show a
+// lag for ever for a reader that has stopped right after that run.
+result<std::optional<oldest_record>> consumer_search::first_unread(
+    const v1::SubscriptionSettings& selection, log_stretch where) {
+  const auto held = streams_.tables();
+  const table_view tables(*held);
+  const std::size_t table = tables.number_of(where.from);
+  if (where.from >= where.end || !tables.needs_bucket(table) ||
+      where.from <= tables.begin_of(table))
+    return first_selected(selection, where);
+  const auto start = skip_packs(selection, tables, where);
+  if (!start) return start.error();
+  where.splits_run = *start == where.from;
+  // The packs are skipped only if all selected streams could be looked at.
+  if (where.splits_run || streams_from(streams_, selection, tables.begin_of(table)).views.empty())
+    return first_selected(selection, where);
+  const status read = scan_table(tables, table, where.from, 0, 1);
+  if (read.code() == errc::would_block) return read.error();
+  where.splits_run = !read;  // then an estimate is all that can be had
+  if (!read || runs_.empty() || runs_[0].position >= where.from)
+    return first_selected(selection, where);
+  const storage::run r = runs_[0];
+  const auto rest = with_state([&](const stream_state& state) -> std::optional<oldest_record> {
+    const stream_state::stream* const s = state.find(r.stream);
+    if (s == nullptr || !proto::selects(selection, s->name)) return std::nullopt;
+    live_range live = liveness(state).of(r);
+    live.first = std::max(live.first, r.offset + where.from - r.position);
+    if (!live) return std::nullopt;
+    return oldest_record{r.stream, live.first, r.time_ms};
+  });
+  if (rest) return rest;
+  return first_selected(selection, where);
 }
 
 std::uint64_t consumer_search::age_ms(const std::optional<oldest_record>& record) const {

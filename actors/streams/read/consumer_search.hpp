@@ -77,6 +77,10 @@ public:
                                                   std::uint64_t end);
   result<std::optional<oldest_record>> first_selected(const v1::SubscriptionSettings& selection,
                                                       log_stretch where);
+  /// As first_selected(), from a position that a client has chosen. It needs the bucket only if
+  /// nothing there can be unread but the rest of a run that the position may be inside.
+  result<std::optional<oldest_record>> first_unread(const v1::SubscriptionSettings& selection,
+                                                    log_stretch where);
   [[nodiscard]] std::uint64_t age_ms(const std::optional<oldest_record>& record) const;
 
 private:
