@@ -44,6 +44,7 @@ cairn_library(node KIND cold
     logging/log_format.cpp
     logging/log_level_hook.cpp
     logging/node_log.cpp
+    metrics/cursor_metrics.cpp
     metrics/first_release_metrics.cpp
     metrics/group_metrics.cpp
     metrics/transaction_metrics.cpp

@@ -170,6 +170,13 @@ groups:
         annotations:
           summary: "The Kafka group {{ $labels.group }} is {{ $value | humanizeDuration }} behind"
           what_to_do: "Start or add consumers, or delete the group if it is unused."
+      - alert: CairnCursorLags
+        expr: max without (instance, pod) (cairn_cursor_lag_seconds and on (job, instance) cairn_raft_leads == 1) > 900
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.kind }} cursor {{ $labels.cursor }} is {{ $value | humanizeDuration }} behind"
+          what_to_do: "Start its reader, or delete the cursor if it is unused. /v1/cursors and /v1/log/cursors list the lags."
       - alert: CairnTransactionOpen
         expr: max without (instance, pod) (cairn_kafka_oldest_transaction_seconds and on (job, instance) cairn_raft_leads == 1) > 900
         labels: {severity: warning}

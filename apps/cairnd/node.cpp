@@ -22,6 +22,7 @@
 #include "apps/gateway/applied_access.hpp"
 #include "apps/logging/log_level_hook.hpp"
 #include "apps/logging/node_log.hpp"
+#include "apps/metrics/cursor_metrics.hpp"
 #include "apps/metrics/node_log_metrics.hpp"
 #include "apps/metrics/node_metrics.hpp"
 #include "apps/metrics/node_sampler.hpp"
@@ -133,6 +134,7 @@ struct running_node {
     backups = {};
     webhooks = {};
     migrated_start = {};
+    cursor_watch = {};
     ports = {};
     gateway.reset();
     tracer.reset();
@@ -183,6 +185,7 @@ struct running_node {
   std::jthread backups;
   std::jthread webhooks;
   std::jthread migrated_start;
+  std::jthread cursor_watch;
   bool ports_written = false;
 };
 
@@ -397,6 +400,7 @@ int end_node(running_node& node, const data_directory& data) {
   node.backups.request_stop();
   node.webhooks.request_stop();
   node.migrated_start = {};
+  node.cursor_watch = {};
   if (!failure) depart_from_cluster(node.config, *node.actors);
   const auto drain = failure ? k_fenced_drain_ms : k_drain_ms;
   const auto drained = clock::now() + drain;
@@ -469,6 +473,7 @@ int serve(running_node& node, data_directory& data) {
   add_node_log_metrics(*node.registry, node.log);
   node.registry->add_source([&node](metric_families& to) { node.retired_file.report(to); });
   node.subscriptions.start(*node.registry, *node.sampler->sources.get(), node.security.keeper);
+  node.cursor_watch = watch_cursors(*node.registry, *node.sampler->sources.get(), *node.backend);
   node.migrated_start = share_migrated_start(*node.env, data, *node.backend);
   if (!config.backup.target.empty())
     node.backups =

@@ -17,6 +17,7 @@ LABELS = {
     "build_info": "version, node",
     "caf_actor": "name",
     "compaction_overdue|raft_peer|standby|wrong_clock": "log, peer",
+    "cursor_lag": "cursor, kind: stream, log",
     "events": "kind, severity",
     "grpc_calls": "method, code",
     "http_bytes": "direction",

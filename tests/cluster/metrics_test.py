@@ -243,6 +243,14 @@ class Metrics(Case):
         self.check_rules(inputs, 'count by (group) (ALERTS{alertname="CairnKafkaGroupLags",alertstate="firing"})',
                          "20m", ['{group="slow"}'])
 
+    def test_a_cursor_lags_only_by_the_leaders_values(self):
+        inputs = {'cairn_raft_leads{instance="n1"}': "1x20", 'cairn_raft_leads{instance="n2"}': "0x20",
+                  'cairn_cursor_lag_seconds{instance="n1",cursor="slow",kind="log"}': "901x20",
+                  'cairn_cursor_lag_seconds{instance="n1",cursor="burst",kind="log"}': "0x10 901x9",
+                  'cairn_cursor_lag_seconds{instance="n2",cursor="fine",kind="stream"}': "901x20"}
+        self.check_rules(inputs, 'count by (cursor) (ALERTS{alertname="CairnCursorLags",alertstate="firing"})',
+                         "20m", ['{cursor="slow"}'])
+
     def test_everything_is_documented(self):
         """The reference has every metric family with its type and labels, and the alerts use only those."""
         documented = set(documented_metrics())
