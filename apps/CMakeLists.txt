@@ -22,6 +22,7 @@ cairn_library(node KIND cold
     cairnd/anchored_env.cpp
     cairnd/client_ports.cpp
     cairnd/departure.cpp
+    cairnd/dev_node.cpp
     cairnd/end_signal.cpp
     cairnd/file_shares.cpp
     cairnd/first_release_start.cpp

@@ -25,7 +25,7 @@ sigset_t end_signals() {
 
 }  // namespace
 
-end_signal::end_signal() {
+end_signal::end_signal(bool patient) : patient_(patient) {
   const auto set = end_signals();
   CAIRN_CHECK(pthread_sigmask(SIG_BLOCK, &set, nullptr) == 0, "cannot block signals");
   signals_ = signalfd(-1, &set, SFD_CLOEXEC);
@@ -64,6 +64,10 @@ void end_signal::fail(const std::string& reason) {
     if (reason_) return;
     reason_ = reason;
   }
+  stop();
+}
+
+void end_signal::stop() {
   const std::uint64_t one = 1;
   // Cannot fail: the counter never gets near its maximum.
   [[maybe_unused]] const auto written = write(failures_, &one, sizeof one);
@@ -80,7 +84,7 @@ std::optional<std::string> end_signal::wait() {
   }
   // From now on both signals end the process at once.
   const auto set = end_signals();
-  pthread_sigmask(SIG_UNBLOCK, &set, nullptr);
+  if (!patient_) pthread_sigmask(SIG_UNBLOCK, &set, nullptr);
   const std::lock_guard lock(mutex_);
   return reason_;
 }

@@ -11,13 +11,17 @@ namespace cairn::apps {
 /// the blocked signals.
 class end_signal {
 public:
-  end_signal();
+  /// `patient`: a second signal does not end the process.
+  explicit end_signal(bool patient = false);
   ~end_signal();
   end_signal(const end_signal&) = delete;
   end_signal& operator=(const end_signal&) = delete;
 
   /// Any thread; never blocks. Only the first reason is kept.
   void fail(const std::string& reason);
+
+  /// Any thread; never blocks. Acts like a first signal, however often it is called.
+  void stop();
 
   /// Any thread; never blocks. Wakes the current or the next wait_for_wake().
   void wake();
@@ -26,10 +30,11 @@ public:
   [[nodiscard]] bool wait_for_wake(int timeout_ms = -1);
 
   /// Waits for a signal or a failure. Returns the failure's reason, or nullopt after a signal.
-  /// Afterwards the next signal ends the process immediately. Main thread.
+  /// Afterwards the next signal ends the process immediately, unless it is patient. Main thread.
   [[nodiscard]] std::optional<std::string> wait();
 
 private:
+  const bool patient_;
   int signals_ = -1;   // signalfd
   int failures_ = -1;  // eventfd
   int wakes_ = -1;     // eventfd

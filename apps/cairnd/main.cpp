@@ -1,6 +1,7 @@
 // cairnd: runs a node.
 
 #include "apps/cairnd/accept_loss_command.hpp"
+#include "apps/cairnd/dev_node.hpp"
 #include "apps/cairnd/memory_shares.hpp"
 #include "apps/cairnd/node.hpp"
 #include "apps/cairnd/recover_command.hpp"
@@ -39,8 +40,7 @@ int main(int argc, char** argv) {
     return apps::run_recover(argc - 1, argv + 1);
   if (argc > 1 && std::string_view(argv[1]) == "accept-loss")
     return apps::run_accept_loss(argc - 1, argv + 1);
-  const auto line =
-      apps::read_command_line({argv + 1, argv + argc}, apps::config_sources::of_process());
+  auto line = apps::read_command_line({argv + 1, argv + argc}, apps::config_sources::of_process());
   if (!line) {
     fmt::print(stderr, "cairnd: {}\nTry 'cairnd --help'.\n", line.error().detail);
     return apps::k_exit_bad_configuration;
@@ -48,6 +48,14 @@ int main(int argc, char** argv) {
   if (line->text) {
     fmt::print("{}", *line->text);
     return apps::k_exit_ok;
+  }
+  if (line->config.dev.on && !line->config.given.contains("data-dir")) {
+    if (const status made = apps::use_temporary_directory(line->config); !made) {
+      fmt::print(stderr, "cairnd: {}\n", made.error().detail);
+      return apps::k_exit_failed;
+    }
+  } else {
+    apps::keep_named_directory(line->config.data_dir);
   }
   return apps::run_node(line->config,
                         {.grpc = net::rpc::grpc_protocol, .kafka = net::kafka::kafka_protocol});

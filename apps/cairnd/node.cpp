@@ -4,6 +4,7 @@
 #include "actors/type_ids.hpp"
 #include "apps/cairnd/backup_schedule.hpp"
 #include "apps/cairnd/departure.hpp"
+#include "apps/cairnd/dev_node.hpp"
 #include "apps/cairnd/disk_fit.hpp"
 #include "apps/cairnd/end_signal.hpp"
 #include "apps/cairnd/file_shares.hpp"
@@ -42,7 +43,7 @@
 #include <caf/send.hpp>
 #include <chrono>
 #include <csignal>
-#include <unistd.h>
+#include <cstdlib>
 
 namespace cairn::apps {
 
@@ -120,7 +121,7 @@ node_actors_config actors_config(const node_config& config, const data_directory
 /// Exits without running destructors, for when other threads are stuck or in an unknown state.
 [[noreturn]] void end_process(node_log& log, int code) {
   log.flush();
-  _exit(code);
+  std::quick_exit(code);
 }
 
 /// The parts of a running node, destroyed in reverse order. Exception: the hub's threads stop
@@ -135,6 +136,7 @@ struct running_node {
     webhooks = {};
     migrated_start = {};
     cursor_watch = {};
+    dev_addresses = {};
     ports = {};
     gateway.reset();
     tracer.reset();
@@ -147,7 +149,9 @@ struct running_node {
   const node_config& config;
   node_log& log;
   clock::time_point begun = clock::now();
-  end_signal end;
+  end_signal end{config.dev.on};  // timeout(1) sends two signals, and a directory must not stay
+  std::jthread dev_input =
+      config.dev.until_stdin_closes ? stop_when_stdin_closes(end) : std::jthread();
   shared_retirement retirement{[this] {
     if (security.keeper) security.keeper->retire(retirement.reason());
     end.wake();
@@ -186,6 +190,7 @@ struct running_node {
   std::jthread webhooks;
   std::jthread migrated_start;
   std::jthread cursor_watch;
+  std::jthread dev_addresses;
   bool ports_written = false;
 };
 
@@ -401,6 +406,7 @@ int end_node(running_node& node, const data_directory& data) {
   node.webhooks.request_stop();
   node.migrated_start = {};
   node.cursor_watch = {};
+  node.dev_addresses = {};
   if (!failure) depart_from_cluster(node.config, *node.actors);
   const auto drain = failure ? k_fenced_drain_ms : k_drain_ms;
   const auto drained = clock::now() + drain;
@@ -483,6 +489,8 @@ int serve(running_node& node, data_directory& data) {
   const auto took = std::chrono::duration_cast<milliseconds>(clock::now() - node.begun);
   node.lifecycle.serving(config.scheme(), *node.http->get(), member.self.peer, config.data_dir,
                          took.count());
+  if (config.dev.on)
+    node.dev_addresses = print_addresses(config, http_address(node), actors, *node.backend);
   const auto push = [&node] {
     keep_pushing(node.webhooks, node.config, node.security.webhooks, *node.backend, *node.registry);
   };
@@ -529,7 +537,7 @@ int run_node(const node_config& wanted, const client_protocols& protocols) {
                   .format = config.log_format == "json" ? log_format::json : log_format::text,
                   .node_id = config.node_id});
   log_crashes();
-  warn_of_unknown_variables();
+  if (!config.dev.on) warn_of_unknown_variables();
   std::signal(SIGPIPE, SIG_IGN);
   if (auto fits = fit_to_process(config); !fits) return failed("cannot start", fits.error());
   running_node node(config, lines);

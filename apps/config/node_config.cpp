@@ -16,6 +16,7 @@
 #include <filesystem>
 #include <fmt/format.h>
 #include <fstream>
+#include <map>
 #include <sstream>
 #include <toml++/toml.h>
 
@@ -25,6 +26,7 @@ namespace {
 
 constexpr const char* k_about =
     "cairnd: runs a node of Cairn, a replicated append-only log for use with curl.\n\n"
+    "For tests and experiments, 'cairnd --dev' needs no other flag.\n\n"
     "Every setting can be given as a flag (--node-id), an environment variable (CAIRN_NODE_ID) or\n"
     "a key (node_id) in the TOML file named by --config or CAIRN_CONFIG. Flags override\n"
     "variables, and variables override the file.";
@@ -126,6 +128,7 @@ status apply_file(const std::string& path, const config_sources& sources, node_c
 struct given_flags {
   std::vector<std::string> values;
   std::string config_path;
+  dev_config dev;
 };
 
 /// The help of a setting and its default, broken into lines, which CLI11 does not do.
@@ -162,6 +165,29 @@ void declare(CLI::App& app, given_flags& given) {
   }
   app.add_option("--config", given.config_path, "read settings from this TOML file")
       ->type_name("FILE");
+  auto* const dev =
+      app.add_flag("--dev", given.dev.on,
+                   "run a throwaway node: free ports on 127.0.0.1, Kafka, small files,\n"
+                   "and a temporary directory that is removed at exit. Once ready, it\n"
+                   "prints its addresses as one line of JSON. Other flags override this,\n"
+                   "and CAIRN_* variables are ignored. A --data-dir is never removed");
+  app.add_flag("--until-stdin-closes", given.dev.until_stdin_closes,
+               "with --dev: stop at the end of standard input, such as a pipe from\n"
+               "a test that has died")
+      ->needs(dev);
+}
+
+/// Fills in the settings that the user has not given. dev_node.hpp adds the directory.
+status apply_dev_defaults(node_config& config) {
+  const std::map<std::string, std::string> defaults{
+      {"http", "127.0.0.1:0"},  {"grpc", "127.0.0.1:0"},   {"peer", "127.0.0.1:0"},
+      {"kafka", "127.0.0.1:0"}, {"segment-bytes", "4MiB"}, {"prefill-bytes", "1MiB"}};
+  for (const node_option& option : node_options()) {
+    const auto found = defaults.find(std::string(option.name));
+    if (found == defaults.end() || config.given.contains(found->first)) continue;
+    if (auto done = option.set(config, found->second); !done) return done;
+  }
+  return {};
 }
 
 void apply_certs_dir(node_config& config) {
@@ -341,14 +367,19 @@ result<command_line> read_command_line(const std::vector<std::string>& arguments
     const std::string word = rest.empty() ? "" : rest.front().substr(0, rest.front().find('='));
     return error{errc::invalid_argument, e.what() + advice_for_option(word, &node_option::flag)};
   }
+  line.config.dev = given.dev;
+  // A test must never join a real cluster because of its environment.
+  const auto variable = [&](const std::string& name) {
+    return given.dev.on ? std::nullopt : sources.variable(name);
+  };
   auto path = given.config_path;
-  if (path.empty()) path = sources.variable("CAIRN_CONFIG").value_or("");
+  if (path.empty()) path = variable("CAIRN_CONFIG").value_or("");
   if (!path.empty()) {
     if (auto done = apply_file(path, sources, line.config); !done) return done.error();
   }
   const auto& options = node_options();
   for (const auto& option : options) {
-    const auto value = sources.variable(option.variable());
+    const auto value = variable(option.variable());
     if (!value) continue;
     auto done = apply(option, line.config, *value, option.variable());
     if (!done) return done.error();
@@ -361,6 +392,8 @@ result<command_line> read_command_line(const std::vector<std::string>& arguments
     auto done = apply(options[i], line.config, given.values[i], options[i].flag());
     if (!done) return done.error();
   }
+  if (auto done = given.dev.on ? apply_dev_defaults(line.config) : status(); !done)
+    return done.error();
   apply_certs_dir(line.config);
   if (auto done = check_together(line.config); !done) return done.error();
   return line;

@@ -50,7 +50,14 @@ struct kafka_config {
   std::uint64_t transaction_timeout_max_ms = k_longest_transaction_ms;
 };
 
+/// Only the command line sets these.
+struct dev_config {
+  bool on = false;  ///< --dev
+  bool until_stdin_closes = false;
+};
+
 struct node_config {
+  dev_config dev;
   std::string node_id = "n1";
   std::string data_dir = "./data";
   listen_address http{"127.0.0.1", 8080};
