@@ -148,6 +148,12 @@ result<std::string> create_stream(net::log_client& client, const streams_options
   const auto is_new = options.partitions ? create_topic(client, options)
                                          : client.create(options.stream, options.settings);
   if (!is_new) return is_new.error();
+  for (const char* name : {"compact_lag_ms", "compact_within_ms", "tombstone_ms"}) {
+    if (!options.settings.contains(name) || options.settings.contains("compact")) continue;
+    // The defaults of its prefix may compact it.
+    if (auto stream = client.describe(options.stream); stream && stream->settings["compact"] == 0U)
+      print_error(fmt::format("warning: {} has no effect without --compact", name));
+  }
   if (options.output == "json") return describe_stream(client, options);
   return options.stream + (*is_new ? " was created." : " already exists with these settings.");
 }
