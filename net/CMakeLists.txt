@@ -39,7 +39,7 @@ cairn_library(net_openapi SRCS ${openapi_source})
 cairn_library(net_http
   SRCS http/accept.cpp http/problem.cpp http/query.cpp http/request.cpp http/request_fields.cpp
     http/request_parser.cpp http/router.cpp http/status.cpp http/target.cpp http/web_access.cpp
-    http/first_release_words.cpp http/body_decoder.cpp
+    http/first_release_words.cpp http/body_decoder.cpp http/cloud_event.cpp http/hints.cpp
   DEPS cairn::base cairn::net_compression cairn::net_text fmt::fmt)
 
 # The audit log's words for changes. The peer port needs them too.

@@ -2,6 +2,7 @@
 
 #include "net/http/accept.hpp"
 #include "net/http/conditions.hpp"
+#include "net/http/hints.hpp"
 #include "net/http/web_access.hpp"
 #include "net/records/body_text.hpp"
 #include "net/service/names.hpp"
@@ -78,6 +79,10 @@ std::optional<problem> find_route(exchange& x, const request_head& head,
                         fmt::format("unknown method '{}'", head.method_text));
   }
   if (allowed.empty()) {
+    if (const auto hint = hint_for_path(path_of(head)); !hint.empty()) {
+      return make_problem(404, to_string(errc::not_found),
+                          fmt::format("unknown path '{}'; {}", path_of(head), hint));
+    }
     if (const auto meant = similar_path(path_of(head), x.context().routes); !meant.empty()) {
       return make_problem(404, to_string(errc::not_found),
                           fmt::format("unknown path '{}'; did you mean {}?", path_of(head), meant));
@@ -91,12 +96,11 @@ std::optional<problem> find_route(exchange& x, const request_head& head,
                                 "Durable Streams are at /v1/stream/"
                               : "; /openapi.json lists all paths"));
   }
-  const bool appends = method == http_method::post && x.route->pattern == "/v1/streams/{stream}";
+  const std::string_view hint = hint_for_method(method, x.route->pattern);
   return make_problem(
              405, "method-not-allowed",
-             fmt::format("{} is not allowed on {}: use {}{}", head.method_text, x.route->pattern,
-                         fmt::join(allowed, ", "),
-                         appends ? ". To append, POST to /v1/streams/{stream}/records" : ""))
+             fmt::format("{} is not allowed on {}: use {}{}{}", head.method_text, x.route->pattern,
+                         fmt::join(allowed, ", "), hint.empty() ? "" : ". ", hint))
       .with_header("Allow", fmt::format("{}", fmt::join(allowed, ", ")));
 }
 

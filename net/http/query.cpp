@@ -1,15 +1,32 @@
 #include "net/http/query.hpp"
 
+#include "net/http/hints.hpp"
 #include "net/http/target.hpp"
 #include "net/text/scan.hpp"
+#include "net/text/spelling.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 namespace cairn::net {
+namespace {
+
+std::string advice_for_parameter(std::string_view name, std::span<const std::string_view> known) {
+  if (const auto hint = hint_for_parameter(name, known); !hint.empty()) return std::string(hint);
+  std::vector<std::string> names(known.begin(), known.end());
+  std::ranges::sort(names);
+  names.erase(std::unique(names.begin(), names.end()), names.end());
+  if (names.empty()) return "this request takes none";
+  const std::string meant = nearest_name(name, names);
+  if (!meant.empty()) return fmt::format("did you mean {}?", meant);
+  return fmt::format("expected {}; see /openapi.json", fmt::join(names, ", "));
+}
+
+}  // namespace
 
 std::optional<problem> query_reader::parse(std::string_view query) {
-  count_ = 0;
+  count_ = known_count_ = 0;
   decoded_.clear();
   conditions_.clear();
   // Views point into `decoded_`, so it must not reallocate. Decoding never makes text longer.
@@ -58,7 +75,16 @@ std::optional<problem> query_reader::add_condition(std::string encoded) {
       fmt::format("where[{}]: expected percent-encoded UTF-8", conditions_.size() - 1));
 }
 
+void query_reader::accept_number_as(std::string_view name, std::string_view other) {
+  const auto given = std::span(parameters_).first(count_);
+  const auto found = std::ranges::find(given, other, &parameter::name);
+  if (found != given.end() && parse_exact_u64(found->value) &&
+      std::ranges::count(given, name, &parameter::name) == 0)
+    found->name = name;
+}
+
 std::optional<std::string_view> query_reader::take(std::string_view name) {
+  if (known_count_ < known_.size()) known_[known_count_++] = name;
   for (std::size_t i = 0; i < count_; ++i) {
     if (parameters_[i].name != name) continue;
     parameters_[i].taken = true;
@@ -73,8 +99,9 @@ std::optional<problem> query_reader::take_number(std::string_view name, std::uin
   if (!text) return std::nullopt;
   const auto value = parse_exact_u64(*text);
   if (!value || *value < low || *value > high) {
-    return bad_argument(fmt::format(
-        "query parameter '{}' is '{}': expected an integer from {} to {}", name, *text, low, high));
+    return bad_argument(
+        fmt::format("query parameter '{}' is '{}': expected an integer from {} to {}{}", name,
+                    *text, low, high, name.ends_with("_ms") ? ", in milliseconds" : ""));
   }
   out = *value;
   return std::nullopt;
@@ -87,8 +114,10 @@ std::optional<problem> query_reader::refuse_unknown() const {
   }
   for (std::size_t i = 0; i < count_; ++i) {
     if (!parameters_[i].taken) {
+      const std::string_view name = parameters_[i].name;
       return bad_argument(
-          fmt::format("unknown query parameter '{}': see /openapi.json", parameters_[i].name));
+          fmt::format("unknown query parameter '{}': {}", name,
+                      advice_for_parameter(name, std::span(known_).first(known_count_))));
     }
   }
   return std::nullopt;

@@ -26,7 +26,11 @@ public:
   /// Splits and decodes `query`. 400 for duplicates and malformed escapes, naming the parameter.
   [[nodiscard]] std::optional<problem> parse(std::string_view query);
 
-  /// Returns the value and marks the parameter as known. Valid as long as this reader.
+  /// Lets the parameter `other` stand for `name`, if its value is a number and `name` is not given.
+  void accept_number_as(std::string_view name, std::string_view other);
+
+  /// Returns the value and marks the parameter as known. Valid as long as this reader, which `name`
+  /// must outlive.
   [[nodiscard]] std::optional<std::string_view> take(std::string_view name);
 
   /// Parses the parameter `name`, if given, into `out`. 400 if it is not an integer from low to
@@ -40,7 +44,7 @@ public:
     return std::exchange(conditions_, {});
   }
 
-  /// 400 if a parameter was not taken, naming it.
+  /// 400 if a parameter was not taken, naming it and what may have been meant.
   [[nodiscard]] std::optional<problem> refuse_unknown() const;
 
 private:
@@ -53,6 +57,8 @@ private:
   };
   std::array<parameter, k_parameters_max> parameters_;
   std::size_t count_ = 0;
+  std::array<std::string_view, 2 * k_parameters_max> known_;  // by take(), given or not; may repeat
+  std::size_t known_count_ = 0;
   std::string decoded_;
   std::vector<std::string> conditions_;
 };

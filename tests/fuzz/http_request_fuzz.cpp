@@ -3,6 +3,8 @@
 // left in it; a path that matches is in the table of routes.
 #include "net/http/accept.hpp"
 #include "net/http/api/event_id.hpp"
+#include "net/http/cloud_event.hpp"
+#include "net/http/hints.hpp"
 #include "net/http/query.hpp"
 #include "net/http/router.hpp"
 #include "net/http/target.hpp"
@@ -34,6 +36,9 @@ void check_text(std::string_view text) {
 }
 
 void check_routing(const request_head& head) {
+  for (const event_attribute& one : event_attributes(head))
+    CAIRN_CHECK(one.name.starts_with("ce-"), "another header was taken for an attribute");
+  static_cast<void>(hint_for_path(head.target));
   request_target target;
   if (parse_target(head.target, target)) return;
   if (const auto match = match_path("/v1/streams/{stream}/records", target)) {

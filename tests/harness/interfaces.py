@@ -99,6 +99,7 @@ REQUESTS = [
     (200, "GET /v1/actors"), (200, "GET /v1/actors/{id}"), (200, "GET /v1/recorder"), (200, "GET /v1/log-levels"),
     (200, "PUT /v1/log-levels/{component}", '{"level":"info"}', JSON), (200, "GET /v1/explain"),
     (200, "GET /v1/samples"), (200, "POST /v1/trace"), (200, "GET /livez"), (200, "GET /readyz"),
+    (200, "GET /healthz"),
     *((200, f"GET /v1/events?follow=false&kind={kind} of {kind}")
       for kind in ("node", "election", "leader", "membership", "link", "segment")),
 ]

@@ -42,7 +42,8 @@ ACKS = [{"lease": "none"}]
 APPENDS = [{"stream": STREAM, "records": [{"value": 1}]}]
 # A request is "METHOD PATTERN", or that with a body. {name} is `work`, and {name=x} is `x`.
 ROUTES = {
-    OPEN: ["GET /livez", "GET /readyz", "GET /openapi.json", "GET /ui", "GET /ui/", "GET /ui/{file}"],
+    OPEN: ["GET /livez", "GET /readyz", "GET /openapi.json", "GET /ui", "GET /ui/", "GET /ui/{file}",
+           "GET /healthz"],
     ANY: ["GET /v1/streams", "GET /v1/subscriptions", "GET /v1/log/cursors", "GET /v1/cursors", "GET /v1/groups",
           "GET /v1/cluster", "GET /v1/whoami"],
     "read": [f"GET {S}", f"GET {S}/records", f"GET {S}/records/{{offset=0}}", f"GET {S}/cursors",

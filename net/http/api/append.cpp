@@ -1,6 +1,7 @@
 // Appending: POST /v1/streams/{stream}/records, POST /v1/append and proglog's POST /.
 #include "net/http/api/append_identity.hpp"
 #include "net/http/api/handlers.hpp"
+#include "net/http/cloud_event.hpp"
 #include "net/http/conditions.hpp"
 #include "net/records/append_body.hpp"
 #include "net/records/proglog_json.hpp"
@@ -39,7 +40,11 @@ std::optional<problem> check_cairn_fields(exchange& x, const request_head& head)
                         field.name));
       }
     } else if (!identity.take(field) && !is_stream_condition(field.name)) {
-      return bad_argument(fmt::format("unknown header {}", field.name));
+      return bad_argument(fmt::format(
+          "unknown header {}; an append takes Cairn-Key, Cairn-Header-NAME, Cairn-Expected-Offset, "
+          "Cairn-Expected-Stream-Id, Idempotency-Key, Cairn-Retry-Conflicts and Cairn-Producer-Id, "
+          "-Epoch and -Seq",
+          field.name));
     }
   }
   return identity.finish(x.parameters.identity);
@@ -56,6 +61,24 @@ std::optional<problem> take_split(exchange& x, query_reader& query) {
   content.split = *text == "array" ? body_split::array : body_split::lines;
   if (const status good = check_split(content); !good) return bad_argument(good.error().detail);
   return std::nullopt;
+}
+
+/// Adds the attributes of a CloudEvent to `headers`, which then point into `attributes`. Its data
+/// may be missing, or of any type. Such data is stored as bytes, with its type as a header.
+void add_event_headers(const std::vector<event_attribute>& attributes, std::string_view body,
+                       append_body_options& options, std::vector<proto::header_view>& headers) {
+  const auto own = static_cast<std::ptrdiff_t>(headers.size());
+  const auto add = [&](std::string_view name, std::string_view value) {
+    const auto is_same = [name](const proto::header_view& h) { return iequals(h.name, name); };
+    if (std::none_of(headers.begin(), headers.begin() + own, is_same))  // Cairn-Header-* wins
+      headers.push_back({name, as_byte_span(value)});
+  };
+  for (const event_attribute& one : attributes)
+    add(one.name, one.value);
+  const auto format = classify_content_type(options.content_type).format;
+  if (format && (!body.empty() || format == body_format::text)) return;
+  if (!options.content_type.empty()) add("content-type", options.content_type);
+  options.content_type = k_bytes_type;
 }
 
 void append_receipt_json(std::string& out, std::string_view stream, const append_receipt& receipt) {
@@ -131,8 +154,11 @@ std::optional<problem> check_plain_append(exchange& x, check_input& in) {
   identity_fields identity;
   for (const header_field& field : in.head.cairn_fields) {
     if (!identity.take(field)) {
-      return bad_argument(fmt::format(
-          "the header {} is not supported here; use /v1/streams/{{stream}}/records", field.name));
+      const bool in_body = is_stream_condition(field.name) && x.route->run != run_proglog_produce;
+      return bad_argument(
+          fmt::format("the header {} is not supported here; {}", field.name,
+                      in_body ? "give each of the appends its expected_offset or expected_stream_id"
+                              : "use /v1/streams/{stream}/records"));
     }
   }
   return identity.finish(x.parameters.identity);
@@ -140,6 +166,8 @@ std::optional<problem> check_plain_append(exchange& x, check_input& in) {
 
 std::optional<problem> check_append(exchange& x, check_input& in) {
   x.parameters.content = classify_content_type(in.head.content_type.value_or(std::string_view{}));
+  if (!x.parameters.content.format && is_binary_cloud_event(in.head))
+    x.parameters.content = classify_content_type(k_bytes_type);
   if (!x.parameters.content.format) {
     return make_problem(415, "unsupported-media-type", std::move(x.parameters.content.detail));
   }
@@ -172,6 +200,12 @@ void run_append(exchange& x, const request_head& head, std::string_view body) {
       record_headers.push_back(
           {field.name.substr(k_header_prefix.size()), as_byte_span(field.value)});
     }
+  }
+  std::vector<event_attribute> attributes;
+  // A batch is no event, and has no single record that could keep them.
+  if (x.parameters.content.holds_one_record() && is_binary_cloud_event(head)) {
+    attributes = event_attributes(head);
+    add_event_headers(attributes, body, options, record_headers);
   }
   options.headers = record_headers;
   auto batch = parse_append_body(body, options);

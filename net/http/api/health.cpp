@@ -80,7 +80,11 @@ std::optional<problem> check_health(exchange&, check_input&) {
 }
 
 void run_livez(exchange& x, const request_head&, std::string_view) {
-  x.answer(200, k_json_type, "{\"status\":\"ok\"}\n");
+  if (x.route->pattern == "/livez") return x.answer(200, k_json_type, "{\"status\":\"ok\"}\n");
+  // Some mean readiness by /healthz. But a probe that restarts nodes must never depend on others.
+  x.answer(200, k_json_type,
+           R"({"status":"ok","detail":"as /livez; /readyz tells whether it serves requests"})"
+           "\n");
 }
 
 // The header is for probes that must work with older nodes too: they ignore it, but would refuse

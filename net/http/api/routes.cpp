@@ -123,6 +123,7 @@ constexpr auto k_routes = std::to_array<route>({
     {get, "/metrics", observe, check_metrics, run_metrics, k_vital},
 
     {get, "/livez", open, check_health, run_livez, k_vital},
+    {get, "/healthz", open, check_health, run_livez, k_vital},
     {get, "/readyz", open, check_readyz, run_readyz, k_vital},
     {get, "/openapi.json", open, check_json_only, run_openapi},
     {get, "/ui/", open, check_ui, run_ui},
