@@ -69,6 +69,17 @@ const steps = {
     }
     await sees(page, "td a", /^SegmentActor default\/[1-9]/);
     await sees(page, "tr", /LogActor.*supervises/);
+    for (const [width, height] of [
+      [390, 700],
+      [1280, 640],
+    ]) {
+      await page.setViewportSize({ width, height });
+      for (const kind of ["RaftActor", "MembershipActor", "LogActor", "SegmentActor"]) {
+        const box = await page.locator("td a", { hasText: kind }).first().boundingBox();
+        // A phone has the navigation at the bottom.
+        assert(box.y + box.height < height - 53, `${kind} at ${box.y} of ${height}`);
+      }
+    }
     await page.getByRole("link", { name: "raft" }).click();
     await sees(page, ".news li");
     await audit(page, "actor");

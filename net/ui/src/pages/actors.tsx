@@ -8,6 +8,9 @@ import type { Actor } from "../types";
 import { startTrace } from "./trace";
 
 const ROWS_MAX = 200;
+/** The actors of the design come first. The log's segments are below it. */
+const FIRST_KINDS = ["raft", "membership", "log"];
+const SEGMENTS_SHOWN = 3;
 type Row = Actor & { depth: number; rate?: number; busy?: number };
 
 /** A segment's number loses its leading zeros, so that a narrow column does not cut what tells it apart. */
@@ -21,6 +24,8 @@ const ORDERS = new Map<string, (a: Row, b: Row) => number>([
   ["State", (a, b) => a.state.localeCompare(b.state)],
 ]);
 
+const rankOf = ({ kind }: Actor) => (FIRST_KINDS.includes(kind) ? FIRST_KINDS.indexOf(kind) : FIRST_KINDS.length);
+
 function treeOf(actors: Actor[], before: Actor[], seconds: number) {
   const earlier = new Map(before.map((one) => [one.id, one]));
   const children = new Map(actors.map((one) => [one.id, [] as Actor[]]));
@@ -30,11 +35,10 @@ function treeOf(actors: Actor[], before: Actor[], seconds: number) {
     const old = earlier.get(actor.id);
     const growth = (field: "processed" | "busy_us") =>
       old?.[field] === undefined ? undefined : Math.max(0, (actor[field] ?? 0) - old[field]) / seconds;
-    // The largest family comes last, so that thousands of segments do not hide other actors.
     const below = children
       .get(actor.id)!
-      .map((one) => rows(one, depth + 1))
-      .sort((a, b) => a.length - b.length);
+      .toSorted((a, b) => rankOf(a) - rankOf(b))
+      .map((one) => rows(one, depth + 1));
     return [{ ...actor, depth, rate: growth("processed"), busy: growth("busy_us") }, ...below.flat()];
   }
   return roots.flatMap((one) => rows(one, 0));
@@ -49,7 +53,10 @@ export function Actors() {
   const all = treeOf(data?.actors ?? [], before?.actors ?? [], seconds);
   const fullest = all.toSorted(ORDERS.get("Mailbox"))[0];
   const order = ORDERS.get(sort ?? "");
-  const rows = (order ? all.toSorted(order) : all).slice(0, ROWS_MAX).map((one, i, shown) => [
+  // Thousands of segments must not hide the other actors.
+  const folded = new Set(order ? [] : all.filter((one) => one.kind === "segment").slice(0, -SEGMENTS_SHOWN));
+  const listed = order ? all.toSorted(order) : all.filter((one) => !folded.has(one));
+  const rows = listed.slice(0, ROWS_MAX).map((one, i, shown) => [
     <a href={`#/actors/${node}/${one.id}`} title={one.name} style={{ marginLeft: `${order ? 0 : one.depth * 16}px` }}>
       {nameOf(one)}
     </a>,
@@ -106,8 +113,11 @@ export function Actors() {
       ) : (
         <Pending problem={problem} />
       )}
-      {all.length > ROWS_MAX && (
-        <p class="mute">{count(all.length - ROWS_MAX)} more are not shown. Sort by a column to find the busy ones.</p>
+      {all.length > rows.length && (
+        <p class="mute">
+          {count(all.length - rows.length)} more are not shown{folded.size > 0 && ", such as older SegmentActors"}. Sort
+          by a column to find {folded.size > 0 ? "them" : "the busy ones"}.
+        </p>
       )}
     </>
   );
