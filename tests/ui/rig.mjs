@@ -153,6 +153,14 @@ export async function withPage(use) {
 export const click = (page, name, within = "body") =>
   page.locator(within).getByRole("button", { name }).first().click();
 
+/** The file that a button saves. */
+export async function downloaded(page, button) {
+  const [file] = await Promise.all([page.waitForEvent("download"), click(page, button)]);
+  const text = fs.readFileSync(await file.path(), "utf8");
+  assert(text.endsWith("\n"));
+  return { name: file.suggestedFilename(), lines: text.split("\n").slice(0, -1) };
+}
+
 export async function sees(page, selector, hasText) {
   await page
     .locator(selector, { hasText })

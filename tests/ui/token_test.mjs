@@ -2,13 +2,13 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import { test } from "node:test";
-import { audit, cairn, click, dir, sees, startNode, withPage } from "./rig.mjs";
+import { audit, cairn, click, dir, downloaded, sees, startNode, withPage } from "./rig.mjs";
 
 cairn("certs", "init");
 cairn("certs", "node", "n1", "127.0.0.1");
-fs.appendFileSync(`${dir}/certs/policy.csv`, "p, bob, default, read\n");
+fs.appendFileSync(`${dir}/certs/policy.csv`, "p, bob, default, read\np, eve, shop/**, read\n");
 const node = await startNode("n1", "--certs-dir", `${dir}/certs`);
-const [admin, bob] = ["admin", "bob"].map((subject) => cairn("tokens", "create", "--subject", subject));
+const [admin, bob, eve] = ["admin", "bob", "eve"].map((subject) => cairn("tokens", "create", "--subject", subject));
 
 test("the console asks for a token and shows only what that may see", () =>
   withPage(async (page) => {
@@ -57,4 +57,19 @@ test("the console asks for a token and shows only what that may see", () =>
     await sees(page, "[role=alert]", /bob.*manage/);
     await page.goto(`${node.url}/ui/#/consumers/of-secret`);
     await sees(page, "[role=alert]", /bob.*read/);
+
+    for (const stream of ["shop/1", "secret", "shop/2"]) {
+      const headers = { Authorization: `Bearer ${admin}` };
+      await page.request.post(`${node.url}/v1/streams/${stream}/records`, { headers, data: { of: stream } });
+    }
+    await click(page, "Sign out");
+    await page.goto(`${node.url}/ui/`);
+    await signIn(eve);
+    await page.getByRole("link", { name: "Show records of shop/" }).click();
+    await sees(page, ".records .row", "shop/2");
+    await page.getByLabel("Show only").fill("value.of^=s");
+    await sees(page, ".progress", "Searched all records, 2 found");
+    assert.equal((await downloaded(page, "Download matches")).lines.length, 2);
+    await page.goto(`${node.url}/ui/#/records?prefix=s`);
+    await sees(page, "[role=alert]", /eve.*read/);
   }));

@@ -19,6 +19,8 @@ export const through = signal("");
 export const cluster = signal<Cluster | undefined>(undefined);
 /** The node that the page has moved away from. */
 export const abandoned = signal("");
+/** Why the node takes no part in its cluster any more, if it says so. */
+export const retired = signal("");
 export const lost = signal<{ tried: string[]; since: number } | undefined>(undefined);
 export const unauthenticated = signal<Problem | undefined>(undefined);
 /** The node does not know the host name in the page's URL. */
@@ -102,6 +104,7 @@ async function attempt({ path, method, headers, body }: Call, stop: AbortSignal)
     throw { status: 413, outcome: "rejected", detail: "The proxy in front of the node refuses a request of this size" };
   if (!isOfMember(answer)) throw new Error("a proxy or another cluster answered");
   through.value = answer.headers.get("Cairn-Node")!;
+  retired.value = answer.headers.get("Cairn-Retired") ?? "";
   lost.value = undefined;
   answeredAt = Date.now();
   if (answer.ok) return answer;

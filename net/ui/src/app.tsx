@@ -20,6 +20,7 @@ import { Command, Headline, Wrong } from "./parts";
 import { route } from "./route";
 import { theme, token } from "./settings";
 import { StreamPage } from "./stream/page";
+import { PrefixPage } from "./stream/prefix";
 
 const PAGES = new Map(
   Object.entries({
@@ -71,6 +72,10 @@ function Page({ path }: { path: string }) {
   const Known = PAGES.get(path);
   if (unknownName.value) return <UnknownName />;
   if (unauthenticated.value) return <SignIn />;
+  const { prefix = "" } = route.value.query;
+  if (path === "/records") return <PrefixPage key={prefix} prefix={prefix} />;
+  // No stream's name ends like this.
+  if (stream && /[/~]$/.test(path)) return <PrefixPage prefix={stream[1]} />;
   if (stream) return <StreamPage name={stream[1]} />;
   if (subscription) return <SubscriptionPage name={subscription[1]} />;
   if (group) return <GroupPage cursor={group[1]} />;

@@ -46,6 +46,9 @@ function useChoices(text: string) {
           }
         : { name, note: "folder" },
     );
+  // Last, so that Enter still walks into a folder.
+  if (text.endsWith("/") && choices.length)
+    choices.push({ name: text, note: "all its records", run: () => go(`/streams/${text}`) });
   return { choices, none: problem?.detail ?? (data && `No stream starts with ${text}.`) };
 }
 

@@ -1,6 +1,6 @@
 // What stands above every page.
 import { useEffect } from "preact/hooks";
-import { abandoned, base, lost, reconnect, through, nodeScheme, unauthenticated } from "./api";
+import { abandoned, base, lost, reconnect, retired, through, nodeScheme, unauthenticated } from "./api";
 import { Find, showKeys } from "./find";
 import { age, listed, literal, zone } from "./format";
 import { useKeys, useLoad } from "./hooks";
@@ -97,7 +97,9 @@ function Subject() {
 }
 
 export function Header() {
-  const here = `/${route.value.path.split("/")[1]}`.replace(/^\/groups$/, "/consumers");
+  const here = `/${route.value.path.split("/")[1]}`
+    .replace(/^\/groups$/, "/consumers")
+    .replace(/^\/records$/, "/streams");
   const switchZone = () => (utc.value = !utc.value);
   useKeys({
     u: switchZone,
@@ -157,6 +159,12 @@ export function Notice() {
           .filter((one) => one.id !== node)
           .map((one, i) => [i > 0 && " or ", <a href={pageAt(`${nodeScheme}//${one.http}`)}>{one.id}</a>])}
         .
+      </p>
+    );
+  if (retired.value)
+    return (
+      <p class="notice wrong">
+        {node} is retired ({retired.value}), and shows old data. Open this page on another node.
       </p>
     );
   if (version && pageVersion.value && version !== pageVersion.value)

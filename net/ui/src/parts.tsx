@@ -107,6 +107,14 @@ function copy(text: string) {
   document.execCommand("copy");
 }
 
+/** Hands a file to the browser. */
+export function save(parts: BlobPart[], name: string) {
+  // Never a record's own type: the browser must not run it.
+  const href = URL.createObjectURL(new Blob(parts, { type: "application/octet-stream" }));
+  Object.assign(document.createElement("a"), { href, download: name }).click();
+  setTimeout(() => URL.revokeObjectURL(href), 10_000);
+}
+
 export function Copy({ text, children, shortcut }: { text: string; shortcut?: string } & Children) {
   const [copied, setCopied] = useState(false);
   async function run() {

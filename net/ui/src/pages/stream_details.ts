@@ -4,7 +4,7 @@ import { useRef } from "preact/hooks";
 import { get, problemOf } from "../api";
 import { useLoad } from "../hooks";
 import { withQuery } from "../route";
-import { readRows, recordsPath, type Row } from "../stream/records";
+import { readRows, recordsPath, type Row } from "../stream/source";
 import { partitionsOf, topicOf } from "../stream/topic";
 import type { Stream, StreamList } from "../types";
 import { sumOf, usagePath, type Usage, type Used } from "./usage";

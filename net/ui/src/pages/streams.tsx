@@ -17,6 +17,8 @@ const PAGE_NAMES = 50;
 export const listPath = (prefix: string, limit: number, after?: string) =>
   withQuery("/v1/streams", { prefix, after, limit, delimiter: "/" });
 
+const recordsOf = (prefix: string) => withQuery("#/records", { prefix });
+
 /** Folders and streams together, by name. */
 export const entriesOf = (list?: StreamList): Entry[] =>
   [
@@ -108,7 +110,17 @@ function cellsOf(entry: Entry, details: Details, before: StreamList | undefined,
     title,
     recordsCell(totals, partial, used),
     sizeCell(totals, partial, used),
-    last === "large" ? <span class="mute">too large to show here</span> : last && <Value row={last} shown={[]} />,
+    !stream ? (
+      details.used !== "refused" && (
+        <a href={recordsOf(name)} aria-label={`Show records of ${name}`}>
+          Show records
+        </a>
+      )
+    ) : last === "large" ? (
+      <span class="mute">too large to show here</span>
+    ) : (
+      last && <Value row={last} shown={[]} />
+    ),
     single && old ? rate(Math.max(0, single.next_offset - old.next_offset) / seconds) : "–",
     partial ? "–" : time ? <When time={time} /> : "never",
   ];
@@ -170,6 +182,7 @@ export function Streams() {
             {after && ` after ${after}`}
           </span>
         )}
+        {prefix && <button onClick={() => go(recordsOf(prefix))}>Show their records</button>}
         <button onClick={() => change({ order: bySize ? undefined : "size", after: undefined })}>
           {bySize ? "Sort by name" : "Largest first"}
         </button>

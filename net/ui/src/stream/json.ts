@@ -35,6 +35,9 @@ export function bare(text: string): string {
   }
 }
 
+export const partsOf = (line: string): Partial<Record<string, string>> =>
+  Object.fromEntries(members(line).map(([name, text]) => [bare(name), text]));
+
 /** For one line of a list: {"a":{"b":"c"}} becomes [["a.b", "c"]]. */
 export function fields(text: string, path: string[] = []): Member[] {
   const inner = text[0] === "{" && path.length < 3 ? members(text) : [];

@@ -6,7 +6,8 @@ import { useKeys } from "../hooks";
 import { Num } from "../parts";
 import { remembered } from "../settings";
 import { fields } from "./json";
-import type { Records, Row } from "./records";
+import type { Records } from "./records";
+import type { Row, Source } from "./source";
 
 const COLUMNS_MAX = 4;
 const NEAR_ROWS = 40;
@@ -36,7 +37,7 @@ function useScroll(records: Records, rowHeight: number, selected?: number) {
   }
   useLayoutEffect(() => {
     const list = box.current!;
-    const indexOf = (offset?: number) => rows.findIndex((one) => one.offset === offset);
+    const indexOf = (place?: number) => rows.findIndex((one) => one.place === place);
     // A phone that is turned gets rows of another height.
     if (rowHeight !== last.rowHeight) {
       list.scrollTop = (last.top / last.rowHeight) * rowHeight;
@@ -45,7 +46,7 @@ function useScroll(records: Records, rowHeight: number, selected?: number) {
     // The scroll event may come after the next records.
     if (rows.length >= last.rows.length && list.scrollTop < last.top) onScroll();
     const anchor = Math.floor(last.top / rowHeight);
-    const moved = indexOf(last.rows[anchor]?.offset);
+    const moved = indexOf(last.rows[anchor]?.place);
     if (records.following.peek()) list.scrollTop = list.scrollHeight;
     else if (moved >= 0 && moved !== anchor) list.scrollTop = last.top + (moved - anchor) * rowHeight;
     const y = indexOf(selected) * rowHeight;
@@ -98,9 +99,21 @@ export function Value({ row, shown, columns }: { row: Row; shown: string[]; colu
   );
 }
 
-type Props = { name: string; records: Records; selected?: number; trimming: boolean; select: (offset: number) => void };
+/** What tells the streams of a prefix apart. */
+const labelOf = (stream: string, prefix: string) =>
+  prefix.endsWith("~") ? stream.slice(prefix.length) || "0" : stream.slice(prefix.lastIndexOf("/") + 1);
 
-export function RecordList({ name, records, selected, trimming, select }: Props) {
+type Props = {
+  source: Source;
+  records: Records;
+  selected?: number;
+  trimming: boolean;
+  select: (place: number) => void;
+};
+
+export function RecordList({ source, records, selected, trimming, select }: Props) {
+  const { name } = source;
+  const origin = source.stream ? "" : name.endsWith("~") ? "Partition" : "Stream";
   const { rows } = records.view.value;
   const { phone, height } = viewport.value;
   const rowHeight = phone ? 52 : 28;
@@ -111,9 +124,9 @@ export function RecordList({ name, records, selected, trimming, select }: Props)
   const inView = rows.slice(start, first + Math.ceil(height / rowHeight));
   const hasKeys = rows.some((one) => one.key);
   function step(by: number) {
-    const at = rows.findIndex((one) => one.offset === selected);
+    const at = rows.findIndex((one) => one.place === selected);
     const next = at >= 0 ? rows[at + by] : records.following.value ? rows.at(-1) : rows[first];
-    if (next) select(next.offset);
+    if (next) select(next.place);
   }
   function onKeyDown(event: KeyboardEvent) {
     const by = { ArrowDown: 1, ArrowUp: -1, Enter: 0 }[event.key];
@@ -125,14 +138,19 @@ export function RecordList({ name, records, selected, trimming, select }: Props)
   useKeys({ j: () => step(1), k: () => step(-1) });
   const line = (row: Row, i: number) => (
     <div
-      key={row.offset}
-      id={`record-${row.offset}`}
+      key={row.place}
+      id={`record-${row.place}`}
       role="option"
-      aria-selected={row.offset === selected}
-      onClick={() => select(row.offset)}
+      aria-selected={row.place === selected}
+      onClick={() => select(row.place)}
       style={{ top: `${i * rowHeight}px` }}
       class={`row ${trimming && row.offset < (selected ?? 0) ? "goes" : ""} ${records.rate < 5 && Date.now() - (row.arrived ?? 0) < 1000 ? "new" : ""}`}
     >
+      {row.stream && (
+        <span class={origin === "Stream" ? "origin" : "partition"} title={row.stream}>
+          {labelOf(row.stream, name)}
+        </span>
+      )}
       <span class="offset">
         <Num n={row.offset} />
       </span>
@@ -144,7 +162,7 @@ export function RecordList({ name, records, selected, trimming, select }: Props)
   );
   return (
     <>
-      <Heads time={rows[first]?.time} hasKeys={hasKeys} shown={shown} columns={columns} />
+      <Heads origin={origin} time={rows[first]?.time} hasKeys={hasKeys} shown={shown} columns={columns} />
       <div
         class="records"
         ref={box}
@@ -153,7 +171,7 @@ export function RecordList({ name, records, selected, trimming, select }: Props)
         tabIndex={0}
         onScroll={onScroll}
         onKeyDown={onKeyDown}
-        aria-activedescendant={inView.some((one) => one.offset === selected) ? `record-${selected}` : undefined}
+        aria-activedescendant={inView.some((one) => one.place === selected) ? `record-${selected}` : undefined}
       >
         <div style={{ height: `${rows.length * rowHeight}px` }}>{inView.map((row, i) => line(row, start + i))}</div>
       </div>
@@ -162,17 +180,20 @@ export function RecordList({ name, records, selected, trimming, select }: Props)
 }
 
 const Heads = ({
+  origin,
   time,
   hasKeys,
   shown,
   columns,
 }: {
+  origin: string;
   time?: string;
   hasKeys: boolean;
   shown: string[];
   columns: Signal<string[]>;
 }) => (
   <div class="row heads">
+    {origin && <span class={origin === "Stream" ? "origin" : "partition"}>{origin}</span>}
     <span class="offset">Offset</span>
     <span>{time ? day(time) : "Time"}</span>
     {hasKeys && <span class="key">Key</span>}

@@ -19,7 +19,7 @@ import { Change, Num, Pending, Table, Wrong } from "../parts";
 import { change, go, withQuery } from "../route";
 import type { Cursors, Stream, StreamList } from "../types";
 import { fields } from "./json";
-import { locate, readRows, recordsPath } from "./records";
+import { locate, readRows, recordsPath, sourceOf } from "./source";
 import { UndoHint } from "./removals";
 
 type Props = { stream: Stream; done: () => void };
@@ -94,7 +94,7 @@ export function Trim({ stream, keep, done }: Props & { keep?: number }) {
   const [text, bound, setText] = useField();
   useLayoutEffect(() => setText(`${keep ?? ""}`), [keep]);
   const preview = useAction(async () => {
-    const offset = await locate(stream, text);
+    const offset = await locate(sourceOf(stream), text);
     setText(`${offset}`);
     change({ offset });
   });

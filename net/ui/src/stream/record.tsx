@@ -1,13 +1,14 @@
 // One record, shown from its stored bytes.
 import { useMemo, useState } from "preact/hooks";
 import { curl, send, streamPath } from "../api";
+import { RecordLink } from "../consumers/parts";
 import { count, counted, moment, size } from "../format";
 import { useLoad } from "../hooks";
-import { Copy, Num, Pending, When } from "../parts";
+import { Copy, Num, Panel, Pending, save, When } from "../parts";
 import { change } from "../route";
 import type { Stream } from "../types";
-import { bare, isContainer, members } from "./json";
-import { partsOf } from "./records";
+import { bare, isContainer, members, partsOf } from "./json";
+import { pathOf, readRows, type Source } from "./source";
 
 const FIRST_LENGTH = 256 * 1024;
 const FIRST_MEMBERS = 100;
@@ -54,13 +55,6 @@ function hex(bytes: Uint8Array) {
     );
   }
   return lines.join("\n");
-}
-
-function download(bytes: ArrayBuffer, name: string) {
-  // Never the record's own type: the browser must not run it.
-  const href = URL.createObjectURL(new Blob([bytes], { type: "application/octet-stream" }));
-  Object.assign(document.createElement("a"), { href, download: name }).click();
-  setTimeout(() => URL.revokeObjectURL(href), 10_000);
 }
 
 async function load(path: string, stop: AbortSignal) {
@@ -160,7 +154,7 @@ function Stored({ name, offset }: { name: string; offset: number }) {
           Copy curl
         </Copy>
         <Copy text={location.href}>Copy link</Copy>
-        {!parts.tombstone && <button onClick={() => download(bytes, `${name}-${offset}`)}>Download</button>}
+        {!parts.tombstone && <button onClick={() => save([bytes], `${name}-${offset}`)}>Download</button>}
         {cut && <button onClick={() => setWhole(true)}>Show all {size(bytes.byteLength)}</button>}
       </div>
       <pre class="stored">
@@ -179,7 +173,7 @@ function Stored({ name, offset }: { name: string; offset: number }) {
   );
 }
 
-export function RecordView({ stream, offset }: { stream: Stream; offset: number }) {
+function RecordView({ stream, offset }: { stream: Stream; offset: number }) {
   const { lowest_offset: lowest, next_offset: next } = stream;
   // Below an estimate, only the node knows whether the record exists.
   if (offset < lowest && !stream.estimated)
@@ -199,4 +193,29 @@ export function RecordView({ stream, offset }: { stream: Stream; offset: number 
       </p>
     );
   return <Stored key={offset} name={stream.stream} offset={offset} />;
+}
+
+export function RecordPanel({ source, place, close }: { source: Source; place: number; close: () => void }) {
+  const { stream } = source;
+  // The list may still have a record of an earlier stream with the same name, so only the log can say what this is.
+  const { data, problem } = useLoad(stream ? undefined : pathOf(source, { from: place, limit: 1 }), 0, readRows);
+  const row = data?.rows.find((one) => one.place === place);
+  const title = stream ? <Num n={place} /> : row && <RecordLink stream={row.stream!} offset={row.offset} />;
+  return (
+    <Panel quiet title={["Record ", title]} close={close}>
+      {stream ? (
+        <RecordView stream={stream} offset={place} />
+      ) : row ? (
+        <Stored key={place} name={row.stream!} offset={row.offset} />
+      ) : data ? (
+        <p>
+          {place < source.end
+            ? "There is no record at this place. It may have been removed."
+            : "No record is that new."}
+        </p>
+      ) : (
+        <Pending problem={problem} />
+      )}
+    </Panel>
+  );
 }

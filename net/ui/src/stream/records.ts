@@ -1,94 +1,14 @@
-// A bounded window on a stream that loads at both ends.
+// A bounded window on the records of a source. It loads at both ends.
 import { signal } from "@preact/signals";
-import { pause, problemOf, send, streamPath, type Problem } from "../api";
-import { parseTime, size } from "../format";
+import { pause, problemOf, type Problem } from "../api";
 import { visible } from "../live";
-import { withQuery, type Query } from "../route";
-import type { Stream } from "../types";
-import { bare, fields, members } from "./json";
+import type { Query } from "../route";
 import { Backwards, searchOf } from "./search";
+import { PAGE_BYTES, pathOf, readRows, type Row, type Source } from "./source";
 
 export const ROWS_MAX = 5000;
 export const RATE_MAX = 500;
-const PREVIEW_LENGTH = 2048;
-const PAGE_BYTES = 2 ** 21;
-
-/** `text` is the beginning of the value as JSON, or says that it is bytes or a tombstone. */
-export type Row = { offset: number; time: string; key: string; text: string; arrived?: number };
-
-export const partsOf = (line: string): Partial<Record<string, string>> =>
-  Object.fromEntries(members(line).map(([name, text]) => [bare(name), text]));
-
-/** Hides how a writer has spelled its JSON: escaped letters, and spaces after colons and commas. */
-const folded = (text: string) =>
-  text
-    .replace(/\\(u[\da-fA-F]{4}|.)/g, (escape) => bare(`"${escape}"`))
-    .replace(/(":|,)\s+/g, "$1")
-    .toLowerCase();
-
-/** Finds `needle`, which is in lower case, in a record as it is stored or as the list shows it. */
-function filterFor(needle: string) {
-  const wanted = folded(needle);
-  const has = (text = "") => text.toLowerCase().includes(needle) || folded(text).includes(wanted);
-  const words = needle.match(/[\p{L}\p{N}]+/gu) ?? [];
-  return (line: string) => {
-    // Most records lack a word, and need not be taken apart.
-    const all = line.toLowerCase() + (line.includes("\\") ? folded(line) : "");
-    if (!words.every((word) => all.includes(word))) return false;
-    const { key = "", headers, header_list, value = "" } = partsOf(line);
-    return has(bare(key)) || has(headers) || has(header_list) || has(value) || has(fields(value).flat().join(" "));
-  };
-}
-
-function rowOf(line: string): Row {
-  const { offset, timestamp, key, key_base64, value, value_base64 = "", tombstone } = partsOf(line);
-  const text = tombstone
-    ? "tombstone, no value"
-    : (value?.slice(0, PREVIEW_LENGTH) ??
-      `${size(Math.floor(value_base64.replace(/["=]/g, "").length * 0.75))}, binary`);
-  // A slice would keep its whole page in memory.
-  return structuredClone({
-    offset: +offset!,
-    time: bare(timestamp!),
-    key: bare(key ?? key_base64 ?? "").slice(0, 200),
-    text,
-  });
-}
-
-export const readableEnd = (stream: Stream) => stream.stable_offset ?? stream.next_offset;
-
-export const recordsPath = (name: string, query: Query) => withQuery(`${streamPath(name)}/records`, query);
-
-export async function readRows(path: string, stop?: AbortSignal, needle = "") {
-  const answer = await send({ path, headers: { Accept: "application/x-ndjson" } }, stop).catch((problem) => {
-    if (!/^(unknown|duplicate) query parameter 'where'/.test(problem.detail)) throw problem;
-    throw { ...problem, detail: "This node is too old to search by conditions. Search for text instead." };
-  });
-  const lines = (await answer.text()).split("\n").slice(0, -1);
-  const last = lines.at(-1);
-  return {
-    rows: (needle ? lines.filter(filterFor(needle)) : lines).map(rowOf),
-    /** Where the next page starts; 0 if that is where this one did. Offsets may have gaps. */
-    next: +(answer.headers.get("Cairn-Resume-Offset") ?? (last ? rowOf(last).offset + 1 : 0)),
-    end: +answer.headers.get("Cairn-Next-Offset")!,
-  };
-}
-
-/** The offset for "1203318", "-100", a Durable Streams offset or a time. Throws a Problem. */
-export async function locate(stream: Stream, typed: string) {
-  const text = typed
-    .trim()
-    .replace("−", "-")
-    .replace(/^\d{16}_/, "");
-  if (/^-?\d[\d,]{0,18}$/.test(text)) {
-    const n = +text.replaceAll(",", "");
-    return n < 0 ? Math.max(stream.lowest_offset, stream.next_offset + n) : n;
-  }
-  const time = parseTime(text);
-  if (isNaN(time)) throw new Error(`Invalid offset or time “${text}”. Try 1203318, -100, 14:32, yesterday 9:00 or 7d.`);
-  const { rows, end } = await readRows(recordsPath(stream.stream, { from_time: Math.max(0, time), limit: 1 }));
-  return rows[0]?.offset ?? end;
-}
+const PAGE_RECORDS = 200;
 
 export class Records {
   /** The records of [from, to) that pass the filter. */
@@ -97,19 +17,33 @@ export class Records {
   /** The user has stopped the search, which otherwise keeps loading older records. */
   readonly stopped = signal(false);
   readonly problem = signal<Problem | undefined>(undefined);
-  /** Where the stream ended when the reader stopped following. */
+  /** The node's words, while no examined record has had a field of the conditions. */
+  readonly warning = signal("");
+  /** Records of a prefix were passed over to keep up. */
+  readonly skipped = signal(false);
+  /** Where the source ended when the reader stopped following. */
   pausedAt = 0;
   /** Set by the list: the reader is close to this end of the rows. */
   near = { top: true, bottom: true };
   rate = 0;
-  /** The next offset of the stream. Reads learn it sooner than update(). */
+  /** The end of the source. Reads learn it sooner than update(). */
   end = 0;
   private text = "";
-  private backwards = new Backwards(searchOf(""));
+  private hasFields = false;
+  /** Of a prefix, whose positions do not tell how many records are missing: at least a page is. */
+  private isBehind = false;
+  /** It reads on up to here before it passes over records again, or large ones could keep it from the end. */
+  private newestEnd = 0;
+  /** Nodes of earlier releases lack `last`. */
+  private hasLast = true;
+  /** Of a prefix, as of the latest page. */
+  private recordBytes = 2 ** 16;
+  private backwards = new Backwards(searchOf(""), false);
   private reads = new AbortController();
 
-  constructor(private stream: Stream) {
-    this.jump(readableEnd(stream));
+  constructor(private source: Source) {
+    this.jump(source.end);
+    this.isBehind = !source.stream;
   }
 
   /** Loads until the returned function is called. */
@@ -119,8 +53,8 @@ export class Records {
       while (running) {
         const { signal } = this.reads;
         await pause(
-          // A bad condition stays bad until jump().
-          !visible.peek() || this.problem.peek()?.status === 400
+          // A bad condition stays bad until jump(), and each refusal is a line in the node's audit log.
+          !visible.peek() || [400, 403].includes(this.problem.peek()?.status ?? 0)
             ? 200
             : await step().catch((error) => {
                 // update() learns of a trim or deletion within a second.
@@ -138,26 +72,26 @@ export class Records {
     };
   }
 
-  update(stream: Stream, rate: number) {
-    [this.stream, this.rate] = [stream, rate];
-    this.end = Math.max(this.end, readableEnd(stream));
+  update(source: Source) {
+    [this.source, this.rate] = [source, source.rate ?? this.rate];
+    this.end = Math.max(this.end, source.end);
     const { rows, from, to } = this.view.peek();
-    const lowest = stream.lowest_offset;
+    const { lowest } = source;
     if (to < lowest) this.jump(lowest);
-    else if (from < lowest) this.view.value = { rows: rows.filter((one) => one.offset >= lowest), from: lowest, to };
+    else if (from < lowest) this.view.value = { rows: rows.filter((one) => one.place >= lowest), from: lowest, to };
   }
 
   /** Searches outwards from the end of what is loaded. */
   filter(text: string) {
     if (text === this.text) return;
-    this.text = text;
+    [this.text, this.hasFields, this.warning.value] = [text, false, ""];
     this.jump(this.view.peek().to);
   }
 
-  show(offset: number) {
+  show(place: number) {
     const { from, to } = this.view.peek();
     this.unfollow();
-    if (offset < from || offset > to) this.jump(Math.max(this.stream.lowest_offset, Math.min(offset, this.end)));
+    if (place < from || place > to) this.jump(Math.max(this.source.lowest, Math.min(place, this.end)));
   }
 
   follow() {
@@ -170,52 +104,75 @@ export class Records {
     this.following.value = false;
   }
 
-  private jump(offset: number) {
+  private jump(place: number) {
     this.reads.abort();
     this.reads = new AbortController();
     this.near = { top: true, bottom: true };
     this.stopped.value = false;
     this.problem.value = undefined;
-    this.backwards = new Backwards(searchOf(this.text));
-    this.view.value = { rows: [], from: offset, to: offset };
+    this.backwards = new Backwards(searchOf(this.text), !this.source.stream);
+    this.view.value = { rows: [], from: place, to: place };
   }
 
   private get pageRecords() {
-    const { bytes, next_offset, lowest_offset } = this.stream;
-    const fit = Math.ceil((PAGE_BYTES * (next_offset - lowest_offset + 1)) / (bytes + 1));
-    return Math.min(fit, this.text ? ROWS_MAX / 2 : 200);
+    const { stream } = this.source;
+    const each = stream ? (stream.bytes + 1) / (stream.next_offset - stream.lowest_offset + 1) : this.recordBytes;
+    return Math.min(Math.ceil(PAGE_BYTES / each), this.text ? ROWS_MAX / 2 : PAGE_RECORDS);
   }
 
-  private async read(from: number, limit: number, wait_ms = 0) {
+  private get wantsNewest() {
+    if (!this.following.peek() || this.text) return false;
+    if (!this.source.stream) return this.isBehind && this.hasLast;
+    return this.rate > RATE_MAX || this.end - this.view.peek().to > ROWS_MAX;
+  }
+
+  private async read(start: Query, limit: number, wait_ms = 0) {
     const { signal } = this.reads;
-    const { stream, stream_id } = this.stream;
     const { where, needle } = searchOf(this.text);
-    const page = await readRows(
-      recordsPath(stream, { from, limit, wait_ms, max_bytes: PAGE_BYTES, stream_id, where }),
-      signal,
-      needle,
-    );
+    const path = pathOf(this.source, { ...start, limit, wait_ms, max_bytes: PAGE_BYTES, where });
+    const page = await readRows(path, signal, needle);
     signal.throwIfAborted();
+    this.hasFields ||= page.hasFields;
+    this.warning.value = this.hasFields ? "" : this.warning.peek() || (page.warning ?? "");
+    this.recordBytes = page.recordBytes || this.recordBytes;
     this.end = Math.max(this.end, page.end, page.next);
     this.problem.value = undefined;
     return page;
   }
 
-  // Both return how many milliseconds to rest.
+  // These return how many milliseconds to rest.
 
   private async loadEarlier() {
     const { from: end, rows: had } = this.view.peek();
-    const lowest = this.stream.lowest_offset;
+    const { lowest, stream } = this.source;
     const searching = this.text && had.length < ROWS_MAX / 2;
     if (lowest >= end || this.stopped.peek() || !(searching || this.near.top)) return 50;
-    const found = await this.backwards.step(lowest, end, this.pageRecords, (at, limit) => this.read(at, limit));
+    if (!stream && this.wantsNewest) return 50;
+    const found = await this.backwards.step(lowest, end, this.pageRecords, (from, limit) => this.read({ from }, limit));
     if (!found) return 500;
     const { from } = found;
     const now = this.view.peek();
     const rows = [...found.rows, ...now.rows];
     if (now.from === end)
-      this.view.value = { rows: rows.slice(0, ROWS_MAX), from, to: rows[ROWS_MAX]?.offset ?? now.to };
+      this.view.value = { rows: rows.slice(0, ROWS_MAX), from, to: rows[ROWS_MAX]?.place ?? now.to };
     return 0;
+  }
+
+  private async loadNewest() {
+    const n = this.pageRecords;
+    const { stream } = this.source;
+    const page = await this.read(stream ? { from: -n } : { last: n }, n).catch((problem: Problem) => {
+      if (problem.code !== "too-old") throw problem;
+      this.hasLast = false;
+    });
+    if (!page || !this.following.peek()) return 0;
+    const from = page.rows[0]?.place ?? page.next;
+    // Records that are larger than expected fill the page early. Then it asks for fewer.
+    [this.isBehind, this.newestEnd] = [page.next < page.end && this.pageRecords < n, page.end];
+    this.skipped.value = !stream && from > this.view.peek().to;
+    this.view.value = { rows: page.rows, from, to: page.next };
+    // A prefix is behind again after this time if it gets more than RATE_MAX records a second.
+    return stream ? 1000 : this.isBehind ? 0 : (1000 * PAGE_RECORDS) / RATE_MAX;
   }
 
   // Short long polls: a flood of records cannot swamp the tab, and no connection is held for long.
@@ -223,17 +180,19 @@ export class Records {
     const { to } = this.view.peek();
     const following = this.following.peek();
     if (!following && (!this.near.bottom || this.stopped.peek())) return 50;
-    if (following && !this.text && (this.rate > RATE_MAX || this.end - to > ROWS_MAX)) {
-      const { rows, next } = await this.read(-this.pageRecords, this.pageRecords);
-      if (next && this.following.peek()) this.view.value = { rows, from: rows[0]?.offset ?? next, to: next };
-      return 1000;
-    }
-    const page = await this.read(to, this.pageRecords, 1000);
+    if (this.wantsNewest) return this.loadNewest();
+    const page = await this.read({ from: to }, this.pageRecords, 1000);
+    this.isBehind = to >= this.newestEnd && page.next < page.end && page.rows.length > 0;
+    if (page.next >= page.end) this.skipped.value = false;
     const now = this.view.peek();
     if (now.to !== to || page.next <= to) return 100;
     if (following) for (const row of page.rows) row.arrived = Date.now();
-    const rows = [...now.rows, ...page.rows].slice(-ROWS_MAX);
-    this.view.value = { rows, from: rows.length === ROWS_MAX ? rows[0].offset : now.from, to: page.next };
+    let rows = [...now.rows, ...page.rows];
+    for (const { stream, position, before_offset: kept = Infinity } of page.removals)
+      rows = rows.filter((one) => one.stream !== stream || one.place > position || one.offset >= kept);
+    rows = rows.slice(-ROWS_MAX);
+    if (!this.source.stream) this.rate = rows.filter((one) => Date.now() - (one.arrived ?? 0) < 1000).length;
+    this.view.value = { rows, from: rows.length === ROWS_MAX ? rows[0].place : now.from, to: page.next };
     return page.next < page.end ? 0 : 100;
   }
 }

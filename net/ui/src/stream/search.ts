@@ -1,6 +1,7 @@
-// What the text in the search field means, and how a stream is read backwards.
+// What the text in the search field means, and how records are read backwards.
+import { bare, fields, partsOf } from "./json";
 
-const START = String.raw`(?:key|header|value)(?:\.[^=]*)?[!^]?=`;
+const START = String.raw`(?:key|header|value)(?:[.[][^=]*)?[!^*]?=`;
 /** Of one step of a search by the node. Each examines up to 16 MiB. */
 const READS_MAX = 4;
 
@@ -12,10 +13,34 @@ export const searchOf = (text: string): Search =>
     ? { where: text.trim().split(new RegExp(`\\s+(?=${START})`)), needle: "" }
     : { where: [], needle: text.toLowerCase() };
 
-/** The condition that is probably meant by `id=7`, `"id": 7` or `id 7`. */
-export function conditionLike(text: string) {
-  const [, name, value] = /^"?([a-z_][\w.-]*)"?\s*[:=\s]\s*"?([^"]+)"?$/i.exec(text.trim()) ?? [];
-  return name && `value.${name}=${value}`;
+/** Whether a condition has `[]` or `*=`, or tests the whole value. */
+export const hasNewForm = (condition: string) => /^[^=]*(\[\]|\*=)|^value[!^]?=/.test(condition);
+
+/** The conditions that may be meant by a text. `id=7`, `"id": 7` and `id 7` look like a field. */
+export function conditionsLike(text: string) {
+  const [, name, value] = /^"?([a-z_][\w.[\]-]*)"?\s*[:=\s]\s*"?([^"]+)"?$/i.exec(text.trim()) ?? [];
+  return [...(name ? [`value.${name}=${value}`] : []), `value*=${text.trim()}`];
+}
+
+/** Hides how a writer has spelled its JSON: escaped letters, and spaces after colons and commas. */
+const folded = (text: string) =>
+  text
+    .replace(/\\(u[\da-fA-F]{4}|.)/g, (escape) => bare(`"${escape}"`))
+    .replace(/(":|,)\s+/g, "$1")
+    .toLowerCase();
+
+/** Finds `needle`, which is in lower case, in a record as it is stored or as the list shows it. */
+export function filterFor(needle: string) {
+  const wanted = folded(needle);
+  const has = (text = "") => text.toLowerCase().includes(needle) || folded(text).includes(wanted);
+  const words = needle.match(/[\p{L}\p{N}]+/gu) ?? [];
+  return (line: string) => {
+    // Most records lack a word, and need not be taken apart.
+    const all = line.toLowerCase() + (line.includes("\\") ? folded(line) : "");
+    if (!words.every((word) => all.includes(word))) return false;
+    const { key = "", headers, header_list, value = "" } = partsOf(line);
+    return has(bare(key)) || has(headers) || has(header_list) || has(value) || has(fields(value).flat().join(" "));
+  };
 }
 
 type Read<R> = (from: number, limit: number) => Promise<{ rows: R[]; next: number }>;
@@ -25,17 +50,21 @@ export class Backwards {
   /** The length of a range, in pages. */
   private stride = 1;
 
-  constructor(private search: Search) {}
+  /** `isPrefix`: the node leaves out the records of other streams. */
+  constructor(
+    private search: Search,
+    private isPrefix: boolean,
+  ) {}
 
   /** The rows of [from, end), with `from` not below `lowest`. Undefined: the node does not have them yet. */
-  async step<R extends { offset: number }>(lowest: number, end: number, pageRecords: number, read: Read<R>) {
-    const byNode = this.search.where.length > 0;
+  async step<R extends { place: number }>(lowest: number, end: number, pageRecords: number, read: Read<R>) {
+    const byNode = this.search.where.length > 0 || (this.isPrefix && !this.search.needle);
     const from = Math.max(lowest, end - this.stride * pageRecords);
     const rows: R[] = [];
     for (let at = from, reads = 1; at < end; reads++) {
       const page = await read(at, Math.min(end - at, pageRecords));
       if (page.next <= at) return undefined;
-      rows.push(...page.rows.filter((one) => one.offset < end));
+      rows.push(...page.rows.filter((one) => one.place < end));
       at = page.next;
       // A long step that has met many records is taken again, shorter.
       if (this.stride > 1 && at < end && (!byNode || reads === READS_MAX || rows.length >= pageRecords)) {

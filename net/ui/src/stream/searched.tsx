@@ -1,6 +1,6 @@
 // Parts of the line that tells how far a search is.
 import { change } from "../route";
-import { conditionLike, searchOf } from "./search";
+import { conditionsLike, searchOf } from "./search";
 
 /** Up to here, the browser's own search is quick. */
 const FEW_RECORDS = 10_000;
@@ -11,17 +11,15 @@ export const SearchBar = ({ done, total }: { done: number; total: number }) =>
 export function SearchHint({ text, total }: { text: string; total: number }) {
   if (searchOf(text).where.length) return <span class="hint">Conditions are case-sensitive.</span>;
   if (total <= FEW_RECORDS) return null;
-  const filter = conditionLike(text);
   return (
     <span class="hint">
       The node searches faster:{" "}
-      {filter ? (
+      {conditionsLike(text).map((filter, i) => [
+        i > 0 && " or ",
         <button class="link condition" onClick={() => change({ filter })}>
           {filter}
-        </button>
-      ) : (
-        "type key=…, header.NAME=… or value.FIELD=…"
-      )}
+        </button>,
+      ])}
     </span>
   );
 }
