@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import fs from "node:fs";
 import { test } from "node:test";
-import { audit, click, kcat, launch, sees, startNode, until, withPage } from "./rig.mjs";
+import { audit, click, downloaded, kcat, launch, sees, startNode, until, withPage } from "./rig.mjs";
 
 if (!fs.existsSync("/usr/bin/kcat")) {
   console.log("skipped: kcat is missing; run scripts/test");
@@ -15,6 +15,37 @@ const HEADER = "<b>name</b>"; // kcat ends a name at the first "="
 const GROUP = `bills/${MARKUP}?`;
 
 const node = await startNode("n1", "--kafka", "127.0.0.1:0", "--kafka-partitions", "2");
+
+/** The group has the offset 1 in orders~1, which has 4 records. */
+async function resetAndDelete(page, cursor) {
+  const ask = () => node.ask(`/v1/groups/${encodeURIComponent(cursor)}?escaped=true`);
+  const offset = async () => (await ask()).offsets.find((one) => one.stream === "orders~1").offset;
+  const cells = (within) => page.locator(`${within} tr`, { hasText: "orders~1" }).locator("td").allTextContents();
+  await page.goto(`${node.url}/ui/#/groups/${cursor}`);
+  await click(page, "Reset");
+  await page.getByLabel("Continue at").selectOption("latest");
+  await page.getByLabel("Topic").selectOption("orders");
+  assert.deepEqual(await cells(".panel"), ["orders~1", "1"]);
+  await audit(page, "group-reset");
+  assert.equal(await offset(), 1);
+  await page.getByRole("button", { name: "Reset to the end" }).press("Enter");
+  await sees(page, ":focus [role=status]", "continues at the end in orders");
+  assert.deepEqual(await cells(".outcome"), ["orders~1", "1", "4"]);
+  assert.equal(await offset(), 4);
+
+  await click(page, "Reset");
+  await page.getByLabel("Continue at").selectOption("time");
+  await page.getByRole("textbox", { name: "Time" }).fill("1h");
+  await click(page, "Reset to");
+  await sees(page, "h1", "is 6 records behind.");
+  assert.equal(await offset(), 0);
+
+  await click(page, "Delete");
+  await click(page, "Delete the group and 2 offsets");
+  await sees(page, "h1", "There is no Kafka group");
+  assert.deepEqual(await cells(".outcome"), ["orders~1", "0"]);
+  assert.equal((await ask()).status, 404);
+}
 
 test("the console shows tombstones, headers, partitions and groups", () =>
   withPage(async (page) => {
@@ -51,6 +82,10 @@ test("the console shows tombstones, headers, partitions and groups", () =>
     await sees(page, "tr", "orders~1 at 1");
     await sees(page, "td", MARKUP);
     await sees(page, ".lead", "has 1 member");
+    await click(page, "Delete");
+    await sees(page, ".panel .warn", "Stop its 1 member first");
+    assert(await page.isDisabled(".danger"));
+    await page.keyboard.press("Escape");
     reader.kill();
     await sees(page, ".lead", "has no members");
     await node.fill("orders~1", 3);
@@ -80,15 +115,24 @@ test("the console shows tombstones, headers, partitions and groups", () =>
     await sees(page, "td", "id 7214059183620948213");
 
     await page.goto(`${node.url}/ui/#/streams/orders`);
+    const partitions = page.locator(".records .partition");
+    await until(async () => `${await partitions.allTextContents()}` === "1,0,0,1,1,1");
+    assert.equal((await downloaded(page, "Download all")).lines.length, 6);
+    await page.getByRole("combobox", { name: "Partition" }).selectOption("orders");
+    await sees(page, ".facts", "Offsets 0 to 1");
     await page.getByRole("combobox", { name: "Partition" }).selectOption("orders~1");
     await sees(page, "h1", "orders~1");
     await page.getByPlaceholder("Search all partitions").fill('"n":1');
-    await sees(page, ".progress", "Searched 6 of 6 records in 2 partitions, 2 found.");
+    await sees(page, ".progress", "Searched all records, 2 found.");
     await page.getByPlaceholder("Search all partitions").fill("value.n=1");
-    await sees(page, ".progress", /Searched 6 of 6 records in 2 partitions, 2 found.*Conditions/);
+    await sees(page, ".progress", /Searched all records, 2 found.*Conditions/);
+    assert.equal(await page.locator("input[type=search]:focus").count(), 1);
     await audit(page, "topic-search");
+    await partitions.first().click();
     await page.getByRole("link", { name: "orders at 1" }).click();
     await sees(page, "#record-1[aria-selected=true]");
+
+    await resetAndDelete(page, cursor);
 
     await node.ask("/v1/subscriptions/zero", "PUT", '{"stream":"orders"}');
     await page.goto(`${node.url}/ui/#/consumers/zero`);

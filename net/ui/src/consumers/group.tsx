@@ -1,11 +1,13 @@
 // The page of one consumer group of Kafka clients.
-import { useState } from "preact/hooks";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { get } from "../api";
-import { age, count, counted } from "../format";
+import { age, counted } from "../format";
 import { useLoad } from "../hooks";
 import { Headline, Num, Pending, Table, Wrong } from "../parts";
+import { change, route } from "../route";
+import { DeleteGroup, Outcome, ResetGroup, type Changed } from "./group_change";
 import { LagPlot, noteLag, POLL_MS } from "./lag";
-import { PAGE_ROWS, RecordLink, Selection } from "./parts";
+import { groupPath, RecordLink, Selection, useFirst } from "./parts";
 import type { Group } from "./types";
 
 type Named = Pick<Group, "id" | "cursor">;
@@ -36,19 +38,6 @@ async function load(path: string, stop: AbortSignal): Promise<Group> {
   const group = withUnread(await get<Group>(path, stop));
   noteLag(groupKey(group), group.lag_ms);
   return group;
-}
-
-/** A group can have thousands of offsets and members. */
-function useFirst<T>(all: T[]) {
-  const [limit, setLimit] = useState(PAGE_ROWS);
-  const more = all.length > limit && (
-    <p>
-      <button class="link" onClick={() => setLimit(4 * limit)}>
-        {count(all.length - limit)} more
-      </button>
-    </p>
-  );
-  return [all.slice(0, limit), more] as const;
 }
 
 function Offsets({ offsets }: Group) {
@@ -110,8 +99,21 @@ function Members({ members }: Group) {
 }
 
 export function GroupPage({ cursor }: { cursor: string }) {
-  const { data: group, problem } = useLoad(`${GROUPS}/${encodeURIComponent(cursor)}?escaped=true`, POLL_MS, load);
+  const { data: group, problem, reload } = useLoad(groupPath(cursor), POLL_MS, load);
+  const [changed, setChanged] = useState<Changed | undefined>(undefined);
   const missing = problem?.status === 404;
+  const box = useRef<HTMLDivElement>(null);
+  useLayoutEffect(() => box.current?.focus(), [changed, missing]);
+  function done(what: Changed) {
+    setChanged(what);
+    reload();
+  }
+  // It stays when the group is gone: nothing else has the old offsets then.
+  const outcome = changed && (
+    <div class="slim outcome" ref={box} tabIndex={-1}>
+      <Outcome {...changed} />
+    </div>
+  );
   const back = (
     <p>
       <a href="#/consumers?kind=groups">All Kafka groups</a>
@@ -122,17 +124,23 @@ export function GroupPage({ cursor }: { cursor: string }) {
       <>
         <Headline>{missing ? `There is no Kafka group ${cursor}.` : cursor}</Headline>
         {!missing && <Pending problem={problem} />}
+        {outcome}
         {problem && back}
       </>
     );
   const { members, offsets, lag_records: behind } = group;
+  const { panel } = route.value.query;
   const uncommitted = (group.uncommitted ?? []).reduce((sum, one) => sum + one.lag_records, 0);
   return (
     <>
-      <Headline>
-        <bdi>{shownId(group)}</bdi>{" "}
-        {behind ? `is ${counted(behind, "record")} behind` : offsets.length ? "is caught up" : "has no offsets"}.
-      </Headline>
+      <div class="head">
+        <Headline>
+          <bdi>{shownId(group)}</bdi>{" "}
+          {behind ? `is ${counted(behind, "record")} behind` : offsets.length ? "is caught up" : "has no offsets"}.
+        </Headline>
+        <button onClick={() => change({ panel: "reset" })}>Reset</button>
+        <button onClick={() => change({ panel: "delete" })}>Delete</button>
+      </div>
       <p class="lead">
         {members.length
           ? `This Kafka group has ${counted(members.length, "member")} in generation ${group.generation}, with the protocol “${group.protocol.slice(0, 200)}”.`
@@ -142,6 +150,11 @@ export function GroupPage({ cursor }: { cursor: string }) {
           ` The lag includes ${counted(uncommitted, "record")} in partitions without a committed offset, which the metrics count apart.`}
       </p>
       <Wrong problem={problem} />
+      <div class="slim">
+        {panel === "reset" && <ResetGroup group={group} done={done} />}
+        {panel === "delete" && <DeleteGroup group={group} done={done} />}
+      </div>
+      {outcome}
       <section class="consumers">
         <h2>Committed offsets</h2>
         <Offsets {...group} />

@@ -1,4 +1,6 @@
 // What the list of consumers and the page of one subscription share.
+import { useState } from "preact/hooks";
+import { count } from "../format";
 import { explanation } from "../live";
 import { Num } from "../parts";
 import { route, withQuery } from "../route";
@@ -9,6 +11,7 @@ export const PAGE_ROWS = 50;
 const EXPIRING_SHARE = 0.8;
 
 export const subscriptionPath = (name: string) => `/v1/subscriptions/${encodeURIComponent(name)}`;
+export const groupPath = (cursor: string, rest = "") => `/v1/groups/${encodeURIComponent(cursor)}${rest}?escaped=true`;
 /** The id keeps it apart from an earlier subscription with its name. */
 export const lagKey = ({ id, name }: Subscription) => `subscription ${name} ${id}`;
 
@@ -33,6 +36,19 @@ export const Selection = ({ stream, prefix }: Partial<Pick<Settings, "stream" | 
       {prefix ? `all that start with ${prefix}` : "all streams"}
     </a>
   );
+
+/** A group can have thousands of offsets and members. */
+export function useFirst<T>(all: T[]) {
+  const [limit, setLimit] = useState(PAGE_ROWS);
+  const more = all.length > limit && (
+    <p>
+      <button class="link" onClick={() => setLimit(4 * limit)}>
+        {count(all.length - limit)} more
+      </button>
+    </p>
+  );
+  return [all.slice(0, limit), more] as const;
+}
 
 /** Links to the first and the next page of the list that the URL shows. */
 export function Pager({ next }: { next?: string }) {
