@@ -114,7 +114,7 @@ test("the console shows consumers, and retries, skips and pauses", () =>
     await write("PUT", JOBS, { stream: "jobs", lease_ms: HOUR_MS });
     async function giveUp() {
       const [{ lease, records }] = (await write("POST", `${JOBS}/pull`, { wait_ms: 30_000 })).leases;
-      await write("POST", `${JOBS}/ack`, { acks: [{ lease, action: "dead" }] });
+      await write("POST", `${JOBS}/ack`, { acks: [{ lease, action: "dead", error: MARKUP }] });
       return records[0].offset;
     }
     await giveUp();
@@ -133,8 +133,20 @@ test("the console shows consumers, and retries, skips and pauses", () =>
     await sees(page, "[role=status]", "It continues at position");
     assert.equal(await giveUp(), 2);
     await sees(page, "h1", "jobs is caught up.");
+    await page.goto(`${node.url}/ui/#/`);
+    await sees(page, "h1 .warn", "dead letters");
+    await sees(page, "#dead-letters tr", /jobs1dead at 0.*<img src=x/);
+    await audit(page, "dead-letters");
+    await page.locator("#dead-letters").getByRole("link", { name: "jobs" }).click();
     await click(page, "Redrive");
     await click(page, "Deliver them again");
     await sees(page, "[role=status]", "1 record will be delivered again.");
+    // Neither a letter that was redriven counts, nor one of another subscription.
+    await node.append("dead", "1", { "Cairn-Header-dead-subscription": "other" });
+    const asked = page.waitForResponse(/dead\/records.*where/);
+    await page.goto(`${node.url}/ui/#/`);
+    await asked;
+    await sees(page, ".lead", "Nothing is wrong");
     assert.equal(await giveUp(), 2);
+    await sees(page, "#dead-letters tr", /jobs2dead at 2/);
   }));

@@ -5,6 +5,7 @@ import { events, explanation, nodes, refusal } from "../live";
 import { Headline, Num, Pending, Stone, Table, Wrong } from "../parts";
 import { AppendForm } from "../stream/append";
 import type { Finding, Log, NodeEvent } from "../types";
+import { DeadLetters, useDeadLetters } from "./dead_letters";
 import { EventList } from "./events";
 import { Bucket, loadOutline, logSentence, Strata } from "./log";
 import { JoinCommand, statusOf } from "./nodes";
@@ -19,7 +20,7 @@ function sentences(findings: Finding[]) {
   return told(findings.map((one) => `${one.text} ${isRepeated(one) ? "" : adviceOf(one)}`.trim()).join(" "));
 }
 
-function Verdict({ empty }: { empty: boolean }) {
+function Verdict({ empty, hasDead }: { empty: boolean; hasDead: boolean }) {
   const { headline = "", leader, findings = [] } = explanation.value ?? {};
   const bad = findings.filter((one) => one.severity === "bad");
   const notes = findings.filter((one) =>
@@ -39,6 +40,7 @@ function Verdict({ empty }: { empty: boolean }) {
   // The cluster is healthy, but these do not pass by themselves.
   const needsHelp = !topic && about("subscriptions").length > 0;
   if (needsHelp) rest.push("A subscription needs attention.");
+  else if (!topic && hasDead) rest.push("There are dead letters.");
   const n = nodes.value.length;
   return (
     <>
@@ -57,7 +59,7 @@ function Verdict({ empty }: { empty: boolean }) {
       </Headline>
       {headline ? (
         <p class="lead">
-          {!topic && !notes.length && "Nothing is wrong. "}
+          {!topic && !notes.length && (hasDead ? "The nodes are well. " : "Nothing is wrong. ")}
           <span class={needsHelp ? "warn" : ""}>{sentences(shown)}</span>{" "}
           {shown.some((one) => one.topic === "subscriptions") ? (
             <a href="#/consumers">See the consumers</a>
@@ -130,13 +132,14 @@ function News() {
 
 export function Overview() {
   const log = useLoad<Log>("/v1/log", 5000, loadOutline);
+  const dead = useDeadLetters();
   const empty = log.data?.next_position === 0;
   // The form stays after the first append, to show its receipt.
   const firstVisit = useRef(false);
   firstVisit.current ||= empty;
   return (
     <>
-      <Verdict empty={empty} />
+      <Verdict empty={empty} hasDead={dead.length > 0} />
       {firstVisit.current && (
         <section class="slim first">
           <h2>Append a record to the stream “default”</h2>
@@ -150,6 +153,7 @@ export function Overview() {
         </section>
       )}
       <NodeTable />
+      <DeadLetters all={dead} />
       <div class="columns">
         <Plots />
         <News />
