@@ -56,5 +56,5 @@ endif()
 cairn_library(proto
   SRCS backup_page.cpp cluster_context.cpp cluster_requests.cpp command.cpp record_codec.cpp
     further_settings.cpp journal.cpp settings_codec.cpp subscriptions.cpp topic_policy.cpp topics.cpp
-    gap_list.cpp json_path.cpp json_tokens.cpp record_filter.cpp
+    field_survey.cpp gap_list.cpp json_path.cpp json_tokens.cpp record_filter.cpp
   DEPS cairn::base cairn::proto_generated)

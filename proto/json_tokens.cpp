@@ -85,6 +85,14 @@ bool json_tokens::next_member(std::string_view& name) {
   return take(':');
 }
 
+bool json_tokens::enter_array() {
+  return take('[');
+}
+
+bool json_tokens::next_element() {
+  return take(',') || (!take(']') && peek() != 0 && !take('}'));
+}
+
 std::string_view json_tokens::take_value() {
   const char first = peek();
   const char* const begin = next_;
@@ -94,10 +102,18 @@ std::string_view json_tokens::take_value() {
   } else if (first == '{' || first == '[') {
     pass_nested();
   } else {
-    next_ =
-        std::find_if(next_, end_, [](char c) { return c == ',' || c == '}' || is_token_space(c); });
+    next_ = std::find_if(
+        next_, end_, [](char c) { return c == ',' || c == '}' || c == ']' || is_token_space(c); });
   }
   return {begin, next_};
+}
+
+std::string_view trimmed_json(std::string_view json) {
+  while (!json.empty() && is_token_space(json.front()))
+    json.remove_prefix(1);
+  while (!json.empty() && is_token_space(json.back()))
+    json.remove_suffix(1);
+  return json;
 }
 
 std::string unescaped_json(std::string_view escaped, std::size_t bytes_min) {

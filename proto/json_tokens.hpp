@@ -2,7 +2,7 @@
 // Steps through JSON that was validated when it was appended. It leaves numbers as written.
 //
 // simdjson would need a padded copy and an index, several times the size of a value of up to
-// 16 MiB, outside every budget. No stored record may fail a filter, so this allocates nothing.
+// 16 MiB, outside every budget. No stored record may fail a filter, so a pass allocates nothing.
 
 #include <string>
 #include <string_view>
@@ -23,6 +23,10 @@ public:
   /// Gives the name without its quotes, but with its escapes. False: it has left the object.
   /// @pre the previous member's value was taken, or entered and left.
   [[nodiscard]] bool next_member(std::string_view& name);
+  /// False: the next value is no array, and is still there.
+  [[nodiscard]] bool enter_array();
+  /// False: it has left the array. @pre the previous element was taken, or entered and left.
+  [[nodiscard]] bool next_element();
   /// The next value as it is written, with its quotes or brackets.
   std::string_view take_value();
 
@@ -37,6 +41,9 @@ private:
   const char* next_;
   const char* end_;
 };
+
+/// Without the white space around it.
+[[nodiscard]] std::string_view trimmed_json(std::string_view json);
 
 /// What the inside of a JSON string stands for. Stops once it has `bytes_min`.
 [[nodiscard]] std::string unescaped_json(std::string_view escaped, std::size_t bytes_min);

@@ -3,7 +3,6 @@
 #include "proto/json_tokens.hpp"
 #include "storage/base/text.hpp"
 
-#include <array>
 #include <bit>
 #include <cstring>
 #include <fmt/format.h>
@@ -11,11 +10,18 @@
 namespace cairn::proto {
 namespace {
 
+using filter_part = record_filter::part;
+using filter_test = record_filter::test;
+
+/// One for each name, each `[]`, and a star.
+constexpr std::size_t k_name_ends_max = 2 * record_filter::k_path_names_max + 1;
+
 error malformed_condition(std::string_view why) {
-  return {errc::invalid_argument,
-          fmt::format("{}; expected key=TEXT, header.NAME=TEXT or value.PATH=TEXT, also with != "
-                      "(is not) or ^= (starts with)",
-                      why)};
+  return {
+      errc::invalid_argument,
+      fmt::format("{}; expected key=TEXT, header.NAME=TEXT, value=TEXT or value.PATH=TEXT, also "
+                  "with != (is not), ^= (starts with) or *= (contains)",
+                  why)};
 }
 
 /// The numbers in `set` for which `holds` is true.
@@ -53,46 +59,127 @@ bool has_substring(std::string_view text, std::string_view wanted) {
   return ::memmem(text.data(), text.size(), wanted.data(), wanted.size()) != nullptr;
 }
 
-/// Resolves the escapes of a JSON string, as far as a condition can tell. May use `buffer`.
-std::string_view comparable_text(std::string_view escaped, std::string& buffer) {
+/// Resolves the escapes of a JSON string, at least in its first `bytes_min`. May use `buffer`.
+std::string_view comparable_text(std::string_view escaped, std::string& buffer,
+                                 std::size_t bytes_min = record_filter::k_bytes_max) {
   if (escaped.find('\\') == std::string_view::npos) return escaped;
-  buffer = unescaped_json(escaped, record_filter::k_bytes_max);
+  buffer = unescaped_json(escaped, bytes_min);
   return buffer;
+}
+
+/// Sets `name_ends` and `clue`. A name prefers to end at the next dot, so a plain path wins, and a
+/// member that is called `tags[]` or `a*` wins over the signs.
+status index_path(record_filter::condition& c) {
+  const std::string_view path = c.name;
+  std::size_t names = 0;
+  std::size_t arrays = 0;
+  for (std::size_t begin = 0; begin <= path.size(); ++names) {
+    std::string_view name = path.substr(begin, path.find('.', begin) - begin);
+    if (name.empty() && begin != 0) return malformed_condition("a name is empty");
+    const std::size_t end = begin + name.size();
+    const auto may_end = [&] {
+      if (begin != 0) c.name_ends.push_back(static_cast<std::uint16_t>(begin + name.size()));
+    };
+    may_end();
+    if (end == path.size() && c.how == filter_test::contains) {
+      name.remove_suffix(1);
+      may_end();
+    }
+    for (; name.ends_with("[]"); ++arrays) {
+      name.remove_suffix(2);
+      may_end();
+    }
+    if (begin == 0 && !name.empty()) return malformed_condition("unknown field");
+    if (name.size() >= c.clue.size()) c.clue = name;
+    begin = end + 1;
+  }
+  if (std::max(names - 1, arrays) <= record_filter::k_path_names_max) return {};
+  return error{errc::invalid_argument, fmt::format("a path may have at most {0} names and {0} []",
+                                                   record_filter::k_path_names_max)};
+}
+
+result<record_filter::condition> parse_condition(std::string_view text) {
+  const std::size_t equals = text.find('=');
+  if (equals == std::string_view::npos) return malformed_condition("it has no '='");
+  std::string_view field = text.substr(0, equals);
+  // As a part of the name, these would match nothing.
+  if (field.ends_with('<') || field.ends_with('>') || field.ends_with('~'))
+    return malformed_condition("ranges and patterns are not supported");
+  record_filter::condition parsed;
+  parsed.text = text.substr(equals + 1);
+  if (field.ends_with('*')) {
+    parsed.how = filter_test::contains;
+  } else if (field.ends_with('^') || field.ends_with('!')) {
+    parsed.how = field.ends_with('^') ? filter_test::starts : filter_test::differs;
+    field.remove_suffix(1);
+  }
+  const auto take = [&](std::string_view word) {
+    if (field.starts_with(word)) parsed.name = field.substr(word.size());
+    return field.starts_with(word);
+  };
+  if (take("header.")) {
+    parsed.of = filter_part::header;
+    if (parsed.name.empty()) return malformed_condition("a name is empty");
+  } else if (take("value")) {
+    parsed.of = parsed.plain_name().empty() ? filter_part::value : filter_part::path;
+    if (auto good = parsed.of == filter_part::path ? index_path(parsed) : status(); !good)
+      return good.error();
+  } else if (!take("key") || !parsed.plain_name().empty()) {
+    return malformed_condition("unknown field");
+  }
+  return parsed;
+}
+
+/// The number of the name_end that this member leads to from `at`; beyond all, if there is none.
+std::size_t rank_of_member(const record_filter::condition& c, std::size_t at,
+                           std::string_view name) {
+  const std::size_t end = at + 1 + name.size();
+  if (end > c.name.size() || c.name[at] != '.' || c.name.compare(at + 1, name.size(), name) != 0)
+    return k_name_ends_max;
+  const auto found = std::ranges::find(c.name_ends, end);
+  return found == c.name_ends.end() || name.empty()
+             ? k_name_ends_max
+             : static_cast<std::size_t>(found - c.name_ends.begin());
+}
+
+/// True if the path goes on with `[]`, or as in jq with `.[]`, and that is not the start of a name.
+bool starts_with_array(const record_filter::condition& c, std::size_t at) {
+  std::string_view step = c.plain_name().substr(std::min(at, c.plain_name().size()));
+  if (step.starts_with('.')) step.remove_prefix(1);
+  step = step.substr(0, step.find('.'));
+  while (step.starts_with("[][]"))
+    step.remove_prefix(2);
+  return step == "[]";
 }
 
 }  // namespace
 
-result<record_filter::condition> record_filter::parse_condition(std::string_view text) {
-  const std::size_t equals = text.find('=');
-  if (equals == std::string_view::npos) return malformed_condition("it has no '='");
-  std::string_view field = text.substr(0, equals);
-  // As a part of the name, these would match nothing, and nobody would be told.
-  if (field.ends_with('<') || field.ends_with('>') || field.ends_with('~'))
-    return malformed_condition("ranges and patterns are not supported");
-  condition parsed;
-  parsed.text = text.substr(equals + 1);
-  parsed.is_prefix = field.ends_with('^');
-  parsed.is_negated = field.ends_with('!');
-  if (parsed.is_prefix || parsed.is_negated) field.remove_suffix(1);
-  if (field.starts_with("header.")) {
-    parsed.of = part::header;
-    parsed.path.emplace_back(field.substr(field.find('.') + 1));
-  } else if (field.starts_with("value.")) {
-    parsed.of = part::value;
-    for (std::size_t dot = field.find('.'); dot != std::string_view::npos;) {
-      field.remove_prefix(dot + 1);
-      dot = field.find('.');
-      parsed.path.emplace_back(field.substr(0, dot));
-    }
-  } else if (field != "key") {
-    return malformed_condition("unknown field");
+/// What a record, or a part of it, has of the fields of conditions.
+struct record_filter::finding {
+  condition_set found = 0;
+  condition_set hits = 0;
+  condition_set starred = 0;  ///< the field's name has the star of `*=`
+
+  void add(const finding& other, condition_set only = ~0U) {
+    found |= other.found & only;
+    hits |= other.hits & only;
+    starred |= other.starred & only;
   }
-  if (std::ranges::any_of(parsed.path, [](const std::string& name) { return name.empty(); }))
-    return malformed_condition("a name is empty");
-  if (parsed.path.size() <= k_path_names_max) return parsed;
-  return error{errc::invalid_argument,
-               fmt::format("a path may have at most {} names", k_path_names_max)};
-}
+
+  void add_field(unsigned number, const condition& c, std::string_view field, bool has_star) {
+    const bool is_hit = c.how == test::starts                  ? field.starts_with(c.text)
+                        : c.how == test::contains && !has_star ? has_substring(field, c.text)
+                                                               : field == c.text;
+    add({~0U, is_hit ? ~0U : 0, has_star ? ~0U : 0}, 1U << number);
+  }
+
+  void add_headers(unsigned number, const condition& c, const record_view& record, bool has_star) {
+    for (const header_view& header : record.headers) {
+      if (!header.is_null && iequals(header.name, has_star ? c.name : c.plain_name()))
+        add_field(number, c, as_text(header.value), has_star);
+    }
+  }
+};
 
 result<record_filter> record_filter::parse(std::vector<std::string> conditions) {
   record_filter filter;
@@ -118,11 +205,14 @@ result<record_filter> record_filter::parse(std::vector<std::string> conditions) 
 
 void record_filter::add(condition added) {
   const condition_set bit = 1U << conditions_.size();
-  (added.of == part::value ? of_value_ : outside_value_) |= bit;
+  (added.of == part::path ? of_paths_ : outside_paths_) |= bit;
+  if (added.how == test::contains) containing_ |= bit;
   const auto same = std::ranges::find_if(choices_, [&](condition_set choice) {
-    return added.has_field_of(conditions_[static_cast<unsigned>(std::countr_zero(choice))]);
+    const condition& other = conditions_[static_cast<unsigned>(std::countr_zero(choice))];
+    return added.of == other.of &&
+           (added.of == part::header ? iequals(added.name, other.name) : added.name == other.name);
   });
-  if (added.is_negated) {
+  if (added.how == test::differs) {
     negated_ |= bit;
   } else if (same != choices_.end()) {
     *same |= bit;
@@ -132,77 +222,134 @@ void record_filter::add(condition added) {
   conditions_.push_back(std::move(added));
 }
 
-bool record_filter::condition::has_field_of(const condition& other) const {
-  if (of != other.of) return false;
-  return of == part::header ? iequals(path[0], other.path[0]) : path == other.path;
+bool record_filter::is_met(condition_set hits, condition_set starred) const {
+  return std::ranges::all_of(choices_, [&](condition_set choice) {
+    const condition_set all = (choice & starred) != 0 ? 0 : choice & containing_;
+    return (all & hits) == all && (all == choice || (choice & ~all & hits) != 0);
+  });
 }
 
-bool record_filter::condition::is_hit_by(std::string_view field) const {
-  return is_prefix ? field.starts_with(text) : field == text;
-}
-
-bool record_filter::condition::is_hit_outside_value(const record_view& record) const {
-  if (of == part::key) return record.key && is_hit_by(as_text(*record.key));
-  for (const header_view& header : record.headers) {
-    if (!header.is_null && iequals(header.name, path[0]) && is_hit_by(as_text(header.value)))
-      return true;
+record_filter::verdict record_filter::examine(const record_view& record,
+                                              condition_set sought) const {
+  finding got = outside_paths_ == 0 ? finding() : find_outside_paths(record);
+  condition_set open = record.kind == value_kind::json && !record.tombstone ? of_paths_ : 0;
+  const auto may_match = [&] { return (got.hits & negated_) == 0 && is_met(got.hits | open, ~0U); };
+  if (!may_match()) {
+    open &= sought;
+    if (open == 0) return {false, got.found};
   }
-  return false;
-}
-
-bool record_filter::meets_choices(condition_set hits) const {
-  return std::ranges::all_of(choices_, [&](condition_set choice) { return (choice & hits) != 0; });
-}
-
-bool record_filter::matches(const record_view& record) const {
-  condition_set hits = subset_where(
-      outside_value_, [&](unsigned n) { return conditions_[n].is_hit_outside_value(record); });
-  condition_set open = record.kind == value_kind::json && !record.tombstone ? of_value_ : 0;
-  if ((hits & negated_) != 0 || !meets_choices(hits | open)) return false;
-  if (open == 0) return true;
-  // Without escapes, a value has the text of each hit literally. Most values end here.
+  // Without escapes, a value has the names and the text of each hit literally. Most end here.
   const std::string_view value = as_text(record.value);
-  const bool has_escapes = value.find('\\') != std::string_view::npos;
-  if (!has_escapes) {
-    open =
-        subset_where(open, [&](unsigned n) { return has_substring(value, conditions_[n].text); });
-    if (!meets_choices(hits | open)) return false;
-    if (open == 0) return true;
-  }
-  json_tokens json(value);
-  hits |= hits_in(json, open, 0, has_escapes);
-  return (hits & negated_) == 0 && meets_choices(hits);
-}
-
-record_filter::condition_set record_filter::hits_in(json_tokens& json, condition_set open,
-                                                    std::size_t depth, bool has_escapes) const {
-  if (!json.enter_object()) return hits_of_token(json.take_value(), open, depth, has_escapes);
-  open = subset_where(open, [&](unsigned n) { return conditions_[n].path.size() > depth; });
-  condition_set hits = 0;
-  std::string buffer;
-  for (std::string_view name; json.next_member(name);) {
-    if (has_escapes) name = comparable_text(name, buffer);
-    const condition_set named =
-        subset_where(open, [&](unsigned n) { return conditions_[n].path[depth] == name; });
-    if (named == 0) {
-      json.take_value();
-    } else {  // of repeated names, the last counts
-      hits = (hits & ~named) | hits_in(json, named, depth + 1, has_escapes);
+  if (open != 0 && value.find('\\') == std::string_view::npos) {
+    open = subset_where(open, [&](unsigned n) {
+      const condition& c = conditions_[n];
+      return has_substring(value, ((sought >> n) & 1U) != 0 ? c.clue : c.text);
+    });
+    if (!may_match()) {
+      open &= sought;
+      if (open == 0) return {false, got.found};
     }
   }
-  return hits;
+  if (json_tokens json(value); open != 0) got.add(find_in(json, open, {}));
+  return {(got.hits & negated_) == 0 && is_met(got.hits, got.starred), got.found, open};
 }
 
-record_filter::condition_set record_filter::hits_of_token(std::string_view token,
-                                                          condition_set open, std::size_t depth,
-                                                          bool has_escapes) const {
-  if (token.starts_with('[')) return 0;
-  if (token.starts_with('"')) token = token.substr(1, token.size() - 2);
+record_filter::finding record_filter::find_outside_paths(const record_view& record) const {
+  finding got;
+  condition_set of_json = 0;
+  for (condition_set left = outside_paths_; left != 0; left &= left - 1) {
+    const auto n = static_cast<unsigned>(std::countr_zero(left));
+    const condition& c = conditions_[n];
+    if (c.of == part::header) {
+      if (c.how == test::contains) got.add_headers(n, c, record, true);
+      if (((got.found >> n) & 1U) == 0) got.add_headers(n, c, record, false);
+    } else if (c.of == part::key) {
+      if (record.key) got.add_field(n, c, as_text(*record.key), false);
+    } else if (!record.tombstone && record.kind == value_kind::json) {
+      of_json |= 1U << n;
+    } else if (!record.tombstone) {
+      got.add_field(n, c, as_text(record.value), false);
+    }
+  }
+  if (of_json != 0) got.add(find_in_token(trimmed_json(as_text(record.value)), of_json));
+  return got;
+}
+
+// A value is reached by one sequence of names, so it is visited once for all readings of all paths.
+record_filter::finding record_filter::find_in(json_tokens& json, condition_set open,
+                                              const path_places& at) const {
+  if (json.enter_object()) return find_in_object(json, open, at);
+  finding got;
+  if (json.enter_array()) {
+    path_places inner{};
+    open = subset_where(open, [&](unsigned n) {
+      inner[n] = static_cast<std::uint16_t>(at[n] + (conditions_[n].name[at[n]] == '.' ? 3 : 2));
+      return starts_with_array(conditions_[n], at[n]);
+    });
+    while (json.next_element()) {
+      if (open == 0) {
+        json.take_value();
+      } else {
+        got.add(find_in(json, open, inner));
+      }
+    }
+    return got;
+  }
+  const std::string_view token = json.take_value();
+  const condition_set ended =
+      subset_where(open, [&](unsigned n) { return at[n] >= conditions_[n].plain_name().size(); });
+  const condition_set starred = subset_where(
+      ended & containing_, [&](unsigned n) { return at[n] == conditions_[n].name.size(); });
+  return ended == 0 ? got : find_in_token(token, ended, starred);
+}
+
+record_filter::finding record_filter::find_in_object(json_tokens& json, condition_set open,
+                                                     const path_places& at) const {
+  std::array<finding, k_name_ends_max> by_rank;
+  std::array<std::size_t, k_conditions_max> ranks{};
+  std::size_t ranks_end = 0;
+  path_places inner{};
   std::string buffer;
-  if (has_escapes) token = comparable_text(token, buffer);
-  return subset_where(open, [&](unsigned n) {
-    return conditions_[n].path.size() == depth && conditions_[n].is_hit_by(token);
-  });
+  for (std::string_view name; json.next_member(name);) {
+    name = comparable_text(name, buffer);
+    const condition_set named = subset_where(open, [&](unsigned n) {
+      ranks[n] = rank_of_member(conditions_[n], at[n], name);
+      inner[n] = static_cast<std::uint16_t>(at[n] + 1 + name.size());
+      return ranks[n] < k_name_ends_max;
+    });
+    if (named == 0) {
+      json.take_value();
+      continue;
+    }
+    const finding member = find_in(json, named, inner);
+    for (condition_set left = named; left != 0; left &= left - 1) {
+      const auto n = static_cast<unsigned>(std::countr_zero(left));
+      finding latest;  // of repeated names, the last counts
+      latest.add(by_rank[ranks[n]], ~(1U << n));
+      latest.add(member, 1U << n);
+      by_rank[ranks[n]] = latest;
+      ranks_end = std::max(ranks_end, ranks[n] + 1);
+    }
+  }
+  finding got;
+  for (std::size_t rank = 0; rank < ranks_end; ++rank)
+    got.add(by_rank[rank], ~got.found);
+  return got;
+}
+
+record_filter::finding record_filter::find_in_token(std::string_view token, condition_set open,
+                                                    condition_set starred) const {
+  std::string buffer;
+  if (token.starts_with('"')) {
+    token = comparable_text(token.substr(1, token.size() - 2), buffer,
+                            (open & containing_) != 0 ? SIZE_MAX : k_bytes_max);
+  }
+  finding got;
+  for (; open != 0; open &= open - 1) {
+    const auto n = static_cast<unsigned>(std::countr_zero(open));
+    got.add_field(n, conditions_[n], token, ((starred >> n) & 1U) != 0);
+  }
+  return got;
 }
 
 }  // namespace cairn::proto
