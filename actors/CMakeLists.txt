@@ -69,7 +69,7 @@ cairn_library(streams
     streams/read/prefix_scan.cpp
     streams/read/redrive_search.cpp streams/read/removed_search.cpp
     streams/read/run_search.cpp
-    streams/read/stream_backup.cpp
+    streams/read/stream_backup.cpp streams/read/tail_search.cpp
     streams/read/stream_list.cpp
     streams/read/stream_reader.cpp
     streams/read/seek_search.cpp

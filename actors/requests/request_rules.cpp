@@ -19,6 +19,8 @@ namespace {
 
 bool reads_whole_topic(const read_request& request) {
   if (const auto* const log = request.as<log_query>()) return !topic_of_prefix(log->prefix).empty();
+  if (const auto* const tail = request.as<tail_query>())
+    return !topic_of_prefix(tail->prefix).empty();
   const auto* const last = request.as<last_query>();
   return last != nullptr && !topic_of_prefix(last->prefix).empty();
 }

@@ -17,6 +17,10 @@
 
 namespace cairn {
 
+namespace proto {
+class record_filter;
+}
+
 /// At the lowest offset kept.
 struct start_earliest {
   bool operator==(const start_earliest&) const = default;
@@ -35,8 +39,14 @@ struct start_at_cursor {
   std::string name;
   bool operator==(const start_at_cursor&) const = default;
 };
-using read_start =
-    std::variant<start_earliest, record_offset, start_before_end, start_at_time, start_at_cursor>;
+/// Counts the selected records of the log, back from its end. The node never gets it: net::follower
+/// turns it into a position, with tail_query.
+struct start_at_last {
+  std::uint64_t records = 0;
+  bool operator==(const start_at_last&) const = default;
+};
+using read_start = std::variant<start_earliest, record_offset, start_before_end, start_at_time,
+                                start_at_cursor, start_at_last>;
 
 /// Which records to read. The limits are hints: frames are never split, and the first is returned.
 struct read_page {
@@ -103,13 +113,41 @@ struct records_query {
   bool operator==(const records_query&) const = default;
 };
 
+/// Ranges of positions [first, second) in which a prefix selects no live record, the highest first.
+using quiet_ranges = std::vector<std::pair<std::uint64_t, std::uint64_t>>;
+
 /// The records of all streams with a prefix, in commit order, up to the first one in an open
 /// transaction. Offsets are positions.
 struct log_query {
   using reply = records_reply;
   std::string prefix{};
   read_page page{};
+  std::shared_ptr<const quiet_ranges> quiet{};  ///< from a tail_query; saves a scan. May be null
   bool operator==(const log_query&) const = default;
+};
+
+/// How far a search from the end of the log has come.
+struct tail_reply {
+  std::optional<std::uint64_t> searched_from{};  ///< it has all runs that start here or later
+  /// Of the oldest record that counts. Without any, that of the oldest selected run, or the end.
+  record_offset start{};
+  std::uint64_t records = 0;         ///< that count
+  std::uint64_t examined_bytes = 0;  ///< that it has read
+  quiet_ranges quiet{};              ///< some of those that it has passed
+  std::uint64_t quiet_to = 0;        ///< where the oldest selected run starts, or the end
+  record_offset first_position{};    ///< as in records_reply
+  bool is_complete = false;          ///< it has enough records, or there are no others
+  bool operator==(const tail_reply&) const = default;
+};
+
+/// One step of the search for the place from which a log_query gives its last `records`.
+struct tail_query {
+  using reply = tail_reply;
+  std::string prefix{};
+  std::uint64_t records = 0;
+  std::shared_ptr<const proto::record_filter> filter{};  ///< only its matches count; null: all
+  tail_reply so_far{};                                   ///< the reply of the previous step
+  bool operator==(const tail_query&) const = default;
 };
 
 struct last_reply {
@@ -326,7 +364,7 @@ struct read_request {
                saved_streams_query, saved_runs_query, removed_query, set_query, subscriptions_query,
                pending_query, work_query, backlog_query, log_cursors_query, stream_cursors_query,
                topics_query, groups_query, pause_query, last_query, redrive_query, seek_query,
-               transactions_query, removals_query, quotas_query, usage_query>
+               transactions_query, removals_query, quotas_query, usage_query, tail_query>
       what{};
   bool linearizable = false;  ///< learn the end from the leader first
   unix_ms now_ms = 0;         ///< the log's time, for lags. The node sets it if wants_time()
@@ -355,7 +393,7 @@ struct read_request {
 using read_reply =
     std::variant<empty_reply, records_reply, last_reply, set_reply, stream_reply, list_reply,
                  cursors_reply, backup_reply, consumers_reply, topics_reply, groups_reply,
-                 transactions_reply, removals_reply, quotas_reply, usage_reply>;
+                 transactions_reply, removals_reply, quotas_reply, usage_reply, tail_reply>;
 
 /// @pre `any` is the read_reply to a query that names `Reply`.
 template <class Reply, class Any>

@@ -69,7 +69,8 @@ private:
                       .from_ms = wanted_ms(query_.page),
                       .with_events = true,
                       .runs_wanted = std::max(query_.page.max_records, 1U),
-                      .work_max = cached_only_ ? k_quick_work : k_slow_work},
+                      .work_max = cached_only_ ? k_quick_work : k_slow_work,
+                      .quiet = query_.quiet.get()},
                      disk_, out_);
     while (rows.goes_on() && spent_bytes_ < k_spent_bytes_max) {
       if (auto stepped = rows.step(); !stepped) return stepped;

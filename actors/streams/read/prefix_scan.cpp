@@ -17,6 +17,7 @@ constexpr std::uint64_t k_rare_rows = 8;
 status prefix_scan::step() {
   CAIRN_CHECK(goes_on(), "a scan goes on after its end at position {}", position_);
   table_ = tables_.number_of(position_);
+  if (const std::uint64_t end = quiet_end(); end > position_ && !jumps_) return pass_quiet(end);
   if (const std::uint64_t count = jumps_ ? 0 : affordable_streams(); count > 2 * tried_streams_) {
     tried_streams_ = count;
     jumps_ = streams_.with_state(
@@ -39,6 +40,26 @@ status prefix_scan::scan() {
   if (runs_.size() == count) position_ = std::min(position_, runs_.back().end_position());
   while (!runs_.empty() && runs_.back().position >= position_)
     runs_.pop_back();
+  return {};
+}
+
+std::uint64_t prefix_scan::quiet_end() const {
+  if (wanted_.quiet == nullptr) return position_;
+  const auto range = std::ranges::partition_point(
+      *wanted_.quiet, [this](const auto& one) { return one.first > position_; });
+  return range == wanted_.quiet->end() ? position_ : std::min(range->second, wanted_.end);
+}
+
+status prefix_scan::pass_quiet(std::uint64_t end) {
+  track events{.id = storage::k_event_stream, .search_rows = step_rows_, .has_links = false};
+  events.from = streams_.with_state(
+      [](const stream_state& state, const auto&) { return state.floor_of_events(); });
+  events.from.position = position_;
+  if (auto searched = search(events); !searched) return searched;
+  if (events.found.size() == step_rows_) step_rows_ = std::min(4 * step_rows_, k_look_rows);
+  position_ = std::min(events.from.position, end);
+  runs_.assign(events.found.rbegin(), events.found.rend());
+  std::erase_if(runs_, [this](const storage::run& r) { return r.position >= position_; });
   return {};
 }
 

@@ -17,13 +17,14 @@ class prefix_scan : run_search {
 public:
   struct options {
     std::string_view prefix{};
-    std::uint64_t from = 0;          ///< a position, which may be inside a run
-    std::uint64_t end = 0;           ///< was applied when the tables were taken
-    std::uint64_t from_ms = 0;       ///< without older runs
-    bool with_events = false;        ///< of all streams
-    bool with_gaps = false;          ///< needs the disk, and no `from_ms`
-    std::uint64_t runs_wanted = 64;  ///< about how many matches the reader will take
-    std::uint64_t work_max = 0;      ///< see work()
+    std::uint64_t from = 0;               ///< a position, which may be inside a run
+    std::uint64_t end = 0;                ///< was applied when the tables were taken
+    std::uint64_t from_ms = 0;            ///< without older runs
+    bool with_events = false;             ///< of all streams
+    bool with_gaps = false;               ///< needs the disk, and no `from_ms`
+    std::uint64_t runs_wanted = 64;       ///< about how many matches the reader will take
+    std::uint64_t work_max = 0;           ///< see work()
+    const quiet_ranges* quiet = nullptr;  ///< there, it looks only for events. Needs `with_events`
   };
 
   /// The prefix and all references must outlive it.
@@ -63,6 +64,9 @@ private:
   using turn = std::pair<std::uint64_t, std::size_t>;
 
   status scan();
+  /// The end of the quiet range that it is in, or else position().
+  [[nodiscard]] std::uint64_t quiet_end() const;
+  status pass_quiet(std::uint64_t end);
   /// For how many streams a jump would be cheaper than the rest of the scan.
   [[nodiscard]] std::uint64_t affordable_streams() const;
   /// False: there are too many, or they have gap rows that the reader wants.

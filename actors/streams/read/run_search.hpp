@@ -198,7 +198,7 @@ struct read_source {
 };
 
 // Each sets the reply, and all but the first wait for the disk: list_search.cpp, last_search.cpp,
-// redrive_search.cpp, removed_search.cpp, stream_backup.cpp and usage_search.cpp.
+// redrive_search.cpp, removed_search.cpp, stream_backup.cpp, tail_search.cpp and usage_search.cpp.
 status answer_query(const read_source& source, const defaults_query& query, read_outcome& out);
 status answer_query(const read_source& source, const removals_query& query, read_outcome& out);
 status answer_query(const read_source& source, const list_query& query, read_outcome& out);
@@ -207,6 +207,7 @@ status answer_query(const read_source& source, const redrive_query& query, read_
 status answer_query(const read_source& source, const removed_query& query, read_outcome& out);
 status answer_query(const read_source& source, const saved_streams_query& query, read_outcome& out);
 status answer_query(const read_source& source, const saved_runs_query& query, read_outcome& out);
+status answer_query(const read_source& source, const tail_query& query, read_outcome& out);
 status answer_query(const read_source& source, const quotas_query& query, read_outcome& out);
 status answer_query(const read_source& source, const usage_query& query, read_outcome& out);
 

@@ -365,12 +365,13 @@ template <class Query>
 status route_query(const read_source& source, [[maybe_unused]] const Query& query,
                    [[maybe_unused]] unix_ms now_ms, read_outcome& out) {
   constexpr bool is_slow = k_is_query_of<Query, list_query, redrive_query, saved_streams_query,
-                                         saved_runs_query, removed_query>;
+                                         saved_runs_query, removed_query, tail_query>;
   if (is_slow && source.disk == disk_use::nothing)
     return error{errc::would_block, "the read may be slow"};
   // These would take a missing record for a removed one. A copy may add a file during the read.
   const auto may_miss_records = [&source] {
-    return k_is_query_of<Query, last_query, saved_streams_query, saved_runs_query, removed_query> &&
+    return k_is_query_of<Query, last_query, saved_streams_query, saved_runs_query, removed_query,
+                         tail_query> &&
            source.streams.files_are_ahead();
   };
   const bool has_missed = may_miss_records();

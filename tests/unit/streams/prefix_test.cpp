@@ -1,5 +1,6 @@
 // A reader of a rare prefix jumps, and gets what a scan would have found.
 #include "actors/streams/read/prefix_scan.hpp"
+#include "proto/record_filter.hpp"
 #include "tests/unit/streams/modelled_stream.hpp"
 #include "tests/unit/streams/subscribed_state.hpp"
 
@@ -128,6 +129,70 @@ struct crowded_log : gap_reads_test::modelled_stream {
     REQUIRE(pages({"s", {record_offset(0), 100}}, "", true) == expected);
   }
 
+  /// The positions of all that a reader gets. Events have the highest bit set.
+  [[nodiscard]] positions shown(log_query query, const proto::record_filter& filter) const {
+    positions all;
+    for (bool more = true; more;) {
+      const read_outcome got = ask_cold({query});
+      REQUIRE_MESSAGE(got.code == errc::none, got.detail);
+      const auto& reply = got.as<records_reply>();
+      proto::record_walk walk(reply.frames);
+      for (proto::record_view record; walk.next(record);) {
+        if (walk.is_event() || filter.matches(record))
+          all.push_back(walk.position().value() | (walk.is_event() ? k_event : 0));
+      }
+      more = reply.searched_to < reply.stable;
+      query.page.start = reply.searched_to;
+    }
+    return all;
+  }
+
+  [[nodiscard]] tail_reply tail(tail_query query) const {
+    for (int steps = 0; !query.so_far.is_complete; ++steps) {
+      REQUIRE(steps < 100);
+      const read_outcome got = ask_cold({query});
+      REQUIRE_MESSAGE(got.code == errc::none, got.detail);
+      query.so_far = got.as<tail_reply>();
+    }
+    return query.so_far;
+  }
+
+  /// The model: read all from the start, and keep the end.
+  void compare_last(const std::string& prefix, const std::vector<std::string>& where,
+                    std::initializer_list<std::uint64_t> counts) const {
+    const auto filter = std::make_shared<proto::record_filter>(*proto::record_filter::parse(where));
+    const positions all = shown({prefix, {{}, 10'000}}, *filter);
+    positions records;
+    std::ranges::copy_if(all, std::back_inserter(records), [](auto at) { return at < k_event; });
+    for (const std::uint64_t count : counts) {
+      INFO("the last ", count, " of '", prefix, "', conditions: ", where.size());
+      const tail_reply found = tail({prefix, count, where.empty() ? nullptr : filter});
+      REQUIRE(found.records == std::min<std::uint64_t>(count, records.size()));
+      if (found.records > 0)
+        REQUIRE(found.start.value() == records[records.size() - found.records]);
+      positions expected = all;
+      std::erase_if(expected, [&](auto at) { return (at & ~k_event) < found.start.value(); });
+      if (found.records == 0)
+        REQUIRE(std::ranges::all_of(expected, [](auto at) { return at >= k_event; }));
+      const auto quiet = std::make_shared<quiet_ranges>(found.quiet);
+      REQUIRE(shown({prefix, {found.start, 10'000}, quiet}, *filter) == expected);
+    }
+  }
+
+  /// One record in each of these streams.
+  void fill_streams(std::string_view prefix, std::uint64_t count) {
+    std::vector<std::string> names(100);
+    std::vector<proto::command> parts(names.size());
+    for (std::uint64_t made = 0; made < count;) {
+      for (std::size_t i = 0; i < names.size(); ++i) {
+        names[i] = fmt::format("{}{}", prefix, made++ * 7919 % count);
+        parts[i] = append_of("\x0a\x03\x0a\x01x", names[i]);
+      }
+      commit(entry_of_write(parts, log->log().next_index(), record_offset(size()), env.now_ms()));
+    }
+  }
+
+  static constexpr std::uint64_t k_event = std::uint64_t{1} << 63U;
   int jumps = 0;
 };
 
@@ -149,6 +214,49 @@ TEST_CASE("prefix: a jump finds what a scan finds, on the disk and in the bucket
     CHECK(node.jumps >= 8);
     CHECK(node.target->packs().empty() == (seed % 2 == 1));
   }
+}
+
+TEST_CASE("last: it starts where a read of everything has that many records left") {
+  for (std::uint64_t seed = 1; seed <= 6; ++seed) {
+    CAPTURE(seed);
+    sim_random dice(seed);
+    crowded_log node;
+    const auto compare = [&] {
+      for (const char* const prefix : {"s", "s/1", "s~", "t/", "none"})
+        node.compare_last(prefix, {}, {0, 1, 2 + dice.below(10), dice.below(100), UINT64_MAX});
+      node.compare_last("s", {"key!=a", "key!=b", "key^="}, {1, dice.below(20), 1000});
+    };
+    for (int round = 0; round < 3; ++round) {
+      for (int i = 0; i < 25; ++i) {
+        node.change(dice);
+        if (dice.below(8) == 0) node.append(dice.below(2) == 0 ? "abCdaE" : "cAb");
+        node.crowd(dice.below(12) == 0 ? 8 : dice.below(2));
+      }
+      node.begin_round();
+      compare();
+      node.finish_round(seed % 2 == 0);
+      compare();
+    }
+    CHECK(node.target->packs().empty() == (seed % 2 == 1));
+  }
+}
+
+TEST_CASE("last: a quiet prefix with very many streams is found, and its read needs no scan") {
+  crowded_log node;
+  node.fill_streams("s/", 20'000);
+  node.crowd(200);
+  node.write({.stream = "s/7", .what = proto::op::remove{}});
+  node.crowd(200);
+  node.compare_last("s/", {}, {10, 19'000, 20'000});
+
+  const tail_reply found = node.tail({"s/", 10});
+  actors::prefix_scan::options wanted{
+      .prefix = "s/", .from = found.start.value(), .work_max = 100'000};
+  CHECK(node.pass(wanted).work > 20'000);
+  wanted.quiet = &found.quiet;
+  const passage skipping = node.pass(wanted);
+  CHECK(skipping.found.size() == 11);
+  CHECK(skipping.work < 200);
 }
 
 TEST_CASE("prefix: the work for a rare one does not grow with the other streams") {
