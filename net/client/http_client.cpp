@@ -97,6 +97,8 @@ void read_fields(const response_reader& reader, http_answer& answer) {
   answer.cluster_id = reader.field("Cairn-Cluster").value_or("");
   answer.no_leader = reader.field("Cairn-No-Leader") == "true";
   answer.retired = reader.field("Cairn-Retired").has_value();
+  answer.fields_found = reader.field("Cairn-Fields-Found") == "true";
+  answer.warning = reader.field("Cairn-Warning").value_or("");
   answer.replayed = reader.field("Cairn-Replayed") == "true";
   const auto wait_s = parse_exact_u64(reader.field("Retry-After").value_or(""));
   if (wait_s) answer.retry_after_s = static_cast<std::uint32_t>(std::min(*wait_s, k_wait_s_max));

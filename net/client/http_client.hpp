@@ -37,6 +37,8 @@ struct http_answer {
   std::string cluster_id;       ///< Cairn-Cluster
   std::uint64_t stream_id = 0;  ///< Cairn-Stream-Id
   bool no_leader = false;       ///< Cairn-No-Leader: true
+  bool fields_found = false;    ///< Cairn-Fields-Found: true
+  std::string warning{};        ///< Cairn-Warning
   bool retired = false;         ///< Cairn-Retired
 };
 

@@ -3,6 +3,7 @@
 #include "net/client/answers.hpp"
 #include "net/client/calls.hpp"
 #include "net/client/record_json.hpp"
+#include "storage/base/text.hpp"
 
 #include <algorithm>
 #include <boost/json/serialize.hpp>
@@ -61,15 +62,20 @@ std::string cursor_path(std::string_view stream, std::string_view name) {
 
 std::string records_from(std::string_view path, const read_from& from) {
   if (from.offset) return fmt::format("{}/records?from={}", path, *from.offset);
+  if (from.last) return fmt::format("{}/records?last={}", path, *from.last);
   if (from.time) return fmt::format("{}/records?from_time={}", path, url_escaped(*from.time));
   return fmt::format("{}/records?from={}", path, from.latest ? "latest" : "earliest");
 }
 
 std::string where_parameters(const std::vector<std::string>& conditions) {
   std::string parameters;
-  for (const std::string& condition : conditions)
+  bool has_new_signs = false;  // an older node would take them for part of a name
+  for (const std::string& condition : conditions) {
     parameters += "&where=" + url_escaped(condition);
-  return parameters;
+    const std::string field = condition.substr(0, condition.find('='));
+    has_new_signs = has_new_signs || field.ends_with('*') || field.find("[]") != std::string::npos;
+  }
+  return has_new_signs ? parameters + "&where_syntax=2" : parameters;
 }
 
 result<stream_summary> describe_at(cluster_link& link, std::string target) {
@@ -83,6 +89,7 @@ result<stream_summary> describe_at(cluster_link& link, std::string target) {
 /// Turns "latest" into an offset. Asking for "latest" again after a failure would skip records.
 result<read_from> pinned(cluster_link& link, std::string_view stream, const read_from& from,
                          bool linearizable) {
+  if (from.last) return link.fail({}, {errc::invalid_argument, "`last` is only for read_log()"});
   if (!from.latest || from.offset || from.time) return from;
   const auto now =
       describe_at(link, stream_path(stream) + (linearizable ? "?consistency=linearizable" : ""));
@@ -238,10 +245,12 @@ result<log_summary> log_client::read_log(std::string_view prefix, const read_cal
     return parsed && handler(record);
   };
   if (!parse_log_page(answer->body, take, summary.next_position, summary.end_position,
-                      &summary.expired_before) ||
+                      &summary.expired_before, &summary.warning) ||
       !parsed) {
     return invalid_answer(*link_, *answer);
   }
+  summary.fields_found = answer->fields_found;
+  summary.warning = clean_text(summary.warning, 2048);
   const std::uint64_t from = call.from.offset.value_or(0);
   if (summary.expired_before != 0 && warned_ != std::pair(summary.expired_before, from)) {
     link_->warn(fmt::format(
@@ -297,6 +306,9 @@ result<read_summary> log_client::read(const read_call& call, const record_handle
   };
   page.request.on_head = [&](const http_answer& head) {
     got.end_offset = head.next_offset;
+    got.fields_found = got.fields_found || head.fields_found;
+    if (got.warning.empty()) got.warning = clean_text(head.warning, 2048);
+    if (got.fields_found) got.warning.clear();
     if (got.next.stream_id == 0) got.next.stream_id = head.stream_id;
   };
   page.request.on_line = [&](std::string_view line) {
@@ -338,6 +350,7 @@ status log_client::follow(std::string_view stream, read_from from, const record_
   std::string announced_id;
   std::string resume_id;
   bool delivered = false;
+  bool has_warned = false;
   read_mode mode;
   cluster_call events{
       .request = {.silence = k_event_silence}, .to = reader_of(*link_), .endless = true};
@@ -354,6 +367,8 @@ status log_client::follow(std::string_view stream, read_from from, const record_
     if (line == "event: error") return false;
     if (line.starts_with(':')) events.progressed = true;
     if (line == ": no leader") return !link_->find_node_with_leader();
+    if (line.starts_with(": warning: ") && !std::exchange(has_warned, true))
+      link_->warn(clean_text(line.substr(11), 2048));
     if (line.starts_with("id: ")) announced_id = line.substr(4);
     if (line.empty()) resume_id = announced_id;
     if (!line.starts_with("data: ")) return true;

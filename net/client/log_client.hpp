@@ -59,13 +59,16 @@ struct append_part {
   std::optional<std::uint64_t> expected_stream_id{};
 };
 
-/// Where to start: at most one of `offset`, `time` and `latest`; default: the earliest record.
+/// Where to start: at most one of `offset`, `time`, `latest` and `last`; default: the earliest
+/// record.
 struct read_from {
   std::optional<std::uint64_t> offset{};
   std::optional<std::string> time{};  ///< RFC 3339 or epoch milliseconds
   bool latest = false;
   /// From an earlier call. stream_deleted: the name means another stream now. 0: any stream.
   std::uint64_t stream_id = 0;
+  /// Only for read_log(): this many selected records before the end. With `where`, matches count.
+  std::optional<std::uint64_t> last{};
 };
 
 struct read_call {
@@ -86,6 +89,9 @@ struct read_summary {
   std::uint64_t count = 0;                  ///< records passed to the handler
   std::optional<std::uint64_t> end_offset;  ///< of the stream, if the node reported it
   read_from next{};                         ///< where the next page starts, with the stream's id
+  /// Not empty: no record that this call examined had a field of `where`. It says why.
+  std::string warning{};
+  bool fields_found = false;  ///< they had all fields, so the warning of another page is void
 };
 
 struct log_summary {
@@ -94,6 +100,9 @@ struct log_summary {
   std::optional<std::uint64_t> end_position;  ///< not known if the handler stopped the read
   /// Not 0: the start was behind the cluster's retention, which has removed records before this.
   std::uint64_t expired_before = 0;
+  /// As in read_summary. One that starts with "last=" says that there may be more matches.
+  std::string warning{};
+  bool fields_found = false;
 };
 
 /// Return false to stop. The record is valid during the call. Must not use the same client.
@@ -189,6 +198,7 @@ public:
 
   /// Passes on each record once and in order, across failures of nodes, until `handler` returns
   /// false. Fails if the stream is deleted, even if it is created again. `where`: see read_call.
+  /// client_options::on_warning is told once if no record had one of its fields.
   status follow(std::string_view stream, read_from from, const record_handler& handler,
                 const std::vector<std::string>& where = {});
 

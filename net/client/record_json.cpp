@@ -68,6 +68,7 @@ struct page_facts {
   std::optional<std::uint64_t> end_position;
   std::optional<std::uint64_t> expired_before;
   std::string next;
+  std::string warning;
 };
 
 using record_taker = std::function<bool(std::string_view)>;
@@ -78,6 +79,7 @@ bool take_page_member(std::string_view name, ondemand::value value, const record
   if (name == "end_position") return !value.get_uint64().get(into.end_position.emplace());
   if (name == "expired_before") return !value.get_uint64().get(into.expired_before.emplace());
   if (name == "next") return take_string(value, false, into.next);
+  if (name == "warning") return take_string(value, false, into.warning);
   if (name != "records") return true;
   ondemand::array records;
   if (std::exchange(into.has_records, true) || value.get_array().get(records)) return false;
@@ -178,7 +180,7 @@ status parse_record_object(std::string_view line, stored_record& into) {
 
 bool parse_log_page(std::string_view page, const std::function<bool(std::string_view)>& take,
                     std::uint64_t& next_position, std::optional<std::uint64_t>& end_position,
-                    std::uint64_t* expired_before) {
+                    std::uint64_t* expired_before, std::string* warning) {
   const auto facts = take_page(page, take);
   if (!facts) return false;
   if (!facts->stopped) {
@@ -187,6 +189,7 @@ bool parse_log_page(std::string_view page, const std::function<bool(std::string_
     end_position = facts->end_position;
   }
   if (expired_before != nullptr && facts->expired_before) *expired_before = *facts->expired_before;
+  if (warning != nullptr) *warning = facts->warning;
   return true;
 }
 

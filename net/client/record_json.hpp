@@ -16,13 +16,14 @@ namespace cairn::net {
 [[nodiscard]] status parse_record_object(std::string_view line, stored_record& into);
 
 /// Passes on the record objects of a JSON page of the log, until `take` returns false. Sets the
-/// positions only if it gets to the end, and `expired_before` if the page has it. False: the page
+/// positions only if it gets to the end, and the other two if the page has them. False: the page
 /// is invalid.
 [[nodiscard]] bool parse_log_page(std::string_view page,
                                   const std::function<bool(std::string_view)>& take,
                                   std::uint64_t& next_position,
                                   std::optional<std::uint64_t>& end_position,
-                                  std::uint64_t* expired_before = nullptr);
+                                  std::uint64_t* expired_before = nullptr,
+                                  std::string* warning = nullptr);
 
 /// The same for a page of last records, but it sets `next_position` in any case. `next` is empty
 /// after the last page, and if `take` has returned false.

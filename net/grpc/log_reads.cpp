@@ -5,6 +5,7 @@
 #include "net/service/last_records.hpp"
 #include "net/service/names.hpp"
 #include "proto/cairn/v1/api.pb.h"
+#include "proto/record_filter.hpp"
 #include "proto/record_walk.hpp"
 
 #include <fmt/format.h>
@@ -60,9 +61,16 @@ struct log_page_reader {
     if (!c.check(put_records(out, reply, std::min(wanted.max_bytes, c.room_bytes())))) return;
     if (const auto expired = pages.take_expired())
       put_number(out, v1::ReadLogResponse::kExpiredBeforeFieldNumber, expired->value());
+    if (const auto warning = follows ? pages.take_warning() : pages.warning(); !warning.empty())
+      put_bytes(out, v1::ReadLogResponse::kWarningFieldNumber, warning);
     const bool has_passed = pages.is_filtered() && pages.next() > asked_at;
     if (!std::exchange(first_page, false) && !has_passed && out.empty()) return;
-    if (pages.is_filtered()) put_number(out, v1::ReadLogResponse::kFilteredFieldNumber, 1);
+    if (pages.is_filtered()) {
+      put_number(out, v1::ReadLogResponse::kFilteredFieldNumber, 1);
+      put_number(out, v1::ReadLogResponse::kWhereSyntaxFieldNumber, proto::record_filter::k_syntax);
+    }
+    if (std::holds_alternative<start_at_last>(wanted.start))
+      put_number(out, v1::ReadLogResponse::kFromLastFieldNumber, 1);
     put_number(out, v1::ReadLogResponse::kNextPositionFieldNumber, pages.next().value());
     put_number(out, v1::ReadLogResponse::kEndPositionFieldNumber, pages.end_position().value());
     c.send_encoded(std::move(out));
@@ -106,6 +114,7 @@ void start_reading_log(call& c, bool follows) {
   if (asked.has_position()) query.page.start = record_offset(asked.position());
   if (asked.has_time_ms()) query.page.start = start_at_time{asked.time_ms()};
   if (asked.latest()) query.page.start = start_before_end{};
+  if (asked.has_last()) query.page.start = start_at_last{asked.last()};
   if (asked.has_cursor()) query.page.start = start_at_cursor{asked.cursor()};
   const auto filter = filter_of({asked.where().begin(), asked.where().end()});
   if (!filter) return c.fail({filter.code(), filter.error().detail});

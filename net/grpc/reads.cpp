@@ -4,6 +4,7 @@
 #include "net/service/names.hpp"
 #include "proto/cairn/v1/api.pb.h"
 #include "proto/log/v1/log.pb.h"
+#include "proto/record_filter.hpp"
 #include "proto/record_walk.hpp"
 
 #include <fmt/format.h>
@@ -54,6 +55,8 @@ struct page_reader {
   void on_reply(call& c, const records_reply& reply) {
     std::string out;
     if (!c.check(put_records(out, reply, std::min(wanted.max_bytes, c.room_bytes())))) return;
+    if (const auto warning = follows ? pages.take_warning() : pages.warning(); !warning.empty())
+      put_bytes(out, v1::ReadResponse::kWarningFieldNumber, warning);
     const bool has_passed = pages.is_filtered() && pages.next() > asked_at;
     if (!proglog && (first_page || has_passed || !out.empty())) {
       using page = v1::ReadResponse;
@@ -61,7 +64,10 @@ struct page_reader {
       put_bytes(out, page::kStreamFieldNumber, c.stream);
       put_number(out, page::kNextOffsetFieldNumber, pages.next().value());
       put_number(out, page::kEndOffsetFieldNumber, pages.end().value());
-      if (pages.is_filtered()) put_number(out, page::kFilteredFieldNumber, 1);
+      if (pages.is_filtered()) {
+        put_number(out, page::kFilteredFieldNumber, 1);
+        put_number(out, page::kWhereSyntaxFieldNumber, proto::record_filter::k_syntax);
+      }
       std::string prefix;
       put_prefix(prefix, out.size());
       out.insert(0, prefix);

@@ -195,7 +195,8 @@ void append_cors_lines(std::string& out, std::string_view origin) {
   out +=
       "\r\nVary: Origin\r\n"
       "Access-Control-Expose-Headers: Location, Retry-After, Allow, WWW-Authenticate, Cairn-Node, "
-      "Cairn-Resume-Offset, Cairn-Expired-Before, Cairn-No-Leader, Cairn-Retired, "
+      "Cairn-Resume-Offset, Cairn-Expired-Before, Cairn-No-Leader, Cairn-Warning, "
+      "Cairn-Fields-Found, Cairn-Retired, "
       "Cairn-Next-Offset, Cairn-Next-Position, Cairn-End-Position, Cairn-Replayed, "
       "Cairn-Stream-Id, Cairn-Cluster, Link, traceparent\r\n";
 }

@@ -44,8 +44,9 @@ status filter_scan::add(records_reply step, steady_time now) {
     if (place >= examined_to_) examined_bytes_ += frame.payload.size();
   }
   examined_to_ = std::max(examined_to_, searched_to());
-  if (reach_ == scan_reach::page && (examined_bytes_ >= k_budget_bytes || now >= spent_by_))
-    spent_at_ = std::min(spent_at_, examined_to_);
+  const bool is_spent = examined_bytes_ >= k_budget_bytes || now >= spent_by_;
+  if (reach_ == scan_reach::page && is_spent) spent_at_ = std::min(spent_at_, examined_to_);
+  has_seen_enough_ = is_spent || searched_to() >= page_->stable;
   if (reach_ == scan_reach::endless) waits_until_ = std::min(waits_until_, now + k_progress_time);
   return kept;
 }
@@ -61,7 +62,7 @@ status filter_scan::keep_matches(const record_frame& frame, record_offset from) 
     proto::record_view record;
     do {
       if (!walk.next(record)) return walk.ok() ? status() : walk.failure();
-    } while (!filter_->matches(record));
+    } while (!survey_.examine(record));
     const std::uint64_t passed = walk.offset().since(frame.base_offset);
     kept = frame;
     kept.base_offset = walk.offset();
@@ -71,7 +72,7 @@ status filter_scan::keep_matches(const record_frame& frame, record_offset from) 
     CAIRN_CHECK(is_cut, "a frame lacks the {} offsets that were just passed", passed);
     const auto count =
         proto::remove_records(kept.payload, [&](std::uint64_t at, const proto::record_view& one) {
-          return at != 0 && !filter_->matches(one);
+          return at != 0 && !survey_.examine(one);
         });
     if (!count) return count.error();
     records_ += *count;
@@ -91,6 +92,9 @@ bool filter_scan::is_ready(steady_time now) const {
   // After an empty step, the node has waited, or has used up a budget of its own.
   if (step_was_empty_ || is_full() || searched_to() >= spent_at_) return true;
   if (reach_ == scan_reach::page && searched_to() < page_->stable) return false;
+  // The warning of `limit=all` is a header, so it must be known before the first page.
+  if (reach_ == scan_reach::end && !has_matches() && !survey_.has_found_all() && !has_seen_enough_)
+    return false;
   return wait_left(now).count() == 0;
 }
 

@@ -4,12 +4,9 @@
 
 #include "net/backend.hpp"
 #include "net/limits.hpp"
+#include "proto/field_survey.hpp"
 
 #include <memory>
-
-namespace cairn::proto {
-class record_filter;
-}
 
 namespace cairn::net {
 
@@ -38,7 +35,8 @@ public:
   static constexpr std::chrono::milliseconds k_progress_time{500};
 
   /// @pre `filter` is not null.
-  filter_scan(filter_ptr filter, scan_reach reach) : filter_(std::move(filter)), reach_(reach) {}
+  filter_scan(filter_ptr filter, scan_reach reach)
+      : filter_(std::move(filter)), survey_(*filter_), reach_(reach) {}
 
   /// The limits of `wanted` count matches, and are hints. Its start is not used.
   void begin(const read_page& wanted, steady_time now);
@@ -56,18 +54,26 @@ public:
   [[nodiscard]] std::chrono::milliseconds wait_left(steady_time now) const;
   /// Where the budget ran out; beyond all offsets while it has not.
   [[nodiscard]] record_offset spent_at() const { return spent_at_; }
+  [[nodiscard]] const filter_ptr& filter() const { return filter_; }
+  /// Of all records that the reader has examined.
+  [[nodiscard]] const proto::field_survey& survey() const { return survey_; }
+  /// True once it has reached the end, or has examined as much as a page may. A reader without a
+  /// budget waits for that before it warns, because later records may well have the field.
+  [[nodiscard]] bool has_seen_enough() const { return has_seen_enough_; }
 
 private:
   [[nodiscard]] status keep_matches(const record_frame& frame, record_offset from);
   [[nodiscard]] bool is_full() const;
 
   filter_ptr filter_;
+  proto::field_survey survey_;
   scan_reach reach_;
   // Of the reader.
   std::uint64_t examined_bytes_ = 0;
   record_offset examined_to_;  // what it reads again does not count again
   record_offset spent_at_{UINT64_MAX};
   steady_time spent_by_ = steady_time::max();
+  bool has_seen_enough_ = false;
   // Of the page.
   read_page wanted_;
   steady_time waits_until_;

@@ -1,11 +1,17 @@
 #include "net/service/follower.hpp"
 
+#include <fmt/format.h>
+
 namespace cairn::net {
 namespace {
 
 /// Less than other reads take, because a scan never pauses for its client, and the appends of the
 /// same thread wait for each step.
 constexpr std::uint64_t k_scan_step_bytes = k_read_step_bytes / 2;
+
+std::string both_warnings(const std::string& first, const std::string& second) {
+  return first + (first.empty() || second.empty() ? "" : "; ") + second;
+}
 
 }  // namespace
 
@@ -22,6 +28,48 @@ struct follower::open_page {
   page_handler done;
   request_memory memory;  ///< for the matches, between two steps
 };
+
+void follower::ask_last(read_page wanted, page_handler done, tail_reply so_far) {
+  const std::uint64_t count = std::get<start_at_last>(wanted.start).records;
+  tail_query step{std::get<log_query>(question_.what).prefix, count,
+                  scan_ ? scan_->filter() : nullptr, std::move(so_far)};
+  auto then = [this, count, wanted = std::move(wanted),
+               done = std::move(done)](outcome<tail_reply> got) {
+    auto* const found = std::get_if<tail_reply>(&got);
+    if (found == nullptr) return done(std::get<failure>(got));
+    const bool is_spent =
+        scan_ && (found->examined_bytes >= filter_scan::k_budget_bytes ||
+                  owner_->service().now - owner_->started >= filter_scan::k_budget_time);
+    if (!found->is_complete && !is_spent) {
+      owner_->waits = true;  // so that a long search ends when its client leaves
+      return ask_last(wanted, done, std::move(*found));
+    }
+    if (!found->is_complete) {
+      start_warning_ = fmt::format(
+          "last={} has found only {} matches in as many records as it may examine; older ones may "
+          "match too, so start at a time or a position instead",
+          count, found->records);
+    }
+    std::get<log_query>(question_.what).quiet =
+        std::make_shared<const quiet_ranges>(std::move(found->quiet));
+    first_position_ = found->first_position;  // it has missed nothing that has expired before
+    advance(found->start);
+    ask(wanted.max_records, wanted.max_bytes, wanted.wait, done);
+  };
+  owner_->read(std::move(step), std::exchange(question_.linearizable, false), std::move(then));
+}
+
+std::string follower::warning() const {
+  const std::string missing = scan_ ? scan_->survey().warning() : "";
+  return both_warnings(start_warning_, missing);
+}
+
+std::string follower::take_warning() {
+  const bool is_due = scan_ && !has_warned_ && scan_->has_seen_enough();
+  const std::string missing = is_due ? scan_->survey().warning() : "";
+  has_warned_ = has_warned_ || !missing.empty();
+  return both_warnings(std::exchange(start_warning_, {}), missing);
+}
 
 void follower::ask_matches(read_page wanted, page_handler done) {
   const std::chrono::milliseconds first_wait = wanted.wait;

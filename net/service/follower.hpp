@@ -28,8 +28,10 @@ public:
   template <class Done>
   void ask(std::uint64_t max_records, std::uint64_t max_bytes, std::chrono::milliseconds wait,
            Done done) {
-    if (!scan_) return ask_node(max_records, max_bytes, wait, std::move(done));
     const auto records = static_cast<std::uint32_t>(std::min(max_records, k_read_limit_max));
+    if (std::holds_alternative<start_at_last>(start()))
+      return ask_last({start(), records, max_bytes, wait}, std::move(done));
+    if (!scan_) return ask_node(max_records, max_bytes, wait, std::move(done));
     ask_matches({{}, records, max_bytes, wait}, std::move(done));
   }
 
@@ -47,6 +49,13 @@ public:
     return scan_ ? std::min(end(), scan_->spent_at()) : end();
   }
   [[nodiscard]] bool is_filtered() const { return scan_ != nullptr; }
+  /// For a page: that no examined record had a field of the filter, or that start_at_last has
+  /// given up early. Printable ASCII; empty: there is nothing to tell.
+  [[nodiscard]] std::string warning() const;
+  /// Likewise for a reader without an end. It gets each of the two once.
+  [[nodiscard]] std::string take_warning();
+  /// The reader has a filter, and has seen each of its fields.
+  [[nodiscard]] bool has_found_fields() const { return scan_ && scan_->survey().has_found_all(); }
   /// The `end_position` of a page of the log. Readers page until they reach it, so it is end().
   /// But an empty page from `latest` is how clients learn the end of the log, for example to prove
   /// an erasure. That one does not stop at an open transaction.
@@ -73,6 +82,7 @@ private:
   using page_handler = std::function<void(const outcome<records_reply>&)>;
   struct open_page;
 
+  void ask_last(read_page wanted, page_handler done, tail_reply so_far = {});
   void ask_matches(read_page wanted, page_handler done);
   void scan_step(std::chrono::milliseconds wait, const std::shared_ptr<open_page>& page);
   void hand_over(const open_page& page);
@@ -134,6 +144,8 @@ private:
   std::uint64_t stream_id_ = 0;
   record_offset first_position_;  // as of the latest page
   std::optional<record_offset> expired_;
+  std::string start_warning_;
+  bool has_warned_ = false;
 };
 
 }  // namespace cairn::net

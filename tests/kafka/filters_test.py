@@ -1,6 +1,7 @@
 """Filters on reads: every reader gets exactly the matches, wherever and however the records are stored."""
 
 import json
+import random
 import re
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
@@ -140,11 +141,12 @@ class Filters(ClientCase, FilterCase):
 
     def test_the_command_warns_of_habits_from_other_languages(self):
         self.fill(2, {1})
-        for condition in (HIT, "key==ada", "value.to = DE", 'key="ada"', "key=ad*", "value.items[0]=7", "value.id*=7",
+        good = (HIT, "value.id*=7", "value.a[]=7")
+        for condition in (*good, "key==ada", "value.to = DE", 'key="ada"', "key=ad*", "value.items[0]=7",
                           "value.id!^=7", "key=ada AND value.id=7"):
             said = cairn("--server", self.node.ports["http"], "read", "--stream", self.name, "--where", condition,
                          text=True, check=True).stderr
-            self.assertEqual(f"warning: --where {condition}: " in said, condition != HIT, said)
+            self.assertEqual(f"warning: --where {condition}: " in said, condition not in good, said)
 
     def test_a_tail_says_how_little_it_searches(self):
         self.fill(20, {1})
@@ -299,6 +301,99 @@ class Filters(ClientCase, FilterCase):
         for target, headers in ((source, kind), (f"/v1/stream/{self.name}", {**kind, "Stream-Forked-From": source})):
             self.assertEqual(self.http.request("PUT", target, headers, b'[{},{"hit":true}]').status, 201)
         self.check([1, 3], HIT)
+
+
+class RealLogs(ClientCase, FilterCase):
+    def setUp(self):
+        super().setUp()
+        self.use(self.node, self.name)
+
+    def warnings(self, *conditions):
+        """What each kind of reader is told. The log must have something to examine."""
+        told = []
+        for route in (self.range, self.log):
+            target = route + where(*conditions)
+            page = self.get(target)
+            self.assertEqual("cairn-fields-found" in page.headers, "warning" not in page.json())
+            told += [page.json().get("warning", ""), self.get(target, NDJSON).headers.get("cairn-warning", ""),
+                     self.get(target + "&limit=all").headers.get("cairn-warning", "")]
+        return {*told, self.grpc.read(stream=self.name, where=conditions).warning,
+                self.grpc.cairn.ReadLog(rpc.api.ReadLogRequest(prefix=self.name, where=conditions), LIMIT_S).warning}
+
+    def test_a_service_log(self):
+        self.append({"value": {"log.level": "WARN", "tags": ["eu", "paid"], "after": {"id": 1}}},
+                    {"value": {"log.level": "INFO", "tags": ["eu"], "after": {"id": 2}}})
+        for condition in ("value.log.level=WARN", "value.tags[]=paid", "value*=WARN", "value.log.level*=AR"):
+            self.check([0], condition)
+            self.assertEqual(self.warnings(condition), {""})
+        self.check([1], "value.tags[]!=paid")
+        (told,) = self.warnings("value.tags=paid")
+        self.assertIn("value.tags[]=paid", told)
+        self.assertIn(told, cairn("--server", self.node.ports["http"], "read", "--stream", self.name, "--where",
+                                  "value.tags=paid", text=True, check=True).stderr)
+        self.assertNotIn("warning", self.get(self.range + "from=latest&where=value.tags=paid").json())
+        self.get(self.range + "where_syntax=2")
+        self.get(self.range + "where_syntax=3", status=400)
+
+    def test_text_has_no_paths_but_can_be_searched(self):
+        for line in ('{"level":"timeout"}', "all is well"):
+            self.http.request("POST", self.stream + "/records", {"Content-Type": "text/plain"}, line.encode())
+        self.check([0], "value*=timeout")
+        (told,) = self.warnings("value.level=timeout")
+        self.assertRegex(told, r"as text.*value\*=timeout")
+
+    def test_a_long_read_warns_only_if_its_late_records_lack_the_field_too(self):
+        self.fill(2000, size=300)
+        (told,) = self.warnings("value.late=1")
+        self.assertIn("hit, pad", told)
+        self.append({"value": {"late": 2}})
+        self.assertEqual(self.warnings("value.late=1"), {""})
+
+    def test_readers_without_an_end_are_told_once(self):
+        self.fill(2)
+        tails = self.tails("value.Hit=true")
+        with self.events(self.range + "where=value.Hit=true") as events:
+            pieces, text = events.bytes(), b""
+            while b"try value.hit=true\n" not in text:
+                text += next(pieces)
+            for tail in tails:
+                self.assertIn("try value.hit=true", next(page.warning for page in tail if page.warning))
+            self.fill(2)
+            while b"id: 3." not in text:
+                text += next(pieces)
+        self.assertEqual(len(re.findall(b"^: warning: ", text, re.MULTILINE)), 1)
+        self.assertEqual([next(tail).warning for tail in tails], ["", ""])
+
+    def test_it_finds_what_jq_finds(self):
+        dice = random.Random(1)
+
+        def word():
+            return dice.choice(("paid", "unpaid", "time out", "caf\u00e9", 'a"b\n', "7", 7, 70, True, None))
+
+        def some(make):
+            return [make() for _ in range(dice.randrange(4))]
+
+        makers = {"log.level": word, "k8s": lambda: {"app.io/name": word()}, "tags": lambda: some(word),
+                  "items": lambda: some(lambda: {"sku": word(), "parts": some(word)}),
+                  "grid": lambda: some(lambda: some(word)), "message": word}
+        documents = [{name: make() for name, make in makers.items() if dice.randrange(5)} for _ in range(300)]
+        self.append(*({"value": one} for one in documents))
+        paths = {"log.level": 'select(has("log.level"))["log.level"]', "tags[]": ".tags[]?",
+                 "k8s.app.io/name": '(.k8s // empty)["app.io/name"]', "items[].sku": ".items[]?.sku",
+                 "items[].parts[]": ".items[]?.parts[]", "grid[][]": ".grid[]?[]",
+                 "message": 'select(has("message")).message'}
+        signs = {"=": "any(. == $t)", "!=": "all(. != $t)", "^=": "any(startswith($t))", "*=": "any(contains($t))"}
+        texts = ("paid", "7", "caf\u00e9", 'a"b\n', "null")
+        cases = [(path, sign) for path in paths for sign in signs]
+        program = ", ".join(f"($texts[] as $t | map([{paths[path]} | tostring] | {signs[sign]}) | indices(true))"
+                            for path, sign in cases)
+        found = subprocess.run(["jq", "-c", "--argjson", "texts", json.dumps(texts), program], check=True, text=True,
+                               input=json.dumps(documents), capture_output=True).stdout.splitlines()
+        conditions = [f"value.{path}{sign}{text}" for path, sign in cases for text in texts]
+        for condition, line in zip(conditions, found, strict=True):
+            self.assertNotEqual(line, "[]", condition)
+            self.assertEqual(offsets(self.get(f"{self.range}limit=all&{where(condition)}").lines()),
+                             json.loads(line), condition)
 
 
 class OldRecords(FilterCase):

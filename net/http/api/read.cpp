@@ -7,6 +7,7 @@
 #include "net/service/cursors.hpp"
 #include "net/service/names.hpp"
 #include "net/text/rfc3339.hpp"
+#include "proto/record_filter.hpp"
 #include "storage/base/text.hpp"
 
 #include <algorithm>
@@ -52,8 +53,21 @@ records_query* of_stream(exchange& x) {
   return std::get_if<records_query>(&x.parameters.read.what);
 }
 
-/// Parses `from` or `from_time`, which exclude each other.
+std::optional<problem> take_last(exchange& x, query_reader& query) {
+  if (of_stream(x) != nullptr)
+    return bad_argument(
+        "query parameter 'last' is for /v1/log/records; for one stream use from=-N");
+  if (query.take("from") || query.take("from_time"))
+    return bad_argument(
+        "query parameter 'last' excludes 'from' and 'from_time'; to go on after a page, send only "
+        "'from'");
+  auto& start = x.parameters.read.page()->start.emplace<start_at_last>();
+  return query.take_number("last", 0, std::numeric_limits<std::uint64_t>::max(), start.records);
+}
+
+/// Parses `from`, `from_time` or `last`, which exclude each other.
 std::optional<problem> take_start(exchange& x, query_reader& query) {
+  if (query.take("last")) return take_last(x, query);
   read_start& start = x.parameters.read.page()->start;
   const auto from = query.take("from");
   const auto from_time = query.take("from_time");
@@ -156,6 +170,10 @@ std::optional<problem> check_read_range(exchange& x, check_input& in) {
   auto filter = filter_of(in.query.take_conditions());
   if (!filter) return bad_argument(filter.error().detail);
   x.parameters.filter = *std::move(filter);
+  // A client sends it so that a node that would misread its conditions refuses them.
+  std::uint64_t syntax = 0;
+  if (auto wrong = in.query.take_number("where_syntax", 1, proto::record_filter::k_syntax, syntax))
+    return wrong;
   if (auto wrong = take_start(x, in.query)) return wrong;
   if (auto wrong = take_consistency(x, in.query)) return wrong;
   if (records_query* const query = of_stream(x)) {

@@ -108,6 +108,8 @@ std::string record_response::events_before(const records_reply& page, bool has_e
   }
   // Without this id, a client that reconnects before its first record would start anew.
   if (x_.status == 0 || has_expired) text += announce_place();
+  if (const std::string warning = sent_bytes_ == 0 ? pages_.take_warning() : ""; !warning.empty())
+    text += fmt::format(": warning: {}\n\n", warning);
   if (page.frames.empty()) text += pages_.is_cut_off() ? ": no leader\n\n" : k_event_comment;
   return text;
 }
@@ -256,6 +258,10 @@ std::string record_response::warning_lines() const {
   std::string lines = pages_.is_cut_off() ? "Cairn-No-Leader: true\r\n" : "";
   if (expired_before_)
     lines += fmt::format("Cairn-Expired-Before: {}\r\n", expired_before_->value());
+  if (shape_ == shape::events) return lines;
+  if (pages_.has_found_fields()) lines += "Cairn-Fields-Found: true\r\n";
+  const std::string warning = x_.parameters.format == read_format::json ? "" : pages_.warning();
+  if (!warning.empty()) lines += fmt::format("Cairn-Warning: {}\r\n", warning);
   return lines;
 }
 
@@ -302,6 +308,10 @@ void record_response::append_page_end(std::string& piece) const {
   piece += of_log() ? ",\"end_position\":" : ",\"end_offset\":";
   append_number(piece, shown_end().value());
   if (expired_before_) piece += fmt::format(",\"expired_before\":{}", expired_before_->value());
+  if (const std::string warning = pages_.warning(); !warning.empty()) {
+    piece += ",\"warning\":";
+    append_json_string(piece, warning);
+  }
   piece += "}\n";
 }
 
