@@ -2,6 +2,8 @@
 """Measures filters on one node, with 1,000,000 orders in its page cache. Every search checks its answer.
 
   find      one order by a field: `cairn read --where`, against `cairn read` into jq, and against simdjson alone
+  signs     one order by `[]` and by `*=`, against `cairn read` into jq
+  release   the node's processor time for scans with `=`, against the programs in --before
   appends   the p99 of appends at a fixed rate beside four scans, against beside four replays
 
 It needs curl, jq, and the program find_field.
@@ -15,6 +17,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
@@ -40,7 +43,7 @@ def write_orders(file: Path, count: int) -> None:
         for number in range(count):
             out.write(f'{{"id":"{order_id(number)}","status":"{pick.choice(("new", "paid", "sent"))}",'
                       f'"customer":{{"name":"user{pick.randrange(50_000)}","country":"DE"}},'
-                      f'"items":[{{"sku":"A-{pick.randrange(9999)}","count":2}}],'
+                      f'"items":[{{"sku":"A-{number:07}","count":2}}],'
                       f'"total":{pick.randrange(99_999) / 100}}}\n')
 
 
@@ -57,7 +60,8 @@ class Orders:
         self.cairn = [options.bin / "cairn", "--server", node.ports["http"], "-q"]
         self.read = [*self.cairn, "read", "--stream", "orders"]
         self.condition = f"value.id={order_id(self.wanted)}"
-        write_orders(file, count)
+        if not file.exists():
+            write_orders(file, count)
         output_of(*self.cairn, "append", "--stream", "orders", file)
         node.wait_idle()
 
@@ -68,13 +72,13 @@ class Orders:
             raise Trouble(f"{command} found {lines!s:.300}")
         return time.monotonic() - begun
 
-    def with_jq(self) -> float:
-        program = f'select(.value.id == "{order_id(self.wanted)}")'
+    def with_jq(self, test: str = "") -> float:
+        program = f"select({test})" if test else f'select(.value.id == "{order_id(self.wanted)}")'
         with subprocess.Popen(self.read, stdout=subprocess.PIPE) as reader:
             return self.seconds_to_find([self.wanted], "jq", "-c", program, stdin=reader.stdout)
 
     def with_filter(self, condition: str) -> float:
-        wanted = [self.wanted] if condition == self.condition else []
+        wanted = [self.wanted] if condition.endswith(f"{self.wanted:07}") else []
         return self.seconds_to_find(wanted, *self.read, "--where", condition)
 
     def node_seconds(self, condition: str) -> float:
@@ -127,6 +131,29 @@ def find(orders: Orders) -> None:
         options.rounds))
 
 
+def signs(orders: Orders) -> None:
+    number = f"{orders.wanted:07}"
+    orders.with_filter(orders.condition)  # warms up
+    for condition, test in ((f"value.items[].sku=A-{number}", f'.value.items[].sku == "A-{number}"'),
+                            (f"value.id*={number}", f'.value.id | contains("{number}")')):
+        report(f"one order by {condition}", measure({
+            "cairn read into jq": partial(orders.with_jq, test),
+            "cairn read --where": partial(orders.with_filter, condition)}, min(options.rounds, 3)))
+
+
+def release(orders: Orders) -> None:
+    """Without --before it compares the build with itself, which shows the noise."""
+    with Node(orders.file.with_name("before"), cairnd=(options.before or options.bin) / "cairnd", prefill=None) as node:
+        before = Orders(node.start(), orders.file, options.orders)
+        for title, condition in (("one order by its id", orders.condition),
+                                 ("a text that every value has elsewhere", "value.id=DE"),
+                                 ("a field that no value has", "value.coupon=WELCOME")):
+            cases: dict[str, Callable[[], float]] = {"before": partial(before.node_seconds, condition),
+                                                     "now": partial(orders.node_seconds, condition)}
+            measure(cases, 1)  # warms up
+            report(f"processor time for {title}", measure(cases, options.rounds))
+
+
 def appends(orders: Orders) -> None:
     report(f"p99 of {options.rate:,} appends a second", measure({
         "beside four replays": partial(orders.p99_beside, ""),
@@ -134,10 +161,11 @@ def appends(orders: Orders) -> None:
 
 
 if __name__ == "__main__":
-    parts = {"find": find, "appends": appends}
+    parts = {"find": find, "signs": signs, "release": release, "appends": appends}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     clusters.add_directory_options(parser)
     parser.add_argument("--orders", type=int, default=1_000_000, help="number of records")
+    parser.add_argument("--before", type=Path, help="directory of an earlier release's cairnd")
     parser.add_argument("--rate", type=int, default=2000, help="appends a second")
     parser.add_argument("--seconds", type=float, default=3, help="duration of the appends in each round")
     parser.add_argument("--rounds", type=int, default=5, help="medians are reported")

@@ -12,6 +12,7 @@ cache. Every answer is checked. docs/internals/performance.md has results.
   segments     a page that crosses 100 segments
   leases       a pull of 100 records in 100 leases
   prefix       a read of the log with a prefix that few records match
+  tail         the last ten records of a prefix, in a log of 10 million records against one million
   retention    polls and lists of streams with retention_ms
   last         the last records of 100,000 streams, written in name order
   last-random  the same, written in random order
@@ -338,6 +339,38 @@ def rare_prefix() -> None:
                  "by a prefix in the log": Case(store, read_log)})
 
 
+def fill_for_tail(store: Store, records: int) -> dict[str, list[str]]:
+    """Returns the last ten values of each prefix. Each busy stream gets five records at a time."""
+    quiet, many, busy = names("quiet/", 4), names("many/", scaled(20_000)), names("busy/", 1000)
+    for offset in range(5):
+        store.append_to_each(quiet, offset)
+    store.append_to_each(many, 0)
+    five = ",".join(f'{{"value":"{n}"}}' for n in range(5))
+    body = '{"appends":[' + ",".join(f'{{"stream":"{name}","records":[{five}]}}' for name in busy) + "]}"
+    for _ in range(records // 5000):
+        store.call("POST", "/v1/append", body)
+    store.restart()
+    return {"busy/": list("0123401234"), "many/": [value_of(name, 0) for name in many[-10:]],
+            "quiet/": [value_of(name, offset) for offset in range(5) for name in quiet][-10:]}
+
+
+def tail() -> None:
+    def last_ten(store: Store, prefix: str) -> None:
+        page = store.call("GET", f"/v1/log/records?prefix={prefix}&last=10")
+        expect(prefix, ([one["value"] for one in page["records"]], page["next_position"]),
+               (wanted[prefix], page["end_position"]))
+
+    sizes = scaled(1_000_000), scaled(10_000_000)
+    with started() as short, started() as long:
+        wanted = fill_for_tail(short, sizes[0])
+        fill_for_tail(long, sizes[1])
+        for prefix, kind in (("busy/", "a busy prefix"), ("quiet/", "a long quiet prefix of four streams"),
+                             ("many/", f"a long quiet prefix of {scaled(20_000):,} streams")):
+            compare(f"the last ten records of {kind}", {
+                f"among {size:,}": Case(store, partial(last_ten, store, prefix))
+                for size, store in zip(sizes, (short, long), strict=True)})
+
+
 def all_pages(store: Store, target: str, field: str) -> Iterable[Any]:
     after = ""
     while True:
@@ -390,7 +423,7 @@ if __name__ == "__main__":
     shapes: dict[str, Callable[[], None]] = {
         "batches": partial(batches, compressed=False), "compressed": partial(batches, compressed=True),
         "scattered": scattered, "entities": entities, "segments": segments, "leases": leases,
-        "prefix": rare_prefix, "retention": retention,
+        "prefix": rare_prefix, "tail": tail, "retention": retention,
         "last": partial(last_records, shuffled=False), "last-random": partial(last_records, shuffled=True)}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     clusters.add_directory_options(parser)
