@@ -69,6 +69,7 @@ std::optional<problem> take_last(exchange& x, query_reader& query) {
 std::optional<problem> take_start(exchange& x, query_reader& query) {
   if (query.take("last")) return take_last(x, query);
   read_start& start = x.parameters.read.page()->start;
+  if (of_stream(x) != nullptr) query.accept_number_as("from", "offset");
   const auto from = query.take("from");
   const auto from_time = query.take("from_time");
   if (from && from_time) {
@@ -93,8 +94,9 @@ std::optional<problem> take_start(exchange& x, query_reader& query) {
     const auto offset = parse_exact_u64(from->substr(before_end ? 1 : 0));
     if (!offset) {
       return bad_argument(fmt::format(
-          "query parameter 'from' is '{}'; expected {}, cursor:NAME, -N, earliest or latest", *from,
-          of_stream(x) == nullptr ? "a position" : "an offset"));
+          "query parameter 'from' is '{}'; expected {}, cursor:NAME, -N, earliest or latest{}",
+          *from, of_stream(x) == nullptr ? "a position" : "an offset",
+          parse_time(*from) ? "; for a time, use from_time" : ""));
     }
     start = before_end ? read_start(start_before_end{*offset}) : record_offset(*offset);
   }
@@ -210,7 +212,12 @@ void run_read_range(exchange& x, const request_head& head, std::string_view) {
 std::optional<problem> check_read_record(exchange& x, check_input& in) {
   constexpr std::array<std::string_view, 2> offers{k_json_type, k_bytes_type};
   const auto offset = parse_exact_u64(in.item);
-  if (!offset) return bad_argument(fmt::format("invalid offset '{}' in the path", in.item));
+  if (!offset) {
+    return bad_argument(
+        fmt::format("invalid offset '{}' in the path: expected a number; the last record is at "
+                    "/v1/streams/{{stream}}/records?from=-1",
+                    in.item));
+  }
   x.parameters.offset = record_offset(*offset);
   std::size_t chosen = 0;
   if (auto wrong = negotiate_or_refuse(in.head, offers, chosen)) return wrong;
