@@ -119,6 +119,12 @@ class Failover(Case):
         gone.wait_metric('cairn_node_retired{cause="removed"}', 1)
         self.assertEqual(writer.append("s", 1).offset, 1)
         self.assertEqual((values(reader.read("s")), values(following)), ([0, 1], [1]))
+        with cairn.Client([gone.http, first.http]) as client:
+            self.assertEqual(values(client.read("s", stale=True)), [0, 1])
+            self.assertEqual(client.stream("s", stale=True).next_offset, 2)
+        with cairn.Client(gone.http) as client, self.assertLogs("cairn") as logs:
+            self.assertEqual([client.stream("s", stale=True).next_offset for _ in range(2)], [1, 1])
+        self.assertEqual(["retired" in line for line in logs.output], [True])
         wait_until(lambda: 1 in worked, LIMIT_S, cluster.said)
         stop.set()
         working.result()

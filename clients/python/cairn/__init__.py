@@ -2,6 +2,8 @@
 
 from ._blocking import Client, Producer
 from ._client import AsyncClient
+from ._deciding import Decision
+from ._dev import DevNode
 from ._errors import (
     ConditionFailed, Conflict, Error, Forbidden, InvalidRequest, LeaseLost, NotFound, OffsetNotWritten, OffsetTrimmed,
     OutcomeUnknown, ProducerFailed, QuotaExceeded, StreamDeleted, TooLarge, Unauthenticated, Unavailable,
@@ -14,9 +16,10 @@ from ._records import Ack, Append, Job, LastRecords, Lease, LogRecord, Message, 
 from ._worker import Delay, GiveUp, Retry
 
 __all__ = [
-    "Ack", "Append", "AsyncClient", "AsyncProducer", "Client", "ConditionFailed", "Conflict", "Delay", "Error",
-    "Forbidden", "GiveUp", "InvalidRequest", "Job", "LastRecords", "Lease", "LeaseLost", "LogCursor", "LogRecord",
-    "Message", "NotFound", "OffsetNotWritten", "OffsetTrimmed", "OldestRecord", "OutcomeUnknown", "PendingRow",
-    "Producer", "ProducerFailed", "QuotaExceeded", "Receipt", "Record", "Redriven", "Retry", "Stream", "StreamDeleted",
-    "StreamSettings", "Subscription", "SubscriptionSettings", "Tombstone", "TooLarge", "Unauthenticated", "Unavailable",
+    "Ack", "Append", "AsyncClient", "AsyncProducer", "Client", "ConditionFailed", "Conflict", "Decision", "Delay",
+    "DevNode", "Error", "Forbidden", "GiveUp", "InvalidRequest", "Job", "LastRecords", "Lease", "LeaseLost",
+    "LogCursor", "LogRecord", "Message", "NotFound", "OffsetNotWritten", "OffsetTrimmed", "OldestRecord",
+    "OutcomeUnknown", "PendingRow", "Producer", "ProducerFailed", "QuotaExceeded", "Receipt", "Record", "Redriven",
+    "Retry", "Stream", "StreamDeleted", "StreamSettings", "Subscription", "SubscriptionSettings", "Tombstone",
+    "TooLarge", "Unauthenticated", "Unavailable",
 ]

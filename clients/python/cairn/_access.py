@@ -4,10 +4,13 @@ import codecs
 import os
 import re
 import ssl
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from pathlib import Path
 
+from ._errors import Unauthenticated
+
 File = str | os.PathLike[str] | None
+Token = str | Callable[[], str | Awaitable[str]] | None
 
 DEFAULT_SERVERS = "127.0.0.1:8080,127.0.0.1:8081,127.0.0.1:8082,127.0.0.1:8083"
 _SERVER = re.compile(r"(?:(https?)://)?([\w.-]+|\[[0-9a-f:.]+\])(?::(\d{1,5}))?(/[^?#\s]*)?",
@@ -32,16 +35,17 @@ def _path_of(file: File, variable: str) -> Path | None:
 class Access:
     """Raises ValueError or OSError at once if an address or a file is unusable."""
 
-    def __init__(self, servers: str | Sequence[str] | None, token: str | None, token_file: File, ca: File, cert: File,
+    def __init__(self, servers: str | Sequence[str] | None, token: Token, token_file: File, ca: File, cert: File,
                  key: File) -> None:
-        self.token = os.environ.get("CAIRN_TOKEN", "") if token is None else token
+        self._ask = token if callable(token) else None
+        self.token = os.environ.get("CAIRN_TOKEN", "") if token is None else "" if callable(token) else token
         # An argument overrides the variables, whichever of the two forms they have.
         self._token_file = _path_of(token_file or (None if token is None else ""), "CAIRN_TOKEN_FILE")
         self._ca, self._cert = _path_of(ca, "CAIRN_CA"), _path_of(cert, "CAIRN_CERT")
         self._key = _path_of(key, "CAIRN_KEY")
         if servers is None:
             servers = os.environ.get("CAIRN_SERVER") or DEFAULT_SERVERS
-        tls = bool(self.token or self._token_file or self._ca or self._cert)
+        tls = bool(self.token or self._ask or self._token_file or self._ca or self._cert)
         self.urls = [_url_of(one, tls) for one in (servers.split(",") if isinstance(servers, str) else servers)]
         if not self.urls:
             raise ValueError("no server is given")
@@ -55,6 +59,18 @@ class Access:
             return self._load()
         except (OSError, ValueError):  # they may be half written
             return False
+
+    async def current_token(self) -> str:
+        if self._ask is None:
+            return self.token
+        try:
+            given = self._ask()
+            token = (await given if isinstance(given, Awaitable) else given).strip()
+        except Exception as error:  # as an Error, it tells whether an earlier attempt may be stored
+            raise Unauthenticated(f"the token's function has failed: {error!r}") from error
+        if not re.fullmatch(r"[!-~]*", token):
+            raise Unauthenticated("the token's function must return one bearer token, in ASCII without spaces")
+        return token
 
     def current_tls(self) -> ssl.SSLContext:
         if not isinstance(self._tls, ssl.SSLContext):  # gevent has replaced the class since, as with gunicorn --preload

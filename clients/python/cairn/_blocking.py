@@ -11,15 +11,16 @@ import threading
 from collections.abc import AsyncIterator, Callable, Coroutine, Iterable, Iterator, Sequence
 from typing import Any, Concatenate, ParamSpec, Self, TypeVar
 
-from ._access import File
+from ._access import File, Token
 from ._background import Running, run, shared_loop
 from ._client import AsyncClient, batch_of
+from ._deciding import Decider, Decision, Events, First
 from ._errors import Error
 from ._handlers import Threads, TimeLimit
 from ._process import on_sigterm, own_exit
 from ._producer import AsyncProducer
 from ._reading import Paged
-from ._records import Ack, Append, Headers, Job, Lease, Message, Receipt, encode_record
+from ._records import Ack, Append, Headers, Job, Lease, Message, Receipt, Record, encode_record
 from ._worker import Result, Worker, appends_of
 
 P = ParamSpec("P")
@@ -78,14 +79,22 @@ class Producer:
 
     def send(self, stream: str, value: object, *, key: str | None = None,
              headers: Headers | None = None) -> None:
-        """Queues a record. Waits while 4 MiB are queued."""
-        if self._pid != os.getpid():
-            raise Error("the producer belongs to the parent process: create one after the fork")
+        """Queues a record. Waits while `queue_bytes` (4 MiB) are queued."""
+        self._check_process()
         record = encode_record(value, key, headers)
         while not self._inner._offer(self._loop, stream, record):
             run(self._inner._wait_for_room())
         if self._exit.begun and self._loop.thread != threading.get_native_id():
             self.flush()
+
+    def append(self, stream: str, value: object, *, key: str | None = None, headers: Headers | None = None) -> int:
+        """Like `send`, but waits until the record is stored, and returns its offset."""
+        self._check_process()
+        return run(self._inner._append(stream, encode_record(value, key, headers)))
+
+    def _check_process(self) -> None:
+        if self._pid != os.getpid():
+            raise Error("the producer belongs to the parent process: create one after the fork")
 
     def flush(self) -> None:
         """Waits until all records sent so far are stored."""
@@ -102,12 +111,13 @@ class Producer:
 class Client:
     """A client of one cluster. Threads may share it, and it works after a fork. Its calls are those of AsyncClient."""
 
-    def __init__(self, servers: str | Sequence[str] | None = None, *, token: str | None = None,
+    def __init__(self, servers: str | Sequence[str] | None = None, *, token: Token = None,
                  token_file: File = None, ca: File = None, cert: File = None, key: File = None,
                  timeout: float = 15, retry_for: float = 30) -> None:
         """`servers` are the nodes to fail over between. It and the credentials default to the CAIRN_ variables.
 
         An attempt fails after `timeout` seconds without progress. A call is repeated for `retry_for` seconds.
+        A function as `token` is asked before each request, on the client's thread: it should not block.
         """
         self._client = AsyncClient(servers, token=token, token_file=token_file, ca=ca, cert=cert, key=key,
                                    timeout=timeout, retry_for=retry_for)
@@ -127,6 +137,9 @@ class Client:
 
     close = _blocking(AsyncClient.close)
 
+    append_text = _blocking(AsyncClient.append_text)
+
+    get = _blocking(AsyncClient.get)
     read = _iterating(AsyncClient.read)
     follow = _iterating(AsyncClient.follow)
     read_log = _iterating(AsyncClient.read_log)
@@ -139,6 +152,7 @@ class Client:
     update_stream = _blocking(AsyncClient.update_stream)
     trim_stream = _blocking(AsyncClient.trim_stream)
     delete_stream = _blocking(AsyncClient.delete_stream)
+    set_defaults = _blocking(AsyncClient.set_defaults)
 
     cursors = _blocking(AsyncClient.cursors)
     cursor = _blocking(AsyncClient.cursor)
@@ -164,20 +178,35 @@ class Client:
 
     def append(self, stream: str, value: object, *, key: str | None = None, headers: Headers | None = None,
                expected_offset: int | None = None, expected_stream_id: int | None = None,
-               idempotency_key: str | None = None) -> Receipt:
+               idempotency_key: str | None = None, retry_conflicts: bool = False) -> Receipt:
         """Stores one record, once. It is durable when this returns. See `AsyncClient.append`."""
         return self.append_batch(stream, [Message(value, key, headers)], expected_offset=expected_offset,
-                                 expected_stream_id=expected_stream_id, idempotency_key=idempotency_key)
+                                 expected_stream_id=expected_stream_id, idempotency_key=idempotency_key,
+                                 retry_conflicts=retry_conflicts)
 
     def append_batch(self, stream: str, values: Iterable[object], *, expected_offset: int | None = None,
-                     expected_stream_id: int | None = None, idempotency_key: str | None = None) -> Receipt:
+                     expected_stream_id: int | None = None, idempotency_key: str | None = None,
+                     retry_conflicts: bool = False) -> Receipt:
         """Stores a record for each value or `Message`: all of them, or none."""
         part = Append(stream, *batch_of(values), expected_offset=expected_offset, expected_stream_id=expected_stream_id)
-        return self.append_atomic([part], idempotency_key=idempotency_key)[0]
+        return self.append_atomic([part], idempotency_key=idempotency_key, retry_conflicts=retry_conflicts)[0]
 
-    def append_atomic(self, appends: Iterable[Append], *, idempotency_key: str | None = None) -> list[Receipt]:
+    def append_atomic(self, appends: Iterable[Append], *, idempotency_key: str | None = None,
+                      retry_conflicts: bool = False) -> list[Receipt]:
         """Appends to up to 1,000 streams, each named once. If a condition fails, nothing is stored."""
-        return run(self._inner.append_atomic(list(appends), idempotency_key=idempotency_key))
+        return run(self._inner.append_atomic(list(appends), idempotency_key=idempotency_key,
+                                             retry_conflicts=retry_conflicts))
+
+    def decide(self, stream: str, decide: Callable[[list[Record]], Events], *, idempotency_key: str, start: First = 0,
+               stream_id: int | None = None, tries: int = 100) -> Decision:
+        """Loads the stream, and appends what `decide(records)` returns, once for each key. See `AsyncClient.decide`."""
+        if inspect.iscoroutinefunction(decide):
+            raise TypeError("the function is async: use AsyncClient")
+        loop = Decider(self._inner._link, stream, idempotency_key, start, stream_id, tries)
+        while not (decision := run(loop.step())):
+            with loop.deciding() as records:
+                loop.take(decide(records))
+        return decision
 
     def ack(self, subscription: str, acks: Lease | Ack | Iterable[Lease | Ack]) -> list[Lease]:
         """A plain lease is done. Returns the leases that had ended, perhaps by an earlier attempt of this call."""
@@ -189,9 +218,10 @@ class Client:
         return run(self._inner.ack_and_append(subscription, list(acks) if isinstance(acks, Iterable) else acks,
                                               list(appends), idempotency_key=idempotency_key))
 
-    def producer(self) -> Producer:
-        """A producer that batches single records, for any streams."""
-        return Producer(self._inner.producer())
+    def producer(self, *, batch_records: int = 10_000, linger_ms: int = 0, queue_bytes: int | None = None) -> Producer:
+        """A producer that batches single records, for any streams. A first record waits `linger_ms` for others."""
+        inner = self._inner.producer(batch_records=batch_records, linger_ms=linger_ms, queue_bytes=queue_bytes)
+        return Producer(inner)
 
     def work(self, subscription: str, handler: Callable[[Job], Result], *, concurrency: int = 8, batch: int = 1,
              worker: str | None = None, until_idle: bool = False, stop: threading.Event | None = None,

@@ -15,8 +15,14 @@ def subscription_path(name: str) -> str:
     return f"/v1/subscriptions/{segment(name)}"
 
 
-async def append(link: Link, appends: Iterable[Append], idempotency_key: str | None = None) -> list[Receipt]:
-    answer = await link.run(store("/v1/append", b'{"appends":%b}' % encode_appends(appends), idempotency_key))
+def append_call(appends: Sequence[Append], idempotency_key: str | None, retry_conflicts: bool) -> Call:
+    call = store("/v1/append", b'{"appends":%b}' % encode_appends(appends), idempotency_key)
+    return call.retrying_conflicts({one.stream: one.expected_offset for one in appends}) if retry_conflicts else call
+
+
+async def append(link: Link, appends: Iterable[Append], idempotency_key: str | None = None,
+                 retry_conflicts: bool = False) -> list[Receipt]:
+    answer = await link.run(append_call(list(appends), idempotency_key, retry_conflicts))
     return [build(Receipt, receipt) for receipt in answer.json["appends"]]
 
 
@@ -26,7 +32,7 @@ async def pull(link: Link, name: str, leases: int, records: int, wait_ms: int, w
     call = Call("POST", subscription_path(name) + "/pull", body, wait_s=max(wait_ms, 0) / 1000, retry_for=retry_for)
     return [Lease(one["lease"], one["stream"], one["attempt"], datetime.fromisoformat(one["expires"]),
                   [Job(*content_of(one["stream"], job), one["stream_id"], one["attempt"], **kafka_fields_of(job))
-                   for job in one["records"]])
+                   for job in one["records"]], one["stream_id"])
             for one in (await link.run(call)).json["leases"]]
 
 

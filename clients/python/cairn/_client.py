@@ -7,16 +7,17 @@ from datetime import datetime
 from typing import Literal, Self
 
 from . import _calls
-from ._access import Access, File
+from ._access import Access, File, Token
 from ._background import warn
 from ._calls import subscription_path
+from ._deciding import Decider, Decision, Events, First
 from ._handlers import TimeLimit
 from ._info import LogCursor, PendingRow, Redriven, Stream, Subscription, build
-from ._json import is_model, rfc3339
-from ._link import Link, change, get
+from ._json import given, is_model, rfc3339
+from ._link import Link, change, get, store
 from ._producer import AsyncProducer
 from ._reading import (
-    Listing, LogReader, Start, StreamReader, Where, log_cursor_path, move_cursor, read_last, stream_path,
+    Listing, LogReader, Start, StreamReader, Where, log_cursor_path, move_cursor, read_last, read_one, stream_path,
 )
 from ._records import Ack, Append, Headers, Job, LastRecords, Lease, LogRecord, Message, Receipt, Record
 from ._worker import Result, Worker
@@ -32,6 +33,11 @@ def _warned(subscription: str, answer: dict[str, object]) -> dict[str, object]:
     return answer
 
 
+def _condition_headers(offset: int | None, stream_id: int | None) -> dict[str, str]:
+    conditions = (("Offset", offset), ("Stream-Id", stream_id))
+    return {f"Cairn-Expected-{name}": str(value) for name, value in conditions if value is not None}
+
+
 def _start_field(start: Start | None) -> dict[str, object]:
     if isinstance(start, datetime):
         return {"from_time": rfc3339(start)}
@@ -43,12 +49,13 @@ def _start_field(start: Start | None) -> dict[str, object]:
 class AsyncClient:
     """A client of one cluster, for asyncio. Tasks may share it. A write that is cancelled may be stored."""
 
-    def __init__(self, servers: str | Sequence[str] | None = None, *, token: str | None = None,
+    def __init__(self, servers: str | Sequence[str] | None = None, *, token: Token = None,
                  token_file: File = None, ca: File = None, cert: File = None, key: File = None,
                  timeout: float = 15, retry_for: float = 30) -> None:
         """`servers` are the nodes to fail over between. It and the credentials default to the CAIRN_ variables.
 
         An attempt fails after `timeout` seconds without progress. A call is repeated for `retry_for` seconds.
+        A function as `token` is asked before each request, on the event loop: it may be async, and should not block.
         """
         self._link = Link(Access(servers, token, token_file, ca, cert, key), timeout, retry_for)
         self._producers: set[AsyncProducer] = set()
@@ -73,30 +80,68 @@ class AsyncClient:
 
     async def append(self, stream: str, value: object, *, key: str | None = None,
                      headers: Headers | None = None, expected_offset: int | None = None,
-                     expected_stream_id: int | None = None, idempotency_key: str | None = None) -> Receipt:
+                     expected_stream_id: int | None = None, idempotency_key: str | None = None,
+                     retry_conflicts: bool = False) -> Receipt:
         """Stores one record, once: bytes, JSON, a dataclass or a model. It is durable when this returns.
 
         Raises ConditionFailed unless the record gets `expected_offset` in the stream with `expected_stream_id`. With
-        your own `idempotency_key`, you can repeat the call, even from another process.
+        your own `idempotency_key`, you can repeat the call, even from another process. The key repeats a
+        ConditionFailed too, unless you set `retry_conflicts`.
         """
         return await self.append_batch(stream, [Message(value, key, headers)], expected_offset=expected_offset,
-                                       expected_stream_id=expected_stream_id, idempotency_key=idempotency_key)
+                                       expected_stream_id=expected_stream_id, idempotency_key=idempotency_key,
+                                       retry_conflicts=retry_conflicts)
 
     async def append_batch(self, stream: str, values: Iterable[object], *, expected_offset: int | None = None,
-                           expected_stream_id: int | None = None, idempotency_key: str | None = None) -> Receipt:
+                           expected_stream_id: int | None = None, idempotency_key: str | None = None,
+                           retry_conflicts: bool = False) -> Receipt:
         """Stores a record for each value or `Message`: all of them, or none."""
         part = Append(stream, *batch_of(values), expected_offset=expected_offset, expected_stream_id=expected_stream_id)
-        return (await _calls.append(self._link, [part], idempotency_key))[0]
+        return (await _calls.append(self._link, [part], idempotency_key, retry_conflicts))[0]
 
-    async def append_atomic(self, appends: Iterable[Append], *, idempotency_key: str | None = None) -> list[Receipt]:
+    async def append_atomic(self, appends: Iterable[Append], *, idempotency_key: str | None = None,
+                            retry_conflicts: bool = False) -> list[Receipt]:
         """Appends to up to 1,000 streams, each named once. If a condition fails, nothing is stored."""
-        return await _calls.append(self._link, appends, idempotency_key)
+        return await _calls.append(self._link, appends, idempotency_key, retry_conflicts)
 
-    def producer(self) -> AsyncProducer:
-        """A producer that batches single records, for any streams."""
-        return AsyncProducer(self._link, self._producers)
+    async def append_text(self, stream: str, text: str, *, expected_offset: int | None = None,
+                          expected_stream_id: int | None = None, idempotency_key: str | None = None,
+                          retry_conflicts: bool = False) -> Receipt:
+        """Like `append`, but stores plain text, not a JSON string. Only readers of the raw bytes see a difference."""
+        call = store(stream_path(stream) + "/records", str.encode(text), idempotency_key)
+        call.headers = {"Content-Type": "text/plain", **_condition_headers(expected_offset, expected_stream_id)}
+        if retry_conflicts:
+            call.retrying_conflicts({stream: expected_offset})
+        return build(Receipt, (await self._link.run(call)).json)
+
+    async def decide(self, stream: str, decide: Callable[[list[Record]], Events | Awaitable[Events]], *,
+                     idempotency_key: str, start: First = 0, stream_id: int | None = None,
+                     tries: int = 100) -> Decision:
+        """Loads the stream, and appends the values or `Message`s that `decide(records)` returns, once for each key.
+
+        If another writer comes between, `decide` runs again; after `tries` runs, this raises ConditionFailed. What
+        `decide` raises is passed on. But if the request with this key is stored already, this reports success,
+        whatever `decide` would say now. Each new record gets the key as its header `cairn-request`.
+
+        A trimmed stream raises OffsetTrimmed. With a snapshot, pass its next offset as `start`, and its `stream_id`.
+        """
+        loop = Decider(self._link, stream, idempotency_key, start, stream_id, tries)
+        while not (decision := await loop.step()):
+            with loop.deciding() as records:
+                events = decide(records)
+                loop.take(await events if isinstance(events, Awaitable) else events)
+        return decision
+
+    def producer(self, *, batch_records: int = 10_000, linger_ms: int = 0,
+                 queue_bytes: int | None = None) -> AsyncProducer:
+        """A producer that batches single records, for any streams. A first record waits `linger_ms` for others."""
+        return AsyncProducer(self._link, self._producers, batch_records, linger_ms, queue_bytes)
 
     # Reading
+
+    async def get(self, stream: str, offset: int, *, stale: bool = False) -> Record:
+        """One record. Raises OffsetNotWritten or OffsetTrimmed if there is none."""
+        return await read_one(self._link, stream, offset, stale)
 
     def read(self, stream: str, start: Start = "earliest", *, limit: int | None = None, cursor: str | None = None,
              stream_id: int | None = None, where: Where = None, stale: bool = False) -> AsyncIterator[Record]:
@@ -106,8 +151,9 @@ class AsyncClient:
         exists, and saves it each time the loop has finished a page, and at the end. After a crash or a `break`, up to
         1,000 records come again. With `stream_id`, another stream of this name raises StreamDeleted.
 
-        With `where`, the node sends only records that meet its conditions, such as "key=ada", "header.type^=order." or
-        "value.country!=DE". With `stale`, it does not ask the leader first, and so may miss the latest writes.
+        With `where`, the node sends only records that meet its conditions, such as "key=ada", "header.type^=order.",
+        "value.country!=DE", "value.tags[]=paid" or "value*=timeout". If no record has such a field, it logs a warning.
+        With `stale`, it does not ask the leader first, and so may miss the latest writes.
         """
         return StreamReader(self._link, stream, start, limit, cursor, stream_id, where, stale, follows=False)
 
@@ -118,34 +164,35 @@ class AsyncClient:
 
     def read_log(self, prefix: str | None = None, start: Start = "earliest", *, limit: int | None = None,
                  cursor: str | None = None, events: bool = False, where: Where = None,
-                 stale: bool = False) -> AsyncIterator[LogRecord]:
+                 stale: bool = False, last: int | None = None) -> AsyncIterator[LogRecord]:
         """Like `read`, for all streams with `prefix`, in commit order. A number in `start` is a position.
 
-        With `events`, deletions and trims are included.
+        With `events`, deletions and trims are included. `last=N` starts N of these records before the end, whereas a
+        `start` of -N counts the positions of all streams.
         """
-        return LogReader(self._link, prefix, start, limit, cursor, events, where, stale, follows=False)
+        return LogReader(self._link, prefix, start, limit, cursor, events, where, stale, last, follows=False)
 
     def follow_log(self, prefix: str | None = None, start: Start = "earliest", *, limit: int | None = None,
                    cursor: str | None = None, events: bool = False, where: Where = None,
-                   stale: bool = False) -> AsyncIterator[LogRecord]:
+                   stale: bool = False, last: int | None = None) -> AsyncIterator[LogRecord]:
         """Like `read_log`, but waits for new records. Once begun, it outlasts any outage."""
-        return LogReader(self._link, prefix, start, limit, cursor, events, where, stale, follows=True)
+        return LogReader(self._link, prefix, start, limit, cursor, events, where, stale, last, follows=True)
 
-    async def last(self, prefix: str | None = None) -> LastRecords:
+    async def last(self, prefix: str | None = None, *, stale: bool = False) -> LastRecords:
         """The last record of each stream with `prefix`, in the order of their names, as of one position.
 
         To watch them, go on with `follow_log(prefix, next_position, events=True)`, which shows deletions too.
         """
-        return await read_last(self._link, prefix)
+        return await read_last(self._link, prefix, stale)
 
     # Streams
 
-    def streams(self, prefix: str = "") -> AsyncIterator[Stream]:
+    def streams(self, prefix: str = "", *, stale: bool = False) -> AsyncIterator[Stream]:
         """In the order of their names."""
-        return Listing(self._link, Stream, "/v1/streams", "streams", prefix=prefix or None)
+        return Listing(self._link, Stream, "/v1/streams", "streams", stale, prefix=prefix or None)
 
-    async def stream(self, stream: str) -> Stream:
-        return build(Stream, (await self._link.run(get(stream_path(stream)))).json)
+    async def stream(self, stream: str, *, stale: bool = False) -> Stream:
+        return build(Stream, (await self._link.run(get(stream_path(stream), stale))).json)
 
     async def create_stream(self, stream: str, *, retention_ms: int | None = None, retention_bytes: int | None = None,
                             retention_records: int | None = None, expire_ms: int | None = None,
@@ -181,22 +228,32 @@ class AsyncClient:
                             expected_stream_id: int | None = None) -> None:
         """Raises ConditionFailed unless the stream has the expected next offset and id."""
         call = change("DELETE", stream_path(stream))
-        for name, value in (("Offset", expected_offset), ("Stream-Id", expected_stream_id)):
-            if value is not None:
-                call.headers[f"Cairn-Expected-{name}"] = str(value)
-                call.query["conditional"] = "true"  # an older node would ignore the header, but it refuses this
+        call.headers = _condition_headers(expected_offset, expected_stream_id)
+        if call.headers:
+            call.query["conditional"] = "true"  # an older node would ignore the headers, but it refuses this
         await self._link.run(call)
+
+    async def set_defaults(self, prefix: str, *, retention_ms: int | None = None, retention_bytes: int | None = None,
+                           retention_records: int | None = None, expire_ms: int | None = None,
+                           max_record_bytes: int | None = None, compact: bool | None = None,
+                           compact_lag_ms: int | None = None, compact_within_ms: int | None = None,
+                           tombstone_ms: int | None = None) -> None:
+        """Replaces the settings that new streams with this prefix get."""
+        await self._link.run(change("PUT", "/v1/defaults", prefix=prefix, settings=given(
+            retention_ms=retention_ms, retention_bytes=retention_bytes, retention_records=retention_records,
+            expire_ms=expire_ms, max_record_bytes=max_record_bytes, compact=compact, compact_lag_ms=compact_lag_ms,
+            compact_within_ms=compact_within_ms, tombstone_ms=tombstone_ms)))
 
     # Cursors
 
-    async def cursors(self, stream: str) -> dict[str, int]:
+    async def cursors(self, stream: str, *, stale: bool = False) -> dict[str, int]:
         """The offset of each cursor, by its name."""
-        answer = await self._link.run(get(stream_path(stream) + "/cursors"))
+        answer = await self._link.run(get(stream_path(stream) + "/cursors", stale))
         return {cursor["name"]: cursor["offset"] for cursor in answer.json["cursors"]}
 
-    async def cursor(self, stream: str, name: str) -> int:
+    async def cursor(self, stream: str, name: str, *, stale: bool = False) -> int:
         """The next offset that the cursor's reader gets."""
-        return int((await self._link.run(get(stream_path(stream, name)))).json["offset"])
+        return int((await self._link.run(get(stream_path(stream, name), stale))).json["offset"])
 
     async def set_cursor(self, stream: str, name: str, offset: int, *, expected: int | None = None) -> None:
         """With `expected`, raises ConditionFailed unless the cursor is there."""
@@ -206,11 +263,11 @@ class AsyncClient:
     async def delete_cursor(self, stream: str, name: str) -> None:
         await self._link.run(change("DELETE", stream_path(stream, name)))
 
-    def log_cursors(self) -> AsyncIterator[LogCursor]:
-        return Listing(self._link, LogCursor, "/v1/log/cursors", "cursors")
+    def log_cursors(self, *, stale: bool = False) -> AsyncIterator[LogCursor]:
+        return Listing(self._link, LogCursor, "/v1/log/cursors", "cursors", stale)
 
-    async def log_cursor(self, name: str) -> LogCursor:
-        return build(LogCursor, (await self._link.run(get(log_cursor_path(name)))).json)
+    async def log_cursor(self, name: str, *, stale: bool = False) -> LogCursor:
+        return build(LogCursor, (await self._link.run(get(log_cursor_path(name), stale))).json)
 
     async def set_log_cursor(self, name: str, position: int, *, prefix: str | None = None,
                              expected: int | None = None) -> None:
@@ -223,11 +280,11 @@ class AsyncClient:
 
     # Subscriptions
 
-    def subscriptions(self) -> AsyncIterator[Subscription]:
-        return Listing(self._link, Subscription, "/v1/subscriptions", "subscriptions")
+    def subscriptions(self, *, stale: bool = False) -> AsyncIterator[Subscription]:
+        return Listing(self._link, Subscription, "/v1/subscriptions", "subscriptions", stale)
 
-    async def subscription(self, name: str) -> Subscription:
-        return build(Subscription, (await self._link.run(get(subscription_path(name)))).json)
+    async def subscription(self, name: str, *, stale: bool = False) -> Subscription:
+        return build(Subscription, (await self._link.run(get(subscription_path(name), stale))).json)
 
     async def create_subscription(
             self, name: str, *, prefix: str | None = None, stream: str | None = None,
@@ -262,9 +319,9 @@ class AsyncClient:
     async def delete_subscription(self, name: str) -> None:
         await self._link.run(change("DELETE", subscription_path(name)))
 
-    def pending(self, subscription: str,
-                state: Literal["leased", "delayed", "parked"] | None = None) -> AsyncIterator[PendingRow]:
-        return Listing(self._link, PendingRow, subscription_path(subscription) + "/pending", "rows", state=state)
+    def pending(self, subscription: str, state: Literal["leased", "delayed", "parked"] | None = None, *,
+                stale: bool = False) -> AsyncIterator[PendingRow]:
+        return Listing(self._link, PendingRow, subscription_path(subscription) + "/pending", "rows", stale, state=state)
 
     async def resume(self, subscription: str, stream: str | None = None, *, skip: bool = False) -> int:
         """Tries up to 1,000 parked records again, or skips them. Returns their number."""

@@ -119,6 +119,8 @@ class Redriven:
     missing: int  #: letters whose records are gone
     next_offset: int
     end_offset: int
+    missing_offsets: list[int] | None = None  #: of those letters, if there are any
+    warning: str | None = None  #: how to append their copies again
 
 
 @dataclass(frozen=True)

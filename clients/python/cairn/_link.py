@@ -8,7 +8,7 @@ import ssl
 import time
 from contextlib import suppress
 from dataclasses import dataclass, field
-from typing import Any, Literal, NoReturn
+from typing import Any, Literal, NoReturn, Self
 from urllib.parse import quote, urlencode
 
 import httpx
@@ -24,6 +24,8 @@ from ._json import decode, encode, given
 BODY_BYTES_MAX = 16 << 20
 # The nodes may forget an idempotency key after 10 minutes. A later retry could store the append again.
 _DOUBT_S_MAX = 480.0
+_TOO_OLD = re.compile(r"(?:unknown|duplicate) query parameter '(where|where_syntax|last)'"
+                      r"|(?:unknown|the) header Cairn-Retry-Conflicts(?:$| is not supported)", re.IGNORECASE)
 
 
 def segment(name: str) -> str:
@@ -49,11 +51,27 @@ class Call:
     retry_for: float | None = None
     in_doubt: bool = False  #: an attempt may have been stored
     headers: dict[str, str] = field(default_factory=dict)
+    expected: dict[str, int | None] | None = None  #: the offset for each stream, if the key does not remember a 412
+
+    def retrying_conflicts(self, expected: dict[str, int | None]) -> Self:
+        self.headers["Cairn-Retry-Conflicts"], self.expected = "true", expected
+        return self
+
+    def is_settled_by(self, error: Error) -> bool:
+        """Whether the error proves that no earlier attempt was stored, and that none will be."""
+        # A node looks up the key before the lease and the conditions.
+        if self.idempotency_key is None or not isinstance(error, (ConditionFailed, LeaseLost)):
+            return False
+        if self.expected is None:
+            return True
+        # An attempt may still be on its way. It can do no harm once the stream has passed its offset.
+        offset = self.expected.get(error.stream or "")
+        return offset is not None and offset < (error.next_offset or 0)
 
 
-def get(path: str, **query: object) -> Call:
-    """Linearizable, so that it sees all earlier writes on any node, and a node that is cut off refuses it."""
-    return Call("GET", path, query=given(consistency="linearizable", **query))
+def get(path: str, stale: bool = False, **query: object) -> Call:
+    """Unless `stale`, it sees all earlier writes on any node, and a node that is cut off refuses it."""
+    return Call("GET", path, query=given(consistency=None if stale else "linearizable", **query))
 
 
 def change(method: str, path: str, **fields: object) -> Call:
@@ -62,11 +80,16 @@ def change(method: str, path: str, **fields: object) -> Call:
     return Call(method, path, body, kind="repeatable" if method in ("PUT", "PATCH") else "once")
 
 
+def checked_key(key: object) -> str:
+    if not isinstance(key, str) or not re.fullmatch(r"[!-~]{1,255}", key):
+        raise ValueError(f"invalid idempotency key {key!r}: expected a string of 1 to 255 ASCII characters, no spaces")
+    return key
+
+
 def store(path: str, body: bytes, idempotency_key: str | None) -> Call:
     """A request with appends, which its key makes safe to repeat."""
-    if idempotency_key is not None and not re.fullmatch(r"[!-~]{1,255}", idempotency_key):
-        raise ValueError(f"invalid idempotency key {idempotency_key!r}: expected 1 to 255 ASCII characters, no spaces")
-    return Call("POST", path, body, kind="repeatable", idempotency_key=idempotency_key or secrets.token_hex(16))
+    key = secrets.token_hex(16) if idempotency_key is None else checked_key(idempotency_key)
+    return Call("POST", path, body, kind="repeatable", idempotency_key=key)
 
 
 @dataclass(frozen=True)
@@ -99,10 +122,11 @@ class Link:
         self._current = 0  # index of the address in use
         self._cluster: str | None = None  # its id; None until a node has answered
         self._loop: asyncio.AbstractEventLoop | None = None
-        self._pools: list[httpx.AsyncHTTPTransport] = []  # the last is in use; others have old certificates
+        self._pools: list[httpx.AsyncHTTPTransport] = []  # the last two are in use; others have old certificates
         self._pool_tls: ssl.SSLContext | None = None
         self._requests: set[asyncio.Task[httpx.Response]] = set()
         self._closed = False
+        self._retired: set[str] = set()  # addresses
 
     async def close(self) -> None:
         self._closed = True
@@ -153,9 +177,7 @@ class Link:
 
     @staticmethod
     def _fail(call: Call, error: Error) -> NoReturn:
-        # A node looks up the key before the lease and the conditions. So these two settle all earlier attempts.
-        settled = call.idempotency_key is not None and isinstance(error, (ConditionFailed, LeaseLost))
-        if call.in_doubt and not settled:
+        if call.in_doubt and not call.is_settled_by(error):
             error = OutcomeUnknown(f"the write may be stored: {error}", error.facts)
         if call.kind != "read":
             error.outcome = "unknown" if isinstance(error, OutcomeUnknown) else "rejected"
@@ -172,18 +194,32 @@ class Link:
         except ValueError:
             call.in_doubt |= call.kind != "read"
             raise Error(f"{url} answered {status} without JSON: {response.text[:200]!r}") from None
+        if call.method == "GET":
+            self._pass_over_retired(url, response.headers.get("Cairn-Retired"))
         if status < 300:
             return Answer(status, response.headers, document)
-        if status == 400 and re.match("(unknown|duplicate) query parameter 'where'", document.get("detail", "")):
-            raise _Unusable("this node is too old for `where`: upgrade it", document)
+        if status == 400 and (unknown := _TOO_OLD.match(document.get("detail", ""))):
+            feature = "[]` and `*=" if unknown[1] == "where_syntax" else unknown[1] or "retry_conflicts"
+            raise _Unusable(f"this node is too old for `{feature}`: upgrade it", document)
         outcome = document.get("outcome", "unknown" if status >= 500 else "rejected")
         call.in_doubt |= call.kind != "read" and outcome == "unknown"
         raise error_of({"detail": f"HTTP {status}", **document, "status": status})
 
+    def _pass_over_retired(self, url: str, cause: str | None) -> None:
+        """A retired node has old data. Its answer counts only if every address has such a node."""
+        if cause is None:
+            return self._retired.discard(url)
+        is_news = url not in self._retired
+        self._retired.add(url)
+        if not self._retired.issuperset(self._access.urls):
+            raise Unavailable(f"this node is retired ({cause})")
+        if is_news:
+            warn("%s is retired (%s), so its data is old: name the nodes that have taken over", url, cause)
+
     async def _exchange(self, url: str, call: Call) -> httpx.Response:
         """Returns only a response of a node of our cluster."""
         writes = call.kind != "read"
-        request = self._start(url, call)
+        request = self._start(url, call, await self._access.current_token())
         try:
             # In its own task, because the libraries below httpx can swallow a cancellation while they connect.
             await asyncio.wait([request])
@@ -219,7 +255,7 @@ class Link:
         self._cluster = self._cluster or response.headers.get("Cairn-Cluster")
         return response
 
-    def _start(self, url: str, call: Call) -> asyncio.Task[httpx.Response]:
+    def _start(self, url: str, call: Call, token: str) -> asyncio.Task[httpx.Response]:
         if self._closed:
             self._fail(call, Error("the client is closed"))
         if self._loop is not asyncio.get_running_loop():
@@ -227,14 +263,17 @@ class Link:
         if not self._pools or self._pool_tls is not self._access.current_tls():
             self._pool_tls = self._access.current_tls()
             # No limit, so that waiting reads never hold up an ack. No proxy variables, as in the `cairn` command.
-            limits = httpx.Limits(max_connections=None, max_keepalive_connections=64)
-            self._pools.append(httpx.AsyncHTTPTransport(verify=self._pool_tls, limits=limits, trust_env=False))
+            # httpx counts busy connections towards those that it keeps. So calls that wait have a pool of their own.
+            for kept in (256, None):
+                limits = httpx.Limits(max_connections=None, max_keepalive_connections=kept)
+                self._pools.append(httpx.AsyncHTTPTransport(verify=self._pool_tls, limits=limits, trust_env=False))
+        pool = self._pools[-1 if call.wait_s else -2]
         headers = {"Accept": "application/json", "Content-Type": call.body and "application/json",
-                   "Authorization": self._access.token and f"Bearer {self._access.token}",
+                   "Authorization": token and f"Bearer {token}",
                    "Cairn-Cluster": self._cluster, "Idempotency-Key": call.idempotency_key, **call.headers}
         target = url + call.path + ("?" + urlencode(call.query, doseq=True, quote_via=quote) if call.query else "")
         request = asyncio.create_task(send(
-            self._pools[-1], call.method, target, {name: str(value) for name, value in headers.items() if value},
+            pool, call.method, target, {name: str(value) for name, value in headers.items() if value},
             call.body, call.timeout or self.timeout, call.wait_s))
         self._requests.add(request)
         request.add_done_callback(self._forget)

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections import deque
+from contextlib import suppress
 from typing import Self
 
 from . import _calls
@@ -9,10 +10,10 @@ from ._background import log
 from ._errors import Error, ProducerFailed
 from ._green import real_lock
 from ._link import Link
-from ._records import Append, Headers, checked_name, encode_record
+from ._records import Append, Headers, Receipt, checked_name, encode_record
 
 _BATCH_BYTES_MAX = 1 << 20
-_BATCH_RECORDS_MAX = 10_000
+_BATCH_RECORDS_MAX = 100_000
 _BATCH_STREAMS_MAX = 1000
 _QUEUE_BYTES_MAX = 4 << 20
 
@@ -24,11 +25,19 @@ class AsyncProducer:
     raise ProducerFailed.
     """
 
-    def __init__(self, link: Link, registry: set["AsyncProducer"]) -> None:
+    def __init__(self, link: Link, registry: set["AsyncProducer"], batch_records: int, linger_ms: int,
+                 queue_bytes: int | None) -> None:
+        queue_bytes = _QUEUE_BYTES_MAX if queue_bytes is None else queue_bytes
+        if not 1 <= batch_records <= _BATCH_RECORDS_MAX or linger_ms < 0 or queue_bytes < 1:
+            raise ValueError(f"expected batch_records from 1 to {_BATCH_RECORDS_MAX}, linger_ms from 0, "
+                             "and queue_bytes from 1")
+        self._batch_records, self._linger_s, self._queue_bytes_max = batch_records, linger_ms / 1000, queue_bytes
+        self._hurry = asyncio.Event()  # ends the lingering
         self.stored = 0  #: records so far
         self._link, self._registry = link, registry
         self._lock = real_lock()  # the blocking producer queues on its caller's thread
-        self._queue: deque[tuple[str, bytes]] = deque()
+        self._queue: deque[tuple[str, bytes, list[int] | None]] = deque()  # the list gets the offset
+        self._awaited: list[tuple[str, int, list[int]]] = []  # of the batch in flight, with the place in its part
         self._queued_bytes = 0
         self._accepted = 0
         self._sending = False  # true from the first queued record until the queue is empty again
@@ -46,15 +55,29 @@ class AsyncProducer:
 
     async def send(self, stream: str, value: object, *, key: str | None = None,
                    headers: Headers | None = None) -> None:
-        """Queues a record. Waits while 4 MiB are queued."""
+        """Queues a record. Waits while `queue_bytes` (4 MiB) are queued."""
         record = encode_record(value, key, headers)
         while not self._offer(asyncio.get_running_loop(), stream, record):
             await self._wait_for_room()
+
+    async def append(self, stream: str, value: object, *, key: str | None = None,
+                     headers: Headers | None = None) -> int:
+        """Like `send`, but waits until the record is stored, and returns its offset."""
+        return await self._append(stream, encode_record(value, key, headers))
+
+    async def _append(self, stream: str, record: bytes) -> int:
+        offset: list[int] = []
+        while not self._offer(asyncio.get_running_loop(), stream, record, offset):
+            await self._wait_for_room()
+        while not offset:
+            await self._wait_for_batch()
+        return offset[0]
 
     async def flush(self) -> None:
         """Waits until all records sent so far are stored."""
         wanted = self._accepted
         while self.stored < wanted:
+            self._hurry.set()
             await self._wait_for_batch()
 
     async def close(self) -> None:
@@ -64,25 +87,29 @@ class AsyncProducer:
         self._registry.discard(self)
         await self.flush()
 
-    def _offer(self, loop: asyncio.AbstractEventLoop, stream: str, record: bytes) -> bool:
+    def _offer(self, loop: asyncio.AbstractEventLoop, stream: str, record: bytes,
+               offset: list[int] | None = None) -> bool:
         """False if the queue is full. Any thread may call this."""
         with self._lock:
             if self._failure:
                 raise self._failure
             if self._closed:
                 raise Error("the producer is closed")
-            if self._queued_bytes >= _QUEUE_BYTES_MAX:
+            if self._queued_bytes >= self._queue_bytes_max:
                 return False
-            self._queue.append((checked_name(stream), record))
+            self._queue.append((checked_name(stream), record, offset))
             self._queued_bytes += len(record)
             self._accepted += 1
             if not self._sending:
                 self._sending = True
                 loop.call_soon_threadsafe(self._start_sender)
+            if self._linger_s and (len(self._queue) >= self._batch_records or self._queued_bytes >= _BATCH_BYTES_MAX):
+                loop.call_soon_threadsafe(self._hurry.set)
             return True
 
     async def _wait_for_room(self) -> None:
-        while self._queued_bytes >= _QUEUE_BYTES_MAX:
+        while self._queued_bytes >= self._queue_bytes_max:
+            self._hurry.set()
             await self._wait_for_batch()
 
     async def _wait_for_batch(self) -> None:
@@ -100,14 +127,17 @@ class AsyncProducer:
 
     def _take_batch(self) -> tuple[list[Append], int]:
         parts: dict[str, Append] = {}
+        self._awaited = []
         count = size = 0
         with self._lock:
-            while self._queue and count < _BATCH_RECORDS_MAX and len(parts) < _BATCH_STREAMS_MAX:
+            while self._queue and count < self._batch_records and len(parts) < _BATCH_STREAMS_MAX:
                 if count > 0 and size + len(self._queue[0][1]) > _BATCH_BYTES_MAX:
                     break
-                stream, record = self._queue.popleft()
+                stream, record, offset = self._queue.popleft()
                 if stream not in parts:
                     parts[stream] = Append(stream)
+                if offset is not None:
+                    self._awaited.append((stream, len(parts[stream].encoded), offset))
                 parts[stream].encoded.append(record)
                 count, size = count + 1, size + len(record)
             self._queued_bytes -= size
@@ -117,14 +147,23 @@ class AsyncProducer:
     async def _send_all(self) -> None:
         count = 0
         try:
+            if self._linger_s:
+                with suppress(TimeoutError):
+                    await asyncio.wait_for(self._hurry.wait(), self._linger_s)
             while (batch := self._take_batch())[1]:
                 count = batch[1]
-                await _calls.append(self._link, batch[0])
+                self._tell_offsets(await _calls.append(self._link, batch[0]))
+                self._hurry.clear()
                 self.stored += count
                 self._progress.set()
                 self._progress.clear()
         except (Exception, asyncio.CancelledError) as error:
             self._stop(error, count)
+
+    def _tell_offsets(self, receipts: list[Receipt]) -> None:
+        firsts = {receipt.stream: receipt.offset for receipt in receipts}
+        for stream, place, offset in self._awaited:
+            offset.append(firsts[stream] + place)
 
     def _stop(self, cause: BaseException, count: int) -> None:
         rejected = isinstance(cause, (ValueError, TypeError)) or getattr(cause, "outcome", None) == "rejected"

@@ -1,6 +1,7 @@
 """Iterators over pages. They are classes and not generators, so that they can go on after an error or a timeout."""
 
 import math
+import re
 from abc import ABC, abstractmethod
 from collections import deque
 from collections.abc import AsyncIterator, Iterable, Mapping
@@ -12,7 +13,7 @@ from ._background import warn
 from ._errors import NotFound, OffsetNotWritten, OutcomeUnknown
 from ._info import build
 from ._json import given
-from ._link import Call, Link, change, get, segment
+from ._link import Answer, Call, Link, change, get, segment
 from ._records import LastRecords, LogRecord, Record, content_of, kafka_fields_of
 
 T = TypeVar("T")
@@ -22,6 +23,7 @@ Where = str | Iterable[str] | None
 
 _PAGE_ITEMS = 1000
 _WAIT_S = 10
+_NEWER_CONDITION = re.compile(r"[^=]*(\[]|\*=)")
 # Saving a cursor takes a position itself. So a reader that finds nothing saves only after so many.
 _UNSAVED_POSITIONS_MAX = 100_000
 
@@ -54,8 +56,14 @@ def _log_record(record: dict[str, Any]) -> LogRecord:
                      **kafka_fields_of(record))
 
 
-async def read_last(link: Link, prefix: str | None) -> LastRecords:
-    call = get("/v1/log/last", prefix=prefix or None, limit=_PAGE_ITEMS)
+async def read_one(link: Link, stream: str, offset: int, stale: bool) -> Record:
+    answer = await link.run(get(f"{stream_path(stream)}/records/{offset:d}", stale))
+    return Record(*content_of(stream, answer.json), int(answer.headers.get("Cairn-Stream-Id", 0)),
+                  **kafka_fields_of(answer.json))
+
+
+async def read_last(link: Link, prefix: str | None, stale: bool) -> LastRecords:
+    call = get("/v1/log/last", stale, prefix=prefix or None, limit=_PAGE_ITEMS)
     records: list[LogRecord] = []
     while True:
         page = (await link.run(call)).json
@@ -82,10 +90,10 @@ class Paged(AsyncIterator[T], ABC):
 
 
 class Listing(Paged[T]):
-    def __init__(self, link: Link, kind: type[T], path: str, member: str, **query: object) -> None:
+    def __init__(self, link: Link, kind: type[T], path: str, member: str, stale: bool, **query: object) -> None:
         super().__init__(link)
         self._kind, self._member = kind, member
-        self._call: Call | None = get(path, limit=_PAGE_ITEMS, **query)
+        self._call: Call | None = get(path, stale, limit=_PAGE_ITEMS, **query)
 
     async def fetch(self) -> bool:
         if self._call is None:
@@ -98,10 +106,29 @@ class Listing(Paged[T]):
         return True
 
 
+class _FieldWarning:
+    """Warns once that no record has a condition's field, unless another page of the read had it."""
+
+    def __init__(self) -> None:
+        self._waiting, self._is_settled = "", False
+
+    def take(self, answer: Answer, is_last: bool) -> None:
+        if (warning := answer.json.get("warning", "")).startswith("last="):
+            warn("%s", warning)
+        elif warning:
+            self._waiting = self._waiting or warning
+        elif "Cairn-Fields-Found" in answer.headers or any("event" not in one for one in answer.json["records"]):
+            self._is_settled = True
+        if self._waiting and is_last and not self._is_settled:
+            self._is_settled = True
+            warn("%s", self._waiting)
+
+
 class _Reader(Paged[R]):
     """A place is an offset or a position, as `_unit` says."""
 
     _unit: str
+    _last: int | None = None  # start so many records before the end
 
     def __init__(self, link: Link, start: Start, limit: int | None, cursor_path: str | None, where: Where, stale: bool,
                  follows: bool) -> None:
@@ -114,6 +141,7 @@ class _Reader(Paged[R]):
         self._saved: int | None = None  # where the cursor is; None if there is none
         self._unsaved = False  # records have been handed out since
         self._saving: Call | None = None
+        self._field_warning = _FieldWarning()
 
     @abstractmethod
     def _request(self, **query: object) -> Call: ...
@@ -137,7 +165,8 @@ class _Reader(Paged[R]):
                 await self._save_cursor(self._next)
         if self._left <= 0 or (self._next is not None and self._next >= self._end):
             return False
-        page = await self._next_page()
+        answer = await self._next_page()
+        page = answer.json
         records = self._take_page(page)
         if self._cursor_path and self._saved is None and self._cursor_fields() is not None:
             # Create it before the caller gets a record, so that every later move has a condition.
@@ -149,28 +178,33 @@ class _Reader(Paged[R]):
         self.ready.extend(record for record in records if getattr(record, self._unit) < self._end
                           and (since is None or record.timestamp.timestamp() >= since.timestamp()))
         self._left -= len(self.ready)
+        self._field_warning.take(answer, self._left <= 0 or self._next >= min(self._end, page[f"end_{self._unit}"]))
         saves_progress = self._unit == "offset" or (bool(self._where) and not self._follows)
         passed_gap = "expired_before" in page or (saves_progress and self._next != self._saved)
         self._unsaved = bool(page["records"]) or passed_gap
         return True
 
-    async def _next_page(self) -> Any:
+    async def _next_page(self) -> Answer:
         if self._stale:
             call = self._next_request()
             del call.query["consistency"]
             # After a failover, a node may lack what another has shown. Asking the leader makes it wait.
             with suppress(OffsetNotWritten):
-                page = (await self._link.run(call)).json
-                if self._follows or page[f"next_{self._unit}"] != self._next:
-                    return page
-        return (await self._link.run(self._next_request())).json
+                answer = await self._link.run(call)
+                if self._follows or answer.json[f"next_{self._unit}"] != self._next:
+                    return answer
+        return await self._link.run(self._next_request())
 
     def _next_request(self) -> Call:
         start = self._start if self._next is None else self._next
         place = given(from_time=int(start.timestamp() * 1000)) if isinstance(start, datetime) else {"from": start}
+        if self._last is not None and self._next is None and self._saved is None:
+            place = {"last": self._last}
         waits = self._follows and self._next is not None
         call = self._request(limit=min(self._left, _PAGE_ITEMS), wait_ms=_WAIT_S * 1000 if waits else 0,
                              where=self._where or None, **place)
+        if any(_NEWER_CONDITION.match(one) for one in self._where):
+            call.query["where_syntax"] = 2  # an older node would find nothing, but it refuses this
         if waits:
             call.wait_s, call.retry_for = _WAIT_S, math.inf
         return call
@@ -204,9 +238,14 @@ class StreamReader(_Reader[Record]):
                          follows)
         self._stream, self._path, self._stream_id = stream, stream_path(stream) + "/records", stream_id
 
+    @property
+    def place(self) -> tuple[int | None, int | None]:
+        """The offset after the pages so far, and the stream's id."""
+        return self._next, self._stream_id
+
     def _request(self, **query: object) -> Call:
         create = "wait" if self._follows and not self._stream_id else None
-        return get(self._path, stream_id=self._stream_id or None, create=create, **query)
+        return get(self._path, False, stream_id=self._stream_id or None, create=create, **query)
 
     def _take_page(self, page: dict[str, Any]) -> list[Record]:
         self._stream_id = stream_id = page["stream_id"]
@@ -224,13 +263,15 @@ class LogReader(_Reader[LogRecord]):
     _unit = "position"
 
     def __init__(self, link: Link, prefix: str | None, start: Start, limit: int | None, cursor: str | None,
-                 events: bool, where: Where, stale: bool, follows: bool) -> None:
+                 events: bool, where: Where, stale: bool, last: int | None, follows: bool) -> None:
+        if last is not None and start != "earliest":
+            raise ValueError("give `start` or `last`, not both")
         super().__init__(link, start, limit, None if cursor is None else log_cursor_path(cursor), where, stale, follows)
-        self._prefix, self._events = prefix, events
+        self._prefix, self._events, self._last = prefix, events, last
         self._expired_before = 0
 
     def _request(self, **query: object) -> Call:
-        return get("/v1/log/records", prefix=self._prefix or None, **query)
+        return get("/v1/log/records", False, prefix=self._prefix or None, **query)
 
     def _take_page(self, page: dict[str, Any]) -> list[LogRecord]:
         if page.get("expired_before", 0) > self._expired_before:

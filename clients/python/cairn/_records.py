@@ -3,10 +3,10 @@
 from base64 import b64decode, b64encode
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
-from datetime import datetime
+from datetime import UTC, datetime
 from typing import Any, Literal, NamedTuple
 
-from ._json import encode, given, rfc3339
+from ._json import decode, encode, given, rfc3339
 
 Headers = Mapping[str, str | datetime]  #: a datetime is stored as RFC 3339, as `due_header` needs it
 
@@ -50,7 +50,8 @@ def checked_name(stream: object) -> str:
 class Append:
     """One stream's part of an atomic append. Each value, or `Message`, becomes a record.
 
-    Without values, it only checks its conditions. The values are encoded at once.
+    Without values, it only checks its conditions. The values are encoded at once. Two are equal if they have the same
+    stream, conditions and records.
     """
 
     def __init__(self, stream: str, *values: object, expected_offset: int | None = None,
@@ -64,8 +65,29 @@ class Append:
     def is_conditional(self) -> bool:
         return self.expected_offset is not None or self.expected_stream_id is not None
 
+    @property
+    def values(self) -> list[Any]:
+        """As a reader gets them."""
+        return [_value_of(decode(record)) for record in self.encoded]
+
+    def _parts(self) -> tuple[str, list[Any], dict[str, object]]:
+        conditions = given(expected_offset=self.expected_offset, expected_stream_id=self.expected_stream_id)
+        return self.stream, list(map(decode, self.encoded)), conditions
+
+    def __eq__(self, other: object) -> bool:
+        if not isinstance(other, Append):
+            return NotImplemented
+        return self._parts() == other._parts()
+
+    def __hash__(self) -> int:
+        return hash(self.stream)
+
     def __repr__(self) -> str:
-        return f"<Append of {len(self.encoded)} records to {self.stream!r}>"
+        stream, records, conditions = self._parts()
+        shown = (Tombstone(one["key"]) if "tombstone" in one else _value_of(one) if len(one) == 1
+                 else Message(_value_of(one), one.get("key"), one.get("headers")) for one in records)
+        words = [*map(repr, (stream, *shown)), *(f"{name}={value}" for name, value in conditions.items())]
+        return f"Append({', '.join(words)})"
 
 
 def encode_appends(appends: Iterable[Append]) -> bytes:
@@ -114,9 +136,19 @@ class Record(_Content):
 
 @dataclass(frozen=True, slots=True)
 class Job(Record):
-    """A record that a subscription delivers. `attempt` is that of its lease, and starts at 1."""
+    """A record that a subscription delivers. `attempt` is that of its lease, and starts at 1.
 
-    attempt: int
+    To test a handler, give only the fields that it needs: `Job("orders/7", value={"total": 30})`.
+    """
+
+    stream: str = "test"
+    offset: int = 0
+    timestamp: datetime = field(default_factory=lambda: datetime.now(UTC))
+    value: Any = None
+    key: str | bytes | None = None
+    headers: dict[str, str | bytes] = field(default_factory=dict)
+    stream_id: int = 1
+    attempt: int = 1
 
 
 @dataclass(frozen=True, slots=True)
@@ -170,6 +202,7 @@ class Lease:
     attempt: int
     expires: datetime
     records: list[Job]
+    stream_id: int = 0
 
 
 @dataclass(frozen=True, slots=True)

@@ -192,7 +192,7 @@ class Worker:
         if about["leased"] or about["delayed"] or about["lag_records"] is None:
             return False
         # Only the lag shows a record on its way to the dead letters, and those that wait behind it.
-        rows = Listing(self._link, PendingRow, self._path + "/pending", "rows", state="parked")
+        rows = Listing(self._link, PendingRow, self._path + "/pending", "rows", False, state="parked")
         parked = sum([row.end_offset - row.offset async for row in rows])
         return bool(about["blocked"] or about["lag_records"] <= parked)
 

@@ -1,0 +1,114 @@
+"""The Python client's aids for tests, its smaller calls, and its connections."""
+
+from python_support import LIMIT_S, Background, NodeCase, Relay, values, within_limit
+
+import asyncio
+import os
+from unittest import mock
+
+import cairn
+from harness.case import Case, bin_dir, main, wait_until
+
+
+class CountingRelay(Relay):
+    connections = 0
+
+    def _serve(self, client):
+        self.connections += 1
+        super()._serve(client)
+
+
+class Testing(Case):
+    def test_a_dev_node_takes_flags_and_ignores_the_variables(self):
+        self.enterContext(mock.patch.dict(os.environ, CAIRND=str(bin_dir() / "cairnd"), CAIRN_CA="missing"))
+        with cairn.DevNode("--auto-create", "false") as node:
+            self.assertRaises(cairn.NotFound, node.client.append, "s", 1)
+
+            async def append():
+                async with node.async_client() as client:
+                    return await client.append("default", 1)
+
+            self.assertEqual(asyncio.run(append()).offset, 0)
+        node.close()
+        self.assertRaisesRegex(cairn.Error, "--no-such-flag", cairn.DevNode, "--no-such-flag")
+        self.assertRaisesRegex(cairn.Error, "cannot find.*CAIRND", cairn.DevNode, cairnd=self.dir / "missing")
+
+    def test_appends_compare_by_what_they_store(self):
+        append = cairn.Append("s", {"a": 1, "b": (2,)}, cairn.Message(b"x", "k"), expected_offset=0)
+        self.assertEqual(append, cairn.Append("s", {"b": [2], "a": 1}, cairn.Message(b"x", "k"), expected_offset=0))
+        self.assertEqual(append.values, [{"a": 1, "b": [2]}, b"x"])
+        self.assertEqual(eval(repr(append), vars(cairn)), append)
+        others = [cairn.Append("s", 1), cairn.Append("t", 1), cairn.Append("s", 2), cairn.Append("s", 1, 1),
+                  cairn.Append("s", cairn.Message(1, "k")), cairn.Append("s", 1, expected_offset=0)]
+        self.assertEqual(len({*others, cairn.Append("s", 1)}), len(others))
+
+    def test_a_job_needs_no_fields(self):
+        job = cairn.Job(value=1)
+        self.assertEqual((job.value, job.attempt, job.headers, job.tombstone), (1, 1, {}, False))
+
+
+class Calls(NodeCase):
+    def test_one_record_text_and_defaults(self):
+        client, name = self.client, self.name
+        client.set_defaults(name, retention_records=7)
+        receipt = client.append_text(name, '{"é', expected_offset=0)
+        self.assertEqual(client.get(name, 0), next(client.read(name)))
+        self.assertEqual((client.get(name, 0, stale=True).value, receipt.count), ('{"é', 1))
+        self.assertRaises(cairn.OffsetNotWritten, client.get, name, 1)
+        self.assertEqual(client.stream(name, stale=True).settings.retention_records, 7)
+
+    def test_a_producer_tells_offsets_and_lingers_until_a_batch_is_full_or_flushed(self):
+        with self.client.producer(batch_records=3, linger_ms=3_600_000) as producer:
+            producer.send(self.name, 0)
+            producer.send(self.name + "/other", 0)
+            self.assertEqual(within_limit(producer.append, self.name, 1), 1)
+            producer.send(self.name, 2)
+            within_limit(producer.flush)
+        self.assertEqual(values(self.client.read(self.name)), [0, 1, 2])
+
+    def test_a_function_is_asked_for_each_token(self):
+        tokens = ["two words", "", ""]
+        with cairn.Client(self.node.url, token=tokens.pop) as client:
+            client.append(self.name, 1)
+            for why in ("without spaces", "IndexError"):
+                self.assertRaisesRegex(cairn.Unauthenticated, why, client.append, self.name, 1)
+
+    def test_appends_beside_many_followers_share_a_connection(self):
+        relay = CountingRelay(self, self.node)
+        client = self.enterContext(cairn.Client(relay.url))
+        client.create_stream(self.name)
+        followers = [Background(values, client.follow(self.name, limit=1)) for _ in range(80)]
+        wait_until(lambda: relay.connections >= 80, LIMIT_S, "the followers")
+        before = relay.connections
+        for _ in range(200):
+            client.append(self.name + "/other", 1)
+        self.assertLess(relay.connections - before, 170)  # each follower may still open two
+        client.append(self.name, "end")
+        self.assertEqual([one.result() for one in followers], [["end"]] * 80)
+
+    def test_last_counts_the_records_of_the_prefix(self):
+        client, prefix = self.client, self.name + "/"
+        for n in range(5):
+            client.append(f"{prefix}{n % 2}", n)
+            client.append_batch("noise", range(9))
+        self.assertEqual(values(client.read_log(prefix, last=3)), [2, 3, 4])
+        self.assertEqual(values(client.read_log(prefix, last=2, cursor=self.name)), [3, 4])
+        client.append(prefix + "0", 5)
+        self.assertEqual(values(client.follow_log(prefix, last=2, cursor=self.name, limit=1)), [5])
+        self.assertRaises(ValueError, client.read_log, prefix, 0, last=1)
+
+    def test_a_field_that_no_record_has_gets_one_warning(self):
+        client, name = self.client, self.name
+        client.append(name, {"tags": ["paid"], "log.level": "a timeout"})
+        for _ in range(4):  # several pages
+            client.append_batch(name, [{"pad": "x" * 500_000}] * 10)
+        for read in (client.read, client.read_log):
+            with self.assertNoLogs("cairn"):
+                for where, count in (("value.tags[]=paid", 1), ("value.log.level*=time", 1), ("value.tags[]=no", 0)):
+                    self.assertEqual(len(values(read(name, where=where))), count)
+            with self.assertLogs("cairn") as logs:
+                self.assertEqual(values(read(name, where="value.typo=1")), [])
+            self.assertEqual(["value.typo" in line for line in logs.output], [True])
+
+
+main()
