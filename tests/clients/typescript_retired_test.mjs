@@ -7,7 +7,7 @@ import { build, values } from "./typescript_rig.mjs";
 const { Cairn } = await build(dir);
 const [first, , gone] = await startCluster();
 
-test("readers and writers leave a retired node", async () => {
+test("readers and writers leave a retired node", async (t) => {
   const client = () => new Cairn({ servers: [gone.url, first.url], retryForMs: 120_000 }).stream("s");
   await client().append(0);
   const following = client().follow({ limit: 2 })[Symbol.asyncIterator]();
@@ -18,4 +18,10 @@ test("readers and writers leave a retired node", async () => {
   assert.equal((await following.next()).value.value, 1);
   await following.return();
   assert.deepEqual(await values(client().read()), [0, 1]);
+
+  const { mock } = t.mock.method(console, "warn", () => {});
+  assert.equal((await client().describe({ stale: true })).nextOffset, 2);
+  const alone = new Cairn(gone.url).stream("s");
+  for (let n = 0; n < 2; ++n) assert.equal((await alone.describe({ stale: true })).nextOffset, 1);
+  assert.equal(mock.callCount(), 1);
 });

@@ -1,9 +1,10 @@
 import { checkFields } from "./errors.js";
 import { fromApi } from "./json.js";
-import { Link } from "./link.js";
+import { escaped, Link } from "./link.js";
 import { Log } from "./log.js";
 import type { CallOptions, ClientOptions, QueryOptions } from "./options.js";
-import { type Append, encodeAppends, keyedCall, type Receipt, receiptOf, type WriteOptions } from "./records.js";
+import { LogProducer, type ProducerOptions } from "./producer.js";
+import { type Append, appendCall, encodeAppends, type Receipt, receiptOf, type WriteOptions } from "./records.js";
 import { Stream, type StreamInfo, type StreamSettings } from "./stream.js";
 import { Subscription, type SubscriptionInfo } from "./subscription.js";
 
@@ -14,6 +15,13 @@ export interface LogCursorInfo {
   endPosition: number;
   /** The age of the next record with the prefix. */
   lagMs: number;
+  /** The cluster's retention has overtaken it, up to this position. */
+  expiredBefore?: number;
+}
+
+export interface AtomicOptions extends WriteOptions {
+  /** A missed condition leaves `idempotencyKey` unused, so that you can decide again and append with the same key. */
+  retryConflicts?: boolean | undefined;
 }
 
 /** A client of one cluster. Share it between concurrent calls. It holds nothing that needs closing. */
@@ -38,10 +46,15 @@ export class Cairn {
   }
 
   /** Appends to several streams, exactly once: all conditions hold and everything is stored, or nothing is. */
-  async appendAtomic(appends: readonly Append[], options: WriteOptions = {}): Promise<Receipt[]> {
-    checkFields("options", options, ["signal", "idempotencyKey"]);
-    const call = keyedCall("/v1/append", `{"appends":${encodeAppends(appends, this.#link.strict)}}`, options);
+  async appendAtomic(appends: readonly Append[], options: AtomicOptions = {}): Promise<Receipt[]> {
+    checkFields("options", options, ["signal", "idempotencyKey", "retryConflicts"]);
+    const call = appendCall("/v1/append", `{"appends":${encodeAppends(appends, this.#link.strict)}}`, options, appends);
     return (await this.#link.call<{ appends: object[] }>(call)).body.appends.map(fromApi<Receipt>).map(receiptOf);
+  }
+
+  /** As stream(name).producer(), for any streams. */
+  producer<T = unknown>(options: ProducerOptions = {}): LogProducer<T> {
+    return new LogProducer(this.#link, options);
   }
 
   /** In the order of their names. */
@@ -56,6 +69,10 @@ export class Cairn {
 
   logCursors(options: QueryOptions = {}): AsyncGenerator<LogCursorInfo, void> {
     return this.#link.list("/v1/log/cursors", "cursors", {}, options);
+  }
+
+  async logCursor(name: string, options: QueryOptions = {}): Promise<LogCursorInfo> {
+    return fromApi((await this.#link.get(`/v1/log/cursors/${escaped(name)}`, {}, options)).body);
   }
 
   /** Replaces the settings that new streams with this prefix get. */

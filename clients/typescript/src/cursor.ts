@@ -1,6 +1,6 @@
 import { checkFields, hasCode } from "./errors.js";
 import { fromApi } from "./json.js";
-import type { Link } from "./link.js";
+import type { Call, Link } from "./link.js";
 import type { CallOptions, QueryOptions } from "./options.js";
 
 /** @internal */
@@ -31,11 +31,16 @@ export class Cursor {
   }
 
   /** With `expected`, fails with `expected-offset-missed` if the cursor is elsewhere. */
-  async set(next: number, options: CallOptions & { expected?: number | undefined } = {}): Promise<void> {
+  set(next: number, options: CallOptions & { expected?: number | undefined } = {}): Promise<void> {
+    return this.setWith(next, options, {});
+  }
+
+  /** @internal */
+  async setWith(next: number, options: CallOptions & { expected?: number | undefined }, more: Partial<Call>) {
     checkFields("options", options, ["signal", "expected"]);
     const body = { [this.#unit]: next, prefix: this.#prefix, expected: options.expected };
     try {
-      await this.#link.change("PUT", this.#path, body, { signal: options.signal });
+      await this.#link.change("PUT", this.#path, body, { signal: options.signal }, more);
     } catch (error) {
       // The condition may have failed because an earlier attempt succeeded.
       const inDoubt = hasCode(error, "expected-offset-missed") && error.outcome === "unknown";

@@ -22,6 +22,7 @@ export type ErrorCode =
   // These come from the client itself.
   | "aborted"
   | "bad-answer"
+  | "dev-node-failed"
   | "handler-timeout"
   | "handlers-stuck"
   | "node-too-old"
@@ -51,6 +52,7 @@ interface Details extends ErrorOptions {
   status?: number;
   outcome?: Outcome;
   facts?: Facts;
+  idempotencyKey?: string | undefined;
 }
 
 /** @internal Makes `instanceof` work in a program that has loaded both the ES module and the CommonJS build. */
@@ -74,6 +76,8 @@ export class CairnError extends Error {
   /** Set for every write. It covers all attempts of the call. */
   readonly outcome: Outcome | undefined;
   readonly facts: Facts;
+  /** Of an append. Within 10 minutes, it is safe to repeat the append with this key. */
+  readonly idempotencyKey: string | undefined;
 
   constructor(code: ErrorCode, message: string, details: Details = {}) {
     super(message, details);
@@ -81,6 +85,7 @@ export class CairnError extends Error {
     this.status = details.status;
     this.outcome = details.outcome;
     this.facts = details.facts ?? {};
+    this.idempotencyKey = details.idempotencyKey;
   }
 }
 

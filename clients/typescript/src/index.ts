@@ -1,11 +1,13 @@
-export { Cairn, type LogCursorInfo } from "./client.js";
+export { Cairn, type AtomicOptions, type LogCursorInfo } from "./client.js";
 export type { Cursor } from "./cursor.js";
+export type { Decide, DecideOptions, Decision } from "./deciding.js";
 export { CairnError, type ErrorCode, type Facts, type Outcome } from "./errors.js";
 export type { LastRecords, Log, LogEvent, LogReadOptions, LogRecord } from "./log.js";
 export type { CallOptions, ClientOptions, QueryOptions } from "./options.js";
 export type { ReadOptions } from "./pages.js";
-export type { Producer, ProducerOptions } from "./producer.js";
+export type { LogProducer, Producer, ProducerOptions } from "./producer.js";
 export type { Append, NewRecord, Receipt, RecordFields, StoredRecord, Tombstone, WriteOptions } from "./records.js";
 export type * from "./stream.js";
 export type * from "./subscription.js";
+export { type DevNode, type DevNodeOptions, makeJob, startDevNode } from "./testing.js";
 export { Delay, type Delivery, GiveUp, type Handler, type Result, RetryLater, type WorkOptions } from "./worker.js";

@@ -20,6 +20,8 @@ export interface Call extends CallOptions {
   write?: "repeatable" | "once";
   /** Refusals that prove that no earlier attempt was stored, and that none will be. */
   settledBy?: ErrorCode[];
+  /** If given, such a refusal proves it only with these facts. */
+  settles?: (facts: Facts) => boolean;
   /** How long the node may hold the answer. */
   waitMs?: number;
   requestTimeoutMs?: number;
@@ -49,6 +51,13 @@ interface Failure {
 /** Nodes remember an idempotency key for ten minutes. A later retry could be stored again. */
 const DOUBT_MS_MAX = 9 * 60_000;
 const TIMER_MS_MAX = 2 ** 30;
+/** What older nodes say about a feature that they lack. */
+const TOO_OLD: [RegExp, string][] = [
+  [/^(unknown|duplicate) query parameter 'where'/, "`where`"],
+  [/^unknown query parameter 'where_syntax'/, "`[]` and `*=`"],
+  [/^unknown query parameter 'last'/, "`last`"],
+  [/^(unknown|the) header Cairn-Retry-Conflicts($| is not supported)/i, "`retryConflicts`"],
+];
 
 /** A name as one part of a path. fetch would resolve dots, and the call would hit something else. */
 export function escaped(name: string): string {
@@ -77,8 +86,9 @@ function refusal(status: number, problem: Record<string, unknown> | undefined, t
     const message = `status ${status}, but not an answer of Cairn: ${JSON.stringify(text.slice(0, 200))}`;
     return { code: "bad-answer", message, status, mayBeStored: status < 400 || status >= 500, mayPass };
   }
-  if (status === 400 && /^(unknown|duplicate) query parameter 'where'/.test(String(problem.detail))) {
-    const message = "this node is too old for `where`: upgrade it";
+  const lacking = status === 400 && TOO_OLD.find(([words]) => words.test(String(problem.detail)));
+  if (lacking) {
+    const message = `this node is too old for ${lacking[1]}: upgrade it`;
     return { code: "node-too-old", message, status, mayBeStored: false, mayPass };
   }
   const common = ["type", "title", "status", "detail", "code", "outcome"];
@@ -87,9 +97,10 @@ function refusal(status: number, problem: Record<string, unknown> | undefined, t
   return { code: problem.code, message: String(problem.detail), status, facts, mayBeStored, mayPass };
 }
 
-function toError(failure: Failure, outcome: Outcome | undefined): CairnError {
+function toError(failure: Failure, outcome: Outcome | undefined, call: Call): CairnError {
   const message = failure.message + (outcome === "unknown" ? " (the write may have been stored)" : "");
-  return new CairnError(failure.code, message, { ...failure, outcome });
+  const idempotencyKey = call.headers?.["Idempotency-Key"];
+  return new CairnError(failure.code, message, { ...failure, outcome, idempotencyKey });
 }
 
 export class Link {
@@ -100,11 +111,13 @@ export class Link {
   readonly #token: ClientOptions["token"];
   #current = 0;
   #hasWarned = false;
+  /** Addresses. */
+  readonly #retired = new Set<string>();
   /** Of the first node that answered. Nodes of other clusters then answer 421. */
   #cluster: string | null = null;
 
   constructor(options: ClientOptions) {
-    const known = ["servers", "token", "retryForMs", "requestTimeoutMs", "strictValues", "onRetry", "fetch"];
+    const known = ["servers", "token", "tokenFile", "retryForMs", "requestTimeoutMs", "strictValues", "onRetry", "fetch"];
     checkFields("options", options, known);
     checkRange("requestTimeoutMs", options.requestTimeoutMs ?? 1, 1, TIMER_MS_MAX);
     if (options.retryForMs !== Infinity) checkRange("retryForMs", options.retryForMs ?? 0, 0, TIMER_MS_MAX);
@@ -130,11 +143,12 @@ export class Link {
   }
 
   /** A write without an idempotency key. Only PUT and PATCH are safe to repeat. */
-  async change<T>(method: string, path: string, body: object | undefined, options: CallOptions): Promise<T> {
+  async change<T>(method: string, path: string, body: object | undefined, options: CallOptions, more = {}): Promise<T> {
     checkFields("options", options, ["signal"]);
     const { signal } = options;
     const write = method === "PUT" || method === "PATCH" ? "repeatable" : "once";
-    return fromApi((await this.call({ method, path, body: body && stringify(toApi(body)), write, signal })).body);
+    const call = { method, path, body: body && stringify(toApi(body)), write, signal, ...more } as const;
+    return fromApi((await this.call(call)).body);
   }
 
   async call<T>(call: Call): Promise<Answer<T>> {
@@ -146,7 +160,7 @@ export class Link {
     const interrupted = (cause: unknown) => {
       if (doubtSince === undefined) return cause;
       const code = call.signal?.aborted ? "aborted" : "unreachable";
-      return toError({ code, message: String(cause), cause, mayBeStored: true, mayPass: false }, "unknown");
+      return toError({ code, message: String(cause), cause, mayBeStored: true, mayPass: false }, "unknown", call);
     };
     for (let count = 1; ; ++count) {
       const node = this.#current;
@@ -160,10 +174,11 @@ export class Link {
         throw interrupted(error);
       }
       if (call.write && failure.mayBeStored) doubtSince ??= sentAt;
-      else if (call.settledBy?.includes(failure.code)) doubtSince = undefined;
+      else if (call.settledBy?.includes(failure.code) && call.settles?.(failure.facts ?? {}) !== false)
+        doubtSince = undefined;
       if (call.signal?.aborted) throw interrupted(call.signal.reason);
 
-      const error = toError(failure, call.write && (doubtSince === undefined ? "rejected" : "unknown"));
+      const error = toError(failure, call.write && (doubtSince === undefined ? "rejected" : "unknown"), call);
       const hasUntried = count < this.#servers.length;
       // An address that is wrong must not end the call while another one may only be down.
       if (!failure.mayPass && ["unreachable", "wrong-port", "node-too-old"].includes(failure.code)) {
@@ -192,6 +207,17 @@ export class Link {
     if (this.#cluster !== null || this.#hasWarned || code !== "unreachable") return;
     this.#hasWarned = true;
     console.warn(`cairn: retrying: ${message}`);
+  }
+
+  /** A retired node has old data. Its answer counts only if every address has such a node. */
+  #passesOver(server: string, cause: string | null): boolean {
+    const isNews = !this.#retired.delete(server);
+    if (cause === null) return false;
+    this.#retired.add(server);
+    if (this.#servers.some((one) => !this.#retired.has(one))) return true;
+    const advice = "name the nodes that have taken over";
+    if (isNews) console.warn(`cairn: ${server} is retired (${cause}), so its data is old: ${advice}`);
+    return false;
   }
 
   /** Moves to a node that answers, so that a call with only one attempt does not spend it on a dead one. */
@@ -259,6 +285,11 @@ export class Link {
       if (isOurs) body = parse(text || "{}") as Record<string, unknown>;
     } catch {
       // Reported as a bad answer below.
+    }
+    const cause = response.headers.get("Cairn-Retired");
+    if (call.method === "GET" && this.#passesOver(server, cause)) {
+      const message = `${server}: this node is retired (${cause})`;
+      return { code: "unavailable", message, mayBeStored: false, mayPass: true };
     }
     if (!response.ok || !body) {
       const failure = refusal(response.status, body, text);

@@ -24,6 +24,8 @@ export interface LogEvent {
 export interface LogReadOptions extends ReadOptions {
   /** Also yield deletions and trims. */
   events?: boolean;
+  /** Start so many of these records before the end. A `from` of -N counts the positions of all streams instead. */
+  last?: number | undefined;
 }
 
 export interface LastRecords<T = unknown> {
@@ -62,15 +64,18 @@ export class Log<T = unknown> {
   }
 
   async *#records(options: LogReadOptions, follows: boolean): AsyncGenerator<LogRecord<T> | LogEvent, void> {
-    checkFields("options", options, [...READ_OPTIONS, "events"]);
-    const place = options.cursor === undefined ? undefined : await this.cursor(options.cursor).place(options);
+    checkFields("options", options, [...READ_OPTIONS, "events", "last"]);
+    if (options.last !== undefined && options.from !== undefined) throw new TypeError("last: not with `from`");
+    const cursor = options.cursor === undefined ? undefined : this.cursor(options.cursor);
+    const place = await cursor?.place(options);
     if (place && this.#prefix !== undefined && place.prefix !== this.#prefix) {
       throw new TypeError(`cursor "${options.cursor}" has the prefix "${place.prefix}", not "${this.#prefix}"`);
     }
+    const query = { prefix: this.#prefix ?? place?.prefix };
     yield* readPages(
       this.#link,
-      { path: "/v1/log/records", query: { prefix: this.#prefix ?? place?.prefix }, follows },
-      { ...options, from: place?.next ?? options.from },
+      { path: "/v1/log/records", query, follows, cursor, saved: place?.next },
+      { ...options, from: place?.next ?? options.from, last: place ? undefined : options.last },
       (item) => {
         if (item.event) return options.events ? fromApi<LogEvent>(item) : undefined;
         return logRecord<T>(item);

@@ -9,6 +9,8 @@ export interface ClientOptions {
   servers?: string | readonly string[] | undefined;
   /** A bearer token, or a function that is asked before each request. Default: CAIRN_TOKEN_FILE, else CAIRN_TOKEN. */
   token?: string | (() => string | Promise<string>) | undefined;
+  /** A file with the token, which is read before each request. Only for Node.js. */
+  tokenFile?: string | undefined;
   /** A call is repeated for this long after its first failure, if that is safe and may help. Default 30,000. */
   retryForMs?: number;
   /** An attempt fails after this long without progress. Default 15,000. */
@@ -40,7 +42,7 @@ const host = globalThis as { process?: NodeProcess; location?: { origin: string 
 const variable = (name: string) => host.process?.env?.[name] || undefined;
 
 export function tokenOf(options: ClientOptions): ClientOptions["token"] {
-  const file = variable("CAIRN_TOKEN_FILE");
+  const file = options.tokenFile ?? variable("CAIRN_TOKEN_FILE");
   if (options.token !== undefined || !file) return options.token ?? variable("CAIRN_TOKEN");
   return () => host.process!.getBuiltinModule("node:fs").readFileSync(file, "utf8");
 }

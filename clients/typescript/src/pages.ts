@@ -2,6 +2,7 @@
 //
 // Invariant: after the first answer, each request names an exact place. So a retry on any node
 // neither skips nor repeats a record.
+import type { Cursor } from "./cursor.js";
 import { checkRange, hasCode } from "./errors.js";
 import { isDate } from "./json.js";
 import type { Answer, Link, Query } from "./link.js";
@@ -14,16 +15,21 @@ export interface ReadOptions extends QueryOptions {
    * It is looked up when the iteration starts.
    */
   from?: number | Date | "earliest" | "latest" | undefined;
-  /** Start at this cursor if it exists, else at `from`. Reading does not move it. */
+  /** Start at this cursor if it exists, else at `from`. Reading moves it only with `saveCursor`. */
   cursor?: string;
+  /** Move the cursor each time the loop has finished a page. After a crash or a `break`, that page comes again. */
+  saveCursor?: boolean;
   /** End after this many records. */
   limit?: number;
-  /** The node sends only records that meet these conditions: `key=ada`, `header.type^=order.`, `value.country!=DE`. */
+  /**
+   * The node sends only records that meet these conditions: `key=ada`, `header.type^=order.`, `value.country!=DE`,
+   * `value.tags[]=paid`, `value*=timeout`. If no record has a condition's field, there is one warning.
+   */
   where?: string | readonly string[] | undefined;
 }
 
 /** @internal */
-export const READ_OPTIONS = ["signal", "stale", "from", "cursor", "limit", "where"];
+export const READ_OPTIONS = ["signal", "stale", "from", "cursor", "saveCursor", "limit", "where"];
 
 /** @internal */
 export interface Item extends ApiRecord {
@@ -40,42 +46,86 @@ interface Page {
   next_position?: number;
   end_position?: number;
   expired_before?: number;
+  warning?: string;
+}
+
+interface Source {
+  path: string;
+  query: Query;
+  follows: boolean;
+  cursor?: Cursor | undefined;
+  /** Where the cursor is, if it exists. */
+  saved?: number | undefined;
+  /** Called after the records of each page. */
+  onPlace?: (next: number, streamId?: number) => void;
 }
 
 /** Below the idle timeouts of common proxies. */
 const WAIT_MS = 20_000;
 const PAGE_RECORDS = 10_000;
+/** Saving a cursor takes a position itself. So a reader that finds nothing saves only after so many. */
+const UNSAVED_POSITIONS_MAX = 100_000;
+
+/** Warns once that no record has a condition's field, unless another page of the read had it. */
+function fieldWarner(): (answer: Answer<Page>, isLast: boolean) => void {
+  let waiting: string | undefined;
+  let isSettled = false;
+  return ({ body: { warning, records }, headers }, isLast) => {
+    if (warning?.startsWith("last=")) console.warn(`cairn: ${warning}`);
+    else if (warning) waiting ??= warning;
+    else isSettled ||= headers.has("Cairn-Fields-Found") || records.some((one) => !one.event);
+    if (!waiting || isSettled || !isLast) return;
+    isSettled = true;
+    console.warn(`cairn: ${waiting}`);
+  };
+}
+
+/** Moves the cursor of a read. Each move has a condition, which exposes a second reader. */
+function cursorSaver({ cursor, saved, follows }: Source, { saveCursor, signal }: ReadOptions) {
+  if (!saveCursor) return undefined;
+  if (!cursor) throw new TypeError("saveCursor needs a cursor");
+  return async (page: Page, next: number, hasNews: boolean): Promise<void> => {
+    if (page.stream_id === 0 || next === saved) return;
+    if (saved !== undefined && !hasNews && next <= saved + UNSAVED_POSITIONS_MAX) return;
+    await cursor.setWith(next, { expected: saved, signal }, follows ? { retryForMs: Infinity } : {});
+    saved = next;
+  };
+}
 
 /** @internal Yields what `take` makes of each item, unless that is undefined. */
 export async function* readPages<T>(
   link: Link,
-  source: { path: string; query: Query; follows: boolean },
-  options: ReadOptions,
+  source: Source,
+  options: ReadOptions & { last?: number | undefined },
   take: (item: Item, streamId: number) => T | undefined,
 ): AsyncGenerator<T, void> {
-  const { from, signal } = options;
+  const { from, last, signal } = options;
   if (options.limit !== undefined) checkRange("limit", options.limit, 0, Number.MAX_SAFE_INTEGER);
   const where = [options.where ?? []].flat();
   if (where.some((one) => typeof one !== "string"))
     throw new TypeError('where: expected a string such as "value.country=DE", or an array of them');
+  // An older node would find nothing with these forms, but it refuses the parameter.
+  const filter = { where, where_syntax: where.some((one) => /^[^=]*(\[]|\*=)/.test(one)) ? 2 : undefined };
   let left = options.limit ?? Infinity;
   const since = isDate(from) ? from : undefined;
-  let query: Query = { ...source.query, ...(isDate(from) ? { from_time: from.toISOString() } : { from }) };
+  let query: Query = { ...source.query, ...(isDate(from) ? { from_time: from.toISOString() } : { from, last }) };
   let end = Infinity;
   let stalled = false;
   let expiredBefore = 0;
+  const [warnOfField, save] = [fieldWarner(), cursorSaver(source, options)];
   for (let first = true; left > 0; first = false) {
     // The first request does not wait: asking for `latest` again after a failure would skip records.
     const waits = source.follows && !first;
     const waitMs = waits ? WAIT_MS : 0;
-    const asked = { ...query, where, limit: Math.min(left, PAGE_RECORDS), wait_ms: waitMs };
+    const asked = { ...query, ...filter, limit: Math.min(left, PAGE_RECORDS), wait_ms: waitMs };
     const ask = (stale: boolean | undefined): Promise<Answer<Page>> =>
       link.get<Page>(source.path, asked, { signal, stale }, waits ? { waitMs, retryForMs: Infinity } : {});
     // After a failover, a stale node may lack what another has shown. Asking the leader makes it wait.
-    const { body } = await ask(options.stale && !stalled).catch((error: unknown) => {
+    const answer = await ask(options.stale && !stalled).catch((error: unknown) => {
       if (options.stale && hasCode(error, "offset-not-written")) return ask(false);
       throw error;
     });
+    const { body } = answer;
     if (body.expired_before && body.expired_before > expiredBefore) {
       expiredBefore = body.expired_before;
       console.warn(
@@ -84,8 +134,13 @@ export async function* readPages<T>(
       );
     }
     if (first && !source.follows) end = (body.end_offset ?? body.end_position)!;
+    const next = Math.min((body.next_offset ?? body.next_position)!, end);
+    warnOfField(answer, next >= Math.min(end, (body.end_offset ?? body.end_position)!) || body.records.length >= left);
+    const [head] = body.records;
+    // Created before the caller gets a record, so that a crash in the first page skips none.
+    if (first) await save?.(body, Math.min(head?.position ?? head?.offset ?? next, next), false);
     for (const item of body.records) {
-      if ((item.position ?? item.offset) >= end) return;
+      if ((item.position ?? item.offset) >= end) break;
       // A time in the future starts at the end, before records that are still too early.
       const taken = since && new Date(item.timestamp) < since ? undefined : take(item, body.stream_id ?? 0);
       if (taken === undefined) continue;
@@ -93,7 +148,9 @@ export async function* readPages<T>(
       yield taken;
       --left;
     }
-    const next: number = (body.next_offset ?? body.next_position)!;
+    const savesProgress = body.next_offset !== undefined || (where.length > 0 && !source.follows);
+    await save?.(body, next, head !== undefined || savesProgress || body.expired_before !== undefined);
+    source.onPlace?.(next, body.stream_id);
     if (next >= end) return;
     stalled = !source.follows && next === query.from;
     query = { ...source.query, from: next, stream_id: body.stream_id || query.stream_id };

@@ -1,5 +1,5 @@
 // Records and appends, and their form in requests and answers.
-import { checkFields } from "./errors.js";
+import { checkFields, type Facts } from "./errors.js";
 import { kindOf, randomId, stringify } from "./json.js";
 import type { Call } from "./link.js";
 import type { CallOptions } from "./options.js";
@@ -66,6 +66,8 @@ export interface Receipt {
   position: number;
   /** 0: the stream does not exist, or an older node does not say. */
   streamId: number;
+  /** The offset after the records. */
+  nextOffset: number;
 }
 
 /** @internal */
@@ -156,7 +158,7 @@ export function encodeAppends(appends: readonly Append[], strict: boolean): stri
 
 /** @internal An undefined id would turn `expectedStreamId: receipt.streamId` into no condition. */
 export function receiptOf(told: Omit<Receipt, "streamId">): Receipt {
-  return { streamId: 0, ...told };
+  return { streamId: 0, ...told, nextOffset: told.offset + told.count };
 }
 
 /** @internal A POST that is stored at most once, however often it is sent. */
@@ -165,4 +167,19 @@ export function keyedCall(path: string, body: string, options: WriteOptions): Ca
   // A node looks up the key before the condition, and remembers a missed condition with it.
   const settledBy = ["expected-offset-missed"];
   return { method: "POST", path, body, headers, write: "repeatable", settledBy, signal: options.signal };
+}
+
+/** @internal As keyedCall, for the requests that take `retryConflicts`. */
+export function appendCall(
+  path: string,
+  body: string,
+  options: WriteOptions & { retryConflicts?: boolean | undefined },
+  appends: readonly Pick<Append, "stream" | "expectedOffset">[],
+): Call {
+  const call = keyedCall(path, body, options);
+  if (!options.retryConflicts) return call;
+  // An attempt may still be on its way. It can do no harm once the stream has passed its offset.
+  const settles = ({ stream, nextOffset = 0 }: Facts) =>
+    appends.some((one) => one.stream === stream && (one.expectedOffset ?? Infinity) < nextOffset);
+  return { ...call, headers: { ...call.headers, "Cairn-Retry-Conflicts": "true" }, settles };
 }

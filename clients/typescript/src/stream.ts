@@ -1,11 +1,12 @@
 import { Cursor } from "./cursor.js";
+import { type Decide, type DecideOptions, Decider, type Decision } from "./deciding.js";
 import { checkFields } from "./errors.js";
 import { fromApi } from "./json.js";
 import { escaped, type Link } from "./link.js";
 import type { CallOptions, QueryOptions } from "./options.js";
 import { READ_OPTIONS, type ReadOptions, readPages } from "./pages.js";
 import { Producer, type ProducerOptions } from "./producer.js";
-import { decodeRecord, encodeRecord, keyedCall, receiptOf } from "./records.js";
+import { appendCall, decodeRecord, encodeRecord, receiptOf } from "./records.js";
 import type { ApiRecord, NewRecord, Receipt, RecordFields, StoredRecord, Tombstone, WriteOptions } from "./records.js";
 
 /** null: the default. For a limit, that is 0: none. */
@@ -50,10 +51,12 @@ export interface AppendOptions extends WriteOptions {
   expectedOffset?: number | undefined;
   /** Likewise, only if the stream has this id. 0: only if it does not exist. */
   expectedStreamId?: number | undefined;
+  /** A missed condition leaves `idempotencyKey` unused, so that you can decide again and append with the same key. */
+  retryConflicts?: boolean | undefined;
 }
 
 /** The conditions of a trim or a deletion are those of an append. */
-export type RemoveOptions = Omit<AppendOptions, "idempotencyKey">;
+export type RemoveOptions = Omit<AppendOptions, "idempotencyKey" | "retryConflicts">;
 
 export interface StreamReadOptions extends ReadOptions {
   /** Fail with `stream-deleted` if the name now means another stream. Keep it with an offset that you save. */
@@ -61,7 +64,7 @@ export interface StreamReadOptions extends ReadOptions {
 }
 
 const REMOVE_OPTIONS = ["signal", "expectedOffset", "expectedStreamId"];
-const APPEND_OPTIONS = [...REMOVE_OPTIONS, "idempotencyKey"];
+const APPEND_OPTIONS = [...REMOVE_OPTIONS, "idempotencyKey", "retryConflicts"];
 
 function conditionHeaders({ expectedOffset, expectedStreamId }: RemoveOptions): Record<string, string> {
   const headers: Record<string, string> = {};
@@ -88,8 +91,9 @@ export class Stream<T = unknown> {
     if (typeof options !== "object")
       throw new TypeError("options: expected an object, as in stream(name).append(value, options)");
     checkFields("options", options, [...APPEND_OPTIONS, "key", "headers"]);
-    const { key, headers, signal, idempotencyKey, expectedOffset, expectedStreamId } = options;
-    return this.appendBatch([{ value, key, headers }], { signal, idempotencyKey, expectedOffset, expectedStreamId });
+    const { key, headers, signal, idempotencyKey, expectedOffset, expectedStreamId, retryConflicts } = options;
+    const ofBatch = { signal, idempotencyKey, expectedOffset, expectedStreamId, retryConflicts };
+    return this.appendBatch([{ value, key, headers }], ofBatch);
   }
 
   /** Stores all of the records or none, exactly once. */
@@ -103,6 +107,15 @@ export class Stream<T = unknown> {
     return this.#store("text/plain", text, options);
   }
 
+  /**
+   * Loads the stream, and appends the records that `decide` returns, once for each key. If another writer comes
+   * between, `decide` runs again. What it throws is passed on. But if the request with this key is stored already,
+   * this reports success, whatever `decide` would say now. Each new record gets the key as its header `cairn-request`.
+   */
+  async decide(decide: Decide<T>, options: DecideOptions): Promise<Decision> {
+    return new Decider<T>(this.#link, this.name, options).run(decide);
+  }
+
   #storeBatch(encoded: string[], options: AppendOptions): Promise<Receipt> {
     return this.#store("application/vnd.cairn.records+json", `{"records":[${encoded.join()}]}`, options);
   }
@@ -110,13 +123,16 @@ export class Stream<T = unknown> {
   async #store(type: string, body: string, options: AppendOptions): Promise<Receipt> {
     if (typeof body !== "string") throw new TypeError("the text is not a string");
     checkFields("options", options, APPEND_OPTIONS);
-    const call = keyedCall(`${this.#path}/records`, body, options);
+    const call = appendCall(`${this.#path}/records`, body, options, [{ ...options, stream: this.name }]);
     const headers = { ...call.headers, ...conditionHeaders(options), "Content-Type": type };
     return receiptOf(fromApi((await this.#link.call({ ...call, headers })).body));
   }
 
   producer(options: ProducerOptions = {}): Producer<T> {
-    return new Producer((records) => this.#storeBatch(records, { signal: options.signal }), options, this.#link.strict);
+    const store = async (parts: Map<string, string[]>) => [
+      await this.#storeBatch(parts.get(this.name)!, { signal: options.signal }),
+    ];
+    return new Producer(this.name, store, options, this.#link.strict);
   }
 
   async get(offset: number, options: QueryOptions = {}): Promise<StreamRecord<T>> {
@@ -137,11 +153,12 @@ export class Stream<T = unknown> {
 
   async *#records(options: StreamReadOptions, follows: boolean): AsyncGenerator<StreamRecord<T>, void> {
     checkFields("options", options, [...READ_OPTIONS, "streamId"]);
-    const place = options.cursor === undefined ? undefined : await this.cursor(options.cursor).place(options);
+    const cursor = options.cursor === undefined ? undefined : this.cursor(options.cursor);
+    const place = await cursor?.place(options);
     const query = { stream_id: options.streamId ?? place?.streamId, create: follows ? "wait" : undefined };
     yield* readPages(
       this.#link,
-      { path: `${this.#path}/records`, query, follows },
+      { path: `${this.#path}/records`, query, follows, cursor, saved: place?.next },
       { ...options, from: place?.next ?? options.from },
       (item, streamId) => Object.assign(decodeRecord<T>(this.name, item), { streamId }),
     );

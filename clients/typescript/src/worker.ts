@@ -37,6 +37,8 @@ export interface WorkOptions {
   records?: number;
   /** After this time, a handler's record is retried. If `concurrency` such handlers run on, work fails. */
   maxTimeMs?: number | undefined;
+  /** Also resolve when all records are done or parked. */
+  untilIdle?: boolean;
   /** Shown by pending(). Each process needs its own, so that a suspect record can run alone. Default: a random one. */
   worker?: string;
   /** Gets what handlers throw, lost leases, and why acks wait or fail. Default: console.error. A throw ends work. */
@@ -93,6 +95,7 @@ interface Held {
 
 /** Short, so that shutdown can wait for the answer. Aborting a pull could lose leases that were just granted. */
 const PULL_WAIT_MS = 1000;
+const IDLE_WAIT_MS = 100;
 /** A tenth of the shortest lease. */
 const RENEW_CHECK_MS = 100;
 /** For so long, a call tries again by itself, and nothing is reported. */
@@ -155,7 +158,8 @@ export class Worker<T> {
   #records: number;
 
   constructor(subscription: Subscription<T>, handler: Handler<T>, options: WorkOptions) {
-    checkFields("options", options, ["signal", "concurrency", "records", "maxTimeMs", "worker", "onError"]);
+    const known = ["signal", "concurrency", "records", "maxTimeMs", "untilIdle", "worker", "onError"];
+    checkFields("options", options, known);
     checkRange("concurrency", options.concurrency ?? 1, 1, 1000);
     if (typeof handler !== "function") throw new TypeError("the handler is not a function");
     this.#subscription = subscription;
@@ -179,15 +183,20 @@ export class Worker<T> {
       // Only the warning about a topic's partitions. It is normal for a worker to start before its streams exist.
       if (warning?.includes(`${settings.stream}~`)) console.warn(`subscription ${this.#subscription.name}: ${warning}`);
       renewing = this.#renew(drained.signal);
-      while (!stop.aborted) {
+      const { untilIdle } = this.#options;
+      for (let wasEmpty = false; !stop.aborted; ) {
         const leases = (this.#options.concurrency ?? 1) - running.size;
         if (leases === 0) {
           await new Promise<void>((resolve) => (wake = resolve));
           continue;
         }
         await this.#limit.check(this.#options.concurrency ?? 1);
-        const wanted = { leases, records: this.#records, waitMs: PULL_WAIT_MS, worker };
-        for (const lease of await this.#subscription.pullWith(wanted, { retryForMs: Infinity, stop })) {
+        const isSettled = untilIdle && wasEmpty && running.size === 0 && (await this.#allParked(stop));
+        const wanted = { leases, records: this.#records, waitMs: untilIdle ? IDLE_WAIT_MS : PULL_WAIT_MS, worker };
+        const pulled = await this.#subscription.pullWith(wanted, { retryForMs: Infinity, stop });
+        wasEmpty = pulled.length === 0;
+        if (isSettled && wasEmpty) break;
+        for (const lease of pulled) {
           const task: Promise<void> = this.#hold(lease).then(() => {
             running.delete(task);
             wake();
@@ -203,6 +212,21 @@ export class Worker<T> {
     await Promise.all([renewing, watching]);
     unwatch();
     if (this.#failure) throw this.#failure.error;
+  }
+
+  async #allParked(signal: AbortSignal): Promise<boolean> {
+    try {
+      const { leased, delayed, lagRecords, blocked } = await this.#subscription.describe({ signal });
+      if (leased > 0 || delayed > 0 || lagRecords === null) return false;
+      // Only the lag shows a record on its way to the dead letters, and those that wait behind it.
+      let parked = 0;
+      const rows = this.#subscription.pending({ state: "parked", signal });
+      for await (const row of rows) parked += row.endOffset - row.offset;
+      return blocked || lagRecords <= parked;
+    } catch (error) {
+      if (error instanceof CairnError && isOutage(error)) return false;
+      throw error;
+    }
   }
 
   #fail(error: unknown): void {

@@ -1,0 +1,167 @@
+// The TypeScript client's loop of event sourcing, its aids for tests, and its smaller calls.
+import assert from "node:assert/strict";
+import fs from "node:fs";
+import { after, test } from "node:test";
+import { dir } from "../ui/rig.mjs";
+import { batch, build, first, lossy, range, values } from "./typescript_rig.mjs";
+
+const { Cairn, GiveUp, startDevNode } = await build(dir);
+process.env.CAIRND = `${process.env.CAIRN_BIN_DIR ?? "build/release/bin"}/cairnd`;
+const node = await startDevNode();
+after(() => node.stop());
+const cairn = node.client;
+const through = (fetch, options) => new Cairn({ servers: node.url, fetch, ...options });
+
+const refuse = () => {
+  throw new RangeError("no funds");
+};
+const returning =
+  (...list) =>
+  () =>
+    batch(list);
+const k = { idempotencyKey: "k" };
+
+test("a dev node says why it does not start", async () => {
+  await assert.rejects(startDevNode({ cairnd: `${dir}/missing` }), /cannot run.*CAIRND/);
+  await assert.rejects(startDevNode({ flags: ["--no-such-flag"] }), /--no-such-flag/);
+});
+
+test("retryConflicts leaves the key unused, and a conflict settles a doubt only if its offset has passed", async () => {
+  await cairn.stream("retry").append(0);
+  for (const [expectedOffset, outcome] of [
+    [0, "rejected"],
+    [2, "unknown"],
+  ]) {
+    const stream = through(lossy(first(/POST/))).stream("retry");
+    await assert.rejects(stream.append(1, { ...k, expectedOffset, retryConflicts: true }), { outcome, ...k });
+  }
+  const missed = [{ stream: "retry", expectedOffset: 0, records: batch([2]) }];
+  await assert.rejects(cairn.appendAtomic(missed, { ...k, retryConflicts: true }), { status: 412 });
+  assert.equal((await cairn.stream("retry").append(1, { ...k, expectedOffset: 1 })).nextOffset, 2);
+});
+
+test("decide runs again after a conflict, up to its tries", async () => {
+  const [stream, seen] = [cairn.stream("again"), []];
+  async function disturbed(records) {
+    if (seen.push(records.length) < 5) await stream.append("other");
+    return [{ value: records.length, headers: { a: "b" } }];
+  }
+  await assert.rejects(stream.decide(disturbed, { ...k, tries: 2 }), { code: "expected-offset-missed" });
+  assert.deepEqual(await stream.decide(disturbed, k), { offset: 4, repeated: false });
+  assert.deepEqual([seen, (await stream.get(4)).headers], [range(5), { a: "b", "cairn-request": "k" }]);
+});
+
+test("a repeat succeeds whatever it would decide, even if its records are trimmed", async () => {
+  const stream = cairn.stream("repeat");
+  await stream.append("before");
+  const lost = through(lossy(first(/POST/))).stream("repeat");
+  assert.equal((await lost.decide(returning("a", "b"), k)).offset, 1);
+  const all = [refuse, () => {}, returning("other"), returning("a", "b"), returning("x".repeat(2_000_000))];
+  const stored = { offset: 1, repeated: true };
+  for (const decide of all) assert.deepEqual(await stream.decide(decide, k), stored);
+  await stream.trim(3);
+  for (const decide of all)
+    for (const from of [0, 3, "earliest"]) assert.deepEqual(await stream.decide(decide, { ...k, from }), stored);
+  await assert.rejects(stream.decide(returning(1), { idempotencyKey: "new" }), /snapshot/);
+  assert.equal((await stream.decide(returning(1), { idempotencyKey: "new", from: 3 })).offset, 3);
+  // The node does not know this key, as after its expiry.
+  await stream.append("paid", { headers: { "cairn-request": "old" } });
+  assert.equal((await stream.decide(returning(1), { idempotencyKey: "old", from: 3 })).offset, 4);
+});
+
+test("a twin that is stored during the decision wins", async () => {
+  const stream = cairn.stream("twin");
+  for (const [offset, decide] of [refuse, returning(), returning("mine"), returning("twin")].entries()) {
+    const options = { idempotencyKey: `k${offset}` };
+    const overtaken = () => stream.decide(returning("twin"), options).then(decide);
+    assert.deepEqual(await stream.decide(overtaken, options), { offset, repeated: true });
+  }
+  assert.equal((await stream.describe()).nextOffset, 4);
+});
+
+test("a refusal takes no key, a spoiled key is no success, and a new stream gets no old decision", async () => {
+  const stream = cairn.stream("refusal");
+  await assert.rejects(stream.decide(refuse, k), RangeError);
+  for (const wrong of [{ value: 1 }, [{ amount: 1 }], [1]])
+    await assert.rejects(
+      stream.decide(() => wrong, k),
+      TypeError,
+    );
+  await assert.rejects(stream.decide(refuse, {}), /idempotencyKey/);
+  assert.deepEqual(await stream.decide(returning(), k), { offset: undefined, repeated: false });
+  assert.deepEqual(await stream.decide(returning(1), k), { offset: 0, repeated: false });
+  await assert.rejects(stream.append(1, { expectedOffset: 5, idempotencyKey: "spoiled" }));
+  await assert.rejects(stream.decide(returning(1), { idempotencyKey: "spoiled" }), { code: "key-reused" });
+  const replaced = async () => (await stream.delete(), await stream.append("new"), batch(["old"]));
+  await assert.rejects(stream.decide(replaced, { idempotencyKey: "late" }), { code: "stream-deleted" });
+});
+
+test("untilIdle ends when all records are done or parked", async () => {
+  const producer = cairn.producer();
+  for (const n of range(1500)) await producer.send(`many/${n}`, n);
+  const offsets = await Promise.all(["a", "b", "a", "b"].map((name, n) => producer.append(`idle/${name}`, n)));
+  await producer.close();
+  await assert.rejects(producer.send("idle/a", 4), { code: "producer-stopped" });
+  assert.deepEqual([offsets, producer.stored], [[0, 0, 1, 1], 1504]);
+  assert.deepEqual(await values(cairn.log("many/").read()), range(1500));
+
+  const [jobs, done] = [cairn.subscription("idle"), []];
+  await jobs.create({ prefix: "idle/", retryMs: 200 });
+  function handle({ value }, { attempt }) {
+    if (value === 1) throw new GiveUp("no");
+    if (value === 2 && attempt === 1) throw new Error("once");
+    done.push(value);
+  }
+  await jobs.work(handle, { untilIdle: true, onError() {} });
+  assert.deepEqual(done, [0, 2]);
+});
+
+test("saveCursor passes only what the loop has finished", async () => {
+  await cairn.stream("saved").appendBatch(batch(range(5)));
+  for (const source of [cairn.stream("saved"), cairn.log("saved")]) {
+    const options = { cursor: "c", saveCursor: true };
+    assert.deepEqual(await values(source.read({ ...options, limit: 2 })), [0, 1]);
+    assert.equal((await source.follow(options).next()).value.value, 2);
+    assert.deepEqual(await values(source.read(options)), [2, 3, 4]);
+    assert.deepEqual(await values(source.read(options)), []);
+    await assert.rejects(values(source.read({ saveCursor: true })), TypeError);
+  }
+  assert.equal((await cairn.logCursor("c")).prefix, "saved");
+});
+
+test("tokenFile is read before each request", async () => {
+  const sent = [];
+  const spy = (url, { headers }) => (sent.push(headers.get("Authorization")), fetch(url));
+  const stream = through(spy, { tokenFile: `${dir}/token` }).stream("default");
+  for (const token of ["one", "two"]) {
+    fs.writeFileSync(`${dir}/token`, `${token}\n`);
+    await stream.describe();
+  }
+  assert.deepEqual(sent, ["Bearer one", "Bearer two"]);
+});
+
+test("last counts the records of the prefix", async () => {
+  for (const n of range(5)) {
+    await cairn.stream(`last/${n % 2}`).append(n);
+    await cairn.stream("noise").appendBatch(batch(range(9)));
+  }
+  assert.deepEqual(await values(cairn.log("last/").read({ last: 3 })), [2, 3, 4]);
+  assert.deepEqual(await values(cairn.log("last/").follow({ last: 2, limit: 1 })), [3]);
+});
+
+test("a field that no record has gets one warning", async (t) => {
+  const stream = cairn.stream("fields");
+  await stream.append({ tags: ["paid"], "log.level": "a timeout" });
+  for (let page = 0; page < 4; ++page) await stream.appendBatch(batch(Array(10).fill({ pad: "x".repeat(500_000) })));
+  for (const source of [stream, cairn.log("fields")]) {
+    const { mock } = t.mock.method(console, "warn", () => {});
+    const counts = { "value.tags[]=paid": 1, "value.log.level*=time": 1, "value.tags[]=no": 0, "value.typo=1": 0 };
+    for (const [where, count] of Object.entries(counts))
+      assert.equal((await values(source.read({ where }))).length, count);
+    assert.deepEqual(
+      mock.calls.map((call) => call.arguments[0].includes("value.typo")),
+      [true],
+    );
+    mock.restore();
+  }
+});
