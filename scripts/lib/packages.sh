@@ -16,15 +16,15 @@ readonly packages_test=(
   jq zstd openssl procps e2fsprogs btrfs-progs mount git
   iproute2 iptables util-linux libnetfilter-queue-dev
   python3-httpx kcat python3-confluent-kafka python3-kafka python3-lz4 python3-snappy python3-zstandard
+  python3-pip python3-pytest python3-setuptools python3-venv python3-wheel
 )
-# For scripts/test --long: the package of the Python client, and the frameworks that it must fit into.
+# For scripts/test --long: the types of the Python client, and the frameworks that it must fit into.
 readonly packages_long=(
-  mypy python3-pip python3-setuptools python3-venv python3-wheel
-  python3-django python3-gevent python3-gunicorn python3-pydantic
+  mypy python3-django python3-gevent python3-gunicorn python3-pydantic
 )
-# For scripts/lint. The other linters come from fetch_linters (linters.sh). mypy needs the types of httpx.
+# For scripts/lint. The other linters come from fetch_linters (linters.sh). mypy needs the types of httpx and pytest.
 readonly packages_lint=(
-  clang-19 clang-tidy-22 clang-format-14 mypy shellcheck python3-httpx
+  clang-19 clang-tidy-22 clang-format-14 mypy shellcheck python3-httpx python3-pytest
 )
 # For the sanitizers. llvm gives the names in their reports. Clang 16 miscompiles Cairn (cmake/compiler_check.cpp).
 readonly packages_clang=(

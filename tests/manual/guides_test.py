@@ -16,6 +16,7 @@ from two_sites import TwoSites
 
 # These need other tools or machines.
 ELSEWHERE = {"start/install": "tests/package", "start/tutorial": "tests/clients",
+             "build/payment": "tests/clients", "build/testing": "tests/clients",
              "operate/kubernetes": "tests/kubernetes", "operate/proxies": "tests/ui"}
 
 
