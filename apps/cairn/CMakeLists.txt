@@ -15,6 +15,7 @@ cairn_library(cli_consumers KIND cold
 # The commands are a library, so that tests can link them.
 cairn_library(cli KIND cold
   SRCS append_advice.cpp append_command.cpp append_target.cpp
+    log_reading.cpp reading.cpp stream_reading.cpp
     backup_commands.cpp backup_link.cpp backup_names.cpp
     bench_command.cpp name_advice.cpp consumers/groups_command.cpp
     cluster_command.cpp completion_command.cpp first_release_commands.cpp json_fields.cpp

@@ -97,8 +97,13 @@ std::optional<unix_ms> moment_of(std::string_view text) {
 
 result<start_option> parse_start_option(std::string_view from, std::string_view time) {
   constexpr std::string_view k_cursor = "cursor:";
+  const auto time_of = [](std::string_view text) {
+    auto exact = http_time_of(text);
+    const auto aged = exact ? std::nullopt : moment_of(text);
+    return aged ? std::to_string(*aged) : exact;
+  };
   if (!time.empty()) {
-    if (auto exact = http_time_of(time)) return start_option{{.time = std::move(exact)}};
+    if (auto exact = time_of(time)) return start_option{{.time = std::move(exact)}};
     return error{
         errc::invalid_argument,
         fmt::format("--from-time {}: expected epoch milliseconds, {}", time, k_times_expected)};
@@ -112,7 +117,7 @@ result<start_option> parse_start_option(std::string_view from, std::string_view 
     if (const auto count = net::parse_exact_u64(from.substr(1)))
       return start_option{.before_end = count};
   }
-  if (auto exact = http_time_of(from)) return start_option{{.time = std::move(exact)}};
+  if (auto exact = time_of(from)) return start_option{{.time = std::move(exact)}};
   return error{errc::invalid_argument,
                fmt::format("--from {}: expected an offset, -N, earliest, latest, cursor:NAME, {}",
                            from, k_times_expected)};

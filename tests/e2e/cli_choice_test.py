@@ -1,0 +1,231 @@
+#!/usr/bin/env python3
+"""`cairn read`, `tail` and `append` take a stream, a prefix or a topic, and say what a form really means."""
+
+import json
+import subprocess
+
+from harness.case import Case, bin_dir, main, wait_until
+from harness.node import Node, cairn, clean_environment
+
+SERVICE_LOG = (b'{"log.level":"WARN","tags":["eu","paid"],"after":{"id":1}}\n'
+               b'{"log.level":"INFO","tags":["eu"],"after":{"id":2}}\n')
+
+
+class Command(Case):
+    def setUp(self):
+        super().setUp()
+        self.node = self.enterContext(Node(self.dir / "n1")).start()
+
+    def run_cairn(self, *arguments, code=0, data=b"", env=None):
+        done = cairn("-s", self.node.url, *arguments, input=data, env=env, cwd=self.dir)
+        self.assertEqual(done.returncode, code, done.stderr)
+        self.said = done.stderr.decode()
+        return done.stdout
+
+    def append(self, stream, *values):
+        self.run_cairn("append", "--stream", stream, data="".join(json.dumps(one) + "\n" for one in values).encode())
+
+    def records(self, *arguments, **options):
+        return [json.loads(line) for line in self.run_cairn(*arguments, **options).splitlines()]
+
+    def values(self, *arguments, **options):
+        return [one["value"] for one in self.records(*arguments, **options)]
+
+
+class Reading(Command):
+    def fill(self):
+        self.run_cairn("streams", "create", "t", "--partitions", 2)
+        for number, stream in enumerate(("o/1", "t", "o/2", "t~1", "o/1", "t")):
+            self.append(stream, number)
+        self.append("t2", *range(100, 130))
+
+    def test_both_commands_take_every_choice_and_it_overrides_the_variable(self):
+        self.fill()
+        for command in ("read", "tail"):
+            for choice, wanted in ((("o/1",), [0, 4]), (("--stream", "o/1"), [0, 4]), (("o/",), [0, 2, 4]),
+                                   (("--prefix", "o/"), [0, 2, 4]), (("--topic", "t"), [1, 3, 5])):
+                with self.subTest(command=command, choice=choice):
+                    self.assertEqual(self.values(command, *choice, env={"CAIRN_STREAM": "t2"}), wanted)
+                    self.assertEqual(self.said, "")
+
+    def test_a_bare_word_may_be_the_name_of_a_command(self):
+        self.append("work", 1)
+        self.assertEqual(self.values("read", "work"), [1])
+
+    def test_two_choices_are_refused(self):
+        for words in ("read a --stream b", "read a --prefix b", "read a --topic b", "read a --all", "tail -5",
+                      "read --stream a --prefix b", "tail --stream a --topic b", "tail --prefix a --topic b",
+                      "append --stream a --topic b", "append --atomic --topic b"):
+            with self.subTest(words):
+                self.run_cairn(*words.split(), code=2)
+
+    def test_tail_counts_the_records_of_a_prefix_or_topic(self):
+        self.fill()
+        self.assertEqual(self.values("tail", "--prefix", "o/", "-n", 2), [2, 4])
+        self.assertEqual(self.values("tail", "--topic", "t", "-n", 2), [3, 5])
+        self.assertEqual(self.values("tail", "--topic", "t", "-n", 0), [])
+        self.assertEqual(self.values("tail", "--prefix", ""), list(range(120, 130)))
+        self.assertEqual([self.values("tail", "--topic", "t", "--cursor", "c", "-n", 2) for _ in range(2)],
+                         [[1, 3], [5]])
+
+    def test_both_commands_follow_every_choice(self):
+        self.fill()
+        followers = []
+        for command, (*choice, last) in ((command, choice) for command in ("read", "tail") for choice in (
+                ("o/1", b"4"), ("--prefix", "o/", b"4"), ("--topic", "t", b"5"))):
+            out = self.dir / f"out{len(followers)}"
+            with out.open("wb") as file:
+                process = self.enterContext(subprocess.Popen(
+                    [bin_dir() / "cairn", "-s", self.node.url, command, *choice, "-f", "--format", "raw"],
+                    stdout=file, env=clean_environment()))
+            self.addCleanup(process.kill)
+            wait_until(lambda out=out, last=last: last in out.read_bytes().split(), 60, "the old records")
+            followers.append((out, out.read_bytes()))
+        self.append("t2", 6)
+        self.append("o/1", 7)
+        self.append("t~1", 7)
+        for out, before in followers:
+            wait_until(lambda out=out, before=before: out.read_bytes() == before + b"7\n", 60, "the new record")
+        self.assertEqual(self.values("read", "o/1", "-f", "-n", 2), [0, 4])
+
+    def test_since_and_until_take_times_and_ages(self):
+        for number in range(4):
+            self.append("o/1", number)
+        times = [one["timestamp"] for one in self.records("read", "o/1")]
+        between = [number for number, time in enumerate(times) if times[1] <= time < times[3]]
+        for choice in ("o/1", "o/"):
+            for words, wanted in ((("--since", times[1], "--until", times[3]), between),
+                                  (("--since", "1h"), [0, 1, 2, 3]), (("--since", "1h30m", "-n", 1), [0]),
+                                  (("--until", "1h"), []), (("--since", "2999-01-01"), []),
+                                  (("--until", "2999-01-01", "-n", 2), [0, 1])):
+                with self.subTest(choice=choice, words=words):
+                    self.assertEqual(self.values("read", choice, *words), wanted)
+        for words in ("--since 5", "--since 1800000000", "--since soon", "--since 1h --until 2h", "--until 1h -f",
+                      "--since 1h --from 0", "--until 1h --cursor c"):
+            with self.subTest(words):
+                self.run_cairn("read", "o/1", *words.split(), code=2)
+
+    def test_a_form_that_surprises_keeps_its_meaning_and_says_so(self):
+        self.fill()
+        self.run_cairn("tail", "o/1", "--cursor", "c")
+        for words, wanted, advice in (("read --topic t --from -10", [], "cairn tail --topic t -n 10"),
+                                      ("read --all --prefix o/ --from -3", [], "cairn tail --prefix o/ -n 3"),
+                                      ("read --topic t --from 1", [1, 3, 5], "not an offset"),
+                                      ("read --topic t --stream t2", [1, 3, 5], "--stream is ignored"),
+                                      ("read --all --prefix o/ --stream t2", [0, 2, 4], "--stream is ignored"),
+                                      ("tail --stream t --cursor c", [1, 5], "--topic t"),
+                                      ("tail --stream o/1 --cursor c --from 1", [], "cursor c exists"),
+                                      ("read --prefix p/", [], "no stream starts with p/")):
+            with self.subTest(words):
+                self.assertEqual(self.values(*words.split()), wanted)
+                self.assertIn(advice, self.said)
+        self.run_cairn("read", "o", code=1)
+        self.assertIn("--prefix o/", self.said)
+
+    def test_a_field_that_no_record_has_is_named_once(self):
+        self.run_cairn("append", "--stream", "o/1", data=SERVICE_LOG)
+        for words in ("read o/1", "read o/", "tail o/1", "tail o/", "tail o/1 --cursor c", "read o/ --cursor c"):
+            with self.subTest(words):
+                self.assertEqual(self.values(*words.split(), "--where", "value.tags=paid"), [])
+                self.assertEqual(self.said.count("value.tags[]=paid"), 1, self.said)
+        for condition, count in (("value.tags[]=paid", 1), ("value.log.level=WARN", 1), ("value*=INFO", 1),
+                                 ("value.after.id=3", 0)):
+            self.assertEqual((len(self.values("read", "o/1", "--where", condition)), self.said), (count, ""))
+
+    def test_a_field_that_only_an_earlier_page_has_gets_no_warning(self):
+        self.append("o/1", {"rare": 1}, {"rare": 2})
+        self.append("o/1", *["x" * 900_000] * 20)
+        for choice in ("o/1", "o/"):
+            for condition, count in (("value.rare=1", 1), ("value.rare=3", 0)):
+                self.assertEqual((len(self.values("read", choice, "--where", condition)), self.said), (count, ""))
+
+
+class Appending(Command):
+    def test_a_bare_word_is_a_stream_only_if_that_exists_and_no_file_does(self):
+        self.run_cairn("append", "orders", data=b"1\n", code=1)
+        self.assertIn("--stream orders", self.said)
+        self.append("orders", 1)
+        self.run_cairn("append", "orders", data=b"2\n")
+        self.assertEqual(cairn("-s", self.node.url, "append", "orders", stdin=subprocess.DEVNULL).returncode, 1)
+        (self.dir / "orders").write_text("3\n")
+        self.run_cairn("append", "orders", data=b"4\n")
+        self.assertEqual((self.values("read", "orders"), self.values("read")), ([1, 2], [3]))
+
+    def test_a_key_comes_from_a_path_unless_a_member_has_the_whole_name(self):
+        self.run_cairn("append", "--key-field", "after.id", "--batch-bytes", "1MiB",
+                       data=SERVICE_LOG + b'{"after":{"id":3},"after.id":"whole"}\n')
+        self.assertEqual([one["key"] for one in self.records("read")], ["1", "2", "whole"])
+
+    def test_options_that_are_easily_mistaken_get_a_warning(self):
+        self.run_cairn("append", "--record-key", "id", data=b'{"id":1}\n')
+        self.assertIn("--key-field", self.said)
+        self.run_cairn("append", "--atomic", "--stream", "a", data=b'{"stream":"b","records":[{"value":1}]}\n')
+        self.assertIn("--stream is ignored", self.said)
+        self.run_cairn("append", "--stream", "c", data=self.run_cairn("read", "b"))
+        self.assertIn("--format records", self.said)
+        self.run_cairn("streams", "create", "d", "--tombstone-ms", "1h")
+        self.assertIn("without --compact", self.said)
+
+    def test_what_read_printed_is_loaded_as_it_was(self):
+        body = (rb'{"records":[{"key":"k","headers":{"a":"b","c":""},"value":{"a": 1.10,"a":1e999,"b":"\u00e9"}},'
+                rb'{"value":"\u0041\n"},{"value":null},{"value_base64":"/wA="},{"value_base64":""},'
+                rb'{"key":"","tombstone":true},{"key_base64":"/w==","value":[]}]}')
+        answer = self.node.client().request("POST", "/v1/streams/s/records",
+                                            {"Content-Type": "application/vnd.cairn.records+json"}, body)
+        self.assertEqual(answer.status, 201, answer)
+
+        def contents(stream):
+            return [line.split(b'Z"', 1)[1] for line in self.run_cairn("read", stream).splitlines()]
+
+        self.assertEqual(len(contents("s")), 7)
+        for copy, words in enumerate(("read s", "read s --format json", "read --prefix s")):
+            self.run_cairn("-q", "append", "--stream", copy, "--format", "records", data=self.run_cairn(*words.split()))
+            self.assertEqual(self.said, "")
+            self.assertEqual(contents(copy), contents("s"))
+
+    def test_records_of_several_streams_and_deletions_are_mentioned(self):
+        for number in range(3):
+            self.append(f"o/{number}", number)
+        self.run_cairn("streams", "delete", "o/0", "--yes")
+        self.run_cairn("append", "--format", "records", data=self.run_cairn("read", "o/"))
+        self.assertIn("another stream", self.said)
+        self.assertIn("deletion", self.said)
+        self.assertEqual(self.values("read"), [1, 2])
+
+    def test_other_input_is_not_loaded_as_records(self):
+        for line, cause in ((b'{"value":1,"unit":"kg"}', "'unit'"), (b"1", "no value"), (b'{"key":"k"}', "no value"),
+                            (b'{"key":1,"value":1}', "string"), (b'{"value":1,"value":2}', "repeated"),
+                            (b'{"event":"deleted"}', "'event'"), (b'{"key_base64":"?","value":1}', "base64"),
+                            (b'{"header_list":[{"name":"a"}],"value":1}', "value_base64"),
+                            (b'{"value_text":"a","value":1}', "excludes"),
+                            (b'{"producer_timestamp":"soon","value":1}', "RFC 3339")):
+            with self.subTest(line):
+                self.run_cairn("append", "--format", "records", data=line, code=1)
+                self.assertIn("line 1", self.said)
+                self.assertIn(cause, self.said)
+        self.run_cairn("append", "--format", "records", "--record-key", "k", code=2)
+        self.assertEqual(self.values("read"), [])
+
+    def test_a_comment_is_not_taken_for_a_header(self):
+        table = b"# exported by the shop, weekly\nname,city\nann,Rome\n"
+        self.run_cairn("append", "--format", "csv", data=table, code=1)
+        self.assertRegex(self.said, "line 1: .*--header-line 2")
+        self.run_cairn("append", "--format", "csv", "--header-line", 2, data=table)
+        self.run_cairn("append", "--format", "csv", data=b"# of items,name\n3,ann\n")
+        self.assertEqual(self.values("read"), [{"name": "ann", "city": "Rome"}, {"# of items": "3", "name": "ann"}])
+
+    def test_rows_may_end_with_cr_and_the_file_with_lf(self):
+        self.run_cairn("append", "--format", "csv", data=b"a,b\r1,2\r3,4\n")
+        self.run_cairn("append", "--format", "csv", "--no-header", "--columns", "a,b", data=b'5,"x\ry"\n')
+        self.assertEqual(self.values("read"), [{"a": "1", "b": "2"}, {"a": "3", "b": "4"}, {"a": "5", "b": "x\ry"}])
+
+    def test_the_advice_for_lines_of_key_tab_and_value_stores_them_all(self):
+        lines = b'ada\t{"id":1,"a":"x"}\nbob\t{"id":2,"a":"y"}\n'
+        self.run_cairn("append", "--format", "csv", "--delimiter", "tab", data=lines, code=1)
+        self.run_cairn("append", data=lines, code=1)
+        self.run_cairn("append", *self.said.partition(" use ")[2].partition(")")[0].split(), data=lines)
+        self.assertEqual([(one["key"], one["value"]["value"]) for one in self.records("read")],
+                         [("ada", '{"id":1,"a":"x"}'), ("bob", '{"id":2,"a":"y"}')])
+
+
+main()
