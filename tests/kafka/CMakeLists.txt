@@ -1,6 +1,7 @@
 # The Kafka port of real nodes: with real clients, and with hand-made requests (*_wire_test.py).
 cairn_script_test(admin_test.py TIMEOUT 600)
 cairn_script_test(backup_test.py TIMEOUT 600)
+cairn_script_test(command_line_test.py TIMEOUT 600 SANITIZE)
 cairn_script_test(undo_test.py TIMEOUT 300)
 cairn_script_test(current_librdkafka_test.py TIMEOUT 900 TIER long)
 cairn_script_test(bank_soak_test.py TIMEOUT 900 TIER long COST 60)
