@@ -10,8 +10,10 @@ MEANINGS = {
                  "[space is freed](../runbooks/disk_full.md).",
     "expectation-failed": "The header `Expect` is not `100-continue`. Leave it out.",
     "expected-offset-missed": "A [condition](appends.md#conditions) does not hold, so nothing was changed. Read again, "
-                              "and decide again. After an append, `next_offset` is the stream's end.",
+                              "and decide again. To keep an idempotency key for that, send "
+                              "[`Cairn-Retry-Conflicts`](../build/payment.md#without-a-library) from the start.",
     "forbidden": "`subject` lacks the permission `action`. An owner can [grant it](../operate/access.md).",
+    "group-not-empty": "The Kafka group has members, or offsets in an open transaction. Stop its consumers first.",
     "headers-too-large": "The request has too many headers, or they are too long. `detail` has the limit.",
     "host-not-allowed": "The node does not know the name in `Host`. Add it to "
                         "[`--allowed-hosts`](security.md#host-names-and-web-pages).",
@@ -21,7 +23,8 @@ MEANINGS = {
     "invalid-argument": "A name, parameter, header or field is wrong. `detail` says which, and what is expected.",
     "io-error": "A read or write on the node has failed. Try another node, and check this one's disk.",
     "key-reused": "This [idempotency key or sequence number](appends.md) was used for other records. These were not "
-                  "stored. A retry must send the same records; a new append needs a new key.",
+                  "stored. If the error has an `offset`, the key's first append is stored there. A new append needs a "
+                  "new key.",
     "lease-lost": "The lease has ended, and another worker may have its records. Drop your results, and pull again.",
     "limit-reached": "There are too many of something, such as cursors, subscriptions, quotas or rules. `detail` says "
                      "which. Delete some.",
