@@ -128,7 +128,8 @@ OPTIONAL_REQUESTS = [
     (200, "GET /v1/streams/{stream}/cursors"), (200, "GET /v1/subscriptions"),
     (200, "GET /v1/subscriptions/{name}"), (200, "PATCH /v1/subscriptions/{name}", "{}", JSON),
     (409, "POST /v1/subscriptions/{name}/pull", "{}", JSON),
-    (409, "POST /v1/groups/{id}/reset?escaped=true", '{"to":"latest"}', JSON), (409, "DELETE /v1/groups/{id}?escaped=true"),
+    (409, "POST /v1/groups/{id}/reset?escaped=true", '{"to":"latest"}', JSON),
+    (409, "DELETE /v1/groups/{id}?escaped=true"),
     (409, "POST /v1/log/history/discard", '{"unknown":9}', JSON), (202, "POST /v1/log/history/takeover"),
 ]
 IDLE_GROUP_REQUESTS = [
