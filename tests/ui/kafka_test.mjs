@@ -115,7 +115,7 @@ test("the console shows tombstones, headers, partitions and groups", () =>
     await sees(page, "td", "id 7214059183620948213");
 
     await page.goto(`${node.url}/ui/#/streams/orders`);
-    const partitions = page.locator(".records .partition");
+    const partitions = page.locator(".records .origin");
     await until(async () => `${await partitions.allTextContents()}` === "1,0,0,1,1,1");
     assert.equal((await downloaded(page, "Download all")).lines.length, 6);
     await page.getByRole("combobox", { name: "Partition" }).selectOption("orders");

@@ -98,7 +98,7 @@ export function ResetGroup({ group, done }: Props) {
           </select>
         </label>
       </div>
-      <p>After a reset to an earlier place, its consumers get records again. One to a later place skips records.</p>
+      <p>Moving back makes consumers read records again. Moving forward skips records.</p>
       <Confirm
         group={group}
         done={done}

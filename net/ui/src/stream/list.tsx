@@ -103,6 +103,14 @@ export function Value({ row, shown, columns }: { row: Row; shown: string[]; colu
 const labelOf = (stream: string, prefix: string) =>
   prefix.endsWith("~") ? stream.slice(prefix.length) || "0" : stream.slice(prefix.lastIndexOf("/") + 1);
 
+/** The column of those labels. It is as wide as the longest. */
+function originOf({ name, stream }: Source, rows: Row[]) {
+  if (stream) return undefined;
+  const head = name.endsWith("~") ? "Partition" : "Stream";
+  const longest = rows.reduce((most, one) => Math.max(most, labelOf(one.stream!, name).length), head.length);
+  return { head, style: { width: `${longest * 8.5 + 12}px` } };
+}
+
 type Props = {
   source: Source;
   records: Records;
@@ -113,7 +121,7 @@ type Props = {
 
 export function RecordList({ source, records, selected, trimming, select }: Props) {
   const { name } = source;
-  const origin = source.stream ? "" : name.endsWith("~") ? "Partition" : "Stream";
+
   const { rows } = records.view.value;
   const { phone, height } = viewport.value;
   const rowHeight = phone ? 52 : 28;
@@ -122,6 +130,7 @@ export function RecordList({ source, records, selected, trimming, select }: Prop
   const shown = phone ? [] : columns.value;
   const start = Math.max(0, first - 5);
   const inView = rows.slice(start, first + Math.ceil(height / rowHeight));
+  const origin = useMemo(() => originOf(source, rows), [rows]);
   const hasKeys = rows.some((one) => one.key);
   function step(by: number) {
     const at = rows.findIndex((one) => one.place === selected);
@@ -146,9 +155,9 @@ export function RecordList({ source, records, selected, trimming, select }: Prop
       style={{ top: `${i * rowHeight}px` }}
       class={`row ${trimming && row.offset < (selected ?? 0) ? "goes" : ""} ${records.rate < 5 && Date.now() - (row.arrived ?? 0) < 1000 ? "new" : ""}`}
     >
-      {row.stream && (
-        <span class={origin === "Stream" ? "origin" : "partition"} title={row.stream}>
-          {labelOf(row.stream, name)}
+      {origin && (
+        <span class="origin" style={origin.style} title={row.stream}>
+          {labelOf(row.stream!, name)}
         </span>
       )}
       <span class="offset">
@@ -186,14 +195,18 @@ const Heads = ({
   shown,
   columns,
 }: {
-  origin: string;
+  origin: ReturnType<typeof originOf>;
   time?: string;
   hasKeys: boolean;
   shown: string[];
   columns: Signal<string[]>;
 }) => (
   <div class="row heads">
-    {origin && <span class={origin === "Stream" ? "origin" : "partition"}>{origin}</span>}
+    {origin && (
+      <span class="origin" style={origin.style}>
+        {origin.head}
+      </span>
+    )}
     <span class="offset">Offset</span>
     <span>{time ? day(time) : "Time"}</span>
     {hasKeys && <span class="key">Key</span>}
