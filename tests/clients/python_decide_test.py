@@ -41,9 +41,9 @@ class Decide(NodeCase):
         seen = []
 
         def disturbed(records):
-            seen.append(values(records))
+            seen.append([record.value.pop() for record in records])  # the next try must not see this change
             if len(seen) < 5:
-                self.client.append(self.name, "other")
+                self.client.append(self.name, ["other"])
             return [cairn.Message(len(records), "key", {"a": "b"})]
 
         self.assertRaises(cairn.ConditionFailed, self.decide, disturbed, tries=2)

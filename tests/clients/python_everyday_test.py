@@ -4,6 +4,7 @@ from python_support import LIMIT_S, Background, NodeCase, Relay, values, within_
 
 import asyncio
 import os
+from http.server import BaseHTTPRequestHandler, HTTPServer
 from unittest import mock
 
 import cairn
@@ -16,6 +17,14 @@ class CountingRelay(Relay):
     def _serve(self, client):
         self.connections += 1
         super()._serve(client)
+
+
+class ReplacedNode(BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.send_response_only(200)
+        for name, value in (("Node", "old"), ("Cluster", "0" * 32), ("Retired", "replaced")):
+            self.send_header(f"Cairn-{name}", value)
+        self.end_headers()
 
 
 class Testing(Case):
@@ -65,6 +74,13 @@ class Calls(NodeCase):
             producer.send(self.name, 2)
             within_limit(producer.flush)
         self.assertEqual(values(self.client.read(self.name)), [0, 1, 2])
+
+    def test_a_retired_node_does_not_choose_the_cluster(self):
+        server = self.enterContext(HTTPServer(("127.0.0.1", 0), ReplacedNode))
+        Background(server.serve_forever, 0.02)
+        self.addCleanup(server.shutdown)
+        with cairn.Client([f"127.0.0.1:{server.server_port}", self.node.url], retry_for=0) as client:
+            self.assertEqual(client.append(self.name, 1).offset, 0)
 
     def test_a_function_is_asked_for_each_token(self):
         tokens = ["two words", "", ""]

@@ -43,7 +43,8 @@ test("retryConflicts leaves the key unused, and a conflict settles a doubt only 
 test("decide runs again after a conflict, up to its tries", async () => {
   const [stream, seen] = [cairn.stream("again"), []];
   async function disturbed(records) {
-    if (seen.push(records.length) < 5) await stream.append("other");
+    const count = records.filter(({ value }) => value.pop()).length; // the next try must not see this change
+    if (seen.push(count) < 5) await stream.append(["other"]);
     return [{ value: records.length, headers: { a: "b" } }];
   }
   await assert.rejects(stream.decide(disturbed, { ...k, tries: 2 }), { code: "expected-offset-missed" });

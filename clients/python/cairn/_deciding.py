@@ -52,7 +52,7 @@ class Decider:
         """Holds an exception back, because it does not count if the request is stored already."""
         self._append, self._refusal = self._append_of([]), None
         try:
-            yield list(self._records)
+            yield self._records
         except Exception as error:
             self._refusal = error
 
@@ -84,17 +84,16 @@ class Decider:
         return Append(self._stream, *messages, expected_offset=self._next, expected_stream_id=self._stream_id or None)
 
     async def _load(self) -> None:
-        if not isinstance(self._start, int) or self._start < 0:  # such a start moves, and a trim may pass the old one
-            self._records, self._next = [], None
-        reader = StreamReader(self._link, self._stream, self._start if self._next is None else self._next, None, None,
-                              self._stream_id, None, stale=False, follows=False)
+        """All records each time: the program's function may have changed the values that it got."""
+        reader = StreamReader(self._link, self._stream, self._start, None, None, self._stream_id, None, stale=False,
+                              follows=False)
         try:
-            self._records += [record async for record in reader]
+            self._records = [record async for record in reader]
             self._next, self._stream_id = reader.place
         except NotFound:
             if self._stream_id or (isinstance(self._start, int) and self._start > 0):
                 raise
-            self._next = 0
+            self._records, self._next = [], 0
 
     async def _store(self) -> Decision | None:
         """None after a conflict. An append without records only asks the node whether it knows the key."""

@@ -186,7 +186,8 @@ class Link:
 
     async def _attempt(self, url: str, call: Call) -> Answer:
         if self._cluster is None:  # no write goes to an address before we know which cluster is ours
-            await self._exchange(url, Call("GET", "/v1/cluster", timeout=call.timeout))
+            probe = await self._exchange(url, Call("GET", "/v1/cluster", timeout=call.timeout))
+            self._pass_over_retired(url, probe.headers.get("Cairn-Retired"))
         response = await self._exchange(url, call)
         status = response.status_code
         try:
@@ -252,7 +253,8 @@ class Link:
             reason = f"HTTP {status}, not from a Cairn node: {response.text[:200]!r}"
             hint = ". Is this the node's HTTP port?"
             raise Unavailable(reason) if status in (408, 429, 502, 503, 504) else _Unusable(reason + hint)
-        self._cluster = self._cluster or response.headers.get("Cairn-Cluster")
+        if "Cairn-Retired" not in response.headers:  # another cluster may have replaced that node's
+            self._cluster = self._cluster or response.headers.get("Cairn-Cluster")
         return response
 
     def _start(self, url: str, call: Call, token: str) -> asyncio.Task[httpx.Response]:

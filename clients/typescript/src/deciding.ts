@@ -72,7 +72,7 @@ export class Decider<T> {
       if (stored) return stored;
       let appends: string | undefined;
       try {
-        appends = this.#encode(await decide([...this.#records]));
+        appends = this.#encode(await decide(this.#records));
       } catch (error) {
         return this.#refuse(error);
       }
@@ -91,15 +91,15 @@ export class Decider<T> {
 
   async #load(): Promise<void> {
     const { from = 0, signal } = this.#options;
-    // Such a start moves, and a trim may pass the old one.
-    if (typeof from !== "number" || from < 0) [this.#records, this.#next] = [[], undefined];
+    // All records each time: the program's function may have changed the values that it got.
+    this.#records = [];
     const source = {
       path: `/v1/streams/${escaped(this.#stream)}/records`,
       query: { stream_id: this.#streamId },
       follows: false,
       onPlace: (next: number, streamId?: number) => void ([this.#next, this.#streamId] = [next, streamId]),
     };
-    const records = readPages(this.#link, source, { from: this.#next ?? from, signal }, (item, streamId) =>
+    const records = readPages(this.#link, source, { from, signal }, (item, streamId) =>
       Object.assign(decodeRecord<T>(this.#stream, item), { streamId }),
     );
     try {

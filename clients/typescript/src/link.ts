@@ -295,7 +295,8 @@ export class Link {
       const failure = refusal(response.status, body, text);
       return failure.facts ? failure : { ...failure, message: `${server}: ${failure.message}` };
     }
-    this.#cluster ??= response.headers.get("Cairn-Cluster");
+    // Another cluster may have replaced that of a retired node.
+    if (cause === null) this.#cluster ??= response.headers.get("Cairn-Cluster");
     return { status: response.status, headers: response.headers, body: body as T };
   }
 }
