@@ -138,8 +138,8 @@ private:
   field_survey::cause& best_;
 };
 
-void study_record(const record_filter::condition& c, const record_view& record,
-                  std::size_t bytes_max, field_survey::cause& best) {
+[[gnu::noinline]] void study_record(const record_filter::condition& c, const record_view& record,
+                                    std::size_t bytes_max, field_survey::cause& best) {
   if (c.of == record_filter::part::header) {
     std::string names;
     for (const header_view& header : record.headers) {
@@ -161,8 +161,10 @@ field_survey::field_survey(const record_filter& filter)
       missing_((1U << filter.conditions().size()) - 1),
       causes_(filter.conditions().size()) {}
 
-bool field_survey::examine(const record_view& record) {
+// A scan spends most of its time here, so the first tests of the filter are inlined.
+[[gnu::flatten]] bool field_survey::examine(const record_view& record) {
   const record_filter::verdict got = filter_->examine(record, missing_);
+  if (missing_ == 0) return got.matches;
   missing_ &= ~got.found;
   const std::uint32_t studied = missing_ & (records_++ < k_studied_records ? ~0U : got.parsed);
   if (studied == 0 || studied_bytes_ >= k_studied_bytes_max) return got.matches;

@@ -134,12 +134,13 @@ result<record_filter::condition> parse_condition(std::string_view text) {
 std::size_t rank_of_member(const record_filter::condition& c, std::size_t at,
                            std::string_view name) {
   const std::size_t end = at + 1 + name.size();
-  if (end > c.name.size() || c.name[at] != '.' || c.name.compare(at + 1, name.size(), name) != 0)
-    return k_name_ends_max;
-  const auto found = std::ranges::find(c.name_ends, end);
-  return found == c.name_ends.end() || name.empty()
-             ? k_name_ends_max
-             : static_cast<std::size_t>(found - c.name_ends.begin());
+  for (std::size_t rank = 0; rank < c.name_ends.size(); ++rank) {
+    if (c.name_ends[rank] != end) continue;
+    const bool is_named = c.name[at] == '.' && !name.empty() &&
+                          std::string_view(c.name.data() + at + 1, name.size()) == name;
+    return is_named ? rank : k_name_ends_max;
+  }
+  return k_name_ends_max;
 }
 
 /// True if the path goes on with `[]`, or as in jq with `.[]`, and that is not the start of a name.
@@ -155,7 +156,7 @@ bool starts_with_array(const record_filter::condition& c, std::size_t at) {
 }  // namespace
 
 /// What a record, or a part of it, has of the fields of conditions.
-struct record_filter::finding {
+struct alignas(8) record_filter::finding {  // so that it is returned in registers
   condition_set found = 0;
   condition_set hits = 0;
   condition_set starred = 0;  ///< the field's name has the star of `*=`
@@ -234,7 +235,7 @@ record_filter::verdict record_filter::examine(const record_view& record,
   finding got = outside_paths_ == 0 ? finding() : find_outside_paths(record);
   condition_set open = record.kind == value_kind::json && !record.tombstone ? of_paths_ : 0;
   const auto may_match = [&] { return (got.hits & negated_) == 0 && is_met(got.hits | open, ~0U); };
-  if (!may_match()) {
+  if (outside_paths_ != 0 && !may_match()) {
     open &= sought;
     if (open == 0) return {false, got.found};
   }
@@ -245,6 +246,7 @@ record_filter::verdict record_filter::examine(const record_view& record,
       const condition& c = conditions_[n];
       return has_substring(value, ((sought >> n) & 1U) != 0 ? c.clue : c.text);
     });
+    if ((got.hits | open) == 0) return {choices_.empty(), got.found};
     if (!may_match()) {
       open &= sought;
       if (open == 0) return {false, got.found};
@@ -254,7 +256,8 @@ record_filter::verdict record_filter::examine(const record_view& record,
   return {(got.hits & negated_) == 0 && is_met(got.hits, got.starred), got.found, open};
 }
 
-record_filter::finding record_filter::find_outside_paths(const record_view& record) const {
+[[gnu::noinline]] record_filter::finding record_filter::find_outside_paths(
+    const record_view& record) const {
   finding got;
   condition_set of_json = 0;
   for (condition_set left = outside_paths_; left != 0; left &= left - 1) {
@@ -271,13 +274,20 @@ record_filter::finding record_filter::find_outside_paths(const record_view& reco
       got.add_field(n, c, as_text(record.value), false);
     }
   }
-  if (of_json != 0) got.add(find_in_token(trimmed_json(as_text(record.value)), of_json));
+  if (of_json == 0) return got;
+  const std::string_view json = trimmed_json(as_text(record.value));
+  got.add(find_in_token(json, of_json));
+  // Writers escape what they like, such as all that is not ASCII, and the user cannot know.
+  const condition_set unmet = of_json & containing_ & ~got.hits;
+  if (unmet != 0 && !json.starts_with('"') && json.find('\\') != std::string_view::npos)
+    got.add(find_in_token(unescaped_json(json, SIZE_MAX), unmet));
   return got;
 }
 
 // A value is reached by one sequence of names, so it is visited once for all readings of all paths.
-record_filter::finding record_filter::find_in(json_tokens& json, condition_set open,
-                                              const path_places& at) const {
+[[gnu::noinline]] record_filter::finding record_filter::find_in(json_tokens& json,
+                                                                condition_set open,
+                                                                const path_places& at) const {
   if (json.enter_object()) return find_in_object(json, open, at);
   finding got;
   if (json.enter_array()) {
@@ -305,17 +315,21 @@ record_filter::finding record_filter::find_in(json_tokens& json, condition_set o
 
 record_filter::finding record_filter::find_in_object(json_tokens& json, condition_set open,
                                                      const path_places& at) const {
-  std::array<finding, k_name_ends_max> by_rank;
-  std::array<std::size_t, k_conditions_max> ranks{};
+  finding got;  // of the first rank, which is mostly the only one
+  std::optional<std::array<finding, k_name_ends_max>> by_rank;
+  std::array<std::uint8_t, k_conditions_max> ranks{};
   std::size_t ranks_end = 0;
   path_places inner{};
   std::string buffer;
   for (std::string_view name; json.next_member(name);) {
-    name = comparable_text(name, buffer);
+    // Names are short, so a call of memchr() would cost more.
+    if (std::ranges::find(name, '\\') != name.end()) name = comparable_text(name, buffer);
     const condition_set named = subset_where(open, [&](unsigned n) {
-      ranks[n] = rank_of_member(conditions_[n], at[n], name);
-      inner[n] = static_cast<std::uint16_t>(at[n] + 1 + name.size());
-      return ranks[n] < k_name_ends_max;
+      const std::size_t rank = rank_of_member(conditions_[n], at[n], name);
+      if (rank == k_name_ends_max) return false;
+      ranks[n] = static_cast<std::uint8_t>(rank);
+      inner[n] = conditions_[n].name_ends[rank];
+      return true;
     });
     if (named == 0) {
       json.take_value();
@@ -324,16 +338,17 @@ record_filter::finding record_filter::find_in_object(json_tokens& json, conditio
     const finding member = find_in(json, named, inner);
     for (condition_set left = named; left != 0; left &= left - 1) {
       const auto n = static_cast<unsigned>(std::countr_zero(left));
+      if (ranks[n] != 0 && !by_rank) by_rank.emplace();
+      finding& earlier = ranks[n] != 0 && by_rank ? (*by_rank)[ranks[n]] : got;
       finding latest;  // of repeated names, the last counts
-      latest.add(by_rank[ranks[n]], ~(1U << n));
+      latest.add(earlier, ~(1U << n));
       latest.add(member, 1U << n);
-      by_rank[ranks[n]] = latest;
-      ranks_end = std::max(ranks_end, ranks[n] + 1);
+      earlier = latest;
+      ranks_end = std::max<std::size_t>(ranks_end, ranks[n] + 1U);
     }
   }
-  finding got;
-  for (std::size_t rank = 0; rank < ranks_end; ++rank)
-    got.add(by_rank[rank], ~got.found);
+  for (std::size_t rank = 1; by_rank && rank < ranks_end; ++rank)
+    got.add((*by_rank)[rank], ~got.found);
   return got;
 }
 

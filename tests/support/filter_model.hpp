@@ -53,6 +53,20 @@ inline std::string model_token(std::string_view json) {
   return json[0] == '"' ? model_string(json) : std::string(json);
 }
 
+/// The same text with its strings in quotes, but without their escapes.
+inline std::string model_unescaped(std::string_view json) {
+  std::string text;
+  for (std::size_t open = 0; (open = json.find('"')) != std::string_view::npos;) {
+    std::size_t close = open + 1;
+    while (json[close] != '"')
+      close += json[close] == '\\' ? 2U : 1U;
+    text.append(json.substr(0, open + 1)).append(model_string(json.substr(open, close + 1 - open)));
+    text += '"';
+    json.remove_prefix(close + 1);
+  }
+  return text.append(json);
+}
+
 /// `path` is what is left of it, with the star of `*=` if `contains`. @pre `json` is valid.
 inline model_texts model_follow(std::string_view json, const std::string& path, bool contains) {
   json = net::trim_json(json);
@@ -117,6 +131,8 @@ struct model_condition {
     if (!field.starts_with("value") || record.tombstone) return found;
     const std::string_view value = as_text(record.value);
     const bool is_json = record.kind == proto::value_kind::json;
+    if (plain == "value" && sign == '*' && is_json && net::trim_json(value)[0] != '"')
+      return {{std::string(net::trim_json(value))}, {model_unescaped(net::trim_json(value))}};
     if (plain == "value")
       return {{is_json ? model_token(net::trim_json(value)) : std::string(value)}};
     return is_json ? model_follow(value, field.substr(5), sign == '*') : found;

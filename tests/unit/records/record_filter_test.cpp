@@ -157,6 +157,8 @@ TEST_CASE("record filter: each *= must hold, also in the whole value") {
   const std::string json = R"({"m":")" + std::string(5000, 'x') + R"(\n\u0074imeout","n":120})";
   CHECK(holds({"value.m*=timeout", "value.m*=xx", "value.n*=2", R"(value*="n":1)"}, json));
   CHECK_FALSE(holds({"value.m*=timeout", "value.m*=y"}, json));
+  CHECK(holds({"value*=M\xc3\xbcller", "value*=a/b", R"(value*=\u00fc)"},
+              R"({"n":"M\u00fcller","p":["a\/b"]})"));
   CHECK(holds({"value=a\"b"}, R"( "a\"b" )"));
 }
 
