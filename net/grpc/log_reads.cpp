@@ -69,8 +69,6 @@ struct log_page_reader {
       put_number(out, v1::ReadLogResponse::kFilteredFieldNumber, 1);
       put_number(out, v1::ReadLogResponse::kWhereSyntaxFieldNumber, proto::record_filter::k_syntax);
     }
-    if (std::holds_alternative<start_at_last>(wanted.start))
-      put_number(out, v1::ReadLogResponse::kFromLastFieldNumber, 1);
     put_number(out, v1::ReadLogResponse::kNextPositionFieldNumber, pages.next().value());
     put_number(out, v1::ReadLogResponse::kEndPositionFieldNumber, pages.end_position().value());
     c.send_encoded(std::move(out));

@@ -46,8 +46,8 @@ void follower::ask_last(read_page wanted, page_handler done, tail_reply so_far) 
     }
     if (!found->is_complete) {
       start_warning_ = fmt::format(
-          "last={} has found only {} matches in as many records as it may examine; older ones may "
-          "match too, so start at a time or a position instead",
+          "last={} stopped at its search limit (16 MiB or 5 s) with {} matches; to find older "
+          "ones, use from or from_time",
           count, found->records);
     }
     std::get<log_query>(question_.what).quiet =

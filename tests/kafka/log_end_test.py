@@ -52,7 +52,6 @@ class EndCase(rpc.RpcCase):
         self.assertEqual(values(self.by_links(f"/v1/log/records?{query}&limit=7")), wanted)
         asked = rpc.api.ReadLogRequest(prefix=prefix, last=count, where=where, limit=10_000)
         message = self.grpc.cairn.ReadLog(asked, LIMIT_S)
-        self.assertTrue(message.from_last)
         got = [json.loads(one.record.value) for one in message.records if one.HasField("record")]
         self.assertEqual(got, wanted[:len(got)])
         self.assertEqual(bool(got), bool(wanted))
@@ -144,7 +143,7 @@ class OldRecords(EndCase):
 
 class Permissions(SecureCase):
     def test_it_needs_the_permission_for_the_whole_prefix(self):
-        self.certs.add_to_policy("p, reader, mine/*, read")
+        self.certs.add_to_policy("p, reader, mine/**, read")
         node, token = self.start(), bearer(self.certs.token("reader"))
         self.assertEqual([node.get(f"/v1/log/records?last=1&prefix={one}", token).status
                           for one in ("mine/", "m", "")], [200, 403, 403])
