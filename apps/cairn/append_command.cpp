@@ -261,7 +261,7 @@ int run_append(const append_options& options, const global_options& global) {
                      source.is_converted() ? std::nullopt : total_bytes, std::move(waits_for)};
             bar.update(shown);
           });
-  if (options.topic.partitions > 1) outcome.first_offset = outcome.next_offset = std::nullopt;
+  if (outcome.has_partitions) outcome.first_offset = outcome.next_offset = std::nullopt;
   const auto elapsed_s = bar.elapsed_s();
   bar.clear();
   if (outcome.failure) {
@@ -321,12 +321,7 @@ int settle_target(const CLI::App& command, append_options& options, const global
     return find_topic_layout(options, global);
   }
   options.stream = options.named_stream.value_or(options.stream);
-  if (options.file != "-" && !names_stream(command)) {
-    if (::access(options.file.c_str(), F_OK) != 0 && errno == ENOENT &&
-        means_stream(options.file, global))
-      options.stream = std::exchange(options.file, "-");
-    options.file_advice = stream_advice(options.file);
-  }
+  if (!names_stream(command)) options.file_advice = stream_advice(options.file);
   if (options.labels.key || options.format == line_format::records)
     warn_of_partitions(options.stream, global);
   return exit_ok;

@@ -1,6 +1,8 @@
 #include "apps/cairn/append_session.hpp"
 
+#include "net/client/answers.hpp"
 #include "net/client/cluster_link.hpp"
+#include "storage/base/topic.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
@@ -11,6 +13,9 @@ namespace {
 
 // A larger batch is sent alone, to limit the memory.
 constexpr std::size_t k_pipelined_bytes_max = 4 * k_mib_bytes;
+constexpr std::chrono::seconds k_topic_look_interval{5};
+/// An earlier run is recognised if the topic had at most this many partitions then.
+constexpr std::uint32_t k_earlier_partitions_max = 128;
 
 std::string lines_of(const line_batch& batch) {
   return fmt::format("lines {} to {}", batch.first_line(), batch.next_line() - 1);
@@ -73,7 +78,7 @@ append_outcome append_session::run(const observer& progressed) {
       continue;
     }
     if (!settings_.idempotency_key.empty() && !check_end()) break;
-    if (!send(std::move(**batch), progressed)) break;
+    if (!follow_topic(progressed) || !send(std::move(**batch), progressed)) break;
   }
   CAIRN_CHECK(in_flight_.empty(), "{} batches have no outcome", in_flight_.size());
   // Skipped lines count as stored only after a receipt has shown that the input is the same.
@@ -106,6 +111,23 @@ bool append_session::check_stream() {
   if (settings_.creates_stream) return true;
   const auto stream = client_.describe(settings_.stream);
   return stream.code() != errc::not_found || fail_call(stream.error());
+}
+
+// Other producers send a key to another partition once the topic has grown.
+bool append_session::follow_topic(const observer& progressed) {
+  const auto now = std::chrono::steady_clock::now();
+  if (!settings_.follows_topic || now - looked_at_topic_ < k_topic_look_interval) return true;
+  looked_at_topic_ = now;
+  // A batch that is sent again must have the same body.
+  if (!settle(0, progressed)) return false;
+  const auto first = client_.describe(settings_.stream);
+  if (!first) return true;  // the append tells what is wrong
+  const auto count = net::number_of(net::answer_object(first->json), "partitions").value_or(1);
+  topic_layout& topic = settings_.topic;
+  if (count <= topic.partitions || count > k_partitions_max) return true;
+  topic = {static_cast<std::uint32_t>(count),
+           topic.stream_id != 0 ? topic.stream_id : first->stream_id};
+  return true;
 }
 
 // An idempotency key identifies one append, so there must be no second batch.
@@ -201,7 +223,18 @@ net::append_call append_session::call_for(numbered_batch& batch) const {
 }
 
 bool append_session::store(numbered_batch& batch) {
-  return take_result(batch, client_.append(call_for(batch)));
+  auto stored = client_.append(call_for(batch));
+  // An earlier run may have spread these lines over fewer partitions. Their identity is used, so
+  // these attempts store nothing: the right one gets the first receipt.
+  const std::uint32_t partitions = settings_.topic.partitions;
+  for (std::uint32_t fewer = 1;
+       stored.code() == errc::key_reused && fewer < partitions && fewer <= k_earlier_partitions_max;
+       ++fewer) {
+    settings_.topic.partitions = fewer;
+    stored = client_.append(call_for(batch));
+  }
+  settings_.topic.partitions = partitions;
+  return take_result(batch, stored);
 }
 
 bool append_session::take_result(numbered_batch& numbered, const result<net::receipt>& stored) {
@@ -238,7 +271,9 @@ bool append_session::on_refused(const line_batch& batch, const error& why) {
            fmt::format(
                "{} differ from what was first stored with this {}{}: {}", lines,
                settings_.producer.empty() ? "key" : "producer",
-               settings_.topic.partitions > 1 ? ", or the topic has more partitions now" : "",
+               settings_.topic.partitions > k_earlier_partitions_max + 1
+                   ? " (or the topic has grown; then skip the stored lines with --from-line)"
+                   : "",
                settings_.producer.empty() ? "use a new key"
                                           : "use a higher --epoch for new input")},
           exit_failed);
@@ -275,6 +310,7 @@ void append_session::on_refused_record(const line_batch& batch, const error& why
 void append_session::count(const line_batch& batch, const net::receipt& receipt) {
   if (!outcome_.first_offset) outcome_.first_offset = receipt.offset;
   outcome_.next_offset = receipt.offset + receipt.count;
+  outcome_.has_partitions = settings_.topic.partitions > 1;
   has_new_receipt_ = !receipt.replayed;
   if (receipt.replayed) return count_found(batch);
   outcome_.stored_count += batch.count();

@@ -15,6 +15,7 @@
 #include "apps/cairn/topic_batch.hpp"
 #include "net/client/append_pipeline.hpp"
 
+#include <chrono>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -39,8 +40,9 @@ struct append_settings {
   /// gets an empty batch first. An error ends the session.
   std::function<status(net::log_client&, line_batch&, append_outcome&)> skip_stored{};
 
-  /// With several partitions, `stream` is the first, and the outcome's offsets mean nothing.
+  /// With several partitions, `stream` is the first.
   topic_layout topic{};
+  bool follows_topic = false;  ///< look for new partitions every few seconds, and use them
 
   [[nodiscard]] bool has_identity() const { return !idempotency_key.empty() || !producer.empty(); }
 };
@@ -55,6 +57,7 @@ struct append_outcome {
   std::uint64_t found_count = 0;   ///< records that an earlier run stored
   std::uint64_t found_bytes = 0;   ///< input bytes of these records
   std::uint64_t next_line = 1;     ///< first line not known to be stored
+  bool has_partitions = false;     ///< records went to several streams, so offsets mean nothing
   std::optional<std::uint64_t> first_offset;
   std::optional<std::uint64_t> next_offset;  ///< after the last stored record
   std::uint64_t unknown_count = 0;           ///< records from next_line on that may be stored
@@ -87,6 +90,7 @@ private:
   [[nodiscard]] bool send(line_batch lines, const observer& progressed);
   [[nodiscard]] bool settle(std::size_t kept_count, const observer& progressed);
   [[nodiscard]] net::append_call call_for(numbered_batch& batch) const;
+  [[nodiscard]] bool follow_topic(const observer& progressed);
   [[nodiscard]] bool check_end();
   [[nodiscard]] bool skip_stored(line_batch& batch);
   [[nodiscard]] bool store(numbered_batch& batch);
@@ -107,6 +111,7 @@ private:
   net::append_pipeline pipeline_;
   std::deque<numbered_batch> in_flight_;  // the appends of pipeline_
   bool has_new_receipt_ = false;          // this session has stored the latest settled batch
+  std::chrono::steady_clock::time_point looked_at_topic_ = std::chrono::steady_clock::now();
   std::uint64_t seq_ = 0;
   std::uint64_t known_below_ = 0;  // appends below this number were stored by an earlier run
 };

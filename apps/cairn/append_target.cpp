@@ -5,8 +5,6 @@
 #include "proto/topics.hpp"
 
 #include <fmt/format.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 namespace cairn::cli {
 
@@ -26,6 +24,7 @@ std::optional<net::stream_summary> glance_at(const std::string& stream,
 }  // namespace
 
 int find_topic_layout(append_settings& settings, const global_options& global) {
+  settings.follows_topic = true;
   const auto client = open_client(global);
   if (!client) return exit_usage;
   // With the members known, the client waits for a new leader, as it does for an append.
@@ -55,14 +54,6 @@ void warn_of_partitions(const std::string& stream, const global_options& global)
       "warning: all records go to partition 0 of a Kafka topic with {} partitions, whatever their "
       "key. To choose the partition by the key: cairn append --topic {}",
       *count, proto::topic_of_stream(stream)));
-}
-
-bool means_stream(const std::string& word, const global_options& global) {
-  struct stat input {};
-  const bool is_fed =
-      ::fstat(STDIN_FILENO, &input) == 0 &&
-      (S_ISFIFO(input.st_mode) || S_ISSOCK(input.st_mode) || S_ISREG(input.st_mode));
-  return is_fed && !stream_advice(word).empty() && glance_at(word, global);
 }
 
 std::string stream_advice(const std::string& word) {

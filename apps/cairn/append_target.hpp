@@ -15,10 +15,6 @@ namespace cairn::cli {
 /// For records with keys. Says nothing if the caller may not read the stream.
 void warn_of_partitions(const std::string& stream, const global_options& global);
 
-/// True if `word`, which names no file, can only mean a stream: that exists, and standard input is
-/// a pipe or a file.
-[[nodiscard]] bool means_stream(const std::string& word, const global_options& global);
-
 /// To follow the error about a missing file. Empty if `word` is unlike the name of a stream.
 [[nodiscard]] std::string stream_advice(const std::string& word);
 

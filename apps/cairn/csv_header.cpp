@@ -94,11 +94,11 @@ status check_first_row(const std::vector<csv_sample>& samples, std::vector<std::
   }
   const row_look look = look_of(best.rows);
   if (look == row_look::values) return invalid("line {}: this looks like values, not names", line);
-  // A header may start with '#' too, so only a sentence above a row of words is refused.
+  // A header may start with '#' too, so only a sentence of four words or more is refused.
   const std::string& start = best.rows.front().fields.front();
   const bool may_be_comment = start.starts_with('#') && best.rows.size() > 1 &&
                               std::ranges::none_of(best.rows[1].fields, is_figure);
-  if (may_be_comment && std::ranges::count(start, ' ') > 1)
+  if (may_be_comment && std::ranges::count(start, ' ') > 3)
     return invalid("line {}: this looks like a comment, not names", line);
   if (may_be_comment) {
     warnings.push_back(

@@ -376,6 +376,11 @@ void line_source::take_printed(std::string_view line) {
     next_line_ = line_;
     return;
   }
+  if (record->may_be_text && !std::exchange(has_doubted_string_, true)) {
+    warn(
+        "has a string, and strings are stored as JSON. If the original was plain text, Kafka and "
+        "gRPC readers of the copy get it in quotes; a backup copies it exactly");
+  }
   const std::string stream = record->stream.starts_with('"') ? text_of_string(record->stream) : "";
   if (!source_topic_) source_topic_ = first_partition_of(stream);
   if (!source_topic_->empty() && *source_topic_ != first_partition_of(stream)) {

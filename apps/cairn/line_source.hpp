@@ -137,6 +137,7 @@ private:
   bool is_one_array_ = false;
   bool is_printed_ = false;
   bool has_skipped_event_ = false;
+  bool has_doubted_string_ = false;
   bool has_header_ = false;
   // Invariant: next_line_ <= line_. The lines between them are those of the current record.
   std::uint64_t next_line_ = 1;

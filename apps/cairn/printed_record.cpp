@@ -86,6 +86,7 @@ result<printed_record> parse_printed_record(std::string_view json) {
   if (is_from_kafka && find("value").starts_with('"') &&
       members.emplace("value_text", find("value")).second)
     members.erase("value");
+  made.may_be_text = find("value").starts_with('"');
   for (const std::string_view name : k_kept_members) {
     const std::string_view value = find(name);
     if (value.empty()) continue;

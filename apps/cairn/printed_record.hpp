@@ -12,7 +12,8 @@ struct printed_record {
   /// For application/vnd.cairn.records+json; a key is its first member. Empty: the line tells of a
   /// deletion or a trim.
   std::string object;
-  std::string_view stream;  ///< in the line, with its quotes; empty if it names none
+  std::string_view stream;   ///< in the line, with its quotes; empty if it names none
+  bool may_be_text = false;  ///< its value becomes a JSON string, but may have been text
 };
 
 /// Drops the place and the log's time, and keeps all else as it is written. The node checks the

@@ -141,20 +141,18 @@ class Reading(Command):
 
 
 class Appending(Command):
-    def test_a_bare_word_is_a_stream_only_if_that_exists_and_no_file_does(self):
-        self.run_cairn("append", "orders", data=b"1\n", code=1)
-        self.assertIn("--stream orders", self.said)
+    def test_a_bare_word_is_always_a_file_and_the_error_names_the_option(self):
         self.append("orders", 1)
-        self.run_cairn("append", "orders", data=b"2\n")
-        self.assertEqual(cairn("-s", self.node.url, "append", "orders", stdin=subprocess.DEVNULL).returncode, 1)
-        (self.dir / "orders").write_text("3\n")
-        self.run_cairn("append", "orders", data=b"4\n")
-        self.assertEqual((self.values("read", "orders"), self.values("read")), ([1, 2], [3]))
+        for data in (b"", b"2\n"):
+            self.run_cairn("append", "orders", data=data, code=1)
+            self.assertIn("--stream orders", self.said)
+        self.assertEqual(self.values("read", "orders"), [1])
 
     def test_a_key_comes_from_a_path_unless_a_member_has_the_whole_name(self):
         self.run_cairn("append", "--key-field", "after.id", "--batch-bytes", "1MiB",
-                       data=SERVICE_LOG + b'{"after":{"id":3},"after.id":"whole"}\n')
-        self.assertEqual([one["key"] for one in self.records("read")], ["1", "2", "whole"])
+                       data=SERVICE_LOG + b'{"after":{"id":3},"after.id":"whole"}\n'
+                       b'{"after":{"id":4,"id":5}}\n{"after.id":6,"after.id":7}\n')
+        self.assertEqual([one["key"] for one in self.records("read")], ["1", "2", "whole", "5", "7"])
 
     def test_options_that_are_easily_mistaken_get_a_warning(self):
         self.run_cairn("append", "--record-key", "id", data=b'{"id":1}\n')
@@ -170,8 +168,9 @@ class Appending(Command):
         body = (rb'{"records":[{"key":"k","headers":{"a":"b","c":""},"value":{"a": 1.10,"a":1e999,"b":"\u00e9"}},'
                 rb'{"value":"\u0041\n"},{"value":null},{"value_base64":"/wA="},{"value_base64":""},'
                 rb'{"key":"","tombstone":true},{"key_base64":"/w==","value":[]}]}')
-        answer = self.node.client().request("POST", "/v1/streams/s/records",
-                                            {"Content-Type": "application/vnd.cairn.records+json"}, body)
+        with self.node.client() as client:
+            answer = client.request("POST", "/v1/streams/s/records",
+                                    {"Content-Type": "application/vnd.cairn.records+json"}, body)
         self.assertEqual(answer.status, 201, answer)
 
         def contents(stream):
@@ -180,7 +179,7 @@ class Appending(Command):
         self.assertEqual(len(contents("s")), 7)
         for copy, words in enumerate(("read s", "read s --format json", "read --prefix s")):
             self.run_cairn("-q", "append", "--stream", copy, "--format", "records", data=self.run_cairn(*words.split()))
-            self.assertEqual(self.said, "")
+            self.assertRegex(self.said, r"\A[^\n]* strings are stored as JSON[^\n]*\n\Z")
             self.assertEqual(contents(copy), contents("s"))
 
     def test_records_of_several_streams_and_deletions_are_mentioned(self):
@@ -213,6 +212,9 @@ class Appending(Command):
         self.run_cairn("append", "--format", "csv", "--header-line", 2, data=table)
         self.run_cairn("append", "--format", "csv", data=b"# of items,name\n3,ann\n")
         self.assertEqual(self.values("read"), [{"name": "ann", "city": "Rome"}, {"# of items": "3", "name": "ann"}])
+        self.run_cairn("append", "--stream", "b", "--format", "csv", data=b"# Full Name,City\nann,Rome\n")
+        self.assertIn("line 1 is taken as the header", self.said)
+        self.assertEqual(self.values("read", "b"), [{"# Full Name": "ann", "City": "Rome"}])
 
     def test_rows_may_end_with_cr_and_the_file_with_lf(self):
         self.run_cairn("append", "--format", "csv", data=b"a,b\r1,2\r3,4\n")

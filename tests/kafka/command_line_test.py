@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
 """`cairn` creates topics, appends to them as Java's producer would, and copies what Kafka's clients wrote."""
 
-from harness.kafka.clients import LIMIT_S, ClientCase  # isort: skip
+from harness.kafka.clients import LIMIT_S, ClientCase, results  # isort: skip
 
 import json
 import subprocess
 
 import kafka
+from confluent_kafka.admin import NewPartitions
 from harness.case import bin_dir, main, wait_until
 from harness.node import cairn, clean_environment
 from harness.streams import path
@@ -48,6 +49,8 @@ class Topics(Command):
     def test_a_topic_that_cannot_be_is_not_created(self):
         self.run_cairn("streams", "create", self.name, "--partitions", 0, code=2)
         self.run_cairn("streams", "create", self.name, "--partitions", 2, "--expire-ms", "1h", code=1)
+        for name in ("a/b", "a" * 250, "kafka:__consumer_offsets"):
+            self.run_cairn("streams", "create", name, "--partitions", 2, code=1)
         for body, fields in (({"partitions": 0}, {}), ({"partitions": 10_001}, {}), ({"partitions": "2"}, {}),
                              ({"partitions": 2, "retention_ms": 1}, {}), ({"partitions": 2}, {"If-None-Match": "*"})):
             answer = self.api.http.request("PUT", path(self.name), fields, json.dumps(body).encode())
@@ -114,6 +117,30 @@ class Topics(Command):
         for one in self.read(topic):
             by_key.setdefault(int(one["key"]), []).append(one["value"]["n"])
         self.assertEqual(by_key, {key: list(range(key, count, 50)) for key in range(50)})
+
+    def grow(self, topic, partitions):
+        results(self.rd.admin.create_partitions([NewPartitions(topic, partitions)]))
+
+    def test_an_import_continues_after_the_topic_has_grown_but_not_with_other_input(self):
+        words = ("append", "--topic", self.create(1), "--key-field", "n", "--producer", "p", "--batch-records", 10)
+        for partitions, count in ((3, 20), (5, 90), (6, 100)):
+            self.run_cairn(*words, data=lines_of({"n": n} for n in range(count)))
+            self.grow(self.name, partitions)
+        self.assertIn(b"differ", self.run_cairn(*words, data=lines_of({"n": -n} for n in range(110)), code=1).stderr)
+        self.assertEqual(sorted(one["value"]["n"] for one in self.read(self.name)), list(range(100)))
+
+    def test_a_pipe_uses_new_partitions(self):
+        words = ("-q", "-s", self.node.url, "append", "--topic", self.create(1), "--key-field", "n")
+        with subprocess.Popen([bin_dir() / "cairn", *words], stdin=subprocess.PIPE, bufsize=0,
+                              env=clean_environment()) as command:
+            def reaches(stream):
+                command.stdin.write(lines_of({"n": n} for n in range(10)))
+                return self.api.get(path(stream))["next_offset"] > 0
+
+            wait_until(lambda: reaches(self.name), LIMIT_S, "the first records")
+            self.grow(self.name, 2)
+            wait_until(lambda: reaches(self.name + "~1"), LIMIT_S, "records in the new partition")
+        self.assertEqual(command.returncode, 0)
 
     def test_the_advice_after_a_record_that_is_too_large_stores_the_rest_in_the_topic(self):
         self.run_cairn("streams", "create", self.name, "--partitions", 3, "--max-record-bytes", 100)
