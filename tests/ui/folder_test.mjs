@@ -27,7 +27,7 @@ async function goTo(page, text) {
 const steps = {
   async "the list leads to a folder's newest records, and new ones of its streams appear"(page) {
     await page.goto(`${node.url}/ui/#/streams`);
-    await page.getByRole("link", { name: "Show records of orders/" }).press("Enter");
+    await page.getByRole("link", { name: "Show records" }).press("Enter");
     await endsWith(page, "2@599", "3@0");
     await node.fill("orders-old", 1);
     await node.fill("orders/eu/4", 2);
@@ -81,13 +81,13 @@ const steps = {
   },
 
   async "the node's warning shows until a record has the field"(page) {
-    await search(page, "value.<b>late</b>=1");
-    await sees(page, ".progress", /Searched all records, 0 found.*value.<b>late<\/b>/);
+    await search(page, "value.<b>late=1");
+    await sees(page, ".progress", /Searched all records, 0 found.*value.<b>late/);
     // A page that passes only the records of others says nothing about the field.
     const { position } = await node.fill("other", 1);
     await page.waitForRequest((request) => +new URL(request.url()).searchParams.get("from") > position);
     await sees(page, ".progress .warn", "no examined record");
-    await node.append("orders/2", '{"<b>late</b>":2}');
+    await node.append("orders/2", '{"<b>late":2}');
     await until(async () => (await page.textContent(".progress .warn")) === "");
   },
 
@@ -124,12 +124,15 @@ const steps = {
     await page.unrouteAll();
     // As JSON, each of these bytes takes six.
     for (let n = 0; n < 12; n++) await node.append("large/a", "\x01".repeat(1e6), { "Content-Type": "text/plain" });
+    // The list need not load them too.
+    await page.route(/prefix=large.*wait_ms/, () => {});
     await open(page, "large/");
-    await endsWith(page, "a@11");
+    await sees(page, "h1", "large/");
     await click(page, "Download all");
     await sees(page, "[role=alert]", "Nothing was saved. These records are more than 64");
     await sees(page, ".download pre", "/v1/log/records?prefix=large/&limit=all");
     assert.deepEqual(files, []);
+    await page.unrouteAll();
   },
 
   async "records that are trimmed or deleted leave the list"(page) {

@@ -170,6 +170,8 @@ test("the console turns compaction on, and reads back through a long gap", () =>
     await page.getByLabel("Records with the same key").selectOption("true");
     await page.getByLabel("Start to compact a record within").fill("1 s");
     await click(page, "Save");
+    await sees(page, ".facts", /all partitions.*Only the latest record/);
+    await page.getByRole("combobox", { name: "Partition" }).selectOption("prices");
     await sees(page, ".facts", "compacted below offset 20,002");
     await page.reload();
     await sees(page, ".records .row", "first");

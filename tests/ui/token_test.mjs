@@ -65,7 +65,7 @@ test("the console asks for a token and shows only what that may see", () =>
     await click(page, "Sign out");
     await page.goto(`${node.url}/ui/`);
     await signIn(eve);
-    await page.getByRole("link", { name: "Show records of shop/" }).click();
+    await page.getByRole("link", { name: "Show records" }).click();
     await sees(page, ".records .row", "shop/2");
     await page.getByLabel("Show only").fill("value.of^=s");
     await sees(page, ".progress", "Searched all records, 2 found");

@@ -111,11 +111,7 @@ function cellsOf(entry: Entry, details: Details, before: StreamList | undefined,
     recordsCell(totals, partial, used),
     sizeCell(totals, partial, used),
     !stream ? (
-      details.used !== "refused" && (
-        <a href={recordsOf(name)} aria-label={`Show records of ${name}`}>
-          Show records
-        </a>
-      )
+      details.used !== "refused" && <a href={recordsOf(name)}>Show records</a>
     ) : last === "large" ? (
       <span class="mute">too large to show here</span>
     ) : (

@@ -28,6 +28,11 @@ function actionsOf({ stream: name, closed, content_type }: Stream) {
   return Object.entries(offered).flatMap(([action, on]) => (on ? [action] : []));
 }
 
+/** This holds for all partitions of a topic. */
+const keepingOf = ({ settings }: Stream) =>
+  (settings.compact ? " Only the latest record of each key is kept." : "") +
+  (settings.retention_ms > 0 ? ` Records are kept for ${duration(settings.retention_ms)}.` : "");
+
 function Facts({ stream, growth }: { stream: Stream; growth: number }) {
   const { lowest_offset: lowest, next_offset: next, settings } = stream;
   const topic = topicOf(stream.stream);
@@ -62,11 +67,10 @@ function Facts({ stream, growth }: { stream: Stream; growth: number }) {
         <a href={`#/streams/${topic}`}>{topic}</a>,
         ", where its settings are changed.",
       ]}
-      {settings.compact && " Only the latest record of each key is kept."}
+      {keepingOf(stream)}
       {!!stream.compacted_offset && ` It is compacted below offset ${count(stream.compacted_offset)}.`}
       {stream.stable_offset !== undefined &&
         ` A transaction is open, so records from offset ${count(stream.stable_offset)} on are not shown yet.`}
-      {settings.retention_ms > 0 && ` Records are kept for ${duration(settings.retention_ms)}.`}
       {stream.content_type &&
         ` ${stream.closed ? "A closed" : "An open"} stream of ${stream.content_type}. ${expiryOf(stream)}`}
       {settings.expire_ms > 0 &&
@@ -124,7 +128,11 @@ function Contents({ stream, growth, reload }: { stream: Stream; growth: number; 
   const source = whole ?? sourceOf(stream, growth);
   return (
     <>
-      {whole ? <PrefixFacts prefix={whole.name} isHeld={all.isHeld} /> : <Facts stream={stream} growth={growth} />}
+      {whole ? (
+        <PrefixFacts prefix={whole.name} isHeld={all.isHeld} more={keepingOf(stream)} />
+      ) : (
+        <Facts stream={stream} growth={growth} />
+      )}
       <RecordsView
         source={source}
         choice={topic && <PartitionChoice topic={topic} shown={source.name} />}

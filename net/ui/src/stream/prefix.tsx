@@ -30,7 +30,7 @@ export function usePrefix(prefix: string | undefined) {
   return { source, problem, isHeld: !!data && data.end > data.next && !data.lines.length };
 }
 
-export function PrefixFacts({ prefix, isHeld }: { prefix: string; isHeld: boolean }) {
+export function PrefixFacts({ prefix, isHeld, more }: { prefix: string; isHeld: boolean; more?: string }) {
   const { data } = useUsage(prefix);
   const used = data && sumOf(data);
   return (
@@ -47,6 +47,7 @@ export function PrefixFacts({ prefix, isHeld }: { prefix: string; isHeld: boolea
           <b>{size(used.bytes)}</b>.
         </>
       )}
+      {more}
       {isHeld && " A transaction is open, so newer records are not shown yet."}
     </p>
   );
