@@ -36,7 +36,7 @@ std::uint32_t subset_where(std::uint32_t set, Predicate holds) {
 }
 
 /// memmem() first builds a table, which costs more than searching a small record. So this looks
-/// for three of the bytes, at 16 places at a time, and asks memmem() only if they are there.
+/// for three of the bytes, at 16 places at a time, and searches only if they are there.
 bool has_substring(std::string_view text, std::string_view wanted) {
   using lanes = signed char __attribute__((vector_size(16)));
   if (wanted.empty()) return true;
@@ -56,6 +56,8 @@ bool has_substring(std::string_view text, std::string_view wanted) {
     const auto halves = std::bit_cast<std::array<std::uint64_t, 2>>(seen);
     if ((halves[0] | halves[1]) == 0) return false;
   }
+  // find() may take quadratic time, so it gets only small texts.
+  if (text.size() <= 256) return text.find(wanted) != std::string_view::npos;
   return ::memmem(text.data(), text.size(), wanted.data(), wanted.size()) != nullptr;
 }
 
