@@ -207,7 +207,8 @@ public:
                            rows[1].next_line);
       }
       // Of two good headers, the one that loses no row comes first.
-      text_.insert(has_later && !flags.ends_with("columns") ? 0 : text_.size(), own);
+      const bool is_comment = rows.front().fields.front().starts_with('#');
+      text_.insert(has_later && !is_comment && !flags.ends_with("columns") ? 0 : text_.size(), own);
     }
     return text_.empty() ? obstacle_ : text_;
   }

@@ -2,6 +2,7 @@
 
 #include "apps/cairn/raw_json.hpp"
 #include "net/records/append_body.hpp"
+#include "net/records/json_text.hpp"
 #include "net/text/json_out.hpp"
 #include "storage/base/invalid.hpp"
 #include "storage/base/text.hpp"
@@ -62,6 +63,9 @@ status check_printed(const printed_members& members) {
 }  // namespace
 
 result<printed_record> parse_printed_record(std::string_view json) {
+  if (net::trim_json(json).starts_with('['))
+    return invalid(
+        R"(this is an array; to load its records, append the output of "jq -c '.[]' FILE")");
   printed_members members;
   for (std::string_view rest = members_of(json); !rest.empty();) {
     const raw_member one = take_raw_member(rest);

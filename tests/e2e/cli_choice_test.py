@@ -196,7 +196,7 @@ class Appending(Command):
                             (b'{"key":1,"value":1}', "string"), (b'{"value":1,"value":2}', "repeated"),
                             (b'{"event":"deleted"}', "'event'"), (b'{"key_base64":"?","value":1}', "base64"),
                             (b'{"header_list":[{"name":"a"}],"value":1}', "value_base64"),
-                            (b'{"value_text":"a","value":1}', "excludes"),
+                            (b'{"value_text":"a","value":1}', "excludes"), (b'[{"value":1}]', "jq -c"),
                             (b'{"producer_timestamp":"soon","value":1}', "RFC 3339")):
             with self.subTest(line):
                 self.run_cairn("append", "--format", "records", data=line, code=1)
@@ -208,7 +208,7 @@ class Appending(Command):
     def test_a_comment_is_not_taken_for_a_header(self):
         table = b"# exported by the shop, weekly\nname,city\nann,Rome\n"
         self.run_cairn("append", "--format", "csv", data=table, code=1)
-        self.assertRegex(self.said, "line 1: .*--header-line 2")
+        self.assertRegex(self.said, "line 1: [^-]*--header-line 2")
         self.run_cairn("append", "--format", "csv", "--header-line", 2, data=table)
         self.run_cairn("append", "--format", "csv", data=b"# of items,name\n3,ann\n")
         self.assertEqual(self.values("read"), [{"name": "ann", "city": "Rome"}, {"# of items": "3", "name": "ann"}])
