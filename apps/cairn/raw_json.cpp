@@ -22,11 +22,10 @@ raw_member take_raw_member(std::string_view& members) {
 }
 
 std::string_view member_json(std::string_view json, std::string_view name) {
-  std::string_view found;
   for (std::string_view rest = members_of(json); !rest.empty();) {
-    if (const raw_member member = take_raw_member(rest); member.name == name) found = member.value;
+    if (const raw_member member = take_raw_member(rest); member.name == name) return member.value;
   }
-  return found;
+  return {};
 }
 
 std::string text_of_string(std::string_view json) {

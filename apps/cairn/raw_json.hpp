@@ -16,7 +16,7 @@ struct raw_member {
 [[nodiscard]] std::string_view members_of(std::string_view json);
 /// Removes the first of the `members`. @pre there is one
 [[nodiscard]] raw_member take_raw_member(std::string_view& members);
-/// The value of the last member with this name, as for filters and jq; empty if there is none.
+/// The value of the first member with this name; empty if there is none.
 [[nodiscard]] std::string_view member_json(std::string_view json, std::string_view name);
 /// The text of a string that has its quotes.
 [[nodiscard]] std::string text_of_string(std::string_view json);

@@ -152,7 +152,7 @@ class Appending(Command):
         self.run_cairn("append", "--key-field", "after.id", "--batch-bytes", "1MiB",
                        data=SERVICE_LOG + b'{"after":{"id":3},"after.id":"whole"}\n'
                        b'{"after":{"id":4,"id":5}}\n{"after.id":6,"after.id":7}\n')
-        self.assertEqual([one["key"] for one in self.records("read")], ["1", "2", "whole", "5", "7"])
+        self.assertEqual([one["key"] for one in self.records("read")], ["1", "2", "whole", "5", "6"])
 
     def test_options_that_are_easily_mistaken_get_a_warning(self):
         self.run_cairn("append", "--record-key", "id", data=b'{"id":1}\n')
