@@ -248,10 +248,10 @@ void reset_group(request& from, std::string id, std::string_view to,
         "to: is '{}', expected earliest, latest, or a time such as 2026-11-22T21:00:00Z",
         clean_text(to, 80))));
   }
-  if (topic && !proto::is_kafka_topic_name(*topic)) {
+  if (topic && !is_stream_name(proto::stream_of_topic(*topic))) {
     return from.fail(bad_argument(fmt::format(
-        "topic: is '{}', expected 1 to {} characters from A-Z a-z 0-9 . _ -, and no partition",
-        clean_text(*topic, 80), proto::k_topic_name_bytes_max)));
+        "topic: is '{}', expected the name of a topic or a stream, without ~ and a partition",
+        clean_text(*topic, 80))));
   }
   std::make_shared<group_change>(from, std::move(id), std::move(start),
                                  topic ? proto::stream_of_topic(*topic) : "", std::move(ends))

@@ -49,7 +49,9 @@ class Topics(Command):
     def test_a_topic_that_cannot_be_is_not_created(self):
         self.run_cairn("streams", "create", self.name, "--partitions", 0, code=2)
         self.run_cairn("streams", "create", self.name, "--partitions", 2, "--expire-ms", "1h", code=1)
-        for name in ("a/b", "a" * 250, "kafka:__consumer_offsets"):
+        self.run_cairn("streams", "create", "team/" + self.name, "--partitions", 2)  # as CreateTopics allows
+        self.run_cairn("groups", "reset", self.name, "--topic", "team/" + self.name, "--to", "latest", "--yes")
+        for name in ("a" * 250, "kafka:__consumer_offsets"):
             self.run_cairn("streams", "create", name, "--partitions", 2, code=1)
         for body, fields in (({"partitions": 0}, {}), ({"partitions": 10_001}, {}), ({"partitions": "2"}, {}),
                              ({"partitions": 2, "retention_ms": 1}, {}), ({"partitions": 2}, {"If-None-Match": "*"})):

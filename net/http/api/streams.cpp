@@ -149,11 +149,11 @@ void create_partitioned(exchange& x, std::string_view body) {
     return x.fail(bad_argument(fmt::format("partitions: expected 1 to {}", k_partitions_max)));
   if (x.expected || x.only_if.any())
     return x.fail(bad_argument("partitions: a topic cannot be created under a condition"));
-  // Names with two underscores are Kafka's own.
+  // As in CreateTopics. Names with two underscores are Kafka's own.
   if (const std::string_view name = proto::topic_of_stream(x.stream);
-      !proto::is_kafka_topic_name(name) || name.starts_with("__")) {
+      name.size() > proto::k_topic_name_bytes_max || name.starts_with("__")) {
     return x.fail(bad_argument(fmt::format(
-        "partitions: Kafka's clients need a name of at most {} characters from A-Z a-z 0-9 . _ -",
+        "partitions: a topic's name can have at most {} characters, and cannot start with __",
         proto::k_topic_name_bytes_max)));
   }
   v1::KafkaCommand wanted;
