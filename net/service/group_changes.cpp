@@ -124,8 +124,11 @@ private:
     const std::string& stream = offsets_[i].stream;
     if (std::holds_alternative<start_at_time>(to_.value())) {
       const read_page page{.start = to_.value(), .max_records = 1, .max_bytes = k_kib_bytes};
+      // Not beyond `latest`, or the group would skip what an open transaction commits later.
       return from_.read(records_query{.stream = stream, .page = page, .uncommitted = true},
-                        [found](const records_reply& reply) { found(reply.start); });
+                        [found](const records_reply& got) {
+                          found(std::min(got.start, std::max(got.bounds.lowest, got.stable)));
+                        });
     }
     const bool is_latest = std::holds_alternative<start_before_end>(to_.value());
     from_.read(stream_query{.stream = stream, .estimate = is_latest, .lasting = true},

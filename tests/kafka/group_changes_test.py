@@ -118,8 +118,9 @@ class OneNode(ClientCase):
         payer.write(self.name, b"1")
         self.assertIn("transaction", self.groups("reset", self.name, "--to", "earliest", code=1))
         self.assertIn("transaction", self.groups("delete", self.name, code=1))
-        ahead = self.api.call("POST", self.route + "2/reset", {"to": "latest", "topic": self.name}, 200)
-        self.assertEqual(moves(ahead)[0], (0, None, 2))
+        for other, to in (("2", "latest"), ("3", "2100-01-01T00:00:00Z")):
+            ahead = self.api.call("POST", f"{self.route}{other}/reset", {"to": to, "topic": self.name}, 200)
+            self.assertEqual(moves(ahead)[0], (0, None, 2))
         self.assertEqual(payer.commit(), Error.NONE)
         self.assertEqual(moves(self.reset("--to", "latest"))[0], (0, 2, 3))
 
