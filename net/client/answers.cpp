@@ -44,6 +44,12 @@ const json::object& object_of(const json::object& object, std::string_view name)
 std::string server_problem::sentence() const {
   std::string text = detail.empty() ? title : detail;
   if (text.empty()) text = "no reason given";
+  // Only a node from before 0.15.0 refuses these, which the user has not typed.
+  for (const std::string_view unknown :
+       {"unknown query parameter 'where_syntax'", "unknown query parameter 'last'",
+        "unknown path '/v1/groups/", "partitions: unknown field"}) {
+    if (detail.starts_with(unknown)) text = "this node is too old for that; upgrade it: " + detail;
+  }
   fmt::format_to(std::back_inserter(text), " (HTTP {}", status);
   if (!code.empty()) text += ", " + code;
   if (lowest_offset && next_offset) {

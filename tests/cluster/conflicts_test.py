@@ -8,7 +8,7 @@ from pathlib import Path
 
 from harness.case import Case, main
 from harness.cluster import Cluster
-from harness.node import STEADY_LEADER, Node
+from harness.node import STEADY_LEADER, Node, cairn
 from harness.streams import Streams, path
 from harness.subscriptions import Subscription, result
 
@@ -57,9 +57,12 @@ class Conflicts(Case):
     def test_an_older_node_refuses_the_header_but_can_lead(self):
         cluster = self.enterContext(Cluster(self.dir, 1, args=STEADY_LEADER, cairnd=Path(OLD_BIN_DIR) / "cairnd"))
         old = cluster.start().wait_leader()
-        new = cluster.make(cairnd=None).start()
         Streams(old).call("PUT", path("account"), {}, 201)
         self.assertIn(HEADER, Streams(old).append("account", 0, 400, **keyed("k0", 0))["detail"])
+        for words in ("tail --prefix a", "read account --where value.a*=1", "groups reset g --to latest --yes",
+                      "streams create t --partitions 2"):
+            self.assertIn("too old", cairn("-s", old.url, *words.split(), text=True).stderr)
+        new = cluster.make(cairnd=None).start()
         self.check_deposits([new], [f"k{i}" for i in range(4)])
         self.assertIs(cluster.wait_leader(), old)
 
