@@ -145,6 +145,12 @@ void say_missing_subcommand(const CLI::App& group, const std::string& word) {
 
 /// For a word too many after a command that has --stream.
 std::string advice_for_argument(const CLI::App& command, const std::string& word) {
+  if (const CLI::Option* first = command.get_option_no_throw("STREAM");
+      first != nullptr && !first->results().empty()) {
+    return first->results().front().starts_with('-')
+               ? "for a number of records use -n"
+               : "give one stream at a time; for several, use --prefix or --topic";
+  }
   const CLI::Option* file = command.get_option_no_throw("FILE");
   if (file == nullptr || file->results().empty())
     return fmt::format("did you mean 'cairn {} --stream {}'?", command.get_name(), word);

@@ -119,6 +119,9 @@ class Reading(Command):
             with self.subTest(words):
                 self.assertEqual(self.values(*words.split()), wanted)
                 self.assertIn(advice, self.said)
+        for words, advice in (("tail -2 t", "use -n"), ("read t t2", "one stream at a time")):
+            self.run_cairn(*words.split(), code=2)
+            self.assertIn(advice, self.said)
         self.run_cairn("read", "o", code=1)
         self.assertIn("--prefix o/", self.said)
 

@@ -235,7 +235,8 @@ private:
           stream.empty() ? ""
                          : fmt::format("--from offset:{} for that offset of {}, or ",
                                        to.from_position.value_or(0), stream),
-          stream.empty() ? " if you mean that" : ""));
+          stream.empty() ? " if you mean that"
+                         : ". To move a subscription that exists: cairn subscriptions seek"));
     }
     if (!options_.from_offset) return exit_ok;
     if (stream.empty()) {
