@@ -54,6 +54,7 @@ class Testing(Case):
     def test_a_job_needs_no_fields(self):
         job = cairn.Job(value=1)
         self.assertEqual((job.value, job.attempt, job.headers, job.tombstone), (1, 1, {}, False))
+        self.assertRaisesRegex(TypeError, "value=", cairn.Job, {"total": 1})
 
 
 class Calls(NodeCase):
@@ -112,6 +113,12 @@ class Calls(NodeCase):
         client.append(prefix + "0", 5)
         self.assertEqual(values(client.follow_log(prefix, last=2, cursor=self.name, limit=1)), [5])
         self.assertRaises(ValueError, client.read_log, prefix, 0, last=1)
+
+    def test_a_number_that_looks_like_an_offset_gets_a_warning(self):
+        self.client.append_batch(self.name, [1, 2])
+        with self.assertLogs("cairn") as logs:
+            self.client.create_subscription(self.name, stream=self.name, start=1)
+        self.assertIn("not an offset", logs.output[0])
 
     def test_a_field_that_no_record_has_gets_one_warning(self):
         client, name = self.client, self.name

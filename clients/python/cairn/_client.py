@@ -297,6 +297,9 @@ class AsyncClient:
 
         A number in `start` is a position. A record waits until the time in its header `due_header`.
         """
+        if stream is not None and isinstance(start, int) and start > 0:
+            warn("subscription %s: start=%d is a position in the log of all streams, not an offset of %s. "
+                 "For an offset, give that record's timestamp", name, start, stream)
         answer = await self._link.run(change(
             "PUT", subscription_path(name), prefix=prefix, stream=stream, order=order, lease_ms=lease_ms,
             max_attempts=max_attempts, retry_ms=retry_ms, retry_max_ms=retry_max_ms, dead_letter=dead_letter,

@@ -57,7 +57,7 @@ class Decider:
             self._refusal = error
 
     def take(self, events: Events) -> None:
-        if isinstance(events, (str, bytes, bytearray, Mapping)) or is_model(events):
+        if isinstance(events, (str, bytes, bytearray, Mapping, Append)) or is_model(events):
             raise TypeError(f"expected a list of values from the function, not one {type(events).__name__}")
         messages = (one if isinstance(one, Message) else Message(one) for one in ([] if events is None else events))
         self._append = self._append_of(

@@ -150,6 +150,10 @@ class Job(Record):
     stream_id: int = 1
     attempt: int = 1
 
+    def __post_init__(self) -> None:
+        if not isinstance(self.stream, str):
+            raise TypeError("the first argument is the stream's name: write Job(value=...)")
+
 
 @dataclass(frozen=True, slots=True)
 class LogRecord(_Content):

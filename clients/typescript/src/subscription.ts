@@ -175,6 +175,10 @@ export class Subscription<T = unknown> {
   /** Also succeeds if the subscription exists with the same settings. */
   async create(settings: SubscriptionSettings, options: CallOptions = {}): Promise<SubscriptionInfo> {
     const { from, ...rest } = settings;
+    if (settings.stream !== undefined && typeof from === "number" && from > 0) {
+      const what = `is a position in the log of all streams, not an offset of ${settings.stream}`;
+      console.warn(`subscription ${this.name}: from ${from} ${what}. For an offset, give that record's timestamp`);
+    }
     return this.#link.change("PUT", this.#path, { ...rest, ...startField(from) }, options);
   }
 
