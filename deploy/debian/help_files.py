@@ -33,8 +33,11 @@ def roff(text):
 
 
 def items(body):
-    """(name, description) for each item of a list. CLI11 starts descriptions in column 30."""
-    for item in re.split(r"\n(?=  \S)", body):
+    """(name, description) for each item of a list, or (heading, None). CLI11 starts descriptions in column 30."""
+    for item in re.split(r"\n(?=  \S|\S.*:$)", body, flags=re.MULTILINE):
+        if re.fullmatch(r"\S.*:", item):
+            yield item[:-1], None
+            continue
         first, _, rest = item.partition("\n")
         if re.fullmatch(r".{28}  \S.*|.{29} [A-Za-z'][a-z ].*", first) or not rest:
             first, rest = first[:30], first[30:] + " " + rest
@@ -63,6 +66,9 @@ def write_pages(words, version):
             sections.append(prose(body))
             continue
         for item, text in items(body):
+            if text is None:
+                sections.append(f".SS {roff(item)}")
+                continue
             sections += [".TP", rf"\fB{roff(item)}\fR", roff(text)]
             if title == "Subcommands:":
                 related.append(write_pages([*words, item], version))
