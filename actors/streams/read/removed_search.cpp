@@ -78,10 +78,19 @@ proto::compaction_mark mark_since(const stream_state& state, const v1::RemovalRo
           then == nullptr || purged > then->purged_offset() ? purged : 0};
 }
 
-/// The runs below this floor were dead before the removal. It does not rise during an undo.
-storage::run_floor dead_before(const stream_state& state, const last_seen& s) {
-  if (const auto* const then = stream_in(*s.removal, s.view.id)) return floor_before(*then);
-  return {.position = state.kept().floor_of(s.view.id).value_or(storage::run_floor{}).position};
+/// The runs below this floor were dead before the removal. It does not rise during an undo. For a
+/// stream that the removal does not name, no such floor is known: see pass_doubtful_gap().
+storage::run_floor dead_before(const last_seen& s) {
+  const auto* const then = stream_in(*s.removal, s.view.id);
+  return then != nullptr ? floor_before(*then) : storage::run_floor{};
+}
+
+/// A gap row does not tell where a floor lies in it, and the node that copies may still have its
+/// runs. Only the last of them is surely above the floor, so the stream starts there.
+void pass_doubtful_gap(const run& first, stream_view& s) {
+  const bool is_above = s.floor.time_ms == 0 && s.floor.position <= first.first_position() &&
+                        s.floor.bytes <= first.bytes_before;
+  if (first.is_gap() && !is_above) s.info.bounds.lowest = record_offset(first.end_offset() - 1);
 }
 
 storage::run as_gap(storage::run r) {
@@ -209,7 +218,9 @@ private:
     });
     if (!s) return s.error();
     proto::saved_stream& saved = s->saved;
+    runs_.clear();
     if (auto found = find_start(s->view); !found) return found;
+    if (s->removal->streams().empty() && !runs_.empty()) pass_doubtful_gap(runs_[0], s->view);
     saved.bounds.lowest = s->view.info.bounds.lowest;
     saved.bytes = s->view.info.bytes;
     if (s->removal->kind() != v1::RemovalRow::DELETE) {
@@ -280,7 +291,7 @@ private:
             round_ = state.compaction().finished_round();
             from.position = state.applied().kept_below.value();
             auto seen = last_seen_at(state, place, tables);
-            if (seen && seen->view.may_have_gaps) dead_ = dead_before(state, *seen);
+            if (seen && seen->view.may_have_gaps) dead_ = dead_before(*seen);
             return seen;
           });
       if (!s) return s.error();

@@ -411,6 +411,35 @@ TEST_CASE("removals: an undo that starts too low gets gaps for what had expired 
   CHECK(runs == "0+2 gap 2+2 ");
 }
 
+TEST_CASE("removals: an undo of the cluster's retention starts above what had expired before") {
+  gap_reads_test::modelled_stream s;
+  s.write({.what = op::patch_settings{patch_of("undo_ms", k_hour_ms)}});
+  settings_change change;
+  change[number_of_setting(&stream_settings::retention_ms)] = 600'000;
+  s.write({"s", op::configure{change}});
+  s.append("ab");
+  s.env.advance_ms(400'000);
+  s.append("ab");
+  s.append("ab");
+  s.begin_round();
+  s.finish_round();
+  s.env.advance_ms(300'000);
+  s.write_control();
+  const std::uint64_t id = s.info().stream_id;
+  s.write({.what = op::patch_settings{patch_of("retention_ms", 1000)}});
+  s.begin_at(s.counts().next_position);
+  const std::uint64_t removal = s.log->streams()->with_state(
+      [](const actors::stream_state& now, const auto&) { return now.kept().head().last_number(); });
+
+  // One gap row has the offsets 0 to 3. Another node may still have 0 and 1.
+  const actors::read_outcome got = s.ask({removed_query{.places = {{removal, id, 0, 0, 0}}}});
+  REQUIRE_MESSAGE(got.code == errc::none, got.detail);
+  const auto page = proto::decode_page(got.as<backup_reply>().page);
+  REQUIRE(page.ok());
+  CHECK(page->streams.at(0).bounds.lowest.value() == 3);
+  CHECK(page->streams.at(0).bounds.next.value() == 6);
+}
+
 TEST_CASE("removals: a catalog stays as long as the packs that only it names") {
   bucket_test::tiered s;
   s.fill(60, 1);
