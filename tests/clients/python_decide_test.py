@@ -70,6 +70,13 @@ class Decide(NodeCase):
         self.client.append(self.name, "paid", headers={"cairn-request": "k"})
         self.assertEqual(self.decide(lambda _: ["again"]), Decision(0, repeated=True))
 
+    def test_a_repeat_is_found_below_a_snapshot(self):
+        self.client.append(self.name, "before")
+        with self.assertNoLogs("cairn"):
+            self.assertEqual(self.decide(lambda _: ["new"], "new", start=1), Decision(1))
+        self.client.append(self.name, "paid", headers={"cairn-request": "k"})
+        self.assertEqual(self.decide(lambda _: ["again"], start=3), Decision(2, repeated=True))
+
     def test_a_twin_that_is_stored_during_the_decision_wins(self):
         for offset, function in enumerate((refuse, lambda _: [], lambda _: ["mine"], lambda _: ["twin"])):
             def overtaken(records, key=f"k{offset}", function=function):

@@ -68,6 +68,8 @@ test("a repeat succeeds whatever it would decide, even if its records are trimme
   // The node does not know this key, as after its expiry.
   await stream.append("paid", { headers: { "cairn-request": "old" } });
   assert.equal((await stream.decide(returning(1), { idempotencyKey: "old", from: 3 })).offset, 4);
+  const below = await stream.decide(returning(1), { idempotencyKey: "old", from: 5 });
+  assert.deepEqual(below, { offset: 4, repeated: true });
 });
 
 test("a twin that is stored during the decision wins", async () => {

@@ -1,7 +1,7 @@
 """The loop of event sourcing: load a stream, decide, append unless it has changed, and start again if it has.
 
-Two things keep a request from being stored twice. Its records name its key in a header, which every load looks for.
-And the append carries the key, so the node knows it for a while even if those records are trimmed or were not loaded.
+Two things keep a request from being stored twice. Its records name its key in a header, which every call looks for,
+also below a snapshot. And the append carries the key, so the node knows it for a while if those records are trimmed.
 """
 
 import asyncio
@@ -65,7 +65,8 @@ class Decider:
 
     async def step(self) -> Decision | None:
         """Stores the last decision, if there is one. None: the records are loaded, so decide."""
-        if self._next is not None and (decision := await self._store()):
+        is_first = self._next is None
+        if not is_first and (decision := await self._store()):
             return decision
         try:
             await self._load()
@@ -74,7 +75,17 @@ class Decider:
             self._refusal = OffsetTrimmed(f"{error}. {advice}", error.facts)
             self._append = Append(self._stream, expected_offset=0)
             return await self._store()
-        return self._among_records()
+        return self._among_records() or (await self._below_start() if is_first else None)
+
+    async def _below_start(self) -> Decision | None:
+        """A snapshot hides the keys of its records, so the node searches them."""
+        if self._start in (0, "earliest"):
+            return None
+        reader = StreamReader(self._link, self._stream, "earliest", 1, None, self._stream_id,
+                              f"header.{_KEY_HEADER}={self._key}", stale=False, follows=False)
+        reader.expect_missing_fields()
+        found = await anext(reader, None)
+        return None if found is None else Decision(found.offset, True)
 
     def _among_records(self) -> Decision | None:
         stored = (Decision(one.offset, True) for one in self._records if one.headers.get(_KEY_HEADER) == self._key)

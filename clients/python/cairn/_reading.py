@@ -109,8 +109,8 @@ class Listing(Paged[T]):
 class _FieldWarning:
     """Warns once that no record has a condition's field, unless another page of the read had it."""
 
-    def __init__(self) -> None:
-        self._waiting, self._is_settled = "", False
+    def __init__(self, is_settled: bool = False) -> None:
+        self._waiting, self._is_settled = "", is_settled
 
     def take(self, answer: Answer, is_last: bool) -> None:
         if (warning := answer.json.get("warning", "")).startswith("last="):
@@ -142,6 +142,9 @@ class _Reader(Paged[R]):
         self._unsaved = False  # records have been handed out since
         self._saving: Call | None = None
         self._field_warning = _FieldWarning()
+
+    def expect_missing_fields(self) -> None:
+        self._field_warning = _FieldWarning(is_settled=True)
 
     @abstractmethod
     def _request(self, **query: object) -> Call: ...

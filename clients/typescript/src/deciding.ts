@@ -1,8 +1,8 @@
 // The loop of event sourcing: load a stream, decide, append unless it has changed, and start again if it has.
 //
 // Two things keep a request from being stored twice. Its records name its key in a header, which every
-// load looks for. And the append carries the key, so the node knows it for a while even if those records
-// are trimmed or were not loaded.
+// call looks for, also below a snapshot. And the append carries the key, so the node knows it for a while
+// if those records are trimmed.
 import { CairnError, checkFields, checkRange, hasCode } from "./errors.js";
 import { escaped, type Link } from "./link.js";
 import type { CallOptions } from "./options.js";
@@ -68,7 +68,7 @@ export class Decider<T> {
         const advice = "A decision needs all records: if you have a snapshot of the earlier ones, pass `from`";
         return this.#refuse(new CairnError(error.code, `${error.message}. ${advice}`, error));
       }
-      const stored = this.#amongRecords();
+      const stored = this.#amongRecords() ?? (count === 1 ? await this.#belowStart() : undefined);
       if (stored) return stored;
       let appends: string | undefined;
       try {
@@ -94,9 +94,7 @@ export class Decider<T> {
     // All records each time: the program's function may have changed the values that it got.
     this.#records = [];
     const source = {
-      path: `/v1/streams/${escaped(this.#stream)}/records`,
-      query: { stream_id: this.#streamId },
-      follows: false,
+      ...this.#source(),
       onPlace: (next: number, streamId?: number) => void ([this.#next, this.#streamId] = [next, streamId]),
     };
     const records = readPages(this.#link, source, { from, signal }, (item, streamId) =>
@@ -108,6 +106,21 @@ export class Decider<T> {
       if (!hasCode(error, "not-found") || this.#streamId || (typeof from === "number" && from > 0)) throw error;
       this.#next = 0;
     }
+  }
+
+  #source() {
+    const path = `/v1/streams/${escaped(this.#stream)}/records`;
+    return { path, query: { stream_id: this.#streamId }, follows: false };
+  }
+
+  /** A snapshot hides the keys of its records, so the node searches them. */
+  async #belowStart(): Promise<Decision | undefined> {
+    const { from, signal, idempotencyKey } = this.#options;
+    if (!from || from === "earliest") return undefined;
+    const source = { ...this.#source(), mayLackFields: true };
+    const wanted = { from: "earliest", limit: 1, where: `header.${KEY_HEADER}=${idempotencyKey}`, signal } as const;
+    const { value: offset } = await readPages(this.#link, source, wanted, (item) => item.offset).next();
+    return typeof offset === "number" ? { offset, repeated: true } : undefined;
   }
 
   #amongRecords(): Decision | undefined {

@@ -56,6 +56,8 @@ interface Source {
   cursor?: Cursor | undefined;
   /** Where the cursor is, if it exists. */
   saved?: number | undefined;
+  /** No warning if no record has a condition's field. */
+  mayLackFields?: boolean;
   /** Called after the records of each page. */
   onPlace?: (next: number, streamId?: number) => void;
 }
@@ -67,9 +69,8 @@ const PAGE_RECORDS = 10_000;
 const UNSAVED_POSITIONS_MAX = 100_000;
 
 /** Warns once that no record has a condition's field, unless another page of the read had it. */
-function fieldWarner(): (answer: Answer<Page>, isLast: boolean) => void {
+function fieldWarner(isSettled: boolean): (answer: Answer<Page>, isLast: boolean) => void {
   let waiting: string | undefined;
-  let isSettled = false;
   return ({ body: { warning, records }, headers }, isLast) => {
     if (warning?.startsWith("last=")) console.warn(`cairn: ${warning}`);
     else if (warning) waiting ??= warning;
@@ -112,7 +113,7 @@ export async function* readPages<T>(
   let end = Infinity;
   let stalled = false;
   let expiredBefore = 0;
-  const [warnOfField, save] = [fieldWarner(), cursorSaver(source, options)];
+  const [warnOfField, save] = [fieldWarner(source.mayLackFields ?? false), cursorSaver(source, options)];
   for (let first = true; left > 0; first = false) {
     // The first request does not wait: asking for `latest` again after a failure would skip records.
     const waits = source.follows && !first;
