@@ -37,6 +37,7 @@ struct append_options : append_settings {
   std::string file_advice;  // for when `file` cannot be read
   std::string file = "-";
   line_format format = line_format::json;
+  string_kind strings = string_kind::unknown;
   csv_options csv;
   record_labels labels;
   std::optional<std::uint64_t> batch_records;
@@ -132,6 +133,8 @@ append_invocation invocation_of(const append_options& options, const global_opti
   std::ranges::move(connection_words(global), std::back_inserter(made.words));
   add(options.topic_prefix ? "--topic" : "--stream", options.stream);
   add("--format", options.format == line_format::records ? "records" : "");
+  if (options.strings != string_kind::unknown)
+    add("--strings", options.strings == string_kind::text ? "text" : "json");
   add("--format", options.format == line_format::text ? "text" : "");
   add("--format", options.format == line_format::csv ? "csv" : "");
   if (options.format == line_format::json && is_named_as_table(options.file))
@@ -168,6 +171,7 @@ line_source_options source_options_of(const append_options& options, bool is_fil
   line_source_options made;
   made.name = options.file == "-" ? "standard input" : options.file;
   made.format = options.format;
+  made.strings = options.strings;
   made.csv = options.csv;
   made.csv.is_named_tsv = extension_of(options.file) == "tsv";
   made.labels = options.labels;
@@ -305,6 +309,8 @@ void settle_format(const CLI::App& command, append_options& options) {
   }
   if (!for_csv.empty() && options.format != line_format::csv)
     throw CLI::ValidationError(for_csv.front()->get_name(), "needs --format csv");
+  if (options.strings != string_kind::unknown && options.format != line_format::records)
+    throw CLI::ValidationError("--strings", "needs --format records");
   if (options.format == line_format::records && (!options.labels.empty() || options.skip_stored))
     throw CLI::ValidationError(
         "--format records",
@@ -489,6 +495,14 @@ void add_append_command(CLI::App& app, const global_options& global, int& code) 
           "and headers")
       ->transform(choice_of(formats))
       ->option_text("json|text|csv|records [json]");
+  const std::map<std::string, string_kind> strings{{"json", string_kind::json},
+                                                   {"text", string_kind::text}};
+  command
+      ->add_option("--strings", options->strings,
+                   "With --format records: store values that are strings as JSON, or as plain "
+                   "text. 'cairn read' prints both alike")
+      ->transform(choice_of(strings))
+      ->option_text("json|text [json]");
   add_csv_options(*command, *options);
   command->add_option("--batch-records", options->batch_records, "Maximum lines per request")
       ->transform(whole_number(1, 100'000))

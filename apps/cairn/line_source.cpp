@@ -361,7 +361,7 @@ void line_source::take_printed(std::string_view line) {
   if (!joiner_.is_open() && line.ends_with("},")) line.remove_suffix(1);
   take_json(line);
   if (!pending_) return;
-  auto record = parse_printed_record(pending_->text);
+  auto record = parse_printed_record(pending_->text, options_.strings);
   pending_.reset();
   if (!record)
     return refuse(record.error().detail,
@@ -379,7 +379,7 @@ void line_source::take_printed(std::string_view line) {
   if (record->may_be_text && !std::exchange(has_doubted_string_, true)) {
     warn(
         "has a string, and strings are stored as JSON. If the original was plain text, Kafka and "
-        "gRPC readers of the copy get it in quotes; a backup copies it exactly");
+        "gRPC readers of the copy get it in quotes: say which with --strings text or json");
   }
   const std::string stream = record->stream.starts_with('"') ? text_of_string(record->stream) : "";
   if (!source_topic_) source_topic_ = first_partition_of(stream);

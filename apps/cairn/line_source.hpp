@@ -6,6 +6,7 @@
 #include "apps/cairn/csv_header.hpp"
 #include "apps/cairn/json_joiner.hpp"
 #include "apps/cairn/line_batch.hpp"
+#include "apps/cairn/printed_record.hpp"
 #include "apps/cairn/record_labels.hpp"
 #include "apps/cairn/text_input.hpp"
 #include "net/records/json_text.hpp"
@@ -41,7 +42,8 @@ struct line_source_options {
   /// Batches depend only on the input, not on its timing: next() waits until a batch is full.
   bool full_batches = false;
   csv_options csv{};
-  record_labels labels{};  ///< none with line_format::records
+  record_labels labels{};                      ///< none with line_format::records
+  string_kind strings = string_kind::unknown;  ///< for line_format::records
   /// Called once for each kind of thing that is skipped, guessed or stored as bytes.
   std::function<void(const std::string&)> warn{};
 };

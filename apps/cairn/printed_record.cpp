@@ -62,7 +62,7 @@ status check_printed(const printed_members& members) {
 
 }  // namespace
 
-result<printed_record> parse_printed_record(std::string_view json) {
+result<printed_record> parse_printed_record(std::string_view json, string_kind strings) {
   if (net::trim_json(json).starts_with('['))
     return invalid(
         R"(this is an array; to load its records, append the output of "jq -c '.[]' FILE")");
@@ -84,13 +84,13 @@ result<printed_record> parse_printed_record(std::string_view json) {
   const std::string list = list_of_odd_headers(find("headers"));
   if (!list.empty()) members.emplace("header_list", list);
   if (members.contains("header_list")) members.erase("headers");
-  // A read shows text like a JSON string. But a string from a Kafka client is always text.
+  // A string from a Kafka client is always text.
   const bool is_from_kafka =
       members.contains("producer_timestamp") || members.contains("producer_timestamp_ms");
-  if (is_from_kafka && find("value").starts_with('"') &&
+  if ((is_from_kafka || strings == string_kind::text) && find("value").starts_with('"') &&
       members.emplace("value_text", find("value")).second)
     members.erase("value");
-  made.may_be_text = find("value").starts_with('"');
+  made.may_be_text = strings == string_kind::unknown && find("value").starts_with('"');
   for (const std::string_view name : k_kept_members) {
     const std::string_view value = find(name);
     if (value.empty()) continue;
@@ -102,7 +102,8 @@ result<printed_record> parse_printed_record(std::string_view json) {
 
 bool looks_printed(std::string_view json) {
   return (json.starts_with(R"({"offset":)") || json.starts_with(R"({"position":)")) &&
-         !member_json(json, "timestamp").empty() && parse_printed_record(json).ok();
+         !member_json(json, "timestamp").empty() &&
+         parse_printed_record(json, string_kind::json).ok();
 }
 
 }  // namespace cairn::cli

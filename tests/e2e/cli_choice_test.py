@@ -185,6 +185,16 @@ class Appending(Command):
             self.assertRegex(self.said, r"\A[^\n]* strings are stored as JSON[^\n]*\n\Z")
             self.assertEqual(contents(copy), contents("s"))
 
+    def test_strings_are_loaded_as_the_kind_that_is_named(self):
+        self.append("s", "a")
+        for kind, stored in (("text", b"a"), ("json", b'"a"')):
+            self.run_cairn("-q", "append", "--stream", kind, "--format", "records", "--strings", kind,
+                           data=self.run_cairn("read", "s"))
+            self.assertEqual(self.said, "")
+            with self.node.client() as client:
+                answer = client.request("GET", f"/v1/streams/{kind}/records/0", {"Accept": "application/octet-stream"})
+            self.assertEqual(answer.body, stored)
+
     def test_records_of_several_streams_and_deletions_are_mentioned(self):
         for number in range(3):
             self.append(f"o/{number}", number)
