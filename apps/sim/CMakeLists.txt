@@ -1,46 +1,46 @@
 # Checks client histories. Depends only on the guarantees of a log, not on Cairn.
-cairn_library(history_checker SRCS history_checker.cpp DEPS fmt::fmt)
+cairn_library(history_checker SRCS model/history_checker.cpp DEPS fmt::fmt)
 
 # Whole clusters in one thread (docs/internals/simulation.md).
 cairn_library(sim
   SRCS
-    backups/backup_operator.cpp
-    backups/cluster_past.cpp
-    backups/page_reader.cpp
-    backups/restore_checker.cpp
-    backups/restore_drill.cpp
-    backups/restored_stream.cpp
-    bucket_advice.cpp
-    delivery_checker.cpp
-    delivery_leases.cpp
-    delivery_notes.cpp
-    durable_log.cpp
-    flag_book.cpp
-    gap_checker.cpp
-    group_checker.cpp
-    keyed_clients.cpp
-    lone_node.cpp
-    member_replacer.cpp
-    model.cpp
-    model_durable.cpp
-    model_topics.cpp
-    network.cpp
-    recovery_drill.cpp
+    base/network.cpp
+    base/swarm.cpp
+    base/trace.cpp
+    cluster/bucket_advice.cpp
+    cluster/lone_node.cpp
+    cluster/page_reader.cpp
+    cluster/watched_bucket.cpp
+    faults/member_replacer.cpp
+    faults/recovery_drill.cpp
+    model/durable_log.cpp
+    model/flag_book.cpp
+    model/model.cpp
+    model/model_durable.cpp
+    model/model_topics.cpp
+    model/stream_fates.cpp
+    model/transaction_book.cpp
+    model/truth.cpp
     run.cpp
-    standby/site_loss.cpp
-    standby/standby_site.cpp
-    stream_fates.cpp
-    swarm.cpp
-    tenants/access_operator.cpp
-    tenants/quota_operator.cpp
-    tenants/usage_book.cpp
-    trace.cpp
-    transaction_book.cpp
-    truth.cpp
-    undo/kept_records.cpp
-    undo/removal_book.cpp
-    undo/undo_operator.cpp
-    watched_bucket.cpp
+    workloads/backups/backup_operator.cpp
+    workloads/backups/cluster_past.cpp
+    workloads/backups/restore_checker.cpp
+    workloads/backups/restore_drill.cpp
+    workloads/backups/restored_stream.cpp
+    workloads/kafka/group_checker.cpp
+    workloads/keys/gap_checker.cpp
+    workloads/keys/keyed_clients.cpp
+    workloads/standby/site_loss.cpp
+    workloads/standby/standby_site.cpp
+    workloads/subscriptions/delivery_checker.cpp
+    workloads/subscriptions/delivery_leases.cpp
+    workloads/subscriptions/delivery_notes.cpp
+    workloads/tenants/access_operator.cpp
+    workloads/tenants/quota_operator.cpp
+    workloads/tenants/usage_book.cpp
+    workloads/undo/kept_records.cpp
+    workloads/undo/removal_book.cpp
+    workloads/undo/undo_operator.cpp
     world.cpp
     world_bucket.cpp
     world_checks.cpp
@@ -52,9 +52,9 @@ cairn_library(sim
     world_machines.cpp
     world_members.cpp
     world_reads.cpp
+    world_retention.cpp
     world_room.cpp
     world_rot.cpp
-    world_retention.cpp
     world_streams.cpp
     world_subscriptions.cpp
     world_topics.cpp

@@ -1,7 +1,7 @@
 #pragma once
 // Runs one seed and checks the result.
 
-#include "apps/sim/swarm.hpp"
+#include "apps/sim/base/swarm.hpp"
 #include "apps/sim/world.hpp"
 
 #include <cstdint>

@@ -1,12 +1,12 @@
 #include "apps/sim/world.hpp"
 
-#include "apps/sim/backups/backup_operator.hpp"
-#include "apps/sim/direct_reads.hpp"
-#include "apps/sim/history_checker.hpp"
-#include "apps/sim/keyed_clients.hpp"
-#include "apps/sim/member_replacer.hpp"
-#include "apps/sim/recovery_drill.hpp"
-#include "apps/sim/undo/undo_operator.hpp"
+#include "apps/sim/cluster/direct_reads.hpp"
+#include "apps/sim/faults/member_replacer.hpp"
+#include "apps/sim/faults/recovery_drill.hpp"
+#include "apps/sim/model/history_checker.hpp"
+#include "apps/sim/workloads/backups/backup_operator.hpp"
+#include "apps/sim/workloads/keys/keyed_clients.hpp"
+#include "apps/sim/workloads/undo/undo_operator.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>

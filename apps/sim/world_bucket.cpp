@@ -2,7 +2,7 @@
 // operator.
 #include "actors/state/stream_state.hpp"
 #include "actors/state/upkeep/history_table.hpp"
-#include "apps/sim/recovery_drill.hpp"
+#include "apps/sim/faults/recovery_drill.hpp"
 #include "apps/sim/world.hpp"
 
 namespace cairn::sim {

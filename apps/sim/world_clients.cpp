@@ -1,6 +1,6 @@
 // Clients: each has one call in flight at a time, to any node, and gives up after a while.
 
-#include "apps/sim/records.hpp"
+#include "apps/sim/model/records.hpp"
 #include "apps/sim/world.hpp"
 
 #include <algorithm>

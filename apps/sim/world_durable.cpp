@@ -1,6 +1,6 @@
 // Clients of the Durable Streams protocol. Many of their commands must be refused.
 #include "actors/state/stream_state.hpp"
-#include "apps/sim/records.hpp"
+#include "apps/sim/model/records.hpp"
 #include "apps/sim/world.hpp"
 
 namespace cairn::sim {

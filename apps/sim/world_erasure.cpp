@@ -1,6 +1,6 @@
 // Erasure. When a node says that the cluster has erased up to a position, the world searches the
 // members' disks for the records that the model knew to be dead before it.
-#include "apps/sim/undo/undo_operator.hpp"
+#include "apps/sim/workloads/undo/undo_operator.hpp"
 #include "apps/sim/world.hpp"
 #include "storage/files/paths.hpp"
 

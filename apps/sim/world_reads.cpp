@@ -1,7 +1,7 @@
 // The clients' reads. Each node runs them with a read_scheduler, as a gateway port does. The page
 // cache, the time that the disk takes and the loss of a segment's actor are drawn at random.
 
-#include "apps/sim/keyed_clients.hpp"
+#include "apps/sim/workloads/keys/keyed_clients.hpp"
 #include "apps/sim/world.hpp"
 
 #include <fmt/format.h>

@@ -3,8 +3,8 @@
 #include "actors/state/stream_state.hpp"
 #include "actors/state/streams/topic_table.hpp"
 #include "actors/streams/live/stream_holes.hpp"
-#include "apps/sim/direct_reads.hpp"
-#include "apps/sim/undo/undo_operator.hpp"
+#include "apps/sim/cluster/direct_reads.hpp"
+#include "apps/sim/workloads/undo/undo_operator.hpp"
 #include "apps/sim/world.hpp"
 
 namespace cairn::sim {

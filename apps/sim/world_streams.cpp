@@ -1,8 +1,8 @@
 // Streams: their background work, their operators, and the comparison with the model.
-#include "apps/sim/backups/backup_operator.hpp"
-#include "apps/sim/direct_reads.hpp"
-#include "apps/sim/keyed_clients.hpp"
-#include "apps/sim/undo/undo_operator.hpp"
+#include "apps/sim/cluster/direct_reads.hpp"
+#include "apps/sim/workloads/backups/backup_operator.hpp"
+#include "apps/sim/workloads/keys/keyed_clients.hpp"
+#include "apps/sim/workloads/undo/undo_operator.hpp"
 #include "apps/sim/world.hpp"
 #include "proto/backup_page.hpp"
 

@@ -1,6 +1,6 @@
 // The operator of subscriptions, and the checks that need a node or the end of the faults.
 #include "actors/state/kafka/transaction_table.hpp"
-#include "apps/sim/records.hpp"
+#include "apps/sim/model/records.hpp"
 #include "apps/sim/world.hpp"
 
 #include <fmt/format.h>

@@ -1,5 +1,5 @@
 // Kafka's topics: their operator, and idempotent producers with five batches in flight.
-#include "apps/sim/records.hpp"
+#include "apps/sim/model/records.hpp"
 #include "apps/sim/world.hpp"
 
 namespace cairn::sim {

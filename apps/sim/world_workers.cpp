@@ -1,7 +1,7 @@
 // Workers: each has one pull in flight at a time, and acks through any node meanwhile. While there
 // are faults they also hang up, die, are late, and repeat themselves.
 #include "actors/subscriptions/dead_letters.hpp"
-#include "apps/sim/records.hpp"
+#include "apps/sim/model/records.hpp"
 #include "apps/sim/world.hpp"
 #include "proto/record_walk.hpp"
 

@@ -4,7 +4,7 @@
 //   plain|exact|final    INVOKED RESPONDED FROM END NODE VALUE...  a read; END -1: not stated
 //
 // Prints the first violation as "RULE: DETAIL", or nothing.
-#include "apps/sim/history_checker.hpp"
+#include "apps/sim/model/history_checker.hpp"
 
 #include <iostream>
 #include <map>

@@ -1,7 +1,7 @@
 """Records the requests and responses on one stream, and checks that a correct stream could have given them.
 
 Every value is sent only once. All clients use one clock. The simulator's checker decides whether the history is
-linearizable (apps/sim/history_checker.hpp). This file adds the rules for conditions and connections.
+linearizable (apps/sim/model/history_checker.hpp). This file adds the rules for conditions and connections.
 """
 
 import collections

@@ -1,4 +1,4 @@
-#include "apps/sim/history_checker.hpp"
+#include "apps/sim/model/history_checker.hpp"
 
 #include <doctest/doctest.h>
 

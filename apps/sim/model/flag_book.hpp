@@ -1,0 +1,47 @@
+// The flags of all machines, and a naive second implementation of the cluster settings.
+#pragma once
+
+#include "actors/raft/types.hpp"
+#include "apps/sim/base/swarm.hpp"
+#include "storage/base/cluster_settings.hpp"
+
+namespace cairn::sim {
+
+class flag_book {
+public:
+  /// All machines get the values of the swarm. No later value is larger.
+  explicit flag_book(const swarm& config);
+
+  /// For the machine's next start.
+  [[nodiscard]] const cluster_settings& of(std::uint64_t index) const { return flags_[index]; }
+  /// Gives the machine other flags. @pre it is down.
+  void redraw(std::uint64_t index, testing::sim_random& random);
+  [[nodiscard]] bool is_standby(std::uint64_t index) const { return standbys_[index]; }
+  /// @pre it is down.
+  void end_standby(std::uint64_t index);
+  /// The body of an op::patch_settings.
+  [[nodiscard]] std::string draw_patch(testing::sim_random& random) const;
+  /// For a configuration that announces all flags. Empty in runs where they never change.
+  [[nodiscard]] const shared_bytes& context() const { return context_; }
+
+  /// Follows the next committed entry.
+  void apply(const raft::entry& e);
+  /// The retention, `undo_ms` and the deadline for erasure, as of the last entry.
+  [[nodiscard]] cluster_settings in_effect() const;
+  /// Such a node obeys its flags before it has announced them.
+  [[nodiscard]] bool has_sole_member() const { return !context_.empty() && announced_.size() == 1; }
+
+private:
+  [[nodiscard]] std::uint64_t draw(const cluster_setting& setting,
+                                   testing::sim_random& random) const;
+  void encode_context();
+
+  const cluster_settings usual_;
+  std::vector<cluster_settings> flags_;  // by machine
+  std::vector<bool> standbys_;           // likewise
+  shared_bytes context_;
+  std::vector<cluster_settings> announced_{usual_};  // of the members; never empty
+  settings_patch set_;
+};
+
+}  // namespace cairn::sim

@@ -1,0 +1,69 @@
+#include "apps/sim/workloads/backups/backup_operator.hpp"
+
+#include "apps/sim/workloads/tenants/access_operator.hpp"
+
+namespace cairn::sim {
+namespace {
+
+constexpr std::uint64_t k_last_backup_ns = 120 * k_ns_per_s;
+
+}  // namespace
+
+backup_operator::backup_operator(std::uint64_t seed, operator_surroundings around,
+                                 const model& streams, const testing::sim_bucket* history)
+    : random_(seed),
+      world_(std::move(around)),
+      history_(history),
+      past_(streams),
+      restores_(random_.next(), past_, counts_),
+      pages_(random_.next(), world_) {
+  pages_.repeat(world_.config.backup_ms, [this] { back_up(); });
+}
+
+void backup_operator::finish() {
+  is_last_ = true;
+  pages_.insist_for(k_last_backup_ns);
+  back_up();
+}
+
+void backup_operator::back_up() {
+  // The catalogs of a started copy are of another cluster's states.
+  if (history_ != nullptr && world_.config.mishap != bucket_mishap::started_copy)
+    report(restores_.from_history(*history_));
+  bool lacks_page = false;
+  const auto read = [&](const read_request& request) {
+    auto page = pages_.read(request);
+    lacks_page |= !page;
+    if (page && page->text().find(k_tenant_mark) != std::string_view::npos)
+      report("a page of a backup has a rule or a token");
+    return page;
+  };
+  const std::atomic<bool> never = false;
+  backup::pacer pace{never};
+  const auto to = target_.open();
+  const bool full = random_.one_in(5);
+  const std::uint64_t committed = past_.end();
+  const auto made = backup::take_backup({"c", read}, *to, "", full, pace);
+  if (!made) {
+    ++counts_.interrupted;
+    // unavailable: the cleaner was faster.
+    if (is_last_ || (!lacks_page && made.code() != errc::unavailable))
+      report("a backup fails: " + made.error().detail);
+    return;
+  }
+  ++(full || taken_.empty() ? counts_.full : counts_.incremental);
+  taken_.push_back(static_cast<const backup::manifest&>(*made));
+  if (made->position < committed)
+    return report(fmt::format("a backup lacks what was committed below position {}", committed));
+  report(restores_.from_backups(*to, taken_));
+}
+
+void backup_operator::report(const std::string& wrong) const {
+  if (wrong.empty()) return;
+  std::string positions;
+  for (const backup::manifest& one : taken_)
+    positions += fmt::format(" {}", one.position);
+  world_.fail(fmt::format("{}; backups at:{}", wrong, positions));
+}
+
+}  // namespace cairn::sim

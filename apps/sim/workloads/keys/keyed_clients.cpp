@@ -1,0 +1,250 @@
+#include "apps/sim/workloads/keys/keyed_clients.hpp"
+
+#include "apps/sim/workloads/kafka/kafka_clients.hpp"
+
+namespace cairn::sim {
+namespace {
+
+constexpr std::uint64_t k_transaction_ms_max = 3000;
+
+void ignore_outcome(const append_outcome& /*outcome*/) {}
+
+settings_change draw_compaction(testing::sim_random& random, bool may_compact) {
+  settings_change change;
+  const auto set = [&change](std::uint64_t stream_settings::*which, std::uint64_t value) {
+    change.at(number_of_setting(which)) = value;
+  };
+  set(&stream_settings::retention_records,
+      random.one_in(4) ? 1 + random.below(1 + random.below(60)) : 0);
+  if (!may_compact) return change;
+  set(&stream_settings::compact, random.one_in(6) ? 0 : 1);
+  set(&stream_settings::compact_lag_ms, random.one_in(4) ? 1000 : 0);
+  set(&stream_settings::compact_within_ms, random.one_in(8) ? 0 : 1000 + random.below(3000));
+  set(&stream_settings::tombstone_ms, 1000 * random.below(4));
+  return change;
+}
+
+}  // namespace
+
+keyed_clients::keyed_clients(std::uint64_t seed, surroundings around)
+    : random_(seed), world_(std::move(around)) {
+  repeat(2 * world_.config.keyed_ms, &keyed_clients::write);
+  repeat(world_.config.keyed_ms, &keyed_clients::read);
+  repeat(1000, &keyed_clients::manage);
+  // The third has the id of the first, so they fence each other.
+  for (std::uint64_t i = 0; i < world_.config.transactors; ++i) {
+    transactors_.push_back({fmt::format("txn{}", i % 2)});
+    plan_init(transactors_.back());
+    act_after(transactors_.back(), random_.below(2000));
+  }
+}
+
+void keyed_clients::repeat(std::uint64_t within_ms, void (keyed_clients::*what)()) {
+  world_.time.after(1 + random_.below(within_ms * k_ns_per_ms), [this, within_ms, what] {
+    if (!world_.faults) return;
+    (this->*what)();
+    repeat(within_ms, what);
+  });
+}
+
+std::string keyed_clients::any_stream(bool or_topic) {
+  if (or_topic && world_.config.topic_ms != 0 && random_.one_in(5))
+    return std::string(k_topic_names[0]);
+  return std::string(k_keyed_names.at(random_.below(4) % k_keyed_names.size()));
+}
+
+keyed_clients::batch keyed_clients::draw_batch(std::string stream, bool has_keys) {
+  std::vector<std::uint64_t> values(1 + random_.below(5));
+  for (std::uint64_t& value : values)
+    value = ++world_.last_value;
+  const record_sizes bytes{k_record_bytes_min + random_.below(200), world_.config.large_one_in};
+  return {
+      std::move(stream),
+      has_keys ? encode_keyed(values, bytes, world_.config.keys) : encode_records(values, bytes),
+      values};
+}
+
+void keyed_clients::write() {
+  const bool has_keys = !random_.one_in(15);
+  world_.visit([sent = draw_batch(any_stream(false), has_keys)](machine& m) {
+    const auto count = static_cast<std::uint32_t>(sent.values.size());
+    m.consumers->write(
+        {.stream = sent.stream, .what = proto::op::append{sent.records.span(), count}},
+        ignore_outcome);
+  });
+}
+
+void keyed_clients::manage() {
+  if (!world_.streams.has_gap_rules()) return;
+  world_.visit([this](machine& m) {
+    const std::string name = any_stream(false);
+    const model::stream* const s = world_.streams.find(name);
+    const settings_change change = draw_compaction(random_, name != k_keyed_names.back());
+    const std::uint64_t choice = random_.below(24);
+    v1::TransactionCommand ends;
+    ends.set_id("txn0");
+    ends.mutable_abort();
+    const std::string body = ends.SerializeAsString();
+    proto::command c{.stream = name, .what = proto::op::configure{change}};
+    if (s == nullptr) {
+      c.what = proto::op::create{change};
+    } else if (choice == 0) {
+      c.what = proto::op::remove{};
+    } else if (choice < 3) {
+      c.what = proto::op::trim{random_.below(s->records.size() + 1)};
+    } else if (choice == 3) {
+      c = {.what = proto::op::transaction{body}};
+    }
+    m.consumers->write(c, ignore_outcome);
+  });
+}
+
+void keyed_clients::read() {
+  records_query query{.stream = any_stream(true), .uncommitted = random_.one_in(4)};
+  const model::stream* const s = world_.streams.find(query.stream);
+  if (s == nullptr || s->records.empty()) return;
+  const std::uint64_t end = s->records.size();
+  std::uint64_t from =
+      end - random_.below(std::min<std::uint64_t>(random_.coin() ? 12 : end, end - s->lowest) + 1);
+  if (random_.one_in(5)) {
+    from = std::min(s->fates.first_open(), end);
+    query.page.wait = std::chrono::milliseconds(1 + random_.below(1000));
+  }
+  query.page.start = record_offset(from);
+  query.page.max_records = static_cast<std::uint32_t>(1 + random_.below(60));
+  read_request asked{query, random_.one_in(4)};
+  if (random_.one_in(8)) {
+    asked.page()->start = start_earliest{};
+  } else if (random_.one_in(4)) {
+    query.page.start = record_offset(s->records[std::min(from, end - 1)].position);
+    asked.what = log_query{random_.coin() ? "s/k" : "", query.page};
+  }
+  world_.visit([this, asked](machine& m) {
+    const request_id id = m.consumers->read(
+        asked, [this, &m, asked](const actors::read_outcome& got) { check_read(m, asked, got); });
+    const auto* const one = asked.as<records_query>();
+    if (one == nullptr || one->page.wait.count() == 0) return;
+    const std::tuple key(m.node, m.life, id);
+    waiting_[key] = *one;
+    world_.time.after(k_ns_per_s, [this, key] { waiting_.erase(key); });
+  });
+}
+
+void keyed_clients::check_read(const machine& m, const read_request& asked,
+                               const actors::read_outcome& got) {
+  const bool may_have_damage = m.flipped || m.rotten_tables || world_.config.rot_ms != 0;
+  if (got.code == errc::internal || (got.code == errc::corruption && !may_have_damage))
+    return world_.fail(m, "a read failed: " + got.detail);
+  if (got.code != errc::none) return;
+  if (const std::string wrong = world_.checker.saw_page(asked, got); !wrong.empty())
+    world_.fail(m, wrong);
+}
+
+void keyed_clients::check_waiting(const machine& m) {
+  for (const auto& [key, query] : waiting_) {
+    const auto& [node, life, id] = key;
+    const model::stream* const s = world_.streams.find(query.stream);
+    const auto* const from = std::get_if<record_offset>(&query.page.start);
+    if (node != m.node || life != m.life || s == nullptr || from == nullptr ||
+        !m.reads->is_waiting(id))
+      continue;
+    const std::uint64_t applied = m.store->streams()->summary().applied.next_position.value();
+    const std::uint64_t end = std::min<std::uint64_t>(
+        s->records.size(), query.uncommitted ? k_never : s->fates.first_open(applied));
+    for (auto at = std::max(from->value(), s->lowest); at < end; ++at) {
+      if (s->records[at].position < applied && !s->fates.is_dead(at))
+        return world_.fail(m,
+                           fmt::format("a read still waits for offset {} of {}", at, query.stream));
+    }
+  }
+}
+
+void keyed_clients::act_after(transactor& t, std::uint64_t delay_ms) {
+  world_.time.after(1 + delay_ms * k_ns_per_ms, [this, &t, turn = ++t.turn] {
+    if (t.turn != turn || !world_.faults) return;
+    act_after(t, 1000);  // unless an answer comes
+    if (!world_.streams.has_gap_rules()) return;
+    world_.visit([this, &t, sent_in = t.turn](machine& m) {
+      if (t.turn == sent_in) send(t, m);
+    });
+  });
+}
+
+void keyed_clients::plan_init(transactor& t) {
+  if (random_.coin()) t.epoch = -1;  // a new process
+  t.plan.assign(1, step{});
+  v1::TransactionCommand::Init& init = *t.plan[0].command.mutable_init();
+  init.set_timeout_ms(static_cast<std::int32_t>(k_transaction_ms_max - random_.below(2000)));
+  init.set_fresh_producer_id(static_cast<std::int64_t>(random_.next() >> 1U));
+}
+
+void keyed_clients::plan_transaction(transactor& t) {
+  const auto next = [&t]() -> v1::TransactionCommand& { return t.plan.emplace_back().command; };
+  for (auto streams = 1 + random_.below(2); streams > 0; --streams) {
+    const std::string name = any_stream(true);
+    if (!random_.one_in(20)) next().mutable_add()->add_streams(name);
+    for (auto batches = 1 + random_.below(2); batches > 0; --batches)
+      t.plan.push_back({.sent = draw_batch(name, true)});
+  }
+  if (random_.one_in(3)) {
+    next().mutable_add()->set_group(std::string(k_transaction_group));
+    v1::KafkaCommand::Commit& commit = *next().mutable_offsets();
+    commit.set_group(std::string(k_transaction_group));
+    commit.set_generation(-1);
+    commit.add_offsets()->set_stream(any_stream(true));
+    commit.mutable_offsets(0)->set_offset(static_cast<std::int64_t>(t.turn));
+  }
+  next().mutable_end()->set_commits(!random_.one_in(3));
+}
+
+void keyed_clients::send(transactor& t, machine& m) {
+  if (t.plan.empty()) plan_transaction(t);
+  const auto done = [this, &t, turn = t.turn](const append_outcome& outcome) {
+    if (t.turn == turn) hear(t, outcome);
+  };
+  auto& [c, sent] = t.plan.front();
+  if (sent.values.empty()) {
+    c.set_id(t.name);
+    c.set_producer_id(t.id);
+    c.set_epoch(t.epoch);
+    c.set_term(m.status.term.value());
+    const std::string body = c.SerializeAsString();
+    return m.consumers->write({.what = proto::op::transaction{body}}, done);
+  }
+  proto::append_identity who = proto::identity_of_producer(
+      std::to_string(t.id), static_cast<std::uint64_t>(t.epoch), t.sequences[sent.stream]);
+  who.batch = true;
+  m.consumers->write({.stream = sent.stream,
+                      .what = proto::op::append{sent.records.span(),
+                                                static_cast<std::uint32_t>(sent.values.size())},
+                      .identity = who,
+                      .may_create = false,
+                      .transaction = t.name,
+                      .producer_id = t.id},
+                     done);
+}
+
+// It loses answers, stalls beyond its timeout, and often goes on after a refusal.
+void keyed_clients::hear(transactor& t, const append_outcome& outcome) {
+  v1::TransactionAnswer answer;
+  CAIRN_CHECK(answer.ParseFromString(outcome.answer), "a transaction's answer is malformed");
+  const bool is_fenced = outcome.code == errc::producer_fenced || answer.error() == v1::TXN_FENCED;
+  const bool stalls = random_.one_in(is_fenced ? 3 : 50);
+  act_after(t, random_.below(stalls ? 2 * k_transaction_ms_max : world_.config.keyed_ms / 2));
+  if (outcome.code == errc::outcome_unknown || outcome.code == errc::unavailable ||
+      answer.error() == v1::TXN_NOT_COORDINATOR || random_.one_in(15))
+    return;
+  const step done = std::move(t.plan.front());
+  t.plan.pop_front();
+  if (outcome.code != errc::none || answer.error() != v1::TXN_OK) {
+    if (done.command.has_init() || random_.coin()) plan_init(t);
+  } else if (done.command.has_init()) {
+    t.id = answer.producer_id();
+    t.epoch = answer.epoch();
+    t.sequences.clear();
+  } else {
+    t.sequences[done.sent.stream] += done.sent.values.size();
+  }
+}
+
+}  // namespace cairn::sim
