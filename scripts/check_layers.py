@@ -52,7 +52,10 @@ ROOMS = [
     "net/kafka/",
     "apps/backup/", "apps/first_release_data/",
     "apps/logging/", "apps/config/", "apps/metrics/", "apps/peer/", "apps/node/", "apps/gateway/", "apps/cairnd/",
-    "apps/sim/", "apps/cairn/", "apps/console/", "apps/doctor/",
+    "apps/sim/base/", "apps/sim/model/", "apps/sim/cluster/", "apps/sim/faults/",
+    "apps/sim/workloads/streams/", "apps/sim/workloads/subscriptions/", "apps/sim/workloads/kafka/",
+    "apps/sim/workloads/keys/", "apps/sim/workloads/", "apps/sim/",
+    "apps/cairn/", "apps/console/", "apps/doctor/",
 ]
 
 # The node's interface and net/auth return the service's error type, so it stands with the files in net/.
@@ -153,7 +156,7 @@ def room_of(path):
 def is_unlisted(path):
     """True for a file in a new folder of the product, whose place in the order nobody has decided."""
     top, *rest = path.split("/")
-    if path.startswith("actors/state/"):
+    if path.startswith(("actors/state/", "apps/sim/")) and not path.startswith("apps/sim/workloads/"):
         return path.rsplit("/", 1)[0] + "/" not in ROOMS
     return top in ("storage", "actors", "net", "apps") and len(rest) > 1 and f"{top}/{rest[0]}/" not in ROOMS
 
@@ -279,7 +282,8 @@ SELF_TEST = [
     ("storage/zip/bad_folder.cpp", "#include <vector>\n", "unknown folder"),
     ("actors/replica/bad_caf.cpp", "#include <caf/actor.hpp>\n", "must not use caf"),
     ("storage/sim/sim_env.hpp", '#include "storage/files/env.hpp"\n', None),
-    ("apps/sim/world.hpp", '#include "storage/sim/sim_env.hpp"\n', None),
+    ("apps/sim/run.hpp", '#include "storage/sim/sim_env.hpp"\n', None),
+    ("apps/sim/cluster/bad_run.hpp", '#include "apps/sim/run.hpp"\n', "apps/sim/cluster/"),
     ("apps/sim/bad_fake.hpp", '#include "tests/support/fake.hpp"\n', "apps/sim/ must not include tests/"),
     ("apps/sim/bad_net.hpp", '#include "net/backend.hpp"\n', "apps/sim/ must not include net/"),
     ("tests/support/fake.hpp", '#include "storage/files/env.hpp"\n#include <doctest/doctest.h>\n', None),

@@ -17,6 +17,7 @@ struct sim_options {
   std::uint64_t seeds = 0;
   double minutes = 0;
   std::uint64_t nodes = 0;
+  std::string changes;
   bool keep_going = false;
   bool verbose = false;
   std::string output = "text";
@@ -43,10 +44,10 @@ struct totals {
     ++runs;
     failed += report.broken.empty() ? 0 : 1;
     events += report.event_count;
-    appends += report.appends_ok;
-    reads += report.reads_ok;
-    leaders += report.leaders;
-    restarts += report.restarts;
+    appends += report.counts.of("appends", "ok");
+    reads += report.counts.of("reads", "ok");
+    leaders += report.counts.of("cluster", "leaders");
+    restarts += report.counts.of("cluster", "restarts");
     virtual_s += static_cast<double>(report.virtual_ns) / 1e9;
   }
 };
@@ -75,40 +76,17 @@ private:
   double last_s_ = 0;
 };
 
-void print_run(std::FILE* to, std::uint64_t seed, const sim::seed_result& result) {
+void print_run(std::FILE* to, const sim::seed_result& result) {
   const sim::run_report& r = result.report;
+  const sim::counters& n = r.counts;
   fmt::print(to,
              "seed {}: {}, trace {:016x}, {} events, {:.1f} virtual s, appends {} ok {} failed {} "
-             "unknown, "
-             "{} reads, {} leaders, {} restarts\n{}\n",
-             seed, result.ok() ? "ok" : "FAILED", r.trace_hash, r.event_count,
-             static_cast<double>(r.virtual_ns) / 1e9, r.appends_ok, r.appends_failed,
-             r.appends_unknown, r.reads_ok, r.leaders, r.restarts, result.config.text());
-  if (const sim::undo_counts& u = r.undos; result.config.undo_ms != 0) {
-    fmt::print(to,
-               "undone: {} deletions, {} topics, {} trims, {} retentions, {} of the cluster, {} in "
-               "doubt; {} too late\n",
-               u.deletions, u.topics, u.trims, u.retentions, u.of_cluster, u.doubtful, u.too_late);
-  }
-  if (const sim::delivery_counts& d = r.deliveries; result.config.workers != 0)
-    fmt::print(to, "records: {} done, {} dead, {} redriven\n", d.done, d.dead_letters, d.redriven);
-  if (const sim::standby_counts& s = r.standbys; result.config.standbys != 0) {
-    fmt::print(to, "standbys: {} absences, {} promotions, {} recoveries, {} refused\n", s.absences,
-               s.promotions, s.recoveries, s.refused_recoveries);
-  }
-  if (const sim::access_counts& a = r.access; result.config.access_ms != 0) {
-    fmt::print(to, "access: {} changes of rules, {} tokens revoked, {} expired\n", a.patches,
-               a.revoked, a.expired);
-  }
-  if (result.config.quota_ms != 0) fmt::print(to, "quotas: {} refusals\n", r.quotas.refusals);
-  if (result.config.backup_ms == 0) return;
-  const sim::backup_counts& b = r.backups;
-  fmt::print(
-      to,
-      "backups: {} full, {} incremental, {} interrupted; restores: {} newest, {} by number, {} by "
-      "time, {} by position, {} of history, {} in doubt\n",
-      b.full, b.incremental, b.interrupted, b.newest, b.by_number, b.by_time, b.by_position,
-      b.of_history, b.doubtful);
+             "unknown, {} reads, {} leaders, {} restarts\n{}\n{}",
+             result.choice.seed, result.ok() ? "ok" : "FAILED", r.trace_hash, r.event_count,
+             static_cast<double>(r.virtual_ns) / 1e9, n.of("appends", "ok"),
+             n.of("appends", "failed"), n.of("appends", "unknown"), n.of("reads", "ok"),
+             n.of("cluster", "leaders"), n.of("cluster", "restarts"), result.config.text(),
+             n.text());
 }
 
 int run_sim(const sim_options& options, const global_options& global) {
@@ -123,11 +101,17 @@ int run_sim(const sim_options& options, const global_options& global) {
   sim_progress progress(!global.quiet);
   for (; sum.runs < count && !interrupted(); ++seed) {
     if (timed && seconds_since(begin) >= options.minutes * 60) break;
-    const sim::seed_result result = sim::run_seed(seed, options.nodes);
+    const auto ran = sim::run_seed({seed, options.changes, options.nodes});
+    if (!ran) {
+      progress.clear();
+      print_error(fmt::format("--set, with seed {}: {}", seed, ran.error().detail));
+      return exit_usage;
+    }
+    const sim::seed_result& result = *ran;
     sum.add(result.report);
     if (options.verbose) {
       progress.clear();
-      print_run(details, seed, result);
+      print_run(details, result);
     }
     if (!result.ok()) {
       progress.clear();
@@ -135,7 +119,7 @@ int run_sim(const sim_options& options, const global_options& global) {
         fmt::print(details, "seed {}: {}\n", seed, result.report.broken);
         std::fflush(stdout);  // a run can take hours
       } else {
-        fmt::print(details, "{}", sim::failure_text(seed, options.nodes, result));
+        fmt::print(details, "{}", result.failure_text());
         break;
       }
       std::fflush(stdout);
@@ -177,6 +161,13 @@ void add_sim_command(CLI::App& app, const global_options& global, int& code) {
       ->check(decimal_number(0.01, 100'000.0));
   command->add_option("--nodes", options->nodes, "Nodes per cluster (default: random)")
       ->transform(whole_number(3, 7));
+  command
+      ->add_option(
+          "--set", options->changes,
+          "Change the parameters that each seed has drawn, in this order. NAME=NUMBER sets "
+          "one, 'calm' turns off all faults and workloads but plain clients, and NAME alone "
+          "restores one. -v shows those that are on")
+      ->option_text("CHANGE,...");
   command->add_flag("--keep-going,-k", options->keep_going,
                     "Print one line per failed seed and continue");
   command->add_flag("--verbose,-v", options->verbose, "Print parameters and results of each run");
@@ -189,7 +180,8 @@ void add_sim_command(CLI::App& app, const global_options& global, int& code) {
       "Examples:\n"
       "  cairn sim --seeds 300\n"
       "  cairn sim --minutes 10 --nodes 5\n"
-      "  cairn sim --seed 4711 -v\n");
+      "  cairn sim --seed 4711 -v\n"
+      "  cairn sim --seed 4711 --set kill_ms=0,workers=0\n");
   command->callback([options, &global, &code] { code = run_sim(*options, global); });
 }
 

@@ -4,15 +4,39 @@ cairn_library(history_checker SRCS model/history_checker.cpp DEPS fmt::fmt)
 # Whole clusters in one thread (docs/internals/simulation.md).
 cairn_library(sim
   SRCS
+    base/counters.cpp
     base/network.cpp
+    base/simulation.cpp
     base/swarm.cpp
     base/trace.cpp
     cluster/bucket_advice.cpp
+    cluster/cluster.cpp
+    cluster/consumer_port.cpp
+    cluster/keeper_driver.cpp
     cluster/lone_node.cpp
+    cluster/node.cpp
     cluster/page_reader.cpp
+    cluster/part.cpp
+    cluster/raft_checks.cpp
+    cluster/read_port.cpp
+    cluster/repair_driver.cpp
+    cluster/replica_driver.cpp
+    cluster/replica_port.cpp
+    cluster/upkeep_driver.cpp
     cluster/watched_bucket.cpp
+    draw.cpp
+    faults/bucket_faults.cpp
+    faults/bucket_mishaps.cpp
+    faults/clock_faults.cpp
+    faults/disk_faults.cpp
+    faults/flag_changes.cpp
+    faults/member_changes.cpp
     faults/member_replacer.cpp
+    faults/network_faults.cpp
+    faults/process_faults.cpp
     faults/recovery_drill.cpp
+    faults/rot.cpp
+    faults/small_disks.cpp
     model/durable_log.cpp
     model/flag_book.cpp
     model/model.cpp
@@ -21,44 +45,42 @@ cairn_library(sim
     model/stream_fates.cpp
     model/transaction_book.cpp
     model/truth.cpp
+    parts.cpp
     run.cpp
+    scenario.cpp
     workloads/backups/backup_operator.cpp
     workloads/backups/cluster_past.cpp
     workloads/backups/restore_checker.cpp
     workloads/backups/restore_drill.cpp
     workloads/backups/restored_stream.cpp
+    workloads/kafka/coordinators.cpp
     workloads/kafka/group_checker.cpp
+    workloads/kafka/producers.cpp
     workloads/keys/gap_checker.cpp
+    workloads/keys/gaps.cpp
     workloads/keys/keyed_clients.cpp
     workloads/standby/site_loss.cpp
     workloads/standby/standby_site.cpp
+    workloads/streams/append_book.cpp
+    workloads/streams/cleaning.cpp
+    workloads/streams/durable_clients.cpp
+    workloads/streams/erasure.cpp
+    workloads/streams/read_checker.cpp
+    workloads/streams/retention.cpp
+    workloads/streams/stream_clients.cpp
+    workloads/streams/stream_operator.cpp
+    workloads/streams/uploads.cpp
     workloads/subscriptions/delivery_checker.cpp
     workloads/subscriptions/delivery_leases.cpp
     workloads/subscriptions/delivery_notes.cpp
+    workloads/subscriptions/subscription_operator.cpp
+    workloads/subscriptions/workers.cpp
     workloads/tenants/access_operator.cpp
     workloads/tenants/quota_operator.cpp
     workloads/tenants/usage_book.cpp
     workloads/undo/kept_records.cpp
     workloads/undo/removal_book.cpp
     workloads/undo/undo_operator.cpp
-    world.cpp
-    world_bucket.cpp
-    world_checks.cpp
-    world_clients.cpp
-    world_coordinator.cpp
-    world_durable.cpp
-    world_erasure.cpp
-    world_faults.cpp
-    world_machines.cpp
-    world_members.cpp
-    world_reads.cpp
-    world_retention.cpp
-    world_room.cpp
-    world_rot.cpp
-    world_streams.cpp
-    world_subscriptions.cpp
-    world_topics.cpp
-    world_workers.cpp
   DEPS
     cairn::groups cairn::history_checker cairn::proto cairn::raft cairn::replica cairn::sim_env
     cairn::storage cairn::wire cairn::history_plan)

@@ -1,31 +1,46 @@
 #pragma once
-// Runs one seed and checks the result.
+// Runs one seed. Faults are injected for a while. Then they stop, and the cluster must recover
+// within bounded time. The seed and the changes to its swarm determine the whole run.
 
+#include "apps/sim/base/counters.hpp"
 #include "apps/sim/base/swarm.hpp"
-#include "apps/sim/world.hpp"
-
-#include <cstdint>
-#include <functional>
-#include <string>
+#include "storage/base/result.hpp"
 
 namespace cairn::sim {
 
+struct run_report {
+  std::string broken;  ///< the first violated guarantee; empty: none
+  std::uint64_t trace_hash = 0;
+  std::uint64_t event_count = 0;
+  std::uint64_t virtual_ns = 0;
+  counters counts{};
+  std::string last_events{};  ///< only after a violation
+};
+
+struct run_choice {
+  std::uint64_t seed = 1;
+  /// To the swarm that the seed draws. They are words between spaces or commas, applied in order.
+  /// `NAME=NUMBER` sets an option. `calm` gives all their usual values, and `NAME` alone gives one
+  /// its drawn value again.
+  std::string changes{};
+  std::uint64_t nodes = 0;  ///< 3 to 7, or 0: drawn from the seed
+
+  /// The `cairn sim` command for this run.
+  [[nodiscard]] std::string command() const;
+};
+
 struct seed_result {
+  run_choice choice;
   swarm config;
   run_report report;
 
   [[nodiscard]] bool ok() const { return report.broken.empty(); }
+  /// The report of a failed run.
+  [[nodiscard]] std::string failure_text() const;
 };
 
-/// Changes the random parameters, for tests that need a particular fault.
-using swarm_tweak = std::function<void(swarm&)>;
-
-/// `nodes`: 3 to 7, or 0: drawn from the seed.
-[[nodiscard]] seed_result run_seed(std::uint64_t seed, std::uint64_t nodes = 0,
-                                   const swarm_tweak& tweak = {});
-
-/// The report of a failed run.
-[[nodiscard]] std::string failure_text(std::uint64_t seed, std::uint64_t nodes,
-                                       const seed_result& result);
+// invalid_argument: a change names no option, or a value is out of its range.
+[[nodiscard]] result<swarm> swarm_of(const run_choice& choice);
+[[nodiscard]] result<seed_result> run_seed(const run_choice& choice);
 
 }  // namespace cairn::sim

@@ -3,9 +3,8 @@
 
 #include "storage/base/planted_bug.hpp"
 
-#include "apps/sim/run.hpp"
+#include "tests/sim/runs.hpp"
 
-#include <doctest/doctest.h>
 #include <fmt/format.h>
 
 namespace cairn::testing {
@@ -15,458 +14,283 @@ namespace {
 constexpr std::uint64_t k_seeds_max = 1000;
 
 // The failure must be a violated invariant, not a fault of the simulation.
-void must_be_found(int bug, const sim::swarm_tweak& tweak) {
+void must_be_found(int bug, const std::string& changes) {
   planted_bug_number = bug;
   std::string found;
   for (std::uint64_t seed = 1; seed <= k_seeds_max && found.empty(); ++seed) {
-    const sim::seed_result result = sim::run_seed(seed, 0, tweak);
+    const sim::seed_result result = run_of(seed, changes);
     if (result.ok() || result.report.broken.find("liveness") != std::string::npos) continue;
     found = fmt::format("bug {}, seed {}: {}", bug, seed, result.report.broken);
     // Without the bug the same run is clean, so what was found is the bug.
     planted_bug_number = 0;
-    const sim::seed_result clean = sim::run_seed(seed, 0, tweak);
-    CHECK_MESSAGE(clean.ok(), sim::failure_text(seed, 0, clean));
+    check_run(seed, changes);
   }
   planted_bug_number = 0;
   CHECK_MESSAGE(!found.empty(), fmt::format("bug {} not found in {} seeds", bug, k_seeds_max));
   if (!found.empty()) MESSAGE(found);
 }
 
-// Nothing but work.
-void calm(sim::swarm& s) {
-  const sim::swarm calm_swarm;
-  s.power_cut_ms = s.kill_ms = s.pause_ms = s.partition_ms = s.isolate_ms = s.clog_ms = 0;
-  s.sync_error_ms = s.disk_full_ms = s.disk_hang_ms = s.bit_flip_ms = s.clock_jump_ms = 0;
-  s.member_ms = s.transfer_ms = s.trim_ms = s.coup_percent = s.identity_percent = 0;
-  s.rot_ms = s.manage_ms = s.durable_ms = s.workers = s.topic_ms = 0;
-  s.small_disks = s.failed_copy_percent = s.whole_streams = s.compress_ms = s.erase_ms = 0;
-  s.upload_ms = s.outage_ms = s.bucket_fault_one_in = 0;
-  s.segment_ms = s.flag_ms = s.upgrade_at_ms = s.keyed_ms = s.backup_ms = s.founders = 0;
-  s.undo_ms = s.standbys = s.access_ms = s.quota_ms = 0;
-  s.mishap = sim::bucket_mishap::none;
-  s.net = calm_swarm.net;
-  s.disk_delay_us = calm_swarm.disk_delay_us;
-  s.fault_ms = 10'000;
-}
+// Nothing but plain clients, with the sizes and the timing that the seed has drawn.
+const std::string k_no_faults =
+    "calm fault_ms=10000 nodes voters small_windows append_bytes segment_bytes mailbox_us "
+    "all_percent down_ms clock_skew_percent clients think_ms client_timeout_ms batch_records_max "
+    "record_bytes_max large_one_in conditional_percent read_percent linearizable_percent "
+    "leader_percent give_up_percent streams lasting_streams poison_one_in cache_bytes ";
 
 }  // namespace
 
 TEST_CASE("planted bug 1: an entry of an earlier term is committed by counting") {
   // Paper, figure 8: leaders take turns, each with an entry that the others lack.
-  must_be_found(1, [](sim::swarm& s) {
-    calm(s);
-    s.nodes = s.voters = 5;
-    s.relay_percent = 100;
-    s.small_windows = true;
-    s.append_bytes = 1;
-    s.net.delay_min_ns = 5 * sim::k_ns_per_ms;
-    s.net.delay_jitter_ns = 20 * sim::k_ns_per_ms;
-    s.think_ms = 5000;
-    s.clients = 1;
-    s.fault_ms = 60'000;
-  });
+  must_be_found(
+      1, k_no_faults +
+             "nodes=5 voters=5 relay_percent=100 small_windows=1 append_bytes=1 delay_min_us=5000 "
+             "delay_jitter_us=20000 think_ms=5000 clients=1 fault_ms=60000");
 }
 
 TEST_CASE("planted bug 7: a leader counts itself before its own sync") {
-  must_be_found(7, [](sim::swarm& s) {
-    calm(s);
-    s.disk_delay_us = 30'000;
-    s.power_cut_ms = 1500;
-    s.all_percent = 50;
-  });
+  must_be_found(7, k_no_faults + "disk_delay_us=30000 power_cut_ms=1500 all_percent=50");
 }
 
 TEST_CASE("planted bug 10: 'durable up to index i' is believed for bytes since overwritten") {
-  must_be_found(10, [](sim::swarm& s) {
-    calm(s);
-    s.nodes = s.voters = 3;
-    s.disk_delay_us = 200'000;
-    s.isolate_ms = 1500;
-    s.net.delay_jitter_ns = 50 * sim::k_ns_per_ms;
-    s.think_ms = 20;
-    s.leader_percent = 90;
-  });
+  must_be_found(10, k_no_faults +
+                        "nodes=3 voters=3 disk_delay_us=200000 isolate_ms=1500 "
+                        "delay_jitter_us=50000 think_ms=20 leader_percent=90");
 }
 
 TEST_CASE("planted bug 13: a vote is answered before it is durable") {
-  must_be_found(13, [](sim::swarm& s) {
-    calm(s);
-    s.disk_delay_us = 30'000;
-    s.power_cut_ms = 1500;
-  });
+  must_be_found(13, k_no_faults + "disk_delay_us=30000 power_cut_ms=1500");
 }
 
 TEST_CASE("planted bug 21: a deposed leader answers a linearizable read by itself") {
-  must_be_found(21, [](sim::swarm& s) {
-    calm(s);
-    // A paused leader resumes and does not know about the new leader yet.
-    s.pause_ms = 1500;
-    s.isolate_ms = 3000;
-    s.read_percent = 60;
-    s.linearizable_percent = 100;
-    s.leader_percent = 0;
-    s.think_ms = 20;
-  });
+  // A paused leader resumes and does not know about the new leader yet.
+  must_be_found(21, k_no_faults +
+                        "pause_ms=1500 isolate_ms=3000 read_percent=60 linearizable_percent=100 "
+                        "leader_percent=0 think_ms=20");
 }
 
 TEST_CASE("planted bug 22: a read index is taken before the term's first commit") {
-  must_be_found(22, [](sim::swarm& s) {
-    calm(s);
-    s.transfer_ms = 1000;
-    s.kill_ms = 2000;
-    s.read_percent = 60;
-    s.linearizable_percent = 100;
-    s.leader_percent = 0;
-    s.think_ms = 10;
-    s.disk_delay_us = 20'000;
-  });
+  must_be_found(22, k_no_faults +
+                        "transfer_ms=1000 kill_ms=2000 read_percent=60 linearizable_percent=100 "
+                        "leader_percent=0 think_ms=10 disk_delay_us=20000");
 }
 
 TEST_CASE("planted bug 41: a failed sync is ignored") {
-  must_be_found(41, [](sim::swarm& s) {
-    calm(s);
-    s.sync_error_ms = 500;
-  });
+  must_be_found(41, k_no_faults + "sync_error_ms=500");
 }
 
 TEST_CASE("planted bug 45: rot in the middle is taken for a write cut short") {
-  must_be_found(45, [](sim::swarm& s) {
-    calm(s);
-    s.nodes = s.voters = 5;
-    s.kill_ms = 1000;
-    s.bit_flip_ms = 500;
-    s.segment_bytes = 128 * 1024;
-    s.trim_ms = 0;
-  });
+  must_be_found(45,
+                k_no_faults + "nodes=5 voters=5 kill_ms=1000 bit_flip_ms=500 segment_bytes=131072");
 }
 
 // Clients do not wait long, and ask again, mostly another leader.
-void retries(sim::swarm& s) {
-  calm(s);
-  s.isolate_ms = 1000;
-  s.kill_ms = 2000;
-  s.think_ms = 20;
-  s.client_timeout_ms = 400;
-  s.read_percent = 10;
-  s.identity_percent = 100;
-  s.give_up_percent = 0;
-}
+const std::string k_retries = k_no_faults +
+                              "isolate_ms=1000 kill_ms=2000 think_ms=20 client_timeout_ms=400 "
+                              "read_percent=10 identity_percent=100 give_up_percent=0 ";
 
 TEST_CASE(
     "planted bug 53: a new leader does not know what was stored before, so a retry appends twice") {
-  must_be_found(53, retries);
+  must_be_found(53, k_retries);
 }
 
 TEST_CASE("planted bug 54: an append counts as stored before it is committed") {
-  must_be_found(54, retries);
+  must_be_found(54, k_retries);
 }
 
-void changing_streams(sim::swarm& s) {
-  calm(s);
-  s.streams = 6;
-  s.lasting_streams = 2;
-  s.manage_ms = 200;
-  s.segment_bytes = 4096;
-  s.think_ms = 20;
-  s.conditional_percent = 40;
-  s.kill_ms = 1500;
-}
+const std::string k_changing_streams =
+    k_no_faults +
+    "streams=6 lasting_streams=2 manage_ms=200 segment_bytes=4096 think_ms=20 "
+    "conditional_percent=40 kill_ms=1500 ";
 
 TEST_CASE("planted bug 62: a condition is judged against old state") {
-  must_be_found(62, changing_streams);
+  must_be_found(62, k_changing_streams);
 }
 
 TEST_CASE("planted bug 63: a deleted stream comes back after kill -9") {
-  must_be_found(63, changing_streams);
-  must_be_found(63, [](sim::swarm& s) {  // only Durable Streams clients delete
-    changing_streams(s);
-    s.manage_ms = 0;
-    s.durable_ms = 30;
-  });
+  must_be_found(63, k_changing_streams);
+  // only Durable Streams clients delete
+  must_be_found(63, k_changing_streams + "manage_ms=0 durable_ms=30");
 }
 
 TEST_CASE("planted bug 64: the run table is off by one") {
-  must_be_found(64, changing_streams);
+  must_be_found(64, k_changing_streams);
 }
 
 TEST_CASE("planted bug 65: the cleaner drops a live run") {
-  must_be_found(65, changing_streams);
+  must_be_found(65, k_changing_streams);
 }
 
 TEST_CASE("planted bug 77: erasure forgets the Raft log") {
-  must_be_found(77, [](sim::swarm& s) {
-    changing_streams(s);
-    s.erase_ms = 2000;
-  });
+  must_be_found(77, k_changing_streams + "erase_ms=2000");
 }
 
 TEST_CASE("planted bug 78: erasure does not wait for a member that is down") {
-  must_be_found(78, [](sim::swarm& s) {
-    changing_streams(s);
-    s.erase_ms = 2000;
-    s.kill_ms = 3000;
-    s.down_ms = 4000;
-  });
+  must_be_found(78, k_changing_streams + "erase_ms=2000 kill_ms=3000 down_ms=4000");
 }
 
 TEST_CASE("planted bug 79: a pack is deleted before its successor is committed") {
-  must_be_found(79, [](sim::swarm& s) {
-    changing_streams(s);
-    s.upload_ms = 500;
-  });
+  must_be_found(79, k_changing_streams + "upload_ms=500");
 }
 
 TEST_CASE("planted bug 80: erasure forgets the bucket") {
-  must_be_found(80, [](sim::swarm& s) {
-    changing_streams(s);
-    s.upload_ms = 100;
-    s.erase_ms = 2000;
-    s.late_changes = false;
-  });
+  must_be_found(80, k_changing_streams + "upload_ms=100 erase_ms=2000");
 }
 
 TEST_CASE("planted bug 81: a leader obeys its own retention flag") {
-  must_be_found(81, [](sim::swarm& s) {
-    calm(s);
-    s.segment_bytes = 4096;
-    s.retention_ms = 6000;
-    s.trim_ms = s.flag_ms = s.transfer_ms = 500;
-    s.down_ms = 100;
-  });
+  must_be_found(81, k_no_faults +
+                        "segment_bytes=4096 retention_ms=6000 trim_ms=500 flag_ms=500 "
+                        "transfer_ms=500 down_ms=100");
 }
 
-void with_mishap(sim::swarm& s, sim::bucket_mishap mishap) {
-  calm(s);
-  s.nodes = s.voters = 3;
-  s.wrong_clocks = s.file_rot_ms = s.large_loss_ms = s.retention_ms = 0;
-  s.clients = 2;
-  s.think_ms = 200;
-  s.upload_ms = 200;
-  s.mishap = mishap;
-}
+const std::string k_bucket = k_no_faults + "nodes=3 voters=3 clients=2 think_ms=200 upload_ms=200 ";
 
 TEST_CASE("planted bug 82: a lost pack is dropped although a stream needs it") {
-  must_be_found(82, [](sim::swarm& s) { with_mishap(s, sim::bucket_mishap::packs_given_up); });
+  must_be_found(82, k_bucket + "packs_given_up=1");
 }
 
 TEST_CASE("planted bug 83: a started copy deletes the packs of its original") {
-  must_be_found(83, [](sim::swarm& s) { with_mishap(s, sim::bucket_mishap::started_copy); });
+  must_be_found(83, k_bucket + "started_copy=1");
 }
 
 TEST_CASE("planted bug 84: a rewritten pack is deleted before a recovery can find its successor") {
-  must_be_found(84, [](sim::swarm& s) {
-    with_mishap(s, sim::bucket_mishap::recovery);
-    s.manage_ms = 200;
-    s.erase_ms = 1000;
-    s.bucket_fault_one_in = 40;
-  });
+  must_be_found(84, k_bucket + "recovery=1 manage_ms=200 erase_ms=1000 bucket_fault_one_in=40");
 }
 
 TEST_CASE("planted bug 85: a node lets go of records that only its own bucket has") {
-  must_be_found(85, [](sim::swarm& s) { with_mishap(s, sim::bucket_mishap::own_bucket); });
+  must_be_found(85, k_bucket + "own_bucket=1");
 }
 
-void busy_workers(sim::swarm& s) {
-  calm(s);
-  s.nodes = s.voters = 3;
-  s.streams = s.lasting_streams = 2;
-  s.workers = 3;
-  s.subscriptions = 1;
-  s.subscribe_ms = 500;
-  s.work_ms = 100;
-  s.leader_percent = 0;
-  s.net.delay_jitter_ns = 20 * sim::k_ns_per_ms;
-}
+const std::string k_busy_workers =
+    k_no_faults +
+    "nodes=3 voters=3 streams=2 lasting_streams=2 workers=3 subscriptions=1 subscribe_ms=500 "
+    "work_ms=100 leader_percent=0 delay_jitter_us=20000 ";
 
 TEST_CASE("planted bug 66: an advance from an old position delivers finished records again") {
-  must_be_found(66, busy_workers);
+  must_be_found(66, k_busy_workers);
 }
 
 TEST_CASE("planted bug 67: new records of a stream overtake its unfinished ones") {
-  must_be_found(67, busy_workers);
+  must_be_found(67, k_busy_workers);
 }
 
 TEST_CASE("planted bug 68: a late ack ends the lease of the next worker") {
-  must_be_found(68, busy_workers);
+  must_be_found(68, k_busy_workers);
 }
 
 TEST_CASE("planted bug 69: an ack finishes a record that was never delivered") {
-  must_be_found(69, busy_workers);
+  must_be_found(69, k_busy_workers);
 }
 
 TEST_CASE("planted bug 70: the appends of an ack are stored although its lease is lost") {
-  must_be_found(70, busy_workers);
+  must_be_found(70, k_busy_workers);
 }
 
-void few_records(sim::swarm& s) {
-  busy_workers(s);
-  s.clients = 1;
-  s.think_ms = 400;
-  s.batch_records_max = 4;
-  s.subscribe_ms = 150;
-  s.poison_one_in = 7;
-}
+const std::string k_few_records =
+    k_busy_workers + "clients=1 think_ms=400 batch_records_max=4 subscribe_ms=150 poison_one_in=7 ";
 
 TEST_CASE("planted bug 86: a count from before a seek moves the position") {
-  must_be_found(86, few_records);
+  must_be_found(86, k_few_records);
 }
 
 TEST_CASE("planted bug 87: new records extend a redriven row, so finished ones return") {
-  must_be_found(87, few_records);
+  must_be_found(87, k_few_records);
 }
 
 TEST_CASE("planted bug 88: a delay uses an attempt") {
-  must_be_found(88, few_records);
+  must_be_found(88, k_few_records);
 }
 
 TEST_CASE("planted bug 89: a due time is compared with the end of the lease") {
-  must_be_found(89, few_records);
+  must_be_found(89, k_few_records);
 }
 
-void kafka_clients(sim::swarm& s) {
-  calm(s);
-  s.nodes = s.voters = 3;
-  s.clients = 1;
-  s.topic_ms = 400;
-  s.without_kafka = 0;
-  s.batch_producers = 2;
-  s.kafka_think_ms = 100;
-  s.group_members = 4;
-  s.cooperative_members = 2;
-  s.session_ms = 2000;
-  s.stall_one_in = 20;
-}
+const std::string k_kafka_clients =
+    k_no_faults +
+    "nodes=3 voters=3 clients=1 topic_ms=400 batch_producers=2 kafka_think_ms=100 group_members=4 "
+    "cooperative_members=2 session_ms=2000 stall_one_in=20 ";
 
 TEST_CASE("planted bug 71: a member gets its assignment before it is committed") {
-  must_be_found(71, kafka_clients);
+  must_be_found(71, k_kafka_clients);
 }
 
 TEST_CASE("planted bug 72: a new coordinator does not know the stored groups") {
-  must_be_found(72, kafka_clients);
+  must_be_found(72, k_kafka_clients);
 }
 
 TEST_CASE("planted bug 73: only the coordinator checks the generation of a commit") {
-  must_be_found(73, kafka_clients);
+  must_be_found(73, k_kafka_clients);
 }
 
 TEST_CASE("planted bug 74: an unknown producer starts with a batch that has overtaken its first") {
-  must_be_found(74, kafka_clients);
+  must_be_found(74, k_kafka_clients);
 }
 
 TEST_CASE("planted bug 75: a new topic has the producers of a deleted one") {
-  must_be_found(75, [](sim::swarm& s) {
-    kafka_clients(s);
-    s.topic_ms = 20;  // a topic must go and return between two turns of a producer
-  });
+  // a topic must go and return between two turns of a producer
+  must_be_found(75, k_kafka_clients + "topic_ms=20");
 }
 
 TEST_CASE("planted bug 76: the sequence numbers of batches do not wrap") {
-  must_be_found(76, kafka_clients);
+  must_be_found(76, k_kafka_clients);
 }
 
-void keys_and_transactions(sim::swarm& s) {
-  calm(s);
-  s.nodes = s.voters = 3;
-  s.clients = 1;
-  s.keyed_ms = 100;
-  s.keys = 10;
-  s.transactors = 2;
-}
+const std::string k_keys_and_transactions =
+    k_no_faults + "nodes=3 voters=3 clients=1 keyed_ms=100 keys=10 transactors=2 ";
 
 TEST_CASE("planted bug 90: a reader gets aborted records until a round removes them") {
-  must_be_found(90, keys_and_transactions);
+  must_be_found(90, k_keys_and_transactions);
 }
 
 TEST_CASE("planted bug 91: a reader of the log passes an open transaction") {
-  must_be_found(91, keys_and_transactions);
+  must_be_found(91, k_keys_and_transactions);
 }
 
 TEST_CASE("planted bug 92: compaction gives records the offsets of removed ones") {
-  must_be_found(92, keys_and_transactions);
+  must_be_found(92, k_keys_and_transactions);
 }
 
 TEST_CASE("planted bug 93: an open record replaces a committed one") {
-  must_be_found(93, keys_and_transactions);
+  must_be_found(93, k_keys_and_transactions);
 }
 
 TEST_CASE("planted bug 94: a backup has the offsets of groups from before its position") {
-  must_be_found(94, [](sim::swarm& s) {
-    keys_and_transactions(s);
-    s.keyed_ms = 40;
-    s.workers = 1;  // with a subscription, the list has a second page
-    s.subscribe_ms = s.backup_ms = 300;
-  });
+  // with a subscription, the list has a second page
+  must_be_found(94,
+                k_keys_and_transactions + "keyed_ms=40 workers=1 subscribe_ms=300 backup_ms=300");
 }
 
 TEST_CASE("planted bug 95: a restore to a point has a part of a later transaction") {
-  must_be_found(95, [](sim::swarm& s) {
-    keys_and_transactions(s);
-    s.backup_ms = 500;
-  });
+  must_be_found(95, k_keys_and_transactions + "backup_ms=500");
 }
 
 TEST_CASE("planted bug 96: a new member votes although its files have missed a round") {
-  must_be_found(96, [](sim::swarm& s) {
-    keys_and_transactions(s);
-    s.founders = 1;
-    s.member_ms = 1000;
-    s.wrong_clocks = s.file_rot_ms = 0;
-    s.net.delay_jitter_ns = 20 * sim::k_ns_per_ms;
-  });
+  must_be_found(96, k_keys_and_transactions + "founders=1 member_ms=1000 delay_jitter_us=20000");
 }
 
 TEST_CASE("planted bug 97: the cleaner takes records whose removal can still be undone") {
-  must_be_found(97, [](sim::swarm& s) {
-    changing_streams(s);
-    s.undo_ms = 5000;
-  });
+  must_be_found(97, k_changing_streams + "undo_ms=5000");
 }
 
 TEST_CASE("planted bug 98: a leader promotes a standby") {
-  must_be_found(98, [](sim::swarm& s) {
-    calm(s);
-    s.nodes = 4;
-    s.voters = 3;
-    s.standbys = 1;
-    s.wrong_clocks = 0;
-  });
+  must_be_found(98, k_no_faults + "nodes=4 voters=3 standbys=1");
 }
 
 TEST_CASE("planted bug 99: a revoked token works again after a power cut") {
-  must_be_found(99, [](sim::swarm& s) {
-    calm(s);
-    s.access_ms = 100;
-    s.power_cut_ms = 1000;
-  });
+  must_be_found(99, k_no_faults + "access_ms=100 power_cut_ms=1000");
 }
 
 TEST_CASE("planted bug 100: a quota refuses the retry of a stored append") {
-  must_be_found(100, [](sim::swarm& s) {
-    retries(s);
-    s.streams = s.lasting_streams = 1;
-    s.conditional_percent = 0;
-    s.quota_ms = 100;
-    s.isolate_ms = s.kill_ms = 0;
-    s.net.loss_percent = 10;
-    s.client_timeout_ms = 50;
-  });
+  must_be_found(100, k_retries +
+                         "streams=1 lasting_streams=1 conditional_percent=0 quota_ms=100 "
+                         "isolate_ms=0 kill_ms=0 loss_percent=10 client_timeout_ms=50");
 }
 
 TEST_CASE("planted bug 101: a pack is deleted while a standby is away") {
-  must_be_found(101, [](sim::swarm& s) {
-    with_mishap(s, sim::bucket_mishap::none);
-    s.nodes = 4;
-    s.standbys = 1;
-    s.manage_ms = 200;
-    s.erase_ms = 1000;
-  });
+  must_be_found(101, k_bucket + "nodes=4 standbys=1 manage_ms=200 erase_ms=1000");
 }
 
 TEST_CASE("planted bug 102: a missing pack is dropped although an undo needs it") {
-  must_be_found(102, [](sim::swarm& s) {
-    with_mishap(s, sim::bucket_mishap::packs_given_up);
-    s.undo_ms = k_undo_ms_default;
-  });
+  must_be_found(102, k_bucket + "packs_given_up=1 undo_ms=3600000");
 }
 
 }  // namespace cairn::testing

@@ -12,7 +12,7 @@ std::string trace::text() const {
     const line& l = ring_[i % ring_.size()];
     text +=
         fmt::format("{:12.6f} s  {}  {} {} {} {}\n", static_cast<double>(l.time_ns) / 1e9,
-                    l.node == 0 ? "world " : fmt::format("node {}", l.node), l.what, l.a, l.b, l.c);
+                    l.node == 0 ? "all   " : fmt::format("node {}", l.node), l.what, l.a, l.b, l.c);
   }
   return text;
 }

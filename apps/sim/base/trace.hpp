@@ -22,7 +22,7 @@ public:
 
   /// Equal for equal runs.
   [[nodiscard]] std::uint64_t hash() const { return hash_; }
-  /// The last 200 events, one per line, oldest first. Node 0 is the world.
+  /// The last 200 events, one per line, oldest first. Node 0 is the whole cluster.
   [[nodiscard]] std::string text() const;
 
 private:

@@ -18,8 +18,8 @@ Result surely(Result outcome) {
 
 }  // namespace
 
-bool lone_node::can_copy(const machine& from) {
-  if (!from.up() || from.writing || from.unfinished || from.flipped) return false;
+bool lone_node::can_copy(const node& from) {
+  if (!from.up() || !from.driver->is_between_writes() || from.flipped) return false;
   const actors::stream_store_counts counts = from.streams->counts();
   const log_index applied = from.store->streams()->summary().applied.entry.index;
   return applied == from.status.visible && applied == from.status.last.index &&
@@ -27,7 +27,7 @@ bool lone_node::can_copy(const machine& from) {
          head_of(*from.store).has_catalog();
 }
 
-lone_node::lone_node(const machine& from, std::uint64_t seed,
+lone_node::lone_node(const node& from, std::uint64_t seed,
                      std::shared_ptr<storage::object_target> target, const std::string& cluster_id)
     : disk_(from.disk.clone_crashed(seed, testing::crash_keep::all)) {
   disk_->set_capacity_bytes(std::nullopt);
@@ -37,10 +37,10 @@ lone_node::lone_node(const machine& from, std::uint64_t seed,
   last_ms_ = surely(store_->boot_state())->last_timestamp_ms;
   static_cast<void>(surely(store_->publisher().publish(from.status.visible)));
   streams_ = std::move(surely(store_->load_streams())->store);
-  streams_->set_members(from.node, {from.node});
+  streams_->set_members(from.id, {from.id});
   keeper_ = std::make_unique<actors::history_keeper>(
       *disk_, actors::keeper_config(config, cluster_id), store_->streams(), store_->reader());
-  keeper_->set_voters(from.node, {from.node});
+  keeper_->set_voters(from.id, {from.id});
   keeper_->set_leading(true);
 }
 

@@ -3,7 +3,7 @@
 // writes.
 #pragma once
 
-#include "apps/sim/cluster/machine.hpp"
+#include "apps/sim/cluster/node.hpp"
 
 namespace cairn::sim {
 
@@ -12,10 +12,10 @@ public:
   /// The deadline of erase_everything().
   static constexpr std::uint64_t k_erase_ms = 2000;
 
-  /// True if the machine runs, has a catalog, lacks no records, and has applied its whole log.
-  [[nodiscard]] static bool can_copy(const machine& from);
+  /// True if the node runs, has a catalog, lacks no records, and has applied its whole log.
+  [[nodiscard]] static bool can_copy(const node& from);
   /// Opens a copy of the disk, but does not use `target` yet. @pre can_copy(from)
-  lone_node(const machine& from, std::uint64_t seed, std::shared_ptr<storage::object_target> target,
+  lone_node(const node& from, std::uint64_t seed, std::shared_ptr<storage::object_target> target,
             const std::string& cluster_id);
   /// A new node of the newest version, without a bucket.
   lone_node(std::uint64_t seed, unix_ms now_ms);

@@ -10,8 +10,8 @@ constexpr int k_page_attempts = 8;
 
 void page_reader::repeat(std::uint64_t pause_ms, const std::function<void()>& work) {
   const std::uint64_t delay_ns = 1 + random_.below(2 * pause_ms * k_ns_per_ms);
-  if (world_.time.now_ns() + delay_ns >= end_ns_) return;
-  world_.time.after(delay_ns, [this, pause_ms, work] {
+  if (cluster_.now_ns() + delay_ns >= end_ns_) return;
+  cluster_.after(delay_ns, [this, pause_ms, work] {
     work();
     repeat(pause_ms, work);
   });
@@ -19,7 +19,7 @@ void page_reader::repeat(std::uint64_t pause_ms, const std::function<void()>& wo
 
 void page_reader::insist_for(std::uint64_t time_ns) {
   insists_ = true;
-  end_ns_ = world_.time.now_ns() + time_ns;
+  end_ns_ = cluster_.now_ns() + time_ns;
 }
 
 result<shared_bytes> page_reader::read(const read_request& request) {
@@ -27,12 +27,13 @@ result<shared_bytes> page_reader::read(const read_request& request) {
   for (int attempt = 0; insists_ || attempt < k_page_attempts; ++attempt) {
     const std::uint64_t pause_ms = attempt > 0 ? 100 : (random_.one_in(12) ? 1000 : 10);
     if (!insists_ || attempt > 0) wait(random_.below(pause_ms * k_ns_per_ms), [] { return false; });
-    if (world_.time.now_ns() >= end_ns_ || !world_.failure.empty()) break;
+    if (cluster_.now_ns() >= end_ns_ || !cluster_.ok()) break;
     const auto got = std::make_shared<std::optional<actors::read_outcome>>();
-    world_.visit([request, got](machine& m) {
-      m.consumers->read(request, [got](actors::read_outcome one) { *got = std::move(one); });
+    reader_.visit([request, got](node& n) {
+      n.consumers->read(request, [got](actors::read_outcome one) { *got = std::move(one); });
     });
-    wait(k_page_wait_ns + 4 * world_.config.net.delay_jitter_ns, [&] { return got->has_value(); });
+    wait(k_page_wait_ns + 4000 * cluster_.options[opt::delay_jitter_us],
+         [&] { return got->has_value(); });
     if (!*got) continue;
     if ((*got)->code == errc::none) return (*got)->as<backup_reply>().page;
     why = {(*got)->code, (*got)->detail};
@@ -42,8 +43,8 @@ result<shared_bytes> page_reader::read(const read_request& request) {
 }
 
 void page_reader::wait(std::uint64_t wait_ns, const std::function<bool()>& done) {
-  const std::uint64_t until_ns = std::min(world_.time.now_ns() + wait_ns, end_ns_);
-  while (world_.failure.empty() && !done() && world_.time.run_one(until_ns)) {
+  const std::uint64_t until_ns = std::min(cluster_.now_ns() + wait_ns, end_ns_);
+  while (cluster_.ok() && !done() && cluster_.time.run_one(until_ns)) {
   }
 }
 

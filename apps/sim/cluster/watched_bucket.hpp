@@ -1,4 +1,4 @@
-// The bucket of a simulated cluster, and what the world knows about its objects.
+// The bucket of a simulated cluster, and what is known about its objects.
 #pragma once
 
 #include "actors/streams/applied_streams.hpp"

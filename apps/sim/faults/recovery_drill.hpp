@@ -1,5 +1,5 @@
 // What if all machines were lost, except one that has been down for a while? The drill recovers it
-// with a duplicate of the bucket and in a time of its own, so the world can go on afterwards.
+// with a duplicate of the bucket and in a time of its own, so the cluster can go on afterwards.
 #pragma once
 
 #include "apps/sim/cluster/bucket_advice.hpp"
@@ -10,8 +10,8 @@ namespace cairn::sim {
 
 class recovery_drill {
 public:
-  /// Takes the machine's disk as it is now. @pre lone_node::can_copy(survivor)
-  recovery_drill(const machine& survivor, std::uint64_t seed)
+  /// Takes the node's disk as it is now. @pre lone_node::can_copy(survivor)
+  recovery_drill(const node& survivor, std::uint64_t seed)
       : bucket_(std::make_shared<watched_bucket>(~seed)), node_(survivor, seed, bucket_, "r") {}
 
   /// The cluster ends at `now_ns`, with this bucket and these records. The bucket has the `faults`

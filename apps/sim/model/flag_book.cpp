@@ -9,18 +9,10 @@
 
 namespace cairn::sim {
 
-flag_book::flag_book(const swarm& config)
-    : usual_{.retention_ms = config.retention_ms,
-             .retention_bytes = config.trim_ms != 0 && config.retention_ms == 0
-                                    ? config.cap_segments * config.segment_bytes
-                                    : 0,
-             .history_after_ms = config.upload_ms,
-             .erase_within_ms = config.erase_ms,
-             .undo_ms = config.undo_ms},
-      flags_(config.nodes, usual_),
-      standbys_(config.nodes - config.standbys, false) {
-  standbys_.resize(config.nodes, true);
-  if (config.flag_ms + config.standbys != 0) encode_context();
+flag_book::flag_book(const cluster_settings& usual, std::uint64_t nodes, std::uint64_t standbys)
+    : usual_(usual), flags_(nodes, usual), standbys_(nodes - standbys, false) {
+  standbys_.resize(nodes, true);
+  if (standbys != 0) encode_context();
 }
 
 void flag_book::end_standby(std::uint64_t index) {

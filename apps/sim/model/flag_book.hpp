@@ -2,15 +2,17 @@
 #pragma once
 
 #include "actors/raft/types.hpp"
-#include "apps/sim/base/swarm.hpp"
 #include "storage/base/cluster_settings.hpp"
+#include "storage/sim/sim_random.hpp"
 
 namespace cairn::sim {
 
 class flag_book {
 public:
-  /// All machines get the values of the swarm. No later value is larger.
-  explicit flag_book(const swarm& config);
+  /// All nodes get the `usual` values, and no later value is larger. The last are standbys.
+  flag_book(const cluster_settings& usual, std::uint64_t nodes, std::uint64_t standbys);
+  /// From now on, configurations announce the flags. They always do if there are standbys.
+  void announce() { encode_context(); }
 
   /// For the machine's next start.
   [[nodiscard]] const cluster_settings& of(std::uint64_t index) const { return flags_[index]; }

@@ -2,8 +2,8 @@
 
 #include "actors/state/streams/log_control.hpp"
 #include "actors/state/streams/stream_ids.hpp"
+#include "apps/sim/model/names.hpp"
 #include "apps/sim/model/records.hpp"
-#include "apps/sim/workloads/kafka/kafka_clients.hpp"
 #include "proto/backup_page.hpp"
 #include "storage/base/topic.hpp"
 

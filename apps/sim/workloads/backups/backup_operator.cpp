@@ -1,6 +1,7 @@
 #include "apps/sim/workloads/backups/backup_operator.hpp"
 
-#include "apps/sim/workloads/tenants/access_operator.hpp"
+#include "apps/sim/faults/bucket_mishaps.hpp"
+#include "apps/sim/model/names.hpp"
 
 namespace cairn::sim {
 namespace {
@@ -9,27 +10,35 @@ constexpr std::uint64_t k_last_backup_ns = 120 * k_ns_per_s;
 
 }  // namespace
 
-backup_operator::backup_operator(std::uint64_t seed, operator_surroundings around,
-                                 const model& streams, const testing::sim_bucket* history)
-    : random_(seed),
-      world_(std::move(around)),
-      history_(history),
-      past_(streams),
-      restores_(random_.next(), past_, counts_),
-      pages_(random_.next(), world_) {
-  pages_.repeat(world_.config.backup_ms, [this] { back_up(); });
+backup_operator::backup_operator(cluster& of, std::uint64_t seed) : part(of, seed) {
+  pages_.repeat(options_[opt::backup_ms], [this] { back_up(); });
 }
 
-void backup_operator::finish() {
+void backup_operator::settle() {
   is_last_ = true;
   pages_.insist_for(k_last_backup_ns);
   back_up();
+  if (cluster_.ok())
+    cluster_.run_until("waits after the last backup", [this] { return cluster_.is_at_rest(); });
+}
+
+void backup_operator::count(counters& to) const {
+  to.add("backups", {{"full", counts_.full},
+                     {"incremental", counts_.incremental},
+                     {"interrupted", counts_.interrupted}});
+  to.add("restores", {{"newest", counts_.newest},
+                      {"by number", counts_.by_number},
+                      {"by time", counts_.by_time},
+                      {"by position", counts_.by_position},
+                      {"of history", counts_.of_history},
+                      {"in doubt", counts_.doubtful},
+                      {"resumed", counts_.resumed}});
 }
 
 void backup_operator::back_up() {
   // The catalogs of a started copy are of another cluster's states.
-  if (history_ != nullptr && world_.config.mishap != bucket_mishap::started_copy)
-    report(restores_.from_history(*history_));
+  if (cluster_.bucket && !has(opt::started_copy))
+    report(restores_.from_history(cluster_.bucket->objects()));
   bool lacks_page = false;
   const auto read = [&](const read_request& request) {
     auto page = pages_.read(request);
@@ -63,7 +72,7 @@ void backup_operator::report(const std::string& wrong) const {
   std::string positions;
   for (const backup::manifest& one : taken_)
     positions += fmt::format(" {}", one.position);
-  world_.fail(fmt::format("{}; backups at:{}", wrong, positions));
+  cluster_.fail(fmt::format("{}; backups at:{}", wrong, positions));
 }
 
 }  // namespace cairn::sim

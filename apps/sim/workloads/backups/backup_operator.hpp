@@ -8,38 +8,36 @@
 #include "apps/sim/workloads/backups/restore_drill.hpp"
 
 namespace cairn::sim {
+namespace opt {
 
-/// It uses the machines' consumer_port, and must outlive the scheduler's last event.
-class backup_operator {
+inline constexpr option backup_ms{"backup_ms"};
+
+}  // namespace opt
+
+class backup_operator final : public part {
 public:
-  /// Starts it. It works until the faults stop. `streams` and `history`, which may be null, outlive
-  /// it. @pre nothing is committed yet.
-  backup_operator(std::uint64_t seed, operator_surroundings around, const model& streams,
-                  const testing::sim_bucket* history);
-  backup_operator(backup_operator&&) = delete;
+  [[nodiscard]] static bool is_on(const swarm& s) { return s[opt::backup_ms] != 0; }
 
-  /// The next committed entry. @pre the model has applied it.
-  void apply(const raft::entry& e) { past_.apply(e); }
-  /// Takes a last backup, which must succeed. @pre the cluster is well.
-  void finish();
+  backup_operator(cluster& of, std::uint64_t seed);
 
-  [[nodiscard]] const backup_counts& counts() const { return counts_; }
+  /// Takes a last backup, which must succeed.
+  void settle() override;
+  void count(counters& to) const override;
+  void after_commit(const raft::entry& e) override { past_.apply(e); }
 
 private:
   void back_up();
   /// Fails the run, unless `wrong` is empty.
   void report(const std::string& wrong) const;
 
-  testing::sim_random random_;
-  operator_surroundings world_;
-  const testing::sim_bucket* history_;
-  cluster_past past_;
+  testing::sim_random random_{part::random_.next()};
+  cluster_past past_{model_};
   backup_counts counts_;
-  restore_drill restores_;
+  restore_drill restores_{random_.next(), past_, counts_};
   testing::sim_env target_clock_;
   testing::sim_bucket target_{target_clock_};
   std::vector<backup::manifest> taken_;
-  page_reader pages_;
+  page_reader pages_{random_.next(), cluster_, *this};
   bool is_last_ = false;
 };
 

@@ -1,13 +1,26 @@
-// Runs the real restore into a new node, and checks the result. The world's time stands still.
+// Runs the real restore into a new node, and checks the result. The cluster's time stands still.
 #pragma once
 
 #include "apps/backup/restore.hpp"
-#include "apps/sim/workloads/backups/backup_counts.hpp"
 #include "apps/sim/workloads/backups/restore_checker.hpp"
 #include "storage/sim/sim_bucket.hpp"
 #include "storage/sim/sim_random.hpp"
 
 namespace cairn::sim {
+
+struct backup_counts {
+  std::uint64_t full = 0;
+  std::uint64_t incremental = 0;
+  std::uint64_t interrupted = 0;
+  // Restores that were sure of their result.
+  std::uint64_t newest = 0;
+  std::uint64_t by_number = 0;
+  std::uint64_t by_time = 0;
+  std::uint64_t by_position = 0;
+  std::uint64_t of_history = 0;
+  std::uint64_t doubtful = 0;  ///< the others
+  std::uint64_t resumed = 0;
+};
 
 /// The functions return what is wrong; empty: nothing.
 class restore_drill {

@@ -1,6 +1,6 @@
 #include "apps/sim/workloads/kafka/group_checker.hpp"
 
-#include "apps/sim/workloads/kafka/kafka_clients.hpp"
+#include "apps/sim/model/names.hpp"
 
 namespace cairn::sim {
 namespace {

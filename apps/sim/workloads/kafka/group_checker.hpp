@@ -7,14 +7,11 @@
 namespace cairn::sim {
 
 /// What happened in a run, to show that it has tested something.
-struct kafka_counts {
+struct group_counts {
   std::uint64_t generations = 0;
   std::uint64_t replacements = 0;  ///< of static members, without a rebalance
   std::uint64_t commits = 0;
   std::uint64_t refused_commits = 0;  ///< by the state, after the coordinator had allowed them
-  std::uint64_t batches = 0;
-  std::uint64_t replays = 0;
-  std::uint64_t wraps = 0;
 };
 
 /// The real state says which commands took effect; the checker says whether they may have. Its
@@ -29,7 +26,7 @@ public:
   /// The last committed generation of each group.
   [[nodiscard]] const std::map<std::string, v1::Generation>& latest() const { return latest_; }
 
-  kafka_counts counts;
+  group_counts counts;
 
 private:
   [[nodiscard]] std::string stored(const v1::KafkaCommand::Store& store);

@@ -1,6 +1,9 @@
 #include "apps/sim/workloads/keys/keyed_clients.hpp"
 
-#include "apps/sim/workloads/kafka/kafka_clients.hpp"
+#include "apps/sim/faults/rot.hpp"
+#include "apps/sim/model/names.hpp"
+#include "apps/sim/workloads/kafka/producers.hpp"
+#include "apps/sim/workloads/streams/stream_clients.hpp"
 
 namespace cairn::sim {
 namespace {
@@ -26,13 +29,13 @@ settings_change draw_compaction(testing::sim_random& random, bool may_compact) {
 
 }  // namespace
 
-keyed_clients::keyed_clients(std::uint64_t seed, surroundings around)
-    : random_(seed), world_(std::move(around)) {
-  repeat(2 * world_.config.keyed_ms, &keyed_clients::write);
-  repeat(world_.config.keyed_ms, &keyed_clients::read);
+void keyed_clients::start() {
+  random_ = testing::sim_random(part::random_.next());
+  repeat(2 * options_[opt::keyed_ms], &keyed_clients::write);
+  repeat(options_[opt::keyed_ms], &keyed_clients::read);
   repeat(1000, &keyed_clients::manage);
   // The third has the id of the first, so they fence each other.
-  for (std::uint64_t i = 0; i < world_.config.transactors; ++i) {
+  for (std::uint64_t i = 0; i < options_[opt::transactors]; ++i) {
     transactors_.push_back({fmt::format("txn{}", i % 2)});
     plan_init(transactors_.back());
     act_after(transactors_.back(), random_.below(2000));
@@ -40,45 +43,44 @@ keyed_clients::keyed_clients(std::uint64_t seed, surroundings around)
 }
 
 void keyed_clients::repeat(std::uint64_t within_ms, void (keyed_clients::*what)()) {
-  world_.time.after(1 + random_.below(within_ms * k_ns_per_ms), [this, within_ms, what] {
-    if (!world_.faults) return;
+  cluster_.after(1 + random_.below(within_ms * k_ns_per_ms), [this, within_ms, what] {
+    if (!cluster_.has_faults()) return;
     (this->*what)();
     repeat(within_ms, what);
   });
 }
 
 std::string keyed_clients::any_stream(bool or_topic) {
-  if (or_topic && world_.config.topic_ms != 0 && random_.one_in(5))
-    return std::string(k_topic_names[0]);
+  if (or_topic && has(opt::topic_ms) && random_.one_in(5)) return std::string(k_topic_names[0]);
   return std::string(k_keyed_names.at(random_.below(4) % k_keyed_names.size()));
 }
 
 keyed_clients::batch keyed_clients::draw_batch(std::string stream, bool has_keys) {
   std::vector<std::uint64_t> values(1 + random_.below(5));
   for (std::uint64_t& value : values)
-    value = ++world_.last_value;
-  const record_sizes bytes{k_record_bytes_min + random_.below(200), world_.config.large_one_in};
+    value = cluster_.next_value();
+  const record_sizes bytes{k_record_bytes_min + random_.below(200), options_[opt::large_one_in]};
   return {
       std::move(stream),
-      has_keys ? encode_keyed(values, bytes, world_.config.keys) : encode_records(values, bytes),
+      has_keys ? encode_keyed(values, bytes, options_[opt::keys]) : encode_records(values, bytes),
       values};
 }
 
 void keyed_clients::write() {
   const bool has_keys = !random_.one_in(15);
-  world_.visit([sent = draw_batch(any_stream(false), has_keys)](machine& m) {
+  visit([sent = draw_batch(any_stream(false), has_keys)](node& n) {
     const auto count = static_cast<std::uint32_t>(sent.values.size());
-    m.consumers->write(
+    n.consumers->write(
         {.stream = sent.stream, .what = proto::op::append{sent.records.span(), count}},
         ignore_outcome);
   });
 }
 
 void keyed_clients::manage() {
-  if (!world_.streams.has_gap_rules()) return;
-  world_.visit([this](machine& m) {
+  if (!model_.has_gap_rules()) return;
+  visit([this](node& n) {
     const std::string name = any_stream(false);
-    const model::stream* const s = world_.streams.find(name);
+    const model::stream* const s = model_.find(name);
     const settings_change change = draw_compaction(random_, name != k_keyed_names.back());
     const std::uint64_t choice = random_.below(24);
     v1::TransactionCommand ends;
@@ -95,13 +97,13 @@ void keyed_clients::manage() {
     } else if (choice == 3) {
       c = {.what = proto::op::transaction{body}};
     }
-    m.consumers->write(c, ignore_outcome);
+    n.consumers->write(c, ignore_outcome);
   });
 }
 
 void keyed_clients::read() {
   records_query query{.stream = any_stream(true), .uncommitted = random_.one_in(4)};
-  const model::stream* const s = world_.streams.find(query.stream);
+  const model::stream* const s = model_.find(query.stream);
   if (s == nullptr || s->records.empty()) return;
   const std::uint64_t end = s->records.size();
   std::uint64_t from =
@@ -119,53 +121,51 @@ void keyed_clients::read() {
     query.page.start = record_offset(s->records[std::min(from, end - 1)].position);
     asked.what = log_query{random_.coin() ? "s/k" : "", query.page};
   }
-  world_.visit([this, asked](machine& m) {
-    const request_id id = m.consumers->read(
-        asked, [this, &m, asked](const actors::read_outcome& got) { check_read(m, asked, got); });
+  visit([this, asked](node& n) {
+    const request_id id = n.consumers->read(
+        asked, [this, &n, asked](const actors::read_outcome& got) { check_read(n, asked, got); });
     const auto* const one = asked.as<records_query>();
     if (one == nullptr || one->page.wait.count() == 0) return;
-    const std::tuple key(m.node, m.life, id);
+    const std::tuple key(n.id, n.life, id);
     waiting_[key] = *one;
-    world_.time.after(k_ns_per_s, [this, key] { waiting_.erase(key); });
+    cluster_.after(k_ns_per_s, [this, key] { waiting_.erase(key); });
   });
 }
 
-void keyed_clients::check_read(const machine& m, const read_request& asked,
+void keyed_clients::check_read(const node& n, const read_request& asked,
                                const actors::read_outcome& got) {
-  const bool may_have_damage = m.flipped || m.rotten_tables || world_.config.rot_ms != 0;
+  const bool may_have_damage = n.flipped || n.rotten_tables || has(opt::rot_ms);
   if (got.code == errc::internal || (got.code == errc::corruption && !may_have_damage))
-    return world_.fail(m, "a read failed: " + got.detail);
+    return n.fail("a read failed: " + got.detail);
   if (got.code != errc::none) return;
-  if (const std::string wrong = world_.checker.saw_page(asked, got); !wrong.empty())
-    world_.fail(m, wrong);
+  n.fail(checker_.saw_page(asked, got));
 }
 
-void keyed_clients::check_waiting(const machine& m) {
+void keyed_clients::reads_woken(node& n) {
   for (const auto& [key, query] : waiting_) {
-    const auto& [node, life, id] = key;
-    const model::stream* const s = world_.streams.find(query.stream);
+    const auto& [at_node, life, id] = key;
+    const model::stream* const s = model_.find(query.stream);
     const auto* const from = std::get_if<record_offset>(&query.page.start);
-    if (node != m.node || life != m.life || s == nullptr || from == nullptr ||
-        !m.reads->is_waiting(id))
+    if (at_node != n.id || life != n.life || s == nullptr || from == nullptr ||
+        !n.reads->is_waiting(id))
       continue;
-    const std::uint64_t applied = m.store->streams()->summary().applied.next_position.value();
+    const std::uint64_t applied = n.store->streams()->summary().applied.next_position.value();
     const std::uint64_t end = std::min<std::uint64_t>(
         s->records.size(), query.uncommitted ? k_never : s->fates.first_open(applied));
     for (auto at = std::max(from->value(), s->lowest); at < end; ++at) {
       if (s->records[at].position < applied && !s->fates.is_dead(at))
-        return world_.fail(m,
-                           fmt::format("a read still waits for offset {} of {}", at, query.stream));
+        return n.fail(fmt::format("a read still waits for offset {} of {}", at, query.stream));
     }
   }
 }
 
 void keyed_clients::act_after(transactor& t, std::uint64_t delay_ms) {
-  world_.time.after(1 + delay_ms * k_ns_per_ms, [this, &t, turn = ++t.turn] {
-    if (t.turn != turn || !world_.faults) return;
+  cluster_.after(1 + delay_ms * k_ns_per_ms, [this, &t, turn = ++t.turn] {
+    if (t.turn != turn || !cluster_.has_faults()) return;
     act_after(t, 1000);  // unless an answer comes
-    if (!world_.streams.has_gap_rules()) return;
-    world_.visit([this, &t, sent_in = t.turn](machine& m) {
-      if (t.turn == sent_in) send(t, m);
+    if (!model_.has_gap_rules()) return;
+    visit([this, &t, sent_in = t.turn](node& n) {
+      if (t.turn == sent_in) take_step(t, n);
     });
   });
 }
@@ -197,7 +197,7 @@ void keyed_clients::plan_transaction(transactor& t) {
   next().mutable_end()->set_commits(!random_.one_in(3));
 }
 
-void keyed_clients::send(transactor& t, machine& m) {
+void keyed_clients::take_step(transactor& t, node& n) {
   if (t.plan.empty()) plan_transaction(t);
   const auto done = [this, &t, turn = t.turn](const append_outcome& outcome) {
     if (t.turn == turn) hear(t, outcome);
@@ -207,14 +207,14 @@ void keyed_clients::send(transactor& t, machine& m) {
     c.set_id(t.name);
     c.set_producer_id(t.id);
     c.set_epoch(t.epoch);
-    c.set_term(m.status.term.value());
+    c.set_term(n.status.term.value());
     const std::string body = c.SerializeAsString();
-    return m.consumers->write({.what = proto::op::transaction{body}}, done);
+    return n.consumers->write({.what = proto::op::transaction{body}}, done);
   }
   proto::append_identity who = proto::identity_of_producer(
       std::to_string(t.id), static_cast<std::uint64_t>(t.epoch), t.sequences[sent.stream]);
   who.batch = true;
-  m.consumers->write({.stream = sent.stream,
+  n.consumers->write({.stream = sent.stream,
                       .what = proto::op::append{sent.records.span(),
                                                 static_cast<std::uint32_t>(sent.values.size())},
                       .identity = who,
@@ -230,7 +230,7 @@ void keyed_clients::hear(transactor& t, const append_outcome& outcome) {
   CAIRN_CHECK(answer.ParseFromString(outcome.answer), "a transaction's answer is malformed");
   const bool is_fenced = outcome.code == errc::producer_fenced || answer.error() == v1::TXN_FENCED;
   const bool stalls = random_.one_in(is_fenced ? 3 : 50);
-  act_after(t, random_.below(stalls ? 2 * k_transaction_ms_max : world_.config.keyed_ms / 2));
+  act_after(t, random_.below(stalls ? 2 * k_transaction_ms_max : options_[opt::keyed_ms] / 2));
   if (outcome.code == errc::outcome_unknown || outcome.code == errc::unavailable ||
       answer.error() == v1::TXN_NOT_COORDINATOR || random_.one_in(15))
     return;
@@ -245,6 +245,17 @@ void keyed_clients::hear(transactor& t, const append_outcome& outcome) {
   } else {
     t.sequences[done.sent.stream] += done.sent.values.size();
   }
+}
+
+// A ruined or small disk may hold up a round.
+void keyed_clients::settle() {
+  const bool is_sick = std::ranges::any_of(
+      cluster_.nodes, [](const node& n) { return n.flipped || n.capacity_bytes; });
+  const std::uint64_t quiet_ns = ns_of(opt::fault_ms) + consumer_port::k_write_ns;
+  cluster_.run_until("waits for timeouts and rounds", [&] {
+    return cluster_.now_ns() > quiet_ns && !checker_.has_open() &&
+           (is_sick || checker_.is_compacted()) && cluster_.is_at_rest();
+  });
 }
 
 }  // namespace cairn::sim

@@ -2,37 +2,28 @@
 // and an operator. Many of their commands must be refused.
 #pragma once
 
-#include "apps/sim/base/swarm.hpp"
-#include "apps/sim/cluster/machine.hpp"
-#include "apps/sim/workloads/keys/gap_checker.hpp"
+#include "apps/sim/workloads/keys/gaps.hpp"
 #include "proto/transactions.hpp"
 
 #include <deque>
 
 namespace cairn::sim {
+namespace opt {
 
-/// They use the machines' consumer_port, and must outlive the scheduler's last event.
-class keyed_clients {
+inline constexpr option transactors{"transactors"};
+
+}  // namespace opt
+
+class keyed_clients final : public part {
 public:
-  /// All outlive the clients.
-  struct surroundings {
-    const swarm& config;
-    scheduler& time;
-    const model& streams;
-    gap_checker& checker;
-    std::uint64_t& last_value;
-    const bool& faults;  ///< the clients stop with them
-    /// Runs something on some machine soon, or never.
-    std::function<void(std::function<void(machine&)>)> visit;
-    std::function<void(const machine&, const std::string&)> fail;
-  };
+  [[nodiscard]] static bool is_on(const swarm& s) { return s[opt::keyed_ms] != 0; }
+  using part::part;
 
-  /// Starts them.
-  keyed_clients(std::uint64_t seed, surroundings around);
-  keyed_clients(keyed_clients&&) = delete;
-
+  void start() override;
+  /// The producers have left their transactions open. Those must time out, and all rounds must end.
+  void settle() override;
   /// Fails the run if a reader sleeps there, although it could get a record.
-  void check_waiting(const machine& m);
+  void reads_woken(node& n) override;
 
 private:
   struct batch {
@@ -60,16 +51,16 @@ private:
   void write();
   void manage();
   void read();
-  void check_read(const machine& m, const read_request& asked, const actors::read_outcome& got);
+  void check_read(const node& n, const read_request& asked, const actors::read_outcome& got);
 
   void act_after(transactor& t, std::uint64_t delay_ms);
   void plan_init(transactor& t);
   void plan_transaction(transactor& t);
-  void send(transactor& t, machine& m);
+  void take_step(transactor& t, node& n);
   void hear(transactor& t, const append_outcome& outcome);
 
-  testing::sim_random random_;
-  surroundings world_;
+  testing::sim_random random_{0};
+  gap_checker& checker_ = earlier<gaps>().checker;
   std::deque<transactor> transactors_;
   // By node, its life and the read's id.
   std::map<std::tuple<raft::node_id, std::uint64_t, request_id>, records_query> waiting_;

@@ -2,7 +2,7 @@
 
 #include "actors/replica/survivor.hpp"
 #include "actors/streams/recovery_writes.hpp"
-#include "apps/sim/cluster/machine.hpp"
+#include "apps/sim/cluster/node.hpp"
 #include "apps/sim/workloads/backups/restored_stream.hpp"
 
 namespace cairn::sim {
@@ -66,7 +66,7 @@ status check_survivors_records(storage::env& disk, const model& records, std::ui
 
 }  // namespace
 
-result<bool> try_recovery(storage::env& disk, raft::node_id node,
+result<bool> try_recovery(storage::env& disk, raft::node_id survivor,
                           std::span<const raft::entry> committed, const model& records) {
   auto opened = open_survivor(disk);
   if (!opened) return opened.error();
@@ -79,7 +79,7 @@ result<bool> try_recovery(storage::env& disk, raft::node_id node,
   if (last > committed.size() || committed[last - 1].term != store.log().last_term()) return false;
 
   raft::configuration alone;
-  alone.voters = {node};
+  alone.voters = {survivor};
   const auto aborts = store.streams()->with_state(
       [](const auto& state, const auto&) { return actors::end_all_transactions(state); });
   status done = check_survivors_rows(*store.streams(), committed.first(last));

@@ -10,7 +10,7 @@ namespace cairn::sim {
 /// Does to `disk` what `cairnd recover` and the next start do. `committed` has all entries that
 /// `records` has applied. False: its last entry is not among them, so there is nothing to compare.
 /// unavailable: the recovery is refused. Every other error breaks the rule.
-[[nodiscard]] result<bool> try_recovery(storage::env& disk, raft::node_id node,
+[[nodiscard]] result<bool> try_recovery(storage::env& disk, raft::node_id survivor,
                                         std::span<const raft::entry> committed,
                                         const model& records);
 

@@ -1,14 +1,16 @@
-// The operator of the standbys, which are the last machines. It takes them away for long, restarts
+// The operator of the standbys, which are the last nodes. It takes them away for long, restarts
 // them without their flag, and tries recoveries. The member_replacer adds and promotes them.
 #pragma once
 
 #include "actors/state/stream_state.hpp"
-#include "apps/sim/cluster/machine.hpp"
-#include "apps/sim/model/flag_book.hpp"
-#include "apps/sim/model/model.hpp"
-#include "storage/sim/sim_bucket.hpp"
+#include "apps/sim/cluster/part.hpp"
 
 namespace cairn::sim {
+namespace opt {
+
+inline constexpr option distance_ms{"distance_ms"};  ///< between standbys and others, each way
+
+}  // namespace opt
 
 struct standby_counts {
   std::uint64_t absences = 0;
@@ -17,52 +19,33 @@ struct standby_counts {
   std::uint64_t refused_recoveries = 0;
 };
 
-/// It must outlive the scheduler's last event. Its checks fail the run.
-class standby_site {
+class standby_site final : public part {
 public:
-  /// All outlive the site.
-  struct surroundings {
-    const swarm& config;
-    scheduler& time;
-    const std::vector<std::unique_ptr<machine>>& machines;
-    const model& records;
-    flag_book& flags;
-    const bool& faults;
-    const std::uint64_t& appends_ok;
-    // These take places in `machines`.
-    std::function<void(std::uint64_t)> stop;
-    std::function<void(std::uint64_t)> start;
-    std::function<void(std::uint64_t, const std::string&)> fail;
-  };
+  [[nodiscard]] static bool is_on(const swarm& s) { return s[opt::standbys] != 0; }
 
-  /// Starts it. @pre nothing is committed yet.
-  standby_site(std::uint64_t seed, surroundings around);
-  standby_site(standby_site&&) = delete;
+  standby_site(cluster& of, std::uint64_t seed);
 
-  /// The next committed entry. It must make no voter of a machine that has the flag.
-  void apply(const raft::entry& e);
-  /// True if all have joined, and those without the flag have become voters.
-  [[nodiscard]] bool is_settled() const;
-  /// A standby must be fit for a recovery. @pre it is ready, and has applied all.
-  void check_member(std::uint64_t index);
-  /// The packs in the trash and in the bucket that some standby of `leader` does not know to be
-  /// trash. Its keeper must not delete them.
-  [[nodiscard]] std::vector<std::string> packs_to_spare(const machine& leader,
-                                                        const testing::sim_bucket& bucket);
-  /// Call it whenever a machine may have applied more.
-  void watch(const machine& m);
-
-  [[nodiscard]] const standby_counts& counts() const { return counts_; }
+  /// A standby must be fit for a recovery.
+  void check_member(node& n) override;
+  void count(counters& to) const override;
+  /// Until all have joined, and those without the flag have become voters.
+  [[nodiscard]] bool is_busy() const override;
+  /// It must make no voter of a node that has the flag.
+  void after_commit(const raft::entry& e) override;
+  void before_upkeep(node& n) override;
+  // A keeper must not delete a pack that some standby does not know to be trash.
+  void before_keeper(node& n) override;
+  void after_keeper(node& n) override;
 
 private:
   void act_later();
-  /// `appends_ok`: as last seen during the faults.
-  void bring_back(std::uint64_t index, std::uint64_t due_ns, std::uint64_t appends_ok);
+  /// `receipts`: as last seen during the faults.
+  void bring_back(node& n, std::uint64_t due_ns, std::uint64_t receipts);
   void note_trash(const raft::entry& e);
-  void recover(std::uint64_t index);
+  void recover(const node& n);
 
-  testing::sim_random random_;
-  surroundings world_;
+  testing::sim_random random_{part::random_.next()};
+  std::vector<std::string> spared_;  // packs, during a turn of a keeper
   std::vector<raft::entry> committed_;
   actors::stream_state state_;                     // of committed_; only with a bucket
   std::map<std::uint64_t, log_index> trashed_by_;  // by job

@@ -28,10 +28,6 @@ std::string text_of_answer(const std::string& bytes) {
 
 }  // namespace
 
-void delivery_checker::violate(std::string why) {
-  if (broken_.empty()) broken_ = std::move(why);
-}
-
 void delivery_checker::violate(const account& a, std::uint64_t stream, std::uint64_t offset,
                                std::string_view what) {
   violate(fmt::format("subscription {} at position {}: offset {} of stream {} {}", a.key.name,

@@ -31,8 +31,9 @@ struct delivery_counts {
 /// After the first violation, its account is no longer right.
 class delivery_checker {
 public:
-  /// `streams` outlives it.
-  explicit delivery_checker(model& streams) : model_(streams) {}
+  /// `streams` outlives it. `fail` gets each violated guarantee.
+  delivery_checker(model& streams, std::function<void(const std::string&)> fail)
+      : model_(streams), fail_(std::move(fail)) {}
 
   /// Applies the next committed entry, to the model too.
   void apply(const raft::entry& e);
@@ -41,8 +42,6 @@ public:
   /// A worker has got a lease.
   void saw_lease(const leased_records& got);
 
-  /// The first violated guarantee; empty: none.
-  [[nodiscard]] const std::string& broken() const { return broken_; }
   [[nodiscard]] const delivery_counts& counts() const { return counts_; }
   /// As of the last entry.
   [[nodiscard]] const actors::subscription_table& subscriptions() const {
@@ -106,7 +105,7 @@ private:
   void check_rows(account& a);
   void check_row(account& a, const actors::range& row);
   void violate(const account& a, std::uint64_t stream, std::uint64_t offset, std::string_view what);
-  void violate(std::string why);
+  void violate(const std::string& why) const { fail_(why); }
 
   // delivery_leases.cpp
   /// What the command must fail with. `all`: its acks come with appends, so none may be lost.
@@ -122,6 +121,7 @@ private:
   void tick(account& a, bool ends_leases);
 
   model& model_;
+  const std::function<void(const std::string&)> fail_;
   delivery_notes notes_{model_};
   actors::stream_state state_;
   actors::applied_entry applied_;
@@ -136,7 +136,6 @@ private:
   std::uint64_t time_ms_ = 0;
 
   delivery_counts counts_;
-  std::string broken_;
 };
 
 }  // namespace cairn::sim

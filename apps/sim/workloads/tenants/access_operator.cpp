@@ -1,6 +1,7 @@
 #include "apps/sim/workloads/tenants/access_operator.hpp"
 
 #include "actors/state/stream_state.hpp"
+#include "apps/sim/model/names.hpp"
 
 namespace cairn::sim {
 namespace {
@@ -15,12 +16,11 @@ std::string token_hash_of(const std::string& id) {
 
 }  // namespace
 
-access_operator::access_operator(std::uint64_t seed, operator_surroundings around)
-    : random_(seed), world_(std::move(around)), turns_(random_.next(), world_), versions_(1) {
-  turns_.repeat(world_.config.access_ms, [this] { world_.visit([this](machine& m) { send(m); }); });
+access_operator::access_operator(cluster& of, std::uint64_t seed) : part(of, seed), versions_(1) {
+  turns_.repeat(options_[opt::access_ms], [this] { visit([this](node& n) { change(n); }); });
 }
 
-v1::AccessCommand access_operator::draw(unix_ms now_ms) {
+v1::AccessCommand access_operator::draw_command(unix_ms now_ms) {
   v1::AccessCommand c;
   const std::uint64_t choice = random_.below(5);
   if (choice == 0) {
@@ -43,24 +43,24 @@ v1::AccessCommand access_operator::draw(unix_ms now_ms) {
   return c;
 }
 
-void access_operator::send(machine& m) {
-  const std::string body = draw(m.disk.now_ms()).SerializeAsString();
-  m.consumers->write({.what = proto::op::access{body}}, [this, body](const append_outcome& got) {
+void access_operator::change(node& n) {
+  const std::string body = draw_command(n.disk.now_ms()).SerializeAsString();
+  n.consumers->write({.what = proto::op::access{body}}, [this, body](const append_outcome& got) {
     const bool is_applied = got.code == errc::none || got.code == errc::not_found ||
                             got.code == errc::expected_offset_missed;
     if (is_applied && !outcomes_.contains({got.index, body, got.code})) {
-      world_.fail(fmt::format("a change of access in entry {} has the wrong outcome '{}'",
-                              got.index.value(), got.detail));
+      cluster_.fail(fmt::format("a change of access in entry {} has the wrong outcome '{}'",
+                                got.index.value(), got.detail));
     }
   });
 }
 
-void access_operator::apply(const raft::entry& e) {
+void access_operator::after_commit(const raft::entry& e) {
   std::uint64_t position = e.base_offset.value();
   std::vector<proto::command> write;
   for (byte_span rest = e.payload.span(); e.record_count > 0 && proto::next_write(rest, write);) {
-    for (const proto::command& part : write)
-      position += part.positions();
+    for (const proto::command& one : write)
+      position += one.positions();
     const auto* const sent = write[0].as<proto::op::access>();
     if (sent == nullptr) continue;
     version next = versions_.back();
@@ -92,36 +92,37 @@ errc access_operator::follow(const v1::AccessCommand& c, unix_ms entry_ms, versi
   return errc::none;
 }
 
-void access_operator::watch(const machine& m) {
-  m.store->streams()->watch_access([&told = gatekeepers_[m.node].is_told] { told = true; });
+void access_operator::opened(node& n) {
+  n.store->streams()->watch_access([&told = gatekeepers_[n.id].is_told] { told = true; });
 }
 
-void access_operator::check(const machine& m) {
-  if (m.store->streams()->awaits_access()) return;
+void access_operator::stepped(node& n, const raft::core_status& /*before*/) {
+  if (n.store->streams()->awaits_access()) return;
   // A copy shows before its manifest is durable. A crash then takes back its records and its rules.
-  const actors::streams_summary now = m.store->streams()->summary();
+  const actors::streams_summary now = n.store->streams()->summary();
   const bool is_durable = now.applied.entry.index <=
-                          std::max(now.saved.entry.index, m.replica->core().log().last_index());
-  gatekeeper& seen = gatekeepers_[m.node];
-  m.store->streams()->with_state([&](const actors::stream_state& state, const auto&) {
+                          std::max(now.saved.entry.index, n.replica->core().log().last_index());
+  gatekeeper& seen = gatekeepers_[n.id];
+  n.store->streams()->with_state([&](const actors::stream_state& state, const auto&) {
     const std::uint64_t position = state.applied().next_position.value();
     const auto due =
         std::prev(std::ranges::upper_bound(versions_, position, {}, &version::position));
     const auto number = static_cast<std::size_t>(due - versions_.begin());
     if (!seen.is_told && number == seen.version && seen.durable_changes == seen.changes) return;
     const auto fail = [&](std::string_view why) {
-      world_.fail(fmt::format("at position {}, node {} {}", position, m.node.value(), why));
+      cluster_.fail(fmt::format("at position {}, node {} {}", position, n.id.value(), why));
     };
-    const actors::access_table& has = state.tables().access;
+    const actors::access_table& table = state.tables().access;
     const auto is_rule = [](const auto& got, const std::string& rule) { return got.first == rule; };
     const auto is_token = [](const auto& got, const auto& token) {
       const v1::IssuedToken& t = got.second.saved;
       return got.first == token.first && t.subject() == token.first &&
              t.hash() == token_hash_of(token.first) && t.expires_ms() == token.second;
     };
-    if (has.revision() != due->revision || !std::ranges::equal(has.rules(), due->rules, is_rule))
+    if (table.revision() != due->revision ||
+        !std::ranges::equal(table.rules(), due->rules, is_rule))
       fail("has other rules than the model");
-    if (!std::ranges::equal(has.tokens(), due->tokens, is_token))
+    if (!std::ranges::equal(table.tokens(), due->tokens, is_token))
       fail("has other tokens than the model");
     if (due->changes < seen.durable_changes) fail("has gone back to older rules or tokens");
     if (due->changes > seen.changes && !seen.is_told) fail("has not told its gatekeeper");
@@ -129,10 +130,15 @@ void access_operator::check(const machine& m) {
   });
 }
 
-void access_operator::check_member(const machine& m) {
-  check(m);
-  if (m.store->streams()->awaits_access())
-    world_.fail(fmt::format("node {} never decides requests", m.node.value()));
+void access_operator::check_member(node& n) {
+  stepped(n, n.status);
+  if (n.store->streams()->awaits_access()) n.fail("never decides requests");
+}
+
+void access_operator::count(counters& to) const {
+  to.add("access", {{"changes of rules", counts_.patches},
+                    {"tokens revoked", counts_.revoked},
+                    {"expired", counts_.expired}});
 }
 
 }  // namespace cairn::sim

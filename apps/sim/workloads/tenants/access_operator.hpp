@@ -7,9 +7,11 @@
 #include <set>
 
 namespace cairn::sim {
+namespace opt {
 
-/// Is in every rule and token, and in nothing else.
-inline constexpr std::string_view k_tenant_mark = "tenant-";
+inline constexpr option access_ms{"access_ms"};  ///< rules change, or a token is issued or revoked
+
+}  // namespace opt
 
 struct access_counts {
   std::uint64_t patches = 0;  ///< that have changed a rule
@@ -17,24 +19,21 @@ struct access_counts {
   std::uint64_t expired = 0;
 };
 
-/// It uses the machines' consumer_port, and must outlive them. Its checks fail the run.
-class access_operator {
+class access_operator final : public part {
 public:
-  /// Starts it. It works until the faults stop. @pre nothing is committed yet.
-  access_operator(std::uint64_t seed, operator_surroundings around);
-  access_operator(access_operator&&) = delete;
+  [[nodiscard]] static bool is_on(const swarm& s) { return s[opt::access_ms] != 0; }
 
-  /// The next committed entry.
-  void apply(const raft::entry& e);
-  /// Stands for the machine's gatekeeper. Call it at each start, before the replica exists.
-  void watch(const machine& m);
+  access_operator(cluster& of, std::uint64_t seed);
+
+  /// It must decide requests.
+  void check_member(node& n) override;
+  void count(counters& to) const override;
+  void after_commit(const raft::entry& e) override;
+  /// Stands for the node's gatekeeper.
+  void opened(node& n) override;
   /// It has the rules and tokens of its position. If it decides requests by them, it has told its
   /// gatekeeper of each change, and has never used newer ones. Cheap if nothing has changed.
-  void check(const machine& m);
-  /// It must decide requests. @pre it is a member, and has applied all.
-  void check_member(const machine& m);
-
-  [[nodiscard]] const access_counts& counts() const { return counts_; }
+  void stepped(node& n, const raft::core_status& before) override;
 
 private:
   struct version {
@@ -51,13 +50,12 @@ private:
     std::uint64_t durable_changes = 0;  // that it has used; outlives the process
   };
 
-  void send(machine& m);
-  [[nodiscard]] v1::AccessCommand draw(unix_ms now_ms);
+  void change(node& n);
+  [[nodiscard]] v1::AccessCommand draw_command(unix_ms now_ms);
   [[nodiscard]] errc follow(const v1::AccessCommand& c, unix_ms entry_ms, version& to);
 
-  testing::sim_random random_;
-  operator_surroundings world_;
-  page_reader turns_;
+  testing::sim_random random_{part::random_.next()};
+  page_reader turns_{random_.next(), cluster_, *this};
   std::vector<version> versions_;  // the first is empty; then one for each command
   std::set<std::tuple<log_index, std::string, errc>> outcomes_;  // with the command
   std::map<raft::node_id, gatekeeper> gatekeepers_;

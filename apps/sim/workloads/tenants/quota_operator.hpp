@@ -2,61 +2,44 @@
 #pragma once
 
 #include "apps/sim/cluster/page_reader.hpp"
-#include "apps/sim/model/truth.hpp"
 #include "apps/sim/workloads/tenants/usage_book.hpp"
 
 namespace cairn::sim {
+namespace opt {
 
-struct quota_counts {
-  std::uint64_t refusals = 0;
-  std::uint64_t exact_figures = 0;  ///< of usage above 0, where the model allows only one value
-};
+inline constexpr option quota_ms{"quota_ms"};  ///< a quota is set or removed
 
-/// A node's log when a client called it.
-struct log_end {
-  raft::log_position last{};
-  record_offset next_position{};
-};
+}  // namespace opt
 
-/// It uses the machines' consumer_port, and must outlive them. Its checks fail the run.
-class quota_operator {
+/// It is in every run, because no write may be refused without a quota.
+class quota_operator final : public part {
 public:
-  /// Starts it. `records` outlives it. @pre nothing is committed yet.
-  quota_operator(std::uint64_t seed, operator_surroundings around, const model& records);
-  quota_operator(quota_operator&&) = delete;
+  quota_operator(cluster& of, std::uint64_t seed);
 
-  /// The next committed entry.
-  void apply(const raft::entry& e);
-  /// Of any write. A refusal must name a quota that was set, and is used up.
-  void saw_outcome(const append_outcome& outcome);
-  /// A quota has refused an attempt to append `value`. The node is still in the term of `called`.
-  void saw_refusal(std::uint64_t value, const log_end& called) {
-    refused_.emplace_back(value, called);
-  }
-
-  // After the faults.
-  /// None of those values was in the node's log, because such a retry must get its receipt.
-  void check_refusals(const truth& log) const;
-  /// How its quotas and its usage differ from the model; empty: they do not.
-  /// @pre it has applied all.
-  [[nodiscard]] std::string compare(const machine& m);
-
-  [[nodiscard]] const quota_counts& counts() const { return counts_; }
+  /// At rest, every member's figures must soon be right.
+  void settle() override;
+  /// No refused value was in the node's log, because such a retry must get its receipt.
+  void check() override;
+  void count(counters& to) const override;
+  void after_commit(const raft::entry& e) override;
+  /// A refusal must name a quota that was set, and is used up.
+  void answered(node& n, actors::client_token client, const append_outcome& outcome) override;
 
 private:
   void change();
   void lift_after(std::uint64_t delay_ms);
-  void send(const std::string& prefix, std::optional<std::uint64_t> bytes_max) const;
+  void set(const std::string& prefix, std::optional<std::uint64_t> bytes_max);
+  /// How its quotas and its usage differ from the model; empty: they do not.
+  /// @pre it has applied all.
+  [[nodiscard]] std::string compare(const node& n);
 
-  testing::sim_random random_;
-  operator_surroundings world_;
-  page_reader turns_;
-  const model& model_;
-  usage_book usage_;
+  testing::sim_random random_{has(opt::quota_ms) ? part::random_.next() : 0};
+  page_reader turns_{random_.next(), cluster_, *this};
+  usage_book usage_{model_};
   std::map<std::string, std::uint64_t> limits_;  // by prefix
   std::set<std::pair<std::string, std::uint64_t>> past_limits_;
-  std::vector<std::pair<std::uint64_t, log_end>> refused_;
-  quota_counts counts_;
+  std::uint64_t refusals_ = 0;
+  std::uint64_t exact_figures_ = 0;  // of usage above 0, where the model allows only one value
 };
 
 }  // namespace cairn::sim

@@ -1,5 +1,10 @@
 #include "apps/sim/workloads/undo/removal_book.hpp"
 
+#include "apps/sim/faults/bucket_mishaps.hpp"
+#include "apps/sim/faults/clock_faults.hpp"
+#include "apps/sim/faults/disk_faults.hpp"
+#include "apps/sim/faults/rot.hpp"
+#include "apps/sim/faults/small_disks.hpp"
 #include "apps/sim/model/records.hpp"
 
 namespace cairn::sim {
@@ -8,16 +13,13 @@ namespace {
 /// The leader's time and its entry's may differ by this much.
 constexpr std::uint64_t k_window_slack_ms = 250;
 
-/// A takeover may rebuild packs with holes. A pack that is merely lost ends no removal.
-bool may_lose_packs(const swarm& s) {
-  return s.mishap == bucket_mishap::own_bucket;
-}
-
-/// False if neither space, damage nor a wrong clock can end a removal before its time.
+/// False if neither space, damage nor a wrong clock can end a removal before its time. A takeover
+/// may rebuild packs with holes, but a pack that is merely lost ends no removal.
 bool may_end_early(const swarm& s) {
-  const bool has_cap = s.trim_ms != 0 && s.retention_ms == 0;
-  return has_cap || s.small_disks + s.disk_full_ms + s.bit_flip_ms + s.rot_ms != 0 ||
-         !s.true_time || may_lose_packs(s);
+  constexpr std::array k_causes{&opt::cap_segments, &opt::small_disks, &opt::disk_full_ms,
+                                &opt::bit_flip_ms,  &opt::rot_ms,      &opt::own_bucket};
+  return !has_true_time(s) ||
+         std::ranges::any_of(k_causes, [&s](const option* cause) { return s[*cause] != 0; });
 }
 
 }  // namespace
@@ -40,7 +42,7 @@ void removal_book::apply(const raft::entry& e) {
   // A leader meets its own deadline for erasure before it has announced that flag.
   std::uint64_t erasure =
       undo_window_ms({.erase_within_ms = flags_.in_effect().erase_within_ms, .undo_ms = k_never});
-  for (std::uint64_t i = 0; i < config_.nodes; ++i)
+  for (std::uint64_t i = 0; i < config_[opt::nodes]; ++i)
     erasure = undo_window_ms({.erase_within_ms = flags_.of(i).erase_within_ms, .undo_ms = erasure});
   window = std::min(window, erasure);
   was_off_ |= window == 0;
@@ -90,8 +92,8 @@ void removal_book::follow_stalled_undo() {
 void removal_book::end(removal& one) {
   one.has_ended = true;
   const auto whole_age_ms = static_cast<std::uint64_t>(log_ms() - one.row->time_ms());
-  if (whole_age_ms + k_window_slack_ms >= one.erasure_ms || may_lose_packs(config_)) return;
-  if (one.is_held && (config_.true_time || one.erasure_ms == k_never))
+  if (whole_age_ms + k_window_slack_ms >= one.erasure_ms || config_[opt::own_bucket] != 0) return;
+  if (one.is_held && (has_true_time(config_) || one.erasure_ms == k_never))
     return fail_(
         fmt::format("the removal at position {} ends while an undo reads it", one.row->position()));
   const auto age_ms =

@@ -4,6 +4,7 @@
 
 #include "actors/state/stream_state.hpp"
 #include "actors/state/upkeep/removal_table.hpp"
+#include "apps/sim/base/swarm.hpp"
 #include "apps/sim/model/flag_book.hpp"
 #include "apps/sim/model/model.hpp"
 

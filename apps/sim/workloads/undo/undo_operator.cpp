@@ -2,6 +2,9 @@
 
 #include "apps/sim/cluster/direct_reads.hpp"
 #include "apps/sim/cluster/lone_node.hpp"
+#include "apps/sim/faults/clock_faults.hpp"
+#include "apps/sim/faults/disk_faults.hpp"
+#include "apps/sim/faults/rot.hpp"
 #include "apps/sim/model/records.hpp"
 #include "apps/sim/workloads/backups/restored_stream.hpp"
 #include "apps/sim/workloads/undo/kept_records.hpp"
@@ -44,18 +47,14 @@ std::vector<std::uint64_t> floors_of_topic(const removal_book& book,
 
 }  // namespace
 
-undo_operator::undo_operator(std::uint64_t seed, operator_surroundings around, model& streams,
-                             const flag_book& flags)
-    : random_(seed),
-      world_(std::move(around)),
-      model_(streams),
-      book_(world_.config, streams, flags, world_.fail),
-      pages_(random_.next(), world_) {
-  pages_.repeat(world_.config.regret_ms, [this] {
+undo_operator::undo_operator(cluster& of, std::uint64_t seed)
+    : part(of, seed),
+      book_(options_, of.records, of.flags, [&of](const std::string& why) { of.fail(why); }) {
+  pages_.repeat(options_[opt::regret_ms], [this] {
     stall_or_give_up();
     undo_under_faults();
   });
-  give_up_after(world_.config.fault_ms);
+  give_up_after(options_[opt::fault_ms]);
 }
 
 void undo_operator::stall_or_give_up() {
@@ -69,43 +68,48 @@ void undo_operator::stall_or_give_up() {
   proto::saved_stream copy;
   copy.name = k_stalled_copy;
   copy.cursors.push_back({mark.text(), {}});
-  world_.visit([page = proto::encode_page({.step = proto::restore_step::open, .streams = {copy}})](
-                   machine& m) {
-    m.consumers->write({.what = proto::op::restore{as_byte_span(page), 1}}, [](const auto&) {});
-  });
+  visit(
+      [page = proto::encode_page({.step = proto::restore_step::open, .streams = {copy}})](node& n) {
+        n.consumers->write({.what = proto::op::restore{as_byte_span(page), 1}}, [](const auto&) {});
+      });
 }
 
-void undo_operator::give_up() const {
-  world_.visit([](machine& m) {
-    m.consumers->write({k_stalled_copy, proto::op::remove{}}, [](const auto&) {});
+void undo_operator::give_up() {
+  visit([](node& n) {
+    n.consumers->write({k_stalled_copy, proto::op::remove{}}, [](const auto&) {});
   });
 }
 
 // It goes on for ever, because an undo may begin late.
 void undo_operator::give_up_after(std::uint64_t delay_ms) {
-  world_.time.after(delay_ms * k_ns_per_ms, [this] {
+  cluster_.after(delay_ms * k_ns_per_ms, [this] {
     if (model_.ids().contains(std::string(k_stalled_copy))) give_up();
     give_up_after(300);
   });
 }
 
-void undo_operator::watch(const machine& m) {
-  const actors::applied_streams& node = *m.store->streams();
-  const bool is_stale = node.with_state(
-      [&node](const actors::stream_state& state, const auto&) { return node.is_stale(state); });
-  if (is_stale || m.store->admission().stream_counts.get()->damaged_files != 0)
+void undo_operator::before_upkeep(node& n) {
+  const actors::applied_streams& streams = *n.store->streams();
+  const bool is_stale =
+      streams.with_state([&streams](const actors::stream_state& state, const auto&) {
+        return streams.is_stale(state);
+      });
+  if (is_stale || n.store->admission().stream_counts.get()->damaged_files != 0)
     book_.saw_sick_member();
 }
 
-void undo_operator::check_files(const machine& m) const {
-  if (const auto wrong = find_lost_record(*m.store->streams(), book_, model_); !wrong.empty())
-    world_.fail(fmt::format("node {} {}", m.node.value(), wrong));
+void undo_operator::files_changed(node& n) {
+  if (n.streams->counts().unready.empty())
+    n.fail(find_lost_record(*n.store->streams(), book_, model_));
 }
 
-void undo_operator::check_erased(record_offset erased_to) const {
+void undo_operator::after_upkeep(node& n, actors::stream_effects& /*out*/) {
+  const record_offset erased_to = n.store->admission().stream_counts.get()->erasure.erased_to;
+  if (erased_to <= erased_to_) return;
+  erased_to_ = erased_to;
   const auto* const oldest = book_.oldest();
   if (oldest == nullptr || oldest->row->position() >= erased_to.value()) return;
-  world_.fail(
+  cluster_.fail(
       fmt::format("all below position {} counts as erased, but the removal at {} keeps records",
                   erased_to.value(), oldest->row->position()));
 }
@@ -113,25 +117,41 @@ void undo_operator::check_erased(record_offset erased_to) const {
 bool undo_operator::is_settled() const {
   if (model_.ids().contains(std::string(k_stalled_copy))) return false;
   return book_.oldest() == nullptr || book_.window_ms() > k_awaited_window_ms ||
-         !world_.config.true_time;
+         !has_true_time(options_);
 }
 
-void undo_operator::check_member(const machine& m) {
+void undo_operator::settle() {
+  if (is_settled()) return;
+  cluster_.run_until("waits until removals end",
+                     [this] { return is_settled() && cluster_.is_at_rest(); });
+}
+
+void undo_operator::count(counters& to) const {
+  to.add("undone", {{"deletions", counts_.deletions},
+                    {"topics", counts_.topics},
+                    {"trims", counts_.trims},
+                    {"retentions", counts_.retentions},
+                    {"of the cluster", counts_.of_cluster},
+                    {"in doubt", counts_.doubtful},
+                    {"too late", counts_.too_late},
+                    {"resumed", counts_.resumed},
+                    {"overdue", counts_.overdue}});
+}
+
+void undo_operator::check_member(node& n) {
   if (book_.oldest() != nullptr) {
-    const auto read = [&m](const read_request& request) {
-      return read_backup_page(*m.store, request);
+    const auto read = [&n](const read_request& request) {
+      return read_backup_page(*n.store, request);
     };
-    return undo(choose(false), read, m.flipped);
+    return undo(choose(false), read, n.flipped);
   }
-  if (const auto wrong = find_needless_record(*m.store->streams(), model_); !wrong.empty())
-    world_.fail(fmt::format("node {} {}", m.node.value(), wrong));
+  n.fail(find_needless_record(*n.store->streams(), model_));
 }
 
 void undo_operator::undo_under_faults() {
   const bool or_ended = random_.one_in(8);
   if (book_.all().empty() || (!or_ended && book_.oldest() == nullptr)) return;
-  const swarm& s = world_.config;
-  const bool may_have_damage = s.bit_flip_ms + s.rot_ms + s.file_rot_ms != 0;
+  const bool may_have_damage = has(opt::bit_flip_ms) || has(opt::rot_ms) || has(opt::file_rot_ms);
   bool lacks_page = false;
   const auto read = [&](const read_request& request) {
     auto page = pages_.read(request);
@@ -198,9 +218,9 @@ void undo_operator::undo(attempt a, const page_source& read, const bool& is_excu
   const std::string wrong = done ? judge_copy(a, to) : judge_refusal(a, done.error());
   if (wrong.empty()) return;
   const v1::RemovalRow& row = *a.removal.row;
-  world_.fail(fmt::format("undo {} --position {} ({} of {} streams): {}",
-                          a.removal.streams.at(a.id).name, row.position(),
-                          v1::RemovalRow::Kind_Name(row.kind()), row.streams_size(), wrong));
+  cluster_.fail(fmt::format("undo {} --position {} ({} of {} streams): {}",
+                            a.removal.streams.at(a.id).name, row.position(),
+                            v1::RemovalRow::Kind_Name(row.kind()), row.streams_size(), wrong));
 }
 
 std::string undo_operator::judge_refusal(const attempt& a, const error& why) {

@@ -9,35 +9,46 @@
 #include "apps/backup/undo.hpp"
 #include "apps/sim/cluster/page_reader.hpp"
 #include "apps/sim/workloads/undo/removal_book.hpp"
-#include "apps/sim/workloads/undo/undo_counts.hpp"
 
 namespace cairn::sim {
+namespace opt {
+
+inline constexpr option regret_ms{"regret_ms", 2000, 1};  ///< with undo_ms: a removal is undone
+
+}  // namespace opt
 
 class lone_node;
 
-/// It must outlive the scheduler's last event. Its checks fail the run.
-class undo_operator {
+struct undo_counts {
+  // Undos that were sure of their result, by the kind of removal.
+  std::uint64_t deletions = 0;
+  std::uint64_t topics = 0;  ///< deletions of several partitions
+  std::uint64_t trims = 0;
+  std::uint64_t retentions = 0;
+  std::uint64_t of_cluster = 0;
+  std::uint64_t doubtful = 0;  ///< the others
+  std::uint64_t too_late = 0;
+  std::uint64_t resumed = 0;
+  std::uint64_t overdue = 0;  ///< undos of removals that only a stalled undo has kept so long
+};
+
+class undo_operator final : public part {
 public:
-  /// Starts it. It works until the faults stop. The references outlive it.
-  /// @pre nothing is committed yet.
-  undo_operator(std::uint64_t seed, operator_surroundings around, model& streams,
-                const flag_book& flags);
-  undo_operator(undo_operator&&) = delete;
+  [[nodiscard]] static bool is_on(const swarm& s) { return s[opt::undo_ms] != 0; }
 
-  /// See removal_book::apply().
-  void apply(const raft::entry& e) { book_.apply(e); }
-  /// Call it before its streams work.
-  void watch(const machine& m);
-  /// It has all kept records. @pre it is ready.
-  void check_files(const machine& m) const;
-  void check_erased(record_offset erased_to) const;
-  /// True if no removal is left that must end within the run.
-  [[nodiscard]] bool is_settled() const;
+  undo_operator(cluster& of, std::uint64_t seed);
+
+  /// Waits for the removals that must end within the run.
+  void settle() override;
   /// Undoes a removal from this member alone. If all have ended, it must keep no removed record.
-  /// @pre the faults have stopped, and it has applied all.
-  void check_member(const machine& m);
-
-  [[nodiscard]] const undo_counts& counts() const { return counts_; }
+  void check_member(node& n) override;
+  void count(counters& to) const override;
+  void before_commit(const raft::entry& e) override { book_.apply(e); }
+  void before_upkeep(node& n) override;
+  /// No removal may keep records below `erased_to`.
+  void after_upkeep(node& n, actors::stream_effects& out) override;
+  /// A ready node has all kept records.
+  void files_changed(node& n) override;
 
 private:
   using page_source = std::function<result<shared_bytes>(const read_request&)>;
@@ -49,9 +60,10 @@ private:
     backup::restore_summary summary{};
   };
 
+  [[nodiscard]] bool is_settled() const;
   void undo_under_faults();
   void stall_or_give_up();
-  void give_up() const;
+  void give_up();
   void give_up_after(std::uint64_t delay_ms);
   [[nodiscard]] attempt choose(bool or_ended);
   [[nodiscard]] status carry_out(attempt& a, const page_source& read, lone_node& to);
@@ -63,11 +75,10 @@ private:
   [[nodiscard]] std::string judge_stream(const attempt& a, std::uint64_t id,
                                          const lone_node& to) const;
 
-  testing::sim_random random_;
-  operator_surroundings world_;
-  const model& model_;
+  testing::sim_random random_{part::random_.next()};
   removal_book book_;
-  page_reader pages_;
+  page_reader pages_{random_.next(), cluster_, *this};
+  record_offset erased_to_;  // the highest that any node has named
   undo_counts counts_;
 };
 

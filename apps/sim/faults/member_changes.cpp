@@ -1,0 +1,25 @@
+#include "apps/sim/faults/member_changes.hpp"
+
+namespace cairn::sim {
+
+void member_changes::start() {
+  if (!has(opt::founders) && !has(opt::standbys)) every(opt::member_ms, [this] { change(); });
+  every(opt::transfer_ms, [this] { leader_or_any().transfer_leadership(any_id()); });
+}
+
+raft::node_id member_changes::any_id() {
+  return raft::node_id(1 + random_.below(cluster_.nodes.size()));
+}
+
+void member_changes::change() {
+  using enum raft::member_change::action;
+  node& asked = leader_or_any();
+  std::vector<raft::member_change> changes(1 + random_.below(2));
+  for (raft::member_change& one : changes) {
+    one.node = any_id();
+    one.what = std::array{add_voter, add_voter, add_learner, remove}.at(random_.below(4));
+  }
+  asked.change_members(std::move(changes));
+}
+
+}  // namespace cairn::sim

@@ -1,0 +1,88 @@
+#include "apps/sim/faults/rot.hpp"
+
+#include "storage/files/second_copy.hpp"
+
+namespace cairn::sim {
+namespace {
+
+bool is_rotten(const node& n, log_index entry) {
+  return std::ranges::count(n.rot, entry, &rotten_bit::entry) > 0;
+}
+
+}  // namespace
+
+void rot::start() {
+  every(opt::rot_ms, [this] { rot_entry(); });
+  every(opt::file_rot_ms, [this] { rot_file(); });
+}
+
+void rot::configure(const node& /*n*/, node_config& config) const {
+  config.repairs = has(opt::rot_ms);
+}
+
+bool rot::has_good_copy(log_index entry, const node& but) const {
+  return std::ranges::any_of(cluster_.nodes, [&](const node& n) {
+    return &n != &but && n.durable.find(entry) != nullptr && n.status.visible >= entry &&
+           !is_rotten(n, entry);
+  });
+}
+
+void rot::rot_entry() {
+  node& n = any_node();
+  if (!n.up() || n.is_paused) return;
+  const auto scrubber = n.store->log().scrubber();
+  if (scrubber.last_index().value() == 0) return;
+  const log_index wanted(1 + random_.below(scrubber.last_index().value()));
+  if (is_rotten(n, wanted) || !has_good_copy(wanted, n)) return;
+  auto scrub = scrubber.check(wanted);
+  if (!scrub) return;
+  while (!scrub->step(k_mib_bytes)) {
+  }
+  // If the segment is already damaged, the check does not list every entry.
+  if (!scrub->damage().empty()) return;
+  const auto& segment = *scrub->where();
+  const std::uint64_t number = wanted.since(segment.header.base_index);
+  if (number >= scrub->entries().size()) return;
+  const auto entries = std::span(scrub->entries()).subspan(number);
+  const std::uint64_t begin = entries[0].position;
+  // In the header or in the payload; never in the padding, which is not checked.
+  const bool has_payload = entries.size() > 1 && entries[1].position > begin + 80;
+  const std::uint64_t size = storage::k_frame_header_bytes + (has_payload ? 8 : 0);
+  n.rot.push_back({wanted, segment.store_path, begin + random_.below(size),
+                   static_cast<unsigned>(random_.below(8))});
+  const rotten_bit& bit = n.rot.back();
+  n.disk.flip_bit(bit.path, bit.position, bit.bit);
+  n.note("a bit rots: entry, position", wanted.value(), bit.position);
+}
+
+// Spares the records of cleaned segments, and files without a complete copy.
+void rot::rot_file() {
+  node& n = any_node();
+  const actors::stream_files files(n.disk, k_log_directory);
+  if (!n.up() || !n.disk.exists(files.path("manifest"))) return;
+  const auto names = n.disk.names(files.directory());
+  const std::string& name = names[random_.below(names.size())];
+  const std::string path = files.path(name);
+  const auto tables = n.store->streams()->tables();
+  const auto table = std::ranges::find(tables->files, path, &storage::run_file::path);
+  const bool is_table = table != tables->files.end();
+  if (!is_table && name != "manifest" && !name.ends_with(".state") && !name.ends_with(".tables"))
+    return;
+  const std::uint64_t begin = is_table ? (*table)->info.table_at() : 0;
+  const auto bytes = n.disk.bytes(path);
+  const auto copy = n.disk.durable_bytes(storage::copy_path(path));
+  // A copy that was just removed may still be in the durable directory.
+  if (!n.disk.exists(storage::copy_path(path)) || !copy || copy->empty() ||
+      bytes.size() < begin + copy->size() || (!is_table && bytes.size() != copy->size()) ||
+      !std::ranges::equal(*copy, std::span(bytes).subspan(begin, copy->size())))
+    return;
+  const std::uint64_t at = begin + random_.below(bytes.size() - begin);
+  const std::uint64_t how = random_.below(begin == 0 ? 4 : 3);
+  if (how < 2) n.disk.flip_bit(path, at, static_cast<unsigned>(random_.below(8)));
+  if (how == 2) n.disk.resize_file(path, at);
+  if (how == 3) n.disk.erase_file(path);
+  n.rotten_tables = n.rotten_tables || is_table;
+  n.note("a file of the streams is damaged: how, byte", how, at);
+}
+
+}  // namespace cairn::sim

@@ -1,0 +1,29 @@
+// Bit rot on running nodes. They must repair their entries from other nodes, and mend the other
+// files of their streams alone.
+#pragma once
+
+#include "apps/sim/cluster/part.hpp"
+
+namespace cairn::sim {
+namespace opt {
+
+inline constexpr option rot_ms{"rot_ms"};  ///< a bit flips in an entry that another node has
+/// A run table, a state file or a manifest is damaged or removed.
+inline constexpr option file_rot_ms{"file_rot_ms"};
+
+}  // namespace opt
+
+class rot final : public part {
+public:
+  using part::part;
+
+  void start() override;
+  void configure(const node& n, node_config& config) const override;
+
+private:
+  void rot_entry();
+  void rot_file();
+  [[nodiscard]] bool has_good_copy(log_index entry, const node& but) const;
+};
+
+}  // namespace cairn::sim

@@ -1,0 +1,83 @@
+#include "apps/sim/scenario.hpp"
+
+#include "apps/sim/cluster/raft_checks.hpp"
+#include "apps/sim/parts.hpp"
+
+namespace cairn::sim {
+
+scenario::scenario(std::uint64_t seed, swarm chosen) : cluster(seed, std::move(chosen)) {
+  std::map<std::string_view, part*> by_name;
+  for (const part_kind& kind : part_kinds()) {
+    if (kind.is_on(options))
+      add(*(by_name[kind.name] = parts_.emplace_back(kind.make(*this, seed)).get()));
+  }
+  start();
+  // All parts share one generator, so this order decides what a seed means.
+  for (const std::string_view name :
+       {"clients",       "processes",     "network",         "disks",
+        "rot",           "clocks",        "members",         "streams",
+        "retention",     "large packets", "durable streams", "small disks",
+        "subscriptions", "workers",       "producers",       "groups",
+        "erasure",       "bucket",        "flags",           "mishaps",
+        "keys"}) {
+    if (by_name.contains(name)) by_name[name]->start();
+  }
+}
+
+void scenario::finish() {
+  const auto each_part = [this](void (part::*what)()) {
+    for (const auto& one : parts_) {
+      if (ok()) std::invoke(what, *one);
+    }
+  };
+  if (!ok()) return;
+  calm();
+  each_part(&part::calm);
+  revive();
+  each_part(&part::settle);
+  // Nobody has waited for the nodes that are no members, so they may be in the middle of a write.
+  for (const node& n : nodes) {
+    if (ok() && n.up() && n.driver->is_between_writes()) n.fail(check_restart(n));
+  }
+  if (ok()) check_members();
+  each_part(&part::check);
+}
+
+// Members that have restarted or copied their state must not differ from the others.
+void scenario::check_members() {
+  std::vector<std::string> first;
+  for (node* const member : members_of(*leader())) {
+    if (member->ruined) continue;
+    member->mend_tables();
+    tell(&observer::files_changed, *member);
+    for (const auto& one : parts_) {
+      if (ok()) one->check_member(*member);
+    }
+    const auto rows = member->store->streams()->take_checkpoint(true).rows.blocks;
+    if (first.empty()) first = rows;
+    if (rows != first) return member->fail("its state differs from that of another member");
+  }
+}
+
+run_report scenario::report() const {
+  run_report made{.broken = failure(),
+                  .trace_hash = events().hash(),
+                  .event_count = time.event_count(),
+                  .virtual_ns = now_ns()};
+  made.counts.add("cluster", {{"leaders", log.leader_count()},
+                              {"restarts", counts.restarts},
+                              {"removed", std::ranges::count_if(nodes, &node::is_removed)},
+                              {"cleanings", counts.cleanings},
+                              {"copies", counts.copies}});
+  for (const auto& one : parts_)
+    one->count(made.counts);
+  if (ok()) return made;
+  made.last_events = events().text();
+  for (const node& n : nodes)
+    made.last_events += n.describe();
+  for (const auto& one : parts_)
+    made.last_events += one->describe();
+  return made;
+}
+
+}  // namespace cairn::sim

@@ -1,0 +1,36 @@
+#include "apps/sim/workloads/keys/gaps.hpp"
+
+#include "apps/sim/faults/clock_faults.hpp"
+
+namespace cairn::sim {
+
+gaps::gaps(cluster& of, std::uint64_t seed)
+    : part(of, seed), checker(of.records, !has(opt::clock_jump_ms) && !has(opt::wrong_clocks)) {}
+
+void gaps::count(counters& to) const {
+  const gap_counts seen = checker.counts();
+  to.add("transactions", {{"commits", seen.commits},
+                          {"aborts", seen.aborts},
+                          {"timeouts", seen.timeouts},
+                          {"fenced", seen.fenced},
+                          {"offsets", seen.offsets}});
+  to.add("compaction", {{"rounds", seen.rounds},
+                        {"purges", seen.purges},
+                        {"counted trims", seen.count_trims},
+                        {"skipped offsets", seen.skipped}});
+}
+
+std::string gaps::describe() const {
+  std::string text;
+  for (const node& n : cluster_.nodes) {
+    if (!n.up()) continue;
+    text += fmt::format("gaps of node {}:\n", n.id.value());
+    const actors::stream_store_counts counts = n.streams->counts();
+    for (const actors::round_wait& one : counts.compaction.waits)
+      text += fmt::format("  the round waits: node {} {}\n", one.node.value(), one.reason);
+    text += checker.text_of(*n.store);
+  }
+  return text + checker.text();
+}
+
+}  // namespace cairn::sim
