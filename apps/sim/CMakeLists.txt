@@ -15,6 +15,7 @@ cairn_library(sim
     cluster/keeper_driver.cpp
     cluster/lone_node.cpp
     cluster/node.cpp
+    cluster/options.cpp
     cluster/page_reader.cpp
     cluster/part.cpp
     cluster/raft_checks.cpp
@@ -25,6 +26,7 @@ cairn_library(sim
     cluster/upkeep_driver.cpp
     cluster/watched_bucket.cpp
     draw.cpp
+    exclusions.cpp
     faults/bucket_faults.cpp
     faults/bucket_mishaps.cpp
     faults/clock_faults.cpp
@@ -55,6 +57,7 @@ cairn_library(sim
     workloads/backups/restored_stream.cpp
     workloads/kafka/coordinators.cpp
     workloads/kafka/group_checker.cpp
+    workloads/kafka/group_members.cpp
     workloads/kafka/producers.cpp
     workloads/keys/gap_checker.cpp
     workloads/keys/gaps.cpp

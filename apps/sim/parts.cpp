@@ -39,7 +39,6 @@ constexpr part_kind kind(std::string_view name) {
 constexpr std::array k_part_kinds{
     kind<process_faults>("processes"),
     kind<network_faults>("network"),
-    kind<large_packet_loss>("large packets"),
     kind<disk_faults>("disks"),
     kind<small_disks>("small disks"),
     kind<rot>("rot"),
@@ -54,9 +53,9 @@ constexpr std::array k_part_kinds{
     kind<stream_operator>("streams"),
     kind<durable_clients>("durable streams"),
     kind<cleaning>("cleaning"),
-    kind<backup_operator>("backups"),
     kind<gaps>("gaps"),
     kind<keyed_clients>("keys"),
+    kind<backup_operator>("backups"),
     kind<erasure>("erasure"),
     kind<uploads>("uploads"),  // after all that needs the keepers
     kind<coordinators>("coordinators"),

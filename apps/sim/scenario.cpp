@@ -6,22 +6,12 @@
 namespace cairn::sim {
 
 scenario::scenario(std::uint64_t seed, swarm chosen) : cluster(seed, std::move(chosen)) {
-  std::map<std::string_view, part*> by_name;
   for (const part_kind& kind : part_kinds()) {
-    if (kind.is_on(options))
-      add(*(by_name[kind.name] = parts_.emplace_back(kind.make(*this, seed)).get()));
+    if (kind.is_on(options)) add(*parts_.emplace_back(kind.make(*this, kind.seed_in(seed))));
   }
   start();
-  // All parts share one generator, so this order decides what a seed means.
-  for (const std::string_view name :
-       {"clients",       "processes",     "network",         "disks",
-        "rot",           "clocks",        "members",         "streams",
-        "retention",     "large packets", "durable streams", "small disks",
-        "subscriptions", "workers",       "producers",       "groups",
-        "erasure",       "bucket",        "flags",           "mishaps",
-        "keys"}) {
-    if (by_name.contains(name)) by_name[name]->start();
-  }
+  for (const auto& one : parts_)
+    one->start();
 }
 
 void scenario::finish() {
@@ -35,9 +25,9 @@ void scenario::finish() {
   each_part(&part::calm);
   revive();
   each_part(&part::settle);
-  // Nobody has waited for the nodes that are no members, so they may be in the middle of a write.
+  // Nobody has waited for the nodes that are no members, so they may be writing, or unrepaired.
   for (const node& n : nodes) {
-    if (ok() && n.up() && n.driver->is_between_writes()) n.fail(check_restart(n));
+    if (ok() && n.up() && n.driver->is_between_writes() && n.rot.empty()) n.fail(check_restart(n));
   }
   if (ok()) check_members();
   each_part(&part::check);

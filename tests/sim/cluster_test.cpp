@@ -2,12 +2,14 @@
 // command that repeats it, and becomes a scripted case (docs/internals/simulation.md).
 // CAIRN_SIM_SEEDS sets how many seeds are tried.
 
+#include "apps/sim/exclusions.hpp"
 #include "storage/base/amount.hpp"
 #include "tests/sim/runs.hpp"
 
 #include <cstdlib>
 #include <fmt/format.h>
 #include <functional>
+#include <set>
 
 namespace cairn::testing {
 namespace {
@@ -171,6 +173,41 @@ TEST_CASE("cluster: the same seed gives the same run") {
     CHECK(first.trace_hash == second.trace_hash);
   }
   CHECK(run_of(1).report.trace_hash != run_of(2).report.trace_hash);
+}
+
+TEST_CASE("cluster: any two faults meet in some swarm, unless the table excludes that") {
+  const std::vector<std::string_view> faults{
+      "power_cut_ms", "kill_ms",       "pause_ms",      "partition_ms", "isolate_ms",
+      "clog_ms",      "coup_percent",  "sync_error_ms", "disk_full_ms", "disk_hang_ms",
+      "bit_flip_ms",  "small_disks",   "rot_ms",        "file_rot_ms",  "wrong_clocks",
+      "member_ms",    "upgrade_at_ms", "flag_ms",       "upload_ms",    "compress_ms",
+      "erase_ms",     "retention_ms",  "cap_segments",  "undo_ms",      "standbys",
+      "manage_ms",    "keyed_ms",      "topic_ms",      "workers",      "backup_ms"};
+  using name_pair = std::pair<std::string_view, std::string_view>;
+  std::set<name_pair> met;
+  for (std::uint64_t seed = 1; seed <= 5000; ++seed) {
+    const auto s = sim::swarm_of({seed});
+    REQUIRE_MESSAGE(s.ok(), s.error().detail);
+    std::vector<std::string_view> on = faults;
+    std::erase_if(on, [&s](std::string_view name) { return (*s)[*s->find(name)] == 0; });
+    for (const std::string_view a : on) {
+      for (const std::string_view b : on)
+        met.emplace(a, b);
+    }
+  }
+  std::set<name_pair> excluded{{"retention_ms", "cap_segments"}};  // two forms of one setting
+  for (const sim::exclusion& row : sim::exclusions()) {
+    for (const sim::option* const a : row.beside) {
+      for (const sim::option* const b : row.off)
+        excluded.emplace(a->name, b->name);
+    }
+  }
+  for (const std::string_view a : faults) {
+    for (const std::string_view b : faults) {
+      const bool is_excluded = excluded.contains({a, b}) || excluded.contains({b, a});
+      CHECK_MESSAGE(met.contains({a, b}) != is_excluded, fmt::format("{} and {}", a, b));
+    }
+  }
 }
 
 TEST_CASE("cluster: the command of a run names all that was chosen") {

@@ -57,7 +57,6 @@ void cluster::start() {
   const raft::persist_batch batch = first_batch(options[opt::voters], flags.context());
   written[{log_index(1), term_id(1)}] = batch.entries[0];
   for (node& n : nodes) {
-    tell(&observer::installed, n);
     n.set_clocks();
     if (n.index < options[opt::voters]) {
       const auto store = n.open_store(n.disk);
@@ -86,7 +85,6 @@ void cluster::revive() {
     n.disk_free_ns = std::min(n.disk_free_ns, now_ns() + 6 * k_ns_per_s);
     n.resume();
     n.start();
-    tell(&observer::leadership_changed, n);
   }
   links_changed();
 }
@@ -158,6 +156,24 @@ void cluster::heal_after(std::uint64_t delay_ns) {
     net.heal(false);
     links_changed();
   });
+}
+
+append_outcome cluster::write(node& to, const proto::command& c) {
+  CAIRN_CHECK(to.up(), "node {} is down", to.id.value());
+  const auto got = std::make_shared<std::optional<append_outcome>>();
+  to.consumers->write(c, [got](append_outcome outcome) { *got = std::move(outcome); });
+  run_until("waits for a write", [&] { return got->has_value(); });
+  return got->value_or(append_outcome{.code = errc::outcome_unknown});
+}
+
+actors::read_outcome cluster::read(node& from, read_request request) {
+  CAIRN_CHECK(from.up(), "node {} is down", from.id.value());
+  const auto got = std::make_shared<actors::read_outcome>();
+  got->code = errc::would_block;  // no read ends with that
+  from.consumers->read(std::move(request),
+                       [got](actors::read_outcome outcome) { *got = std::move(outcome); });
+  run_until("waits for a read", [&] { return got->code != errc::would_block; });
+  return *got;
 }
 
 void cluster::follow_commits() {

@@ -69,6 +69,10 @@ public:
   /// Ends all cuts and clogs after this time, unless it is called again before.
   void heal_after(std::uint64_t delay_ns);
 
+  // For scripts: these run events until that node answers. If it does not, the run fails.
+  append_outcome write(node& to, const proto::command& c);
+  actors::read_outcome read(node& from, read_request request);
+
   /// Applies what is newly committed to the model.
   void follow_commits();
   /// @pre it is committed.

@@ -19,7 +19,8 @@ Result surely(Result outcome) {
 }  // namespace
 
 bool lone_node::can_copy(const node& from) {
-  if (!from.up() || !from.driver->is_between_writes() || from.flipped) return false;
+  if (!from.up() || !from.driver->is_between_writes() || from.flipped || !from.rot.empty())
+    return false;
   const actors::stream_store_counts counts = from.streams->counts();
   const log_index applied = from.store->streams()->summary().applied.entry.index;
   return applied == from.status.visible && applied == from.status.last.index &&

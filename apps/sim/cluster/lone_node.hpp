@@ -12,7 +12,7 @@ public:
   /// The deadline of erase_everything().
   static constexpr std::uint64_t k_erase_ms = 2000;
 
-  /// True if the node runs, has a catalog, lacks no records, and has applied its whole log.
+  /// True if the node runs, has a catalog and no damage, and has applied its whole log.
   [[nodiscard]] static bool can_copy(const node& from);
   /// Opens a copy of the disk, but does not use `target` yet. @pre can_copy(from)
   lone_node(const node& from, std::uint64_t seed, std::shared_ptr<storage::object_target> target,

@@ -29,8 +29,6 @@ public:
   virtual void before_commit(const raft::entry& /*e*/) {}
   virtual void after_commit(const raft::entry& /*e*/) {}
 
-  /// Before its first start.
-  virtual void installed(node& /*n*/) {}
   /// May be asked at any time, so it must change nothing else.
   virtual void configure(const node& /*n*/, node_config& /*config*/) const {}
   /// A new process has its store, but no replica yet.

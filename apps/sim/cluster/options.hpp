@@ -3,7 +3,8 @@
 
 #include "apps/sim/base/swarm.hpp"
 
-namespace cairn::sim::opt {
+namespace cairn::sim {
+namespace opt {
 
 inline constexpr option nodes{"nodes", 3, 1};
 inline constexpr option voters{"voters", 3, 1, &nodes};  ///< the first nodes start as voters
@@ -41,4 +42,9 @@ inline constexpr option undo_ms{"undo_ms"};
 inline constexpr option upload_ms{"upload_ms"};  ///< older records go to a bucket; 0: there is none
 inline constexpr option cache_bytes{"cache_bytes"};  ///< for that bucket
 
-}  // namespace cairn::sim::opt
+}  // namespace opt
+
+/// Sets all these options. `nodes`: 3 to 7, or 0: it draws that too.
+void draw_cluster(swarm& s, dice& d, std::uint64_t nodes);
+
+}  // namespace cairn::sim

@@ -17,8 +17,8 @@ public:
   [[nodiscard]] static bool is_on(const swarm& /*s*/) { return true; }
 
   /// No node runs yet. `seed` is for its own generator.
-  part(cluster& of, std::uint64_t /*seed*/)
-      : cluster_(of), options_(of.options), model_(of.records), random_(of.random) {}
+  part(cluster& of, std::uint64_t seed)
+      : cluster_(of), options_(of.options), model_(of.records), random_(seed) {}
   part(part&&) = delete;
 
   /// The nodes have started.
@@ -61,7 +61,7 @@ protected:
   cluster& cluster_;
   const swarm& options_;
   const model& model_;
-  testing::sim_random& random_;
+  testing::sim_random random_;
 };
 
 }  // namespace cairn::sim

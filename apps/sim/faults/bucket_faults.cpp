@@ -11,6 +11,13 @@ testing::bucket_faults request_faults_of(const swarm& s) {
           .forgotten_one_in = one_in};
 }
 
+void bucket_faults::draw(swarm& s, dice& d) {
+  const bool has_bucket = is_on(s);
+  s.set(opt::outage_ms, has_bucket ? d.sometimes(3, 3000, 10'000) : 0);
+  s.set(opt::bucket_fault_one_in, has_bucket ? d.sometimes(2, 10, 100) : 0);
+  s.set(opt::late_changes, has_bucket ? d.below(2) : 0);
+}
+
 void bucket_faults::start() {
   set_down(false);
   every(opt::outage_ms, [this] {

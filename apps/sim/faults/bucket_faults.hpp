@@ -19,6 +19,7 @@ inline constexpr option late_changes{"late_changes"};
 
 class bucket_faults final : public part {
 public:
+  static void draw(swarm& s, dice& d);
   [[nodiscard]] static bool is_on(const swarm& s) { return s[opt::upload_ms] != 0; }
   using part::part;
 

@@ -3,6 +3,7 @@
 #include "actors/state/stream_state.hpp"
 #include "actors/state/upkeep/history_table.hpp"
 #include "apps/sim/faults/bucket_faults.hpp"
+#include "apps/sim/faults/member_changes.hpp"
 
 namespace cairn::sim {
 namespace {
@@ -11,6 +12,13 @@ constexpr option k_mishap_interval{"mishap_ms", 1000};
 constexpr std::uint64_t k_copy_life_ns = 8 * k_ns_per_s;
 
 }  // namespace
+
+void bucket_mishaps::draw(swarm& s, dice& d) {
+  for (const option* const one : k_mishaps)
+    s.set(*one, 0);
+  if (is_on(s) && !d.one_in(4)) s.set(*k_mishaps.at(d.below(k_mishaps.size())), 1);
+  if (s[opt::own_bucket] != 0) s.set(opt::transfer_ms, d.between(500, 3000));  // so that it leads
+}
 
 void bucket_mishaps::start() {
   if (std::ranges::any_of(k_mishaps, [this](const option* one) { return has(*one); }))

@@ -24,6 +24,7 @@ inline constexpr std::array k_mishaps{&opt::packs_put_back, &opt::packs_given_up
 
 class bucket_mishaps final : public part {
 public:
+  static void draw(swarm& s, dice& d);
   [[nodiscard]] static bool is_on(const swarm& s) { return s[opt::upload_ms] != 0; }
   using part::part;
 

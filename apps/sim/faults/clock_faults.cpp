@@ -14,8 +14,16 @@ std::uint64_t hours_of(unix_ms offset_ms) {
 
 }  // namespace
 
-void clock_faults::installed(node& n) {
-  if (n.index < options_[opt::wrong_clocks] && random_.coin()) n.wall_offset_ms = -k_epoch_ms;
+void clock_faults::draw(swarm& s, dice& d) {
+  s.set(opt::wrong_clocks, d.sometimes(3, 1, (s[opt::voters] - 1) / 2));
+  s.set(opt::clock_jump_ms,
+        s[opt::wrong_clocks] != 0 ? d.between(500, 4000) : d.sometimes(4, 1000, 5000));
+}
+
+clock_faults::clock_faults(cluster& of, std::uint64_t seed) : part(of, seed) {
+  for (node& n : cluster_.nodes) {
+    if (n.index < options_[opt::wrong_clocks] && random_.coin()) n.wall_offset_ms = -k_epoch_ms;
+  }
 }
 
 void clock_faults::start() {

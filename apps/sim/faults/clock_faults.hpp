@@ -25,9 +25,9 @@ inline constexpr unix_ms k_ahead_max_ms = 1'000;
 
 class clock_faults final : public part {
 public:
-  using part::part;
+  static void draw(swarm& s, dice& d);
+  clock_faults(cluster& of, std::uint64_t seed);
 
-  void installed(node& n) override;
   void start() override;
   void persisted(node& n, const raft::persist_batch& batch) override;
 

@@ -1,10 +1,16 @@
 #include "apps/sim/faults/disk_faults.hpp"
 
-#include "apps/sim/faults/member_changes.hpp"
 #include "storage/files/paths.hpp"
 #include "storage/segment/store_header.hpp"
 
 namespace cairn::sim {
+
+void disk_faults::draw(swarm& s, dice& d) {
+  s.set(opt::sync_error_ms, d.sometimes(4, 2000, 10'000));
+  s.set(opt::disk_full_ms, d.sometimes(5, 3000, 10'000));
+  s.set(opt::disk_hang_ms, d.sometimes(4, 2000, 10'000));
+  s.set(opt::bit_flip_ms, d.sometimes(5, 3000, 10'000));
+}
 
 void disk_faults::start() {
   every(opt::sync_error_ms, [this] { fail_once(); });
@@ -46,7 +52,6 @@ void disk_faults::flip_bit() {
     return !n.up() && !n.flipped && n.durable.entries().size() > 2;
   });
   const auto flipped = std::ranges::count_if(cluster_.nodes, &node::flipped);
-  if (has(opt::member_ms)) return;
   if (down == cluster_.nodes.end() ||
       std::cmp_greater_equal(flipped, (options_[opt::voters] - 1) / 2))
     return;

@@ -15,6 +15,7 @@ inline constexpr option bit_flip_ms{"bit_flip_ms"};
 
 class disk_faults final : public part {
 public:
+  static void draw(swarm& s, dice& d);
   using part::part;
 
   void start() override;

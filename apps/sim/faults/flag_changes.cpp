@@ -2,6 +2,20 @@
 
 namespace cairn::sim {
 
+void flag_changes::draw(swarm& s, dice& d) {
+  const bool has_flags =
+      s[opt::retention_ms] + s[opt::cap_segments] + s[opt::erase_ms] + s[opt::upload_ms] != 0;
+  s.set(opt::flag_ms, has_flags ? d.sometimes(3, 1000, 5000) : 0);
+  s.set(opt::upgrade_at_ms, d.sometimes(6, 1, s[opt::fault_ms]));
+  s.set(opt::old_version,
+        d.one_in(3)
+            ? d.one_of({proto::k_cluster_version_access, proto::k_cluster_version_scale,
+                        proto::k_cluster_version_one_history}) -
+                  1
+            : d.one_of({proto::k_cluster_version_history, proto::k_cluster_version_undo - 1}));
+  s.set(opt::starts_ancient, d.sometimes(8, 1, 1));
+}
+
 flag_changes::flag_changes(cluster& of, std::uint64_t seed) : part(of, seed) {
   if (has(opt::flag_ms)) cluster_.flags.announce();
 }

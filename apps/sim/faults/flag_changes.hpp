@@ -18,6 +18,7 @@ inline constexpr option starts_ancient{"starts_ancient"};
 
 class flag_changes final : public part {
 public:
+  static void draw(swarm& s, dice& d);
   flag_changes(cluster& of, std::uint64_t seed);
 
   void start() override;

@@ -17,6 +17,7 @@ inline constexpr option transfer_ms{"transfer_ms"};
 
 class member_changes final : public part {
 public:
+  static void draw(swarm& s, dice& d);
   using part::part;
 
   void start() override;

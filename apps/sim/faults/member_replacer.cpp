@@ -15,7 +15,6 @@ member_replacer::member_replacer(cluster& of, std::uint64_t seed)
   std::ranges::sort(joins_ns_);
   while (joins_ns_.size() < options_[opt::nodes])
     joins_ns_.push_back(random_.coin() ? 0 : random_.below(ns_of(opt::fault_ms) / 2));
-  look_later();
 }
 
 void member_replacer::look_later() {

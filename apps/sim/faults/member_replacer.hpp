@@ -15,12 +15,13 @@ public:
 
   member_replacer(cluster& of, std::uint64_t seed);
 
+  void start() override { look_later(); }
+
 private:
   void look_later();
   [[nodiscard]] std::optional<raft::member_change> next_change(const node& leader) const;
   void check_promoted(const node& promoted, const node& leader) const;
 
-  testing::sim_random random_{part::random_.next()};
   std::vector<std::uint64_t> joins_ns_;  // by index
 };
 

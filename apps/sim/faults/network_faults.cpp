@@ -4,10 +4,20 @@
 
 namespace cairn::sim {
 
+void network_faults::draw(swarm& s, dice& d) {
+  s.set(opt::partition_ms, d.sometimes(2, 1500, 8000));
+  s.set(opt::isolate_ms, d.sometimes(3, 1500, 8000));
+  s.set(opt::clog_ms, d.sometimes(4, 500, 5000));
+  s.set(opt::large_loss_ms, d.sometimes(4, 2000, 10'000));
+  s.set(opt::coup_percent, d.sometimes(8, 75, 75));
+  s.set(opt::relay_percent, s[opt::coup_percent] != 0 ? d.sometimes(2, 50, 100) : 0);
+}
+
 void network_faults::start() {
   every(opt::partition_ms, [this] { partition(); });
   every(opt::isolate_ms, [this] { isolate(leader_or_any()); });
   every(opt::clog_ms, [this] { clog(); });
+  every(opt::large_loss_ms, [this] { lose_large(); });
 }
 
 void network_faults::partition() {
@@ -46,6 +56,19 @@ void network_faults::clog() {
   cluster_.net.clog(from, to, cluster_.now_ns() + k_ns_per_ms * (100 + random_.below(3000)));
 }
 
+// Like a wrong MTU on the path: a node's heartbeats and votes arrive, but its entries do not. This
+// can last long enough for a leader to step down because it commits nothing.
+void network_faults::lose_large() {
+  const node& from = leader_or_any();
+  const auto lose_from = [this, &from](std::uint64_t bytes) {
+    from.note("its packets are lost: from bytes", bytes);
+    for (const node& to : cluster_.nodes)
+      cluster_.net.lose_large(from.index, to.index, bytes);
+  };
+  lose_from(100 + random_.below(500));
+  cluster_.after(k_ns_per_ms * (500 + random_.below(12'000)), [lose_from] { lose_from(0); });
+}
+
 void network_faults::heal_later() {
   cluster_.links_changed();
   cluster_.heal_after(k_ns_per_ms * (300 + random_.below(5000)));
@@ -60,7 +83,7 @@ void network_faults::stepped(node& n, const raft::core_status& before) {
 // If a new leader is cut off at once, its entries stay on its own disk. If that happens later, some
 // of them reach other nodes.
 void network_faults::depose(const node& leader) {
-  if (has(opt::relay_percent) && chance(opt::relay_percent)) {
+  if (chance(opt::relay_percent)) {
     if (random_.coin()) return relay(leader);
     relays_[leader.id] = leader.status.term;
   }
@@ -78,24 +101,6 @@ void network_faults::relay(const node& leader) {
   cluster_.net.heal(false);
   cluster_.cut_off(leader);
   heal_later();
-}
-
-void large_packet_loss::start() {
-  every(opt::large_loss_ms, [this] {
-    const node& from = leader_or_any();
-    const std::uint64_t bytes = 100 + random_.below(500);
-    from.note("its large packets are lost: from bytes", bytes);
-    lose_from(from, bytes);
-    cluster_.after(k_ns_per_ms * (500 + random_.below(12'000)), [this, &from] {
-      from.note("its large packets arrive");
-      lose_from(from, 0);
-    });
-  });
-}
-
-void large_packet_loss::lose_from(const node& n, std::uint64_t bytes) {
-  for (const node& to : cluster_.nodes)
-    cluster_.net.lose_large(n.index, to.index, bytes);
 }
 
 }  // namespace cairn::sim

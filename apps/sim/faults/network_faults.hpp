@@ -18,6 +18,7 @@ inline constexpr option large_loss_ms{"large_loss_ms"};
 
 class network_faults final : public part {
 public:
+  static void draw(swarm& s, dice& d);
   using part::part;
 
   void start() override;
@@ -27,23 +28,12 @@ private:
   void partition();
   void isolate(const node& n);
   void clog();
+  void lose_large();
   void depose(const node& leader);
   void relay(const node& leader);
   void heal_later();
 
   std::map<raft::node_id, term_id> relays_;  // as the leader of this term, at its first commit
-};
-
-/// Like a wrong MTU on the path: a node's heartbeats and votes arrive, but its entries do not. This
-/// can last long enough for a leader to step down because it commits nothing.
-class large_packet_loss final : public part {
-public:
-  using part::part;
-
-  void start() override;
-
-private:
-  void lose_from(const node& n, std::uint64_t bytes);
 };
 
 }  // namespace cairn::sim

@@ -2,6 +2,13 @@
 
 namespace cairn::sim {
 
+void process_faults::draw(swarm& s, dice& d) {
+  s.set(opt::power_cut_ms, d.sometimes(2, 1000, 8000));
+  s.set(opt::kill_ms, d.sometimes(3, 1000, 8000));
+  s.set(opt::all_percent, d.sometimes(2, 5, 40));
+  s.set(opt::pause_ms, d.sometimes(4, 2000, 8000));
+}
+
 void process_faults::start() {
   every(opt::power_cut_ms, [this] { crash_some(testing::crash_keep::at_random); });
   every(opt::kill_ms, [this] { crash_some(testing::crash_keep::all); });

@@ -15,6 +15,7 @@ inline constexpr option pause_ms{"pause_ms"};
 
 class process_faults final : public part {
 public:
+  static void draw(swarm& s, dice& d);
   using part::part;
 
   void start() override;

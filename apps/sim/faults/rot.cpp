@@ -11,6 +11,35 @@ bool is_rotten(const node& n, log_index entry) {
 
 }  // namespace
 
+bool damage_entry(node& n, log_index wanted, testing::sim_random& random) {
+  const auto scrubber = n.store->log().scrubber();
+  auto scrub = scrubber.check(wanted);
+  if (!scrub) return false;
+  while (!scrub->step(k_mib_bytes)) {
+  }
+  // If the segment is already damaged, the check does not list every entry.
+  if (!scrub->damage().empty()) return false;
+  const auto& segment = *scrub->where();
+  const std::uint64_t number = wanted.since(segment.header.base_index);
+  if (number >= scrub->entries().size()) return false;
+  const auto entries = std::span(scrub->entries()).subspan(number);
+  const std::uint64_t begin = entries[0].position;
+  // In the header or in the payload; never in the padding, which is not checked.
+  const bool has_payload = entries.size() > 1 && entries[1].position > begin + 80;
+  const std::uint64_t size = storage::k_frame_header_bytes + (has_payload ? 8 : 0);
+  n.rot.push_back({wanted, segment.store_path, begin + random.below(size),
+                   static_cast<unsigned>(random.below(8))});
+  const rotten_bit& bit = n.rot.back();
+  n.disk.flip_bit(bit.path, bit.position, bit.bit);
+  n.note("a bit rots: entry, position", wanted.value(), bit.position);
+  return true;
+}
+
+void rot::draw(swarm& s, dice& d) {
+  s.set(opt::rot_ms, d.sometimes(3, 50, 2000));
+  s.set(opt::file_rot_ms, d.sometimes(3, 50, 2000));
+}
+
 void rot::start() {
   every(opt::rot_ms, [this] { rot_entry(); });
   every(opt::file_rot_ms, [this] { rot_file(); });
@@ -34,25 +63,7 @@ void rot::rot_entry() {
   if (scrubber.last_index().value() == 0) return;
   const log_index wanted(1 + random_.below(scrubber.last_index().value()));
   if (is_rotten(n, wanted) || !has_good_copy(wanted, n)) return;
-  auto scrub = scrubber.check(wanted);
-  if (!scrub) return;
-  while (!scrub->step(k_mib_bytes)) {
-  }
-  // If the segment is already damaged, the check does not list every entry.
-  if (!scrub->damage().empty()) return;
-  const auto& segment = *scrub->where();
-  const std::uint64_t number = wanted.since(segment.header.base_index);
-  if (number >= scrub->entries().size()) return;
-  const auto entries = std::span(scrub->entries()).subspan(number);
-  const std::uint64_t begin = entries[0].position;
-  // In the header or in the payload; never in the padding, which is not checked.
-  const bool has_payload = entries.size() > 1 && entries[1].position > begin + 80;
-  const std::uint64_t size = storage::k_frame_header_bytes + (has_payload ? 8 : 0);
-  n.rot.push_back({wanted, segment.store_path, begin + random_.below(size),
-                   static_cast<unsigned>(random_.below(8))});
-  const rotten_bit& bit = n.rot.back();
-  n.disk.flip_bit(bit.path, bit.position, bit.bit);
-  n.note("a bit rots: entry, position", wanted.value(), bit.position);
+  damage_entry(n, wanted, random_);
 }
 
 // Spares the records of cleaned segments, and files without a complete copy.

@@ -13,8 +13,13 @@ inline constexpr option file_rot_ms{"file_rot_ms"};
 
 }  // namespace opt
 
+/// Flips a bit of the entry. False: the node lacks it, or its segment is damaged already.
+/// @pre it is up, and repairs its log.
+bool damage_entry(node& n, log_index wanted, testing::sim_random& random);
+
 class rot final : public part {
 public:
+  static void draw(swarm& s, dice& d);
   using part::part;
 
   void start() override;

@@ -2,6 +2,12 @@
 
 namespace cairn::sim {
 
+void small_disks::draw(swarm& s, dice& d) {
+  const bool is_sick = d.one_in(16);
+  s.set(opt::small_disks, !is_sick || d.one_in(4) ? 0 : d.between(1, (s[opt::voters] - 1) / 2));
+  s.set(opt::failed_copy_percent, !is_sick ? 0 : d.coin() ? 100 : d.sometimes(2, 5, 50));
+}
+
 void small_disks::start() {
   for (std::uint64_t i = 0; i < options_[opt::small_disks]; ++i) {
     node& n = i == 0 && has(opt::standbys) ? cluster_.nodes.back() : cluster_.nodes[i];
@@ -32,10 +38,10 @@ std::uint64_t small_disks::live_bytes() const {
         std::ranges::lower_bound(live, e.base_offset.value(), {}, &model_record::position);
     if (first != live.end() && first->position < e.next_offset().value())
       bytes += (e.payload.size() + k_run_overhead_bytes) * 3 / 2;
-  }
-  for (const char* const name : {"manage_ms", "durable_ms"}) {  // their events are live too
-    const std::uint64_t interval_ms = options_[*options_.find(name)];
-    bytes += interval_ms == 0 ? 0 : options_[opt::fault_ms] / interval_ms * k_run_overhead_bytes;
+    // Deletions and trims stay as events.
+    std::vector<proto::command> write;
+    for (byte_span rest = e.payload.span(); e.record_count > 0 && proto::next_write(rest, write);)
+      bytes += write[0].is<proto::op::append>() ? 0 : k_run_overhead_bytes;
   }
   return bytes;
 }

@@ -18,6 +18,7 @@ inline constexpr std::uint64_t k_run_overhead_bytes = 200;
 
 class small_disks final : public part {
 public:
+  static void draw(swarm& s, dice& d);
   using part::part;
 
   void start() override;

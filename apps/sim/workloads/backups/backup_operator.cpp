@@ -2,6 +2,7 @@
 
 #include "apps/sim/faults/bucket_mishaps.hpp"
 #include "apps/sim/model/names.hpp"
+#include "apps/sim/workloads/keys/gaps.hpp"
 
 namespace cairn::sim {
 namespace {
@@ -10,7 +11,12 @@ constexpr std::uint64_t k_last_backup_ns = 120 * k_ns_per_s;
 
 }  // namespace
 
-backup_operator::backup_operator(cluster& of, std::uint64_t seed) : part(of, seed) {
+void backup_operator::draw(swarm& s, dice& d) {
+  // Most can go wrong beside transactions and compaction.
+  s.set(opt::backup_ms, d.sometimes(s[opt::keyed_ms] != 0 ? 2 : 8, 1500, 5000));
+}
+
+void backup_operator::start() {
   pages_.repeat(options_[opt::backup_ms], [this] { back_up(); });
 }
 

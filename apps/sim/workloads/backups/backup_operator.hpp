@@ -16,10 +16,11 @@ inline constexpr option backup_ms{"backup_ms"};
 
 class backup_operator final : public part {
 public:
+  static void draw(swarm& s, dice& d);
   [[nodiscard]] static bool is_on(const swarm& s) { return s[opt::backup_ms] != 0; }
+  using part::part;
 
-  backup_operator(cluster& of, std::uint64_t seed);
-
+  void start() override;
   /// Takes a last backup, which must succeed.
   void settle() override;
   void count(counters& to) const override;
@@ -30,7 +31,6 @@ private:
   /// Fails the run, unless `wrong` is empty.
   void report(const std::string& wrong) const;
 
-  testing::sim_random random_{part::random_.next()};
   cluster_past past_{model_};
   backup_counts counts_;
   restore_drill restores_{random_.next(), past_, counts_};

@@ -11,6 +11,11 @@ constexpr std::uint64_t k_coordinator_request_ns = 3 * k_ns_per_s;
 
 }  // namespace
 
+void coordinators::draw(swarm& s, dice& d) {
+  s.set(opt::topic_ms, d.sometimes(3, 300, 2000));
+  s.set(opt::without_kafka, is_on(s) ? d.sometimes(3, 1, s[opt::voters] - 1) : 0);
+}
+
 void coordinators::opened(node& n) {
   ports_[n.index] = std::make_unique<kafka_port>([streams = n.store->streams()](const auto& look) {
     streams->with_state([&](const auto& state, const auto&) { look(state.groups()); });
@@ -23,6 +28,7 @@ void coordinators::calm() {
   // A follower refuses writes while its clock and the leader's are not set. It may coordinate.
   for (node& n : cluster_.nodes) {
     if (without_port_ != 0 && n.wall_offset_ms == -k_epoch_ms) n.wall_offset_ms = 0;
+    leadership_changed(n);
   }
 }
 

@@ -18,6 +18,7 @@ class coordinators final : public part {
 public:
   using answer_handler = std::function<void(const v1::GroupAnswer&)>;
 
+  static void draw(swarm& s, dice& d);
   [[nodiscard]] static bool is_on(const swarm& s) { return s[opt::topic_ms] != 0; }
   using part::part;
 

@@ -65,6 +65,13 @@ bool handle_refusal(group_member& m, v1::GroupError error) {
 
 }  // namespace
 
+void group_members::draw(swarm& s, dice& d) {
+  s.set(opt::group_members, d.between(2, 5));
+  s.set(opt::cooperative_members, d.one_of({0, 2, s[opt::group_members]}));
+  s.set(opt::session_ms, d.between(2000, 4000));
+  s.set(opt::stall_one_in, d.between(10, 60));
+}
+
 void group_members::start() {
   for (std::uint64_t number = 0; number < options_[opt::group_members]; ++number) {
     const bool cooperates = number < options_[opt::cooperative_members];

@@ -37,6 +37,7 @@ struct group_member {
 
 class group_members final : public part {
 public:
+  static void draw(swarm& s, dice& d);
   [[nodiscard]] static bool is_on(const swarm& s) { return coordinators::is_on(s); }
   using part::part;
 

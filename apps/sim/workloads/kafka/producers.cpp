@@ -19,6 +19,12 @@ std::uint64_t stream_id_of(const model& all, const model_record& record) {
 
 }  // namespace
 
+void producers::draw(swarm& s, dice& d) {
+  s.set(opt::batch_producers, d.between(1, 2));
+  s.set(opt::kafka_think_ms, d.between(200, 1000));
+  s.set(opt::keys, d.between(1, d.coin() ? 6 : 60));
+}
+
 void producers::start() {
   every(opt::topic_ms, [this] { manage_topic(); });
   producers_.resize(options_[opt::batch_producers]);
@@ -45,10 +51,10 @@ void producers::manage_topic() {
   v1::TopicRow::Setting& policy = *to.mutable_row()->add_settings();
   policy.set_name("cleanup.policy");
   policy.set_value(std::array{"compact", "compact", "delete", "compact,delete"}[random_.below(4)]);
-  if (has(opt::topic_segment_ms)) {
+  if (random_.coin()) {  // so that rounds of compaction begin
     v1::TopicRow::Setting& due = *to.mutable_row()->add_settings();
     due.set_name("segment.ms");
-    due.set_value(std::to_string(options_[opt::topic_segment_ms]));
+    due.set_value("500");
   }
   const std::string body = c.SerializeAsString();
   send({.what = proto::op::kafka{body}, .subject = random_.below(3)});

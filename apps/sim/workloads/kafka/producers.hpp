@@ -9,13 +9,13 @@ namespace opt {
 inline constexpr option batch_producers{"batch_producers", 1};
 /// Between two turns of a producer, at most.
 inline constexpr option kafka_think_ms{"kafka_think_ms", 500, 1};
-inline constexpr option keys{"keys", 8, 1};                         ///< in each stream, at most
-inline constexpr option topic_segment_ms{"topic_segment_ms", 500};  ///< 0: Kafka's default
+inline constexpr option keys{"keys", 8, 1};  ///< in each stream, at most
 
 }  // namespace opt
 
 class producers final : public part {
 public:
+  static void draw(swarm& s, dice& d);
   [[nodiscard]] static bool is_on(const swarm& s) { return coordinators::is_on(s); }
   using part::part;
 

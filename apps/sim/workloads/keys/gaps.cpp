@@ -4,6 +4,10 @@
 
 namespace cairn::sim {
 
+void gaps::draw(swarm& s, dice& d) {
+  s.set(opt::keyed_ms, d.sometimes(3, 60, 400));
+}
+
 gaps::gaps(cluster& of, std::uint64_t seed)
     : part(of, seed), checker(of.records, !has(opt::clock_jump_ms) && !has(opt::wrong_clocks)) {}
 

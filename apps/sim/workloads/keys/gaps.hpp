@@ -13,6 +13,7 @@ inline constexpr option keyed_ms{"keyed_ms"};  ///< a write with keys; 0: there 
 
 class gaps final : public part {
 public:
+  static void draw(swarm& s, dice& d);
   [[nodiscard]] static bool is_on(const swarm& s) {
     return s[opt::topic_ms] + s[opt::keyed_ms] != 0;
   }

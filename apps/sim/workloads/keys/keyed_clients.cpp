@@ -29,8 +29,11 @@ settings_change draw_compaction(testing::sim_random& random, bool may_compact) {
 
 }  // namespace
 
+void keyed_clients::draw(swarm& s, dice& d) {
+  s.set(opt::transactors, is_on(s) ? d.between(0, 3) : 0);
+}
+
 void keyed_clients::start() {
-  random_ = testing::sim_random(part::random_.next());
   repeat(2 * options_[opt::keyed_ms], &keyed_clients::write);
   repeat(options_[opt::keyed_ms], &keyed_clients::read);
   repeat(1000, &keyed_clients::manage);

@@ -16,6 +16,7 @@ inline constexpr option transactors{"transactors"};
 
 class keyed_clients final : public part {
 public:
+  static void draw(swarm& s, dice& d);
   [[nodiscard]] static bool is_on(const swarm& s) { return s[opt::keyed_ms] != 0; }
   using part::part;
 
@@ -59,7 +60,6 @@ private:
   void take_step(transactor& t, node& n);
   void hear(transactor& t, const append_outcome& outcome);
 
-  testing::sim_random random_{0};
   gap_checker& checker_ = earlier<gaps>().checker;
   std::deque<transactor> transactors_;
   // By node, its life and the read's id.

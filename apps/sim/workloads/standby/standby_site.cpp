@@ -8,6 +8,10 @@
 
 namespace cairn::sim {
 
+void standby_site::draw(swarm& s, dice& d) {
+  s.set(opt::distance_ms, is_on(s) ? d.sometimes(2, 10, 100) : 0);
+}
+
 standby_site::standby_site(cluster& of, std::uint64_t seed) : part(of, seed) {
   const std::uint64_t first = options_[opt::nodes] - options_[opt::standbys];
   CAIRN_CHECK(options_[opt::voters] <= first, "a standby would start as a voter");
@@ -15,7 +19,6 @@ standby_site::standby_site(cluster& of, std::uint64_t seed) : part(of, seed) {
     for (std::uint64_t near = 0; near < first; ++near)
       cluster_.net.set_distance(near, far, ns_of(opt::distance_ms));
   }
-  act_later();
 }
 
 void standby_site::act_later() {

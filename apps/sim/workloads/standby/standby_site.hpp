@@ -21,10 +21,12 @@ struct standby_counts {
 
 class standby_site final : public part {
 public:
+  static void draw(swarm& s, dice& d);
   [[nodiscard]] static bool is_on(const swarm& s) { return s[opt::standbys] != 0; }
 
   standby_site(cluster& of, std::uint64_t seed);
 
+  void start() override { act_later(); }
   /// A standby must be fit for a recovery.
   void check_member(node& n) override;
   void count(counters& to) const override;
@@ -44,7 +46,6 @@ private:
   void note_trash(const raft::entry& e);
   void recover(const node& n);
 
-  testing::sim_random random_{part::random_.next()};
   std::vector<std::string> spared_;  // packs, during a turn of a keeper
   std::vector<raft::entry> committed_;
   actors::stream_state state_;                     // of committed_; only with a bucket

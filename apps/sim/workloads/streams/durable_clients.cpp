@@ -23,6 +23,10 @@ proto::append_identity producer_for(const model::stream& s, testing::sim_random&
 
 }  // namespace
 
+void durable_clients::draw(swarm& s, dice& d) {
+  s.set(opt::durable_ms, d.sometimes(5, 20, 200));
+}
+
 void durable_clients::act() {
   const auto any_name = [this] { return k_durable_names[random_.below(k_durable_names.size())]; };
   proto::command c{.stream = any_name()};

@@ -12,6 +12,7 @@ inline constexpr option durable_ms{"durable_ms"};
 
 class durable_clients final : public part {
 public:
+  static void draw(swarm& s, dice& d);
   [[nodiscard]] static bool is_on(const swarm& s) { return s[opt::durable_ms] != 0; }
   using part::part;
 

@@ -8,6 +8,10 @@
 
 namespace cairn::sim {
 
+void retention::draw(swarm& s, dice& d) {
+  s.set(opt::trim_ms, s[opt::retention_ms] + s[opt::cap_segments] != 0 ? d.between(500, 4000) : 0);
+}
+
 // Every node checks its own segments, but only the leader decides.
 void retention::trim() {
   for (node& n : cluster_.nodes) {

@@ -13,6 +13,7 @@ inline constexpr option trim_ms{"trim_ms"};  ///< the nodes look for expired seg
 
 class retention final : public part {
 public:
+  static void draw(swarm& s, dice& d);
   using part::part;
 
   void start() override {

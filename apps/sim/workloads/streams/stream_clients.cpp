@@ -15,6 +15,23 @@ constexpr std::uint64_t k_wait_ms_max = 300;
 
 }  // namespace
 
+void stream_clients::draw(swarm& s, dice& d) {
+  s.set(opt::clients, d.between(1, 6));
+  s.set(opt::think_ms, d.between(5, d.coin() ? 100 : 500));
+  const std::uint64_t few_streams = 1 + d.sometimes(2, 1, 3);
+  s.set(opt::streams, few_streams + d.sometimes(3, 1, 40));
+  s.set(opt::lasting_streams, d.between(1, s[opt::streams]));
+  s.set(opt::batch_records_max, d.between(1, 6));
+  s.set(opt::record_bytes_max, d.one_in(4) ? d.between(500, 3000) : d.between(16, 200));
+  s.set(opt::large_one_in, d.sometimes(4, 30, 150));
+  s.set(opt::conditional_percent, d.sometimes(2, 5, 60));
+  s.set(opt::identity_percent, d.sometimes(2, 20, 100));
+  s.set(opt::give_up_percent, d.between(0, 30));
+  s.set(opt::read_percent, d.between(10, 70));
+  s.set(opt::linearizable_percent, d.between(0, 100));
+  s.set(opt::leader_percent, d.between(0, 90));
+}
+
 void stream_clients::start() {
   for (std::uint64_t number = 0; number < clients_.size(); ++number)
     call_soon(number);
@@ -106,9 +123,7 @@ stream_clients::sent_append stream_clients::new_append(std::uint64_t number) {
       value = cluster_.next_value();
     const record_sizes sizes{k_record_bytes_min + random_.below(options_[opt::record_bytes_max]),
                              options_[opt::large_one_in]};
-    owned.emplace_back(
-        stream_name(stream),
-        encode_records(one.values, sizes, has(opt::due_records) ? cluster_.log_ms() : 0));
+    owned.emplace_back(stream_name(stream), encode_records(one.values, sizes, cluster_.log_ms()));
     write[i].stream = owned.back().first;
     write[i].what = proto::op::append{owned.back().second.span(),
                                       static_cast<std::uint32_t>(one.values.size())};
@@ -303,6 +318,7 @@ void stream_clients::check() {
     if (cluster_.now_ns() - open.begun_ns > k_answer_ns)
       return open.at->fail(fmt::format("call {} was never answered", id));
   }
+  if (clients_.empty()) return;  // the history lacks what a script has written
   cluster_.fail(appends_.finish(histories_));
   for (std::uint64_t stream = 0; stream < options_[opt::lasting_streams]; ++stream) {
     if (const auto found = find_violation(histories_[stream])) {

@@ -16,7 +16,6 @@ inline constexpr option lasting_streams{"lasting_streams", 1, 1, &streams};  ///
 inline constexpr option batch_records_max{"batch_records_max", 4, 1};
 inline constexpr option record_bytes_max{"record_bytes_max", 200};
 inline constexpr option large_one_in{"large_one_in"};  ///< of so many records, one fills a run
-inline constexpr option due_records{"due_records"};
 inline constexpr option conditional_percent{"conditional_percent", 10};  ///< of appends
 /// Of appends have a key or a producer's number.
 inline constexpr option identity_percent{"identity_percent"};
@@ -37,6 +36,7 @@ public:
     record_offset next_position;  ///< likewise
   };
 
+  static void draw(swarm& s, dice& d);
   using part::part;
 
   void start() override;

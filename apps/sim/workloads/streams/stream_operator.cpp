@@ -6,6 +6,12 @@
 
 namespace cairn::sim {
 
+void stream_operator::draw(swarm& s, dice& d) {
+  s.set(opt::manage_ms, d.one_in(3) ? 0 : 1 + d.between(200, 3000) / s[opt::streams]);
+  s.set(opt::whole_streams, 0);
+  s.set(opt::id_gaps, d.sometimes(4, 1, 1));
+}
+
 void stream_operator::manage() {
   namespace op = proto::op;
   const std::uint64_t number = random_.below(options_[opt::streams]);

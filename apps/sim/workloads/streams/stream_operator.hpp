@@ -14,6 +14,7 @@ inline constexpr option id_gaps{"id_gaps"};  ///< 1: later streams get large ids
 
 class stream_operator final : public part {
 public:
+  static void draw(swarm& s, dice& d);
   using part::part;
 
   void start() override {

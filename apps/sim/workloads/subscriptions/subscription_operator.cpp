@@ -44,6 +44,10 @@ void draw_start(auto& to, std::uint64_t end, unix_ms now_ms, testing::sim_random
 
 }  // namespace
 
+void subscription_operator::draw(swarm& s, dice& d) {
+  s.set(opt::subscribe_ms, d.between(200, 1000));
+}
+
 void subscription_operator::draw_creation(v1::SubscriptionSettings& settings,
                                           std::uint64_t choice) {
   draw_changeable(settings, random_);

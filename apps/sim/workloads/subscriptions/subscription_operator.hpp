@@ -13,6 +13,7 @@ inline constexpr option subscribe_ms{"subscribe_ms", 500};
 
 class subscription_operator final : public part {
 public:
+  static void draw(swarm& s, dice& d);
   [[nodiscard]] static bool is_on(const swarm& s) { return workers::is_on(s); }
   using part::part;
 

@@ -27,6 +27,13 @@ bool can_advance(const actors::subscription& s, const actors::stream_state& stat
 
 }  // namespace
 
+void workers::draw(swarm& s, dice& d) {
+  s.set(opt::workers, d.sometimes(2, 1, 3));
+  s.set(opt::subscriptions, d.between(1, 3));
+  s.set(opt::work_ms, std::max<std::uint64_t>(s[opt::workers], 1) * d.between(100, 600));
+  s.set(opt::poison_one_in, d.one_in(4) ? 0 : d.between(10, 100));
+}
+
 // Whether the appends of an ack are stored depends on its leases, which only the checker knows.
 workers::workers(cluster& of, std::uint64_t seed)
     : part(of, seed), checker(of.records, [&of](const std::string& why) { of.fail(why); }) {

@@ -25,6 +25,7 @@ enum class work_phase : std::uint8_t {
 
 class workers final : public part {
 public:
+  static void draw(swarm& s, dice& d);
   [[nodiscard]] static bool is_on(const swarm& s) { return s[opt::workers] != 0; }
 
   workers(cluster& of, std::uint64_t seed);

@@ -16,8 +16,12 @@ std::string token_hash_of(const std::string& id) {
 
 }  // namespace
 
-access_operator::access_operator(cluster& of, std::uint64_t seed) : part(of, seed), versions_(1) {
-  turns_.repeat(options_[opt::access_ms], [this] { visit([this](node& n) { change(n); }); });
+void access_operator::draw(swarm& s, dice& d) {
+  s.set(opt::access_ms, d.sometimes(3, 200, 1000));
+}
+
+void access_operator::start() {
+  every(opt::access_ms, [this] { visit([this](node& n) { change(n); }); });
 }
 
 v1::AccessCommand access_operator::draw_command(unix_ms now_ms) {

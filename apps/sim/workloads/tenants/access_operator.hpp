@@ -1,7 +1,7 @@
 // An owner who changes rules and tokens, with a naive second implementation of both.
 #pragma once
 
-#include "apps/sim/cluster/page_reader.hpp"
+#include "apps/sim/cluster/part.hpp"
 #include "proto/access.hpp"
 
 #include <set>
@@ -21,10 +21,11 @@ struct access_counts {
 
 class access_operator final : public part {
 public:
+  static void draw(swarm& s, dice& d);
   [[nodiscard]] static bool is_on(const swarm& s) { return s[opt::access_ms] != 0; }
+  using part::part;
 
-  access_operator(cluster& of, std::uint64_t seed);
-
+  void start() override;
   /// It must decide requests.
   void check_member(node& n) override;
   void count(counters& to) const override;
@@ -54,9 +55,7 @@ private:
   [[nodiscard]] v1::AccessCommand draw_command(unix_ms now_ms);
   [[nodiscard]] errc follow(const v1::AccessCommand& c, unix_ms entry_ms, version& to);
 
-  testing::sim_random random_{part::random_.next()};
-  page_reader turns_{random_.next(), cluster_, *this};
-  std::vector<version> versions_;  // the first is empty; then one for each command
+  std::vector<version> versions_{version{}};  // the first is empty; then one for each command
   std::set<std::tuple<log_index, std::string, errc>> outcomes_;  // with the command
   std::map<raft::node_id, gatekeeper> gatekeepers_;
   std::uint64_t last_token_ = 0;

@@ -14,9 +14,13 @@ constexpr std::uint64_t k_measured_ns = 10 * k_ns_per_s;
 
 }  // namespace
 
-quota_operator::quota_operator(cluster& of, std::uint64_t seed) : part(of, seed) {
+void quota_operator::draw(swarm& s, dice& d) {
+  s.set(opt::quota_ms, d.sometimes(3, 300, 1500));
+}
+
+void quota_operator::start() {
   if (!has(opt::quota_ms)) return;
-  turns_.repeat(options_[opt::quota_ms], [this] { change(); });
+  every(opt::quota_ms, [this] { change(); });
   lift_after(options_[opt::fault_ms]);
 }
 

@@ -1,7 +1,7 @@
 // An operator who sets quotas near what their prefixes use, and lifts them after the faults.
 #pragma once
 
-#include "apps/sim/cluster/page_reader.hpp"
+#include "apps/sim/cluster/part.hpp"
 #include "apps/sim/workloads/tenants/usage_book.hpp"
 
 namespace cairn::sim {
@@ -14,8 +14,10 @@ inline constexpr option quota_ms{"quota_ms"};  ///< a quota is set or removed
 /// It is in every run, because no write may be refused without a quota.
 class quota_operator final : public part {
 public:
-  quota_operator(cluster& of, std::uint64_t seed);
+  static void draw(swarm& s, dice& d);
+  using part::part;
 
+  void start() override;
   /// At rest, every member's figures must soon be right.
   void settle() override;
   /// No refused value was in the node's log, because such a retry must get its receipt.
@@ -33,8 +35,6 @@ private:
   /// @pre it has applied all.
   [[nodiscard]] std::string compare(const node& n);
 
-  testing::sim_random random_{has(opt::quota_ms) ? part::random_.next() : 0};
-  page_reader turns_{random_.next(), cluster_, *this};
   usage_book usage_{model_};
   std::map<std::string, std::uint64_t> limits_;  // by prefix
   std::set<std::pair<std::string, std::uint64_t>> past_limits_;

@@ -47,9 +47,15 @@ std::vector<std::uint64_t> floors_of_topic(const removal_book& book,
 
 }  // namespace
 
+void undo_operator::draw(swarm& s, dice& d) {
+  s.set(opt::regret_ms, d.between(1000, 3000));
+}
+
 undo_operator::undo_operator(cluster& of, std::uint64_t seed)
     : part(of, seed),
-      book_(options_, of.records, of.flags, [&of](const std::string& why) { of.fail(why); }) {
+      book_(options_, of.records, of.flags, [&of](const std::string& why) { of.fail(why); }) {}
+
+void undo_operator::start() {
   pages_.repeat(options_[opt::regret_ms], [this] {
     stall_or_give_up();
     undo_under_faults();

@@ -34,10 +34,12 @@ struct undo_counts {
 
 class undo_operator final : public part {
 public:
+  static void draw(swarm& s, dice& d);
   [[nodiscard]] static bool is_on(const swarm& s) { return s[opt::undo_ms] != 0; }
 
   undo_operator(cluster& of, std::uint64_t seed);
 
+  void start() override;
   /// Waits for the removals that must end within the run.
   void settle() override;
   /// Undoes a removal from this member alone. If all have ended, it must keep no removed record.
@@ -75,7 +77,6 @@ private:
   [[nodiscard]] std::string judge_stream(const attempt& a, std::uint64_t id,
                                          const lone_node& to) const;
 
-  testing::sim_random random_{part::random_.next()};
   removal_book book_;
   page_reader pages_{random_.next(), cluster_, *this};
   record_offset erased_to_;  // the highest that any node has named
