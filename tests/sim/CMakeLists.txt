@@ -1,4 +1,4 @@
-# Each tier runs more seeds. Those that once failed are in the default tier.
+# Each tier runs more seeds.
 if(CAIRN_SANITIZE)
   set(seeds ENVIRONMENT CAIRN_SIM_SEEDS=50)
 else()
@@ -10,6 +10,10 @@ endif()
 cairn_test(cluster_sim_tests KIND hot
   SRCS cluster_test.cpp
   DEPS cairn::sim SANITIZE address LABELS sim TIMEOUT 900 ${seeds})
+
+cairn_test(cluster_case_tests
+  SRCS cases/rot_test.cpp cases/upgrade_test.cpp
+  DEPS cairn::sim LABELS sim)
 
 # Known bugs that can be switched on (storage/base/planted_bug.hpp, docs/internals/known_bugs.md), which the
 # simulator must find. The sources that have one are compiled once more; as objects they come before

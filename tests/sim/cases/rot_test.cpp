@@ -1,0 +1,27 @@
+// Rotten entries on running nodes.
+#include "apps/sim/faults/rot.hpp"
+
+#include "tests/sim/cases/script.hpp"
+
+namespace cairn::testing {
+
+TEST_CASE("rot: a node that is cut off repairs its entry once it reaches the others") {
+  script s("rot_ms=10000000");  // the nodes repair their logs, but nothing rots by itself
+  const log_index entry = s.append("default").index;
+  s.append("default");
+  s.rest();
+  sim::node& sick = s.follower();
+  s.cut_off(sick);
+  REQUIRE(sim::damage_entry(sick, entry, s.random));
+  s.run_to(s.now_ns() + 10 * sim::k_ns_per_s);
+  CHECK(sick.rot.size() == 1);
+
+  s.heal_after(0);
+  s.wait_until("waits for the repair", [&] { return sick.rot.empty(); });
+  const auto got = s.read(sick, {records_query{.stream = "default", .page = {.max_records = 9}}});
+  REQUIRE(got.code == errc::none);
+  CHECK(got.as<records_reply>().frames.size() == 2);
+  s.end();
+}
+
+}  // namespace cairn::testing

@@ -1,0 +1,115 @@
+// Backups and undos beside other work: each is exact, or says that it is not.
+#include "apps/backup/undo.hpp"
+#include "proto/settings_codec.hpp"
+#include "proto/subscriptions.hpp"
+#include "tests/unit/backup/gapped_backups.hpp"
+
+namespace cairn::backup {
+namespace {
+
+struct busy_backups : gapped_backups {
+  /// Its dead letters go to "kept". With a subscription, a list has a second page.
+  void subscribe() {
+    v1::ConsumerCommand c = proto::command_for({"s"});
+    c.mutable_create()->mutable_settings()->set_stream("jobs");
+    c.mutable_create()->mutable_settings()->set_dead_letter("kept");
+    old.write({.what = proto::op::consumer{c.SerializeAsString()}});
+  }
+  /// Does `meanwhile` after the first page of the list, which has the cursors of "kept".
+  void back_up_beside(std::function<void()> meanwhile) {
+    cluster_access busy = old.access();
+    busy.read = [&meanwhile, read = busy.read](const read_request& request) {
+      auto page = read(request);
+      if (request.as<saved_streams_query>() != nullptr) std::exchange(meanwhile, [] {})();
+      return page;
+    };
+    REQUIRE(take_backup(busy, *store, "", false, pace).ok());
+  }
+};
+
+TEST_CASE_FIXTURE(busy_backups, "a backup has the cursor that a redrive moves during its list") {
+  writer.put("abc");
+  subscribe();
+  back_up_beside([this] {
+    v1::ConsumerCommand c = proto::command_for({"s"});
+    c.mutable_redrive()->set_stream_id(2);
+    c.mutable_redrive()->set_to(3);
+    old.write({.what = proto::op::consumer{c.SerializeAsString()}});
+  });
+  const restore_plan made = plan({});
+  REQUIRE(made.streams.at(2).cursors.size() == 1);
+  CHECK(made.streams.at(2).cursors[0].offset.value() == 3);
+  CHECK_FALSE(made.has_inexact_cursors);
+}
+
+TEST_CASE_FIXTURE(busy_backups,
+                  "without a journal, a cursor that moves during a list is in doubt") {
+  old.has_journal = false;
+  writer.put("abc");
+  subscribe();
+  back_up();
+  CHECK_FALSE(plan({}).has_inexact_cursors);
+  back_up_beside([this] {
+    old.write({"kept", proto::op::set_cursor{"c", 1}});
+    writer.put("d");
+  });
+  SUBCASE("at the end of the backup") {
+    CHECK(plan({}).has_inexact_cursors);
+  }
+  SUBCASE("at a point inside the list") {
+    CHECK(plan({.before_position = old.position() - 1}).has_inexact_cursors);
+  }
+}
+
+TEST_CASE_FIXTURE(gapped_backups, "a chain goes on where a gap row starts among expired records") {
+  gapped_node cleaned;
+  const auto write = [&](const proto::command& c) {
+    old.write(c);
+    cleaned.write(c);
+  };
+  const auto move_to = [&](unix_ms now_ms) {
+    for (gapped_node* const member : {&old, &cleaned}) {
+      member->env.set_now_ms(now_ms);
+      member->write_control();
+    }
+  };
+  const unix_ms begun_ms = old.env.now_ms();
+  write({"kept", proto::op::create{testing::naming({.retention_ms = 600'000, .compact = 1})}});
+  const testing::letter_writer both(write);
+  both.put("a");
+  move_to(begun_ms + 400'000);
+  both.put("a");
+  both.put("a");
+  const auto round = old.log->streams()->with_state([&](const auto& state, const auto&) {
+    return state.compaction().begin_command({old.env.now_ms(), old.env.now_ms()}, true);
+  });
+  write({.what = proto::op::compaction{round.value()}});
+  cleaned.work();  // only this member has one gap row for the offsets 0 and 1
+  move_to(begun_ms + 700'000);
+  const taken_backup first = back_up();
+  REQUIRE(plan({}).streams.at(2).bounds.lowest.value() == 1);
+
+  both.put("b");
+  const auto next = take_backup(cleaned.access(), *store, "", false, pace);
+  REQUIRE_MESSAGE(next.ok(), next.error().detail);
+  CHECK(next->records.at(0).name() == first.records.at(0).name());
+}
+
+TEST_CASE_FIXTURE(gapped_backups, "an undo doubts replaced keys behind an open first record") {
+  const std::string undo_for_an_hour =
+      proto::encode_patch({{setting_number("undo_ms").value(), 3'600'000}});
+  old.write({.what = proto::op::patch_settings{undo_for_an_hour}});
+  create({.compact = 1});
+  writer.put_open("x");
+  writer.put("a");
+  writer.put("b");
+  old.write({"kept", proto::op::trim{2}});
+  CHECK(plan_undo(old.access(), {"kept"})->doubtful.empty());
+  writer.end(true);
+  writer.put("b");
+  old.compact();
+  CHECK(plan_undo(old.access(), {"kept"})->doubtful.size() == 1);
+}
+
+}  // namespace
+}  // namespace cairn::backup

@@ -1,0 +1,116 @@
+// A real store with a compacted stream or transactions, and its backups.
+#pragma once
+
+#include "actors/state/stream_state.hpp"
+#include "actors/state/upkeep/compaction_table.hpp"
+#include "apps/backup/restore.hpp"
+#include "storage/sim/sim_bucket.hpp"
+#include "tests/support/keyed_writes.hpp"
+#include "tests/unit/streams/stored_streams.hpp"
+
+namespace cairn::backup {
+
+struct gapped_node : testing::stored_streams {
+  gapped_node() : stored_streams(actors::history_config{}) {}
+
+  /// Runs a round with all that it can remove.
+  void compact() {
+    env.advance_ms(1000);
+    const auto [begin, round] =
+        log->streams()->with_state([this](const actors::stream_state& state, const auto&) {
+          return std::pair(
+              state.compaction().begin_command({env.now_ms(), env.now_ms()}, true).value_or(""),
+              state.compaction().round() + 1);
+        });
+    write({.what = proto::op::compaction{begin}});
+    for (int i = 0; i < 200 && log->streams()->files_round() < round; ++i)
+      work(1);
+    REQUIRE(log->streams()->files_round() == round);
+    const std::string finish = actors::compaction_table::finish_command(round);
+    write({.what = proto::op::compaction{finish}});
+  }
+
+  [[nodiscard]] std::uint64_t position() const {
+    return log->streams()->summary().applied.next_position.value();
+  }
+
+  /// As letter_writer takes them, with a dot for each removed offset.
+  [[nodiscard]] std::string letters() const {
+    std::string all;
+    for (std::uint64_t from = 0; from == 0 || from < all.size();) {
+      const auto got = read(from);
+      REQUIRE(got.code == errc::none);
+      const auto& reply = got.as<records_reply>();
+      all.resize(reply.bounds.next.value(), '.');
+      for (const record_frame& frame : reply.frames) {
+        proto::batch_reader reader(frame.payload.span());
+        for (proto::record_view record; reader.next(record);) {
+          const char key = as_text(record.key.value_or(byte_span())).at(0);
+          all.at(frame.base_offset.value() + reader.position() - 1) =
+              record.tombstone ? static_cast<char>(std::toupper(key)) : key;
+        }
+      }
+      REQUIRE(reply.searched_to.value() > from);
+      from = reply.searched_to.value();
+    }
+    return all;
+  }
+
+  cluster_access access() {
+    const auto read_page = [this](const read_request& request) -> result<shared_bytes> {
+      if (request.as<saved_runs_query>() != nullptr) std::exchange(before_runs, [] {})();
+      const auto* const list = request.as<saved_streams_query>();
+      if (!has_journal && list != nullptr && list->consumers == proto::k_consumers_journal)
+        return error{errc::invalid_argument, "as an earlier release"};
+      const auto got = actors::stream_reader(log->streams(), log->reader()).read(request, false);
+      REQUIRE(got.code == errc::none);
+      return got.as<backup_reply>().page;
+    };
+    return {
+        "gapped", read_page, [this](std::string_view bytes) {
+          const auto positions = proto::decode_page({nullptr, as_byte_span(bytes)})->positions();
+          write({.what = proto::op::restore{as_byte_span(bytes),
+                                            static_cast<std::uint32_t>(positions)}});
+          return status();
+        }};
+  }
+
+  bool has_journal = true;
+  std::function<void()> before_runs = [] {};  ///< is called once
+};
+
+struct gapped_backups {
+  void create(const stream_settings& settings) {
+    old.write({"kept", proto::op::create{testing::naming(settings)}});
+  }
+  taken_backup back_up(bool full = false) {
+    auto made = take_backup(old.access(), *store, "", full, pace);
+    REQUIRE_MESSAGE(made.ok(), made.error().detail);
+    return *std::move(made);
+  }
+  restore_plan plan(const restore_point& point) { return *plan_restore(*store, point, "", pace); }
+  std::string restored(const restore_point& point = {}) {
+    gapped_node fresh;
+    fresh.env.advance_ms(3'600'000);
+    const auto done = restore(fresh.access(), *store, plan(point), {}, pace);
+    REQUIRE_MESSAGE(done.ok(), done.error().detail);
+    std::string letters = fresh.letters();
+    CHECK(done->records ==
+          letters.size() - static_cast<std::size_t>(std::ranges::count(letters, '.')));
+    fresh.seal();
+    fresh.work(10);
+    REQUIRE(fresh.open().ok());
+    CHECK(fresh.letters() == letters);
+    return letters;
+  }
+
+  gapped_node old;
+  testing::letter_writer writer{[this](const proto::command& c) { old.write(c); }};
+  testing::sim_env world;
+  testing::sim_bucket bucket{world};
+  std::unique_ptr<target> store = bucket.open();
+  std::atomic<bool> stop = false;
+  pacer pace{stop};
+};
+
+}  // namespace cairn::backup
