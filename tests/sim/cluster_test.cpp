@@ -44,18 +44,33 @@ void check_seeds(std::uint64_t seeds, const std::string& changes, counter_names 
 }  // namespace
 
 TEST_CASE("cluster: all invariants hold for every seed") {
-  check_seeds(seed_count(), "", {{"appends", "ok"},         {"appends", "replayed"},
-                                 {"reads", "cut frames"},   {"cluster", "restarts"},
-                                 {"cluster", "cleanings"},  {"cluster", "copies"},
-                                 {"bucket", "packs"},       {"records", "done"},
-                                 {"records", "dead"},       {"records", "resumed"},
-                                 {"records", "redriven"},   {"records", "delayed"},
-                                 {"leases", "timeouts"},    {"leases", "lost acks"},
-                                 {"leases", "seeks"},       {"leases", "acks with appends"},
-                                 {"groups", "generations"}, {"groups", "replacements"},
-                                 {"groups", "commits"},     {"groups", "refused commits"},
-                                 {"batches", "ok"},         {"batches", "replayed"},
-                                 {"batches", "wrapped"}});
+  check_seeds(seed_count(), "",
+              {{"appends", "ok"},
+               {"appends", "replayed"},
+               {"reads", "cut frames"},
+               {"cluster", "restarts"},
+               {"cluster", "cleanings"},
+               {"cluster", "copies"},
+               {"bucket", "packs"},
+               {"rot", "entries"},
+               {"rot", "records"},
+               {"rot", "files"},
+               {"records", "done"},
+               {"records", "dead"},
+               {"records", "resumed"},
+               {"records", "redriven"},
+               {"records", "delayed"},
+               {"leases", "timeouts"},
+               {"leases", "lost acks"},
+               {"leases", "seeks"},
+               {"leases", "acks with appends"},
+               {"groups", "generations"},
+               {"groups", "replacements"},
+               {"groups", "commits"},
+               {"groups", "refused commits"},
+               {"batches", "ok"},
+               {"batches", "replayed"},
+               {"batches", "wrapped"}});
 }
 
 // The swarms below have what few drawn ones have.
@@ -177,12 +192,13 @@ TEST_CASE("cluster: the same seed gives the same run") {
 
 TEST_CASE("cluster: any two faults meet in some swarm, unless the table excludes that") {
   const std::vector<std::string_view> faults{
-      "power_cut_ms", "kill_ms",       "pause_ms",      "partition_ms", "isolate_ms",
-      "clog_ms",      "coup_percent",  "sync_error_ms", "disk_full_ms", "disk_hang_ms",
-      "bit_flip_ms",  "small_disks",   "rot_ms",        "file_rot_ms",  "wrong_clocks",
-      "member_ms",    "upgrade_at_ms", "flag_ms",       "upload_ms",    "compress_ms",
-      "erase_ms",     "retention_ms",  "cap_segments",  "undo_ms",      "standbys",
-      "manage_ms",    "keyed_ms",      "topic_ms",      "workers",      "backup_ms"};
+      "power_cut_ms", "kill_ms",      "pause_ms",      "partition_ms", "isolate_ms",
+      "clog_ms",      "coup_percent", "sync_error_ms", "disk_full_ms", "disk_hang_ms",
+      "bit_flip_ms",  "small_disks",  "rot_ms",        "file_rot_ms",  "record_rot_ms",
+      "wrong_clocks", "member_ms",    "upgrade_at_ms", "flag_ms",      "upload_ms",
+      "compress_ms",  "erase_ms",     "retention_ms",  "cap_segments", "undo_ms",
+      "standbys",     "manage_ms",    "keyed_ms",      "topic_ms",     "workers",
+      "backup_ms"};
   using name_pair = std::pair<std::string_view, std::string_view>;
   std::set<name_pair> met;
   for (std::uint64_t seed = 1; seed <= 5000; ++seed) {

@@ -234,11 +234,16 @@ void node::flip_rot() {
   }
 }
 
-void node::mend_tables() const {
-  if (!rotten_tables) return;
+bool node::mend_tables() const {
+  if (!rotten_tables) return true;
+  bool is_whole = true;
   const auto tables = store->streams()->tables();
-  for (const auto& table : tables->files)
-    static_cast<void>(streams->repair(record_offset(table->begin)));
+  for (const auto& table : tables->files) {
+    const record_offset begin(table->begin);
+    static_cast<void>(streams->repair(begin));  // if it mends the table, it reads no records
+    is_whole &= streams->repair(begin).ok();
+  }
+  return is_whole;
 }
 
 std::string node::describe() const {

@@ -63,8 +63,8 @@ public:
 
   /// Flips all rotten bits: one call undoes the damage, the next restores it.
   void flip_rot();
-  /// Does what the next read of each table would cause.
-  void mend_tables() const;
+  /// Does what the next read of each table would cause. True: none is damaged any more.
+  bool mend_tables() const;
 
   /// As for a start at this moment.
   [[nodiscard]] node_config config() const;
@@ -94,6 +94,7 @@ public:
   bool ruined = false;          ///< that bit keeps it from starting
   std::vector<rotten_bit> rot;  ///< not repaired yet
   bool rotten_tables = false;   ///< a run table was damaged at some time
+  bool rotten_records = false;  ///< so were the records of one, which only a peer can give back
 
   // What would survive a power cut, as raft_checks.hpp has last seen it.
   durable_log durable;

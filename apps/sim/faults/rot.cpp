@@ -37,16 +37,19 @@ bool damage_entry(node& n, log_index wanted, testing::sim_random& random) {
 
 void rot::draw(swarm& s, dice& d) {
   s.set(opt::rot_ms, d.sometimes(3, 50, 2000));
+  s.set(opt::record_rot_ms, d.sometimes(3, 200, 3000));
   s.set(opt::file_rot_ms, d.sometimes(3, 50, 2000));
 }
 
 void rot::start() {
   every(opt::rot_ms, [this] { rot_entry(); });
+  every(opt::record_rot_ms, [this] { rot_record(); });
   every(opt::file_rot_ms, [this] { rot_file(); });
 }
 
 void rot::configure(const node& /*n*/, node_config& config) const {
   config.repairs = has(opt::rot_ms);
+  config.knows_peers |= has(opt::record_rot_ms);
 }
 
 bool rot::has_good_copy(log_index entry, const node& but) const {
@@ -63,10 +66,38 @@ void rot::rot_entry() {
   if (scrubber.last_index().value() == 0) return;
   const log_index wanted(1 + random_.below(scrubber.last_index().value()));
   if (is_rotten(n, wanted) || !has_good_copy(wanted, n)) return;
-  damage_entry(n, wanted, random_);
+  entries_ += damage_entry(n, wanted, random_) ? 1 : 0;
 }
 
-// Spares the records of cleaned segments, and files without a complete copy.
+void rot::rot_record() {
+  node& n = cluster_.nodes[0];
+  if (!n.up()) return;
+  const auto tables = n.store->streams()->tables();
+  if (tables->files.empty()) return;
+  const storage::run_file& table = *tables->files[random_.below(tables->files.size())];
+  if (!table.info.cleaned || table.info.table_at() == 0 || !n.disk.exists(table.path)) return;
+  const std::uint64_t size = std::min(table.info.table_at(), n.disk.bytes(table.path).size());
+  if (size == 0) return;
+  const std::uint64_t at = random_.below(size);
+  n.disk.flip_bit(table.path, at, static_cast<unsigned>(random_.below(8)));
+  n.rotten_tables = n.rotten_records = true;
+  ++records_;
+  n.note("a record rots: in the file from position, byte", table.begin, at);
+}
+
+void rot::settle() {
+  const node& n = cluster_.nodes[0];
+  if (!n.rotten_records) return;
+  cluster_.run_until("waits until no record is damaged",
+                     [&n] { return n.up() && n.mend_tables(); });
+}
+
+void rot::count(counters& to) const {
+  if (entries_ + records_ + files_ != 0)
+    to.add("rot", {{"entries", entries_}, {"records", records_}, {"files", files_}});
+}
+
+// Spares files without a complete copy.
 void rot::rot_file() {
   node& n = any_node();
   const actors::stream_files files(n.disk, k_log_directory);
@@ -93,6 +124,7 @@ void rot::rot_file() {
   if (how == 2) n.disk.resize_file(path, at);
   if (how == 3) n.disk.erase_file(path);
   n.rotten_tables = n.rotten_tables || is_table;
+  ++files_;
   n.note("a file of the streams is damaged: how, byte", how, at);
 }
 

@@ -1,5 +1,5 @@
-// Bit rot on running nodes. They must repair their entries from other nodes, and mend the other
-// files of their streams alone.
+// Bit rot on running nodes. They must get damaged entries and records from other nodes, and mend
+// the other files of their streams alone.
 #pragma once
 
 #include "apps/sim/cluster/part.hpp"
@@ -8,6 +8,8 @@ namespace cairn::sim {
 namespace opt {
 
 inline constexpr option rot_ms{"rot_ms"};  ///< a bit flips in an entry that another node has
+/// A bit flips in the records of a cleaned segment. Only on the first node, so others have them.
+inline constexpr option record_rot_ms{"record_rot_ms"};
 /// A run table, a state file or a manifest is damaged or removed.
 inline constexpr option file_rot_ms{"file_rot_ms"};
 
@@ -23,12 +25,20 @@ public:
   using part::part;
 
   void start() override;
+  /// Finds the damaged records, as the scrubber would, and waits for their repair.
+  void settle() override;
+  void count(counters& to) const override;
   void configure(const node& n, node_config& config) const override;
 
 private:
   void rot_entry();
+  void rot_record();
   void rot_file();
   [[nodiscard]] bool has_good_copy(log_index entry, const node& but) const;
+
+  std::uint64_t entries_ = 0;
+  std::uint64_t records_ = 0;
+  std::uint64_t files_ = 0;
 };
 
 }  // namespace cairn::sim

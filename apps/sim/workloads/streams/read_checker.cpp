@@ -9,7 +9,7 @@ namespace cairn::sim {
 // A node mends a table during the read, unless it cannot write.
 bool read_checker::may_find_damage(const node& n) const {
   const swarm& s = cluster_.options;
-  return n.flipped || !n.rot.empty() ||
+  return n.flipped || !n.rot.empty() || n.rotten_records ||
          (n.rotten_tables &&
           (s[opt::disk_full_ms] + s[opt::sync_error_ms] != 0 || n.capacity_bytes));
 }

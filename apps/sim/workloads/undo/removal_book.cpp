@@ -17,7 +17,8 @@ constexpr std::uint64_t k_window_slack_ms = 250;
 /// may rebuild packs with holes, but a pack that is merely lost ends no removal.
 bool may_end_early(const swarm& s) {
   constexpr std::array k_causes{&opt::cap_segments, &opt::small_disks, &opt::disk_full_ms,
-                                &opt::bit_flip_ms,  &opt::rot_ms,      &opt::own_bucket};
+                                &opt::bit_flip_ms,  &opt::rot_ms,      &opt::record_rot_ms,
+                                &opt::own_bucket};
   return !has_true_time(s) ||
          std::ranges::any_of(k_causes, [&s](const option* cause) { return s[*cause] != 0; });
 }

@@ -157,7 +157,8 @@ void undo_operator::check_member(node& n) {
 void undo_operator::undo_under_faults() {
   const bool or_ended = random_.one_in(8);
   if (book_.all().empty() || (!or_ended && book_.oldest() == nullptr)) return;
-  const bool may_have_damage = has(opt::bit_flip_ms) || has(opt::rot_ms) || has(opt::file_rot_ms);
+  const bool may_have_damage =
+      has(opt::bit_flip_ms) || has(opt::rot_ms) || has(opt::file_rot_ms) || has(opt::record_rot_ms);
   bool lacks_page = false;
   const auto read = [&](const read_request& request) {
     auto page = pages_.read(request);
