@@ -1,0 +1,180 @@
+#include "apps/backup/plan/verdict.hpp"
+
+#include "storage/base/topic.hpp"
+
+namespace cairn::backup {
+namespace {
+
+constexpr std::string_view k_cleaned =
+    "records may have been removed before a backup could copy them";
+constexpr std::string_view k_compacted =
+    "compaction may have removed records that were the latest of their key at that point";
+constexpr std::string_view k_purged =
+    "deleted keys may come back, because tombstones were purged before a backup could copy them";
+constexpr std::string_view k_undecided =
+    "the backups do not show which transactions were aborted among deleted or trimmed records";
+constexpr std::string_view k_unlisted =
+    "a backup with --prefix lacks the records of streams that were deleted before it ran";
+constexpr std::string_view k_trim_lost =
+    "records may have been trimmed before that point, but the backups do not show when";
+
+/// What must be proved of a stream, so that the offsets [first, next) are what it had at the point.
+struct proofs {
+  const evidence& known;
+  const proto::saved_stream& row;
+  const unix_ms created_ms;
+  const std::uint64_t id = row.id;
+  const stream_evidence& seen = known.of(id);
+  const stream_trail has = seen.trail.value_or(stream_trail{});
+  const proto::saved_stream* const survivor = known.survivor(id);
+  const std::uint64_t first = std::max(has.from, has.trimmed_to);
+  const std::uint64_t next = std::max(has.to, has.trimmed_to);
+
+  [[nodiscard]] bool were_records_copied() const {
+    return !seen.is_unlisted || known.later.source.prefix.empty();
+  }
+
+  /// No round has replaced a record by one that was open at the point, or later.
+  [[nodiscard]] bool has_latest_values() const {
+    const auto mark = known.later.compact_to.find(id);
+    if (mark == known.later.compact_to.end()) return !seen.has_gaps;
+    const auto open =
+        known.undone.open.first_in({id, has.trimmed_to, next - has.trimmed_to, 0, 0, {}});
+    return mark->second <= (open ? open->first : next);
+  }
+
+  /// No value of the earlier backup has a tombstone that neither backup has as committed.
+  [[nodiscard]] bool has_tombstones() const {
+    const auto purged = known.later.purged_offset.find(id);
+    if (purged == known.later.purged_offset.end() || row.bounds.lowest == row.bounds.next)
+      return true;
+    return purged->second <= row.bounds.next.value() &&
+           !known.earlier.open.first_in({id, 0, purged->second, 0, 0, {}});
+  }
+
+  [[nodiscard]] bool knows_aborts() const {
+    const std::uint64_t end = std::min(next, known.decided_from(id));
+    return known.undone.has_all_aborts || first >= end ||
+           (!seen.has_undecided &&
+            !known.earlier.open.first_in({id, first, end - first, 0, 0, {}}));
+  }
+
+  /// If the first record after the point follows on, none before it is missing at the end.
+  [[nodiscard]] bool has_end() const {
+    if (seen.continues_at)
+      return seen.continues_at == next || (seen.has_gaps && seen.continues_at < next);
+    return survivor != nullptr ? survivor->bounds.next.value() <= next : !known.is_cleaned;
+  }
+
+  [[nodiscard]] bool has_start() const { return !known.is_cleaned || has.from <= has.trimmed_to; }
+
+  [[nodiscard]] bool knows_trims() const {
+    return created_ms > known.lost_until_ms ||
+           (survivor != nullptr && survivor->bounds.lowest.value() <= first);
+  }
+};
+
+/// Each proof, with the reason for a doubt without it.
+constexpr std::array<std::pair<bool (proofs::*)() const, std::string_view>, 7> k_proofs{{
+    {&proofs::were_records_copied, k_unlisted},
+    {&proofs::has_latest_values, k_compacted},
+    {&proofs::has_tombstones, k_purged},
+    {&proofs::knows_aborts, k_undecided},
+    {&proofs::has_end, k_cleaned},
+    {&proofs::has_start, k_cleaned},
+    {&proofs::knows_trims, k_trim_lost},
+}};
+
+/// True if the two are neighbouring partitions, and one command has probably created both. That is
+/// a guess for streams that no list has.
+bool is_twin(const proto::saved_stream& s, bool is_unlisted, const proto::saved_stream& before) {
+  const std::string_view topic = first_partition_of(s.name);
+  return topic != s.name && s.id == before.id + 1 && topic == first_partition_of(before.name) &&
+         (is_unlisted || s.created_ms == before.created_ms);
+}
+
+/// True if each id that was given out between the backups is that of a listed stream, or of one
+/// whose deletion was seen. Where ids jump, this cannot tell.
+bool knows_all_ids(const evidence& known) {
+  const std::uint64_t before = known.earlier.cluster.last_stream_id;
+  const auto& listed = known.later.streams;
+  auto count = static_cast<std::uint64_t>(std::distance(listed.upper_bound(before), listed.end()));
+  for (auto one = known.streams.upper_bound(before); one != known.streams.end(); ++one)
+    count += one->second.is_deleted && !listed.contains(one->first) ? 1 : 0;
+  return before + count == known.later.cluster.last_stream_id;
+}
+
+}  // namespace
+
+stream_judge::stream_judge(const evidence& known) : known_(known) {
+  for (const auto& [id, one] : known.streams) {
+    if (one.trail) newest_seen_ = id;
+  }
+}
+
+// For a position, a stream that was created in the millisecond of the next run counts as older,
+// unless its first record comes later.
+bool stream_judge::was_created(const proto::saved_stream& s) const {
+  const unix_ms by_ms = known_.created_by_ms();
+  if (known_.point.time_ms || s.created_ms != by_ms + 1) return s.created_ms <= by_ms;
+  return known_.of(s.id).continues_at != 0U;
+}
+
+// True if a command before the position may have created it in the millisecond of the next run.
+bool stream_judge::may_be_older(const proto::saved_stream& s) const {
+  return !known_.point.time_ms && s.created_ms - 1 == known_.end_ms &&
+         (known_.runs_end < known_.end || known_.reached_ms >= s.created_ms);
+}
+
+verdict stream_judge::judge(const proto::saved_stream& s) {
+  CAIRN_CHECK(s.id > last_.id, "stream {} is judged after stream {}", s.id, last_.id);
+  const stream_evidence& seen = known_.of(s.id);
+  const bool has_twin = is_twin(s, seen.is_unlisted, last_);
+  const bool follows_restored = std::exchange(last_is_restored_, false);
+  last_.id = s.id;
+  last_.name = s.name;
+  last_.created_ms = s.created_ms;
+  verdict absent{.is = verdict::finding::absent};
+  if (!seen.trail && seen.is_restored_later) return absent;
+
+  // Ids also date the streams whose time of creation no list has.
+  const bool is_created = s.id <= newest_seen_ || (has_twin ? follows_restored : was_created(s));
+  const bool is_name_free = !restored_.contains(s.name);
+  const bool existed = seen.trail || (is_created && is_name_free);
+  if (known_.survivor(s.id) != nullptr && !existed) {
+    is_past_point_ |= !is_created && !may_be_older(s);
+    absent.may_be_empty = !is_past_point_ && is_name_free;
+    return absent;
+  }
+  if (seen.trail ? seen.trail->deleted : !existed && is_past_point_) return absent;
+
+  const proofs stream{known_, s,
+                      existed && s.created_ms == INT64_MAX ? known_.reached_ms : s.created_ms};
+  verdict found{.is_restored = existed,
+                .bounds = {record_offset(stream.first), record_offset(stream.next)},
+                .created_ms = stream.created_ms};
+  if (existed) restored_.insert(s.name);
+  last_is_restored_ = existed;
+  for (const auto& [holds, reason] : k_proofs) {
+    if (std::invoke(holds, stream)) continue;
+    found.reason = reason;
+    return found;
+  }
+  found.is = existed ? verdict::finding::exact : verdict::finding::absent;
+  found.may_be_empty = !existed && is_name_free;
+  return found;
+}
+
+bool is_undated(const evidence& known, std::uint64_t id) {
+  return known.of(id).restored_at == known.reached;
+}
+
+bool may_lack_streams(const evidence& known) {
+  const auto is_after_point = [&known](const lost_events& some) {
+    return known.point.time_ms ? some.reach(known.reached, *known.point.time_ms + 1)
+                               : some.reach(known.end, known.reached_ms);
+  };
+  return std::ranges::any_of(known.lost, is_after_point) && !knows_all_ids(known);
+}
+
+}  // namespace cairn::backup

@@ -1,0 +1,47 @@
+// Says what each stream was at the point of a restore. Doubt is the default: a stream is exact only
+// if the evidence proves each thing that could be wrong with it. Pure. Private to apps/backup.
+#pragma once
+
+#include "apps/backup/plan/evidence.hpp"
+
+namespace cairn::backup {
+
+struct verdict {
+  enum class finding : std::uint8_t { doubtful, exact, absent };
+
+  finding is = finding::doubtful;
+  std::string_view reason{};  ///< of a doubt; for restore_plan::doubtful
+  bool is_restored = false;   ///< one that is in doubt may be, or not; one that is exact is
+  bool may_be_empty = false;  ///< it is absent, but may have existed without records
+  // If it is restored.
+  log_range bounds{};
+  unix_ms created_ms = 0;
+};
+
+/// Ids rise, so the verdict on one stream depends on those before it.
+class stream_judge {
+public:
+  /// `known` outlives it, and does not change.
+  explicit stream_judge(const evidence& known);
+
+  /// `s` is the earlier row of a stream, or else the later one. @pre each call has a higher id.
+  [[nodiscard]] verdict judge(const proto::saved_stream& s);
+
+private:
+  [[nodiscard]] bool was_created(const proto::saved_stream& s) const;
+  [[nodiscard]] bool may_be_older(const proto::saved_stream& s) const;
+
+  const evidence& known_;
+  std::uint64_t newest_seen_ = 0;  // the highest id with a trail
+  bool is_past_point_ = false;     // a stream so far was surely created after it
+  name_set restored_;
+  proto::saved_stream last_;  // only its id, name and time of creation
+  bool last_is_restored_ = false;
+};
+
+/// True if an earlier restore may have written the stream before or after the point in time.
+[[nodiscard]] bool is_undated(const evidence& known, std::uint64_t id);
+/// True if a stream may have been deleted after the point, of which not even the name is known.
+[[nodiscard]] bool may_lack_streams(const evidence& known);
+
+}  // namespace cairn::backup
