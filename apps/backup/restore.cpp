@@ -61,6 +61,7 @@ public:
     if (done) done = look();
     if (done) done = leave_out_existing();
     if (done) leave_out_partial_topics();
+    if (done && is_undo()) keep_lower_starts();
     if (done && !options_.dry_run) done = check_times();
     if (done && !options_.dry_run && !plan_.kafka.empty())
       done = require_kafka("Nothing was restored. The backup has Kafka topics or groups");
@@ -241,6 +242,24 @@ private:
     plan_.kafka.keep(is_planned);
   }
 
+  // Where a stream starts in a gap, the nodes may name different starts. So an undo that resumes
+  // reads from the start of its copy, as the first attempt would have. For a higher start, see
+  // has_lost_start().
+  void keep_lower_starts() {
+    for (auto& [id, s] : plan_.streams) {
+      const auto there = present_.find(id);
+      if (there != present_.end() && there->second.ours)
+        s.bounds.lowest = std::min(s.bounds.lowest, there->second.bounds.lowest);
+    }
+  }
+
+  /// Only after fill(). A copy that starts above the plan lacks nothing if only gaps lie between.
+  [[nodiscard]] bool has_lost_start(const proto::saved_stream& s, const existing& there) const {
+    const auto gaps = leading_gaps_.find(there.id);
+    return there.bounds.lowest > s.bounds.lowest &&
+           (gaps == leading_gaps_.end() || there.bounds.lowest.value() > gaps->second);
+  }
+
   // The list of streams does not show reserved names, but open() could not create those streams.
   void leave_out_reserved() {
     std::erase_if(plan_.streams, [this](const auto& row) {
@@ -266,7 +285,7 @@ private:
   void note_expiring() {
     for (const auto& [id, s] : plan_.streams) {
       const unix_ms end_ms = s.durable.expiry.at_ms;
-      if (present_[id].bounds.lowest > s.bounds.lowest || (end_ms != 0 && end_ms <= log_ms_))
+      if (has_lost_start(s, present_[id]) || (end_ms != 0 && end_ms <= log_ms_))
         summary_.expiring.insert(s.name);
     }
   }
@@ -391,6 +410,10 @@ private:
       const existing& there = present_[r.stream];
       r.stream = there.id;
       if (!r.is_gap()) positions_.pass_saved(r);
+      if (is_undo() && r.is_gap()) {
+        std::uint64_t& end = leading_gaps_.emplace(there.id, s.bounds.lowest.value()).first->second;
+        if (end == r.offset) end += r.count;
+      }
       if (r.sparse) gap_offsets_ += r.count - proto::spread_of(r).count;
       if (r.offset + r.count <= there.bounds.next.value()) return {};
       // The source of an undo may have been compacted since an earlier attempt. So its runs may end
@@ -419,7 +442,7 @@ private:
     bool has_expired = false;
     for (const auto& [id, s] : plan_.streams) {
       const existing& there = present_[id];
-      has_expired |= there.bounds.lowest > s.bounds.lowest;
+      has_expired |= has_lost_start(s, there);
       if (there.bounds.lowest < there.bounds.next)
         read.add({there.id, there.bounds.lowest.value(), there.bounds.next.value()});
     }
@@ -524,6 +547,7 @@ private:
   position_map positions_;
   std::uint64_t gap_offsets_ = 0;
   std::unordered_map<std::uint64_t, std::uint64_t> copied_before_;  // offsets, by id in the cluster
+  std::unordered_map<std::uint64_t, std::uint64_t> leading_gaps_;   // their ends, likewise
   // These use the stream ids of the backup.
   std::unordered_map<std::string, std::uint64_t> ids_;
   std::unordered_map<std::uint64_t, existing> present_;
@@ -546,26 +570,6 @@ error purged_meanwhile(const std::string& stream) {
   return {errc::not_found, fmt::format("the source of '{}' was compacted meanwhile, so deleted "
                                        "keys could come back; start again",
                                        stream)};
-}
-
-result<std::optional<deletion>> last_deletion(target& from, const manifest& backup,
-                                              const std::string& prefix) {
-  std::optional<deletion> found;
-  const auto look = [&](proto::backup_page& page) {
-    for (const proto::saved_run& r : page.runs) {
-      const auto event = event_of(r);
-      if (event && !event->is<proto::op::trim>() && event->stream.starts_with(prefix) &&
-          first_partition_of(event->stream) == event->stream)
-        found = {std::string(event->stream), r.position, r.time_ms};
-    }
-    return status();
-  };
-  const auto parcels =
-      std::span(backup.records).last(std::min<std::size_t>(backup.records.size(), 64));
-  for (auto p = parcels.rbegin(); p != parcels.rend() && !found; ++p) {
-    if (auto read = read_parcels(from, backup, {&*p, 1}, look); !read) return read.error();
-  }
-  return found;
 }
 
 result<restore_summary> restore(const cluster_access& cluster, target& from, restore_plan plan,

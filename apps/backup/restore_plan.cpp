@@ -163,6 +163,26 @@ result<restore_plan> plan_restore(target& from, const restore_point& point,
   return plan;
 }
 
+result<std::optional<deletion>> last_deletion(target& from, const manifest& backup,
+                                              const std::string& prefix) {
+  std::optional<deletion> found;
+  const auto look = [&](proto::backup_page& page) {
+    for (const proto::saved_run& r : page.runs) {
+      const auto event = event_of(r);
+      if (event && !event->is<proto::op::trim>() && event->stream.starts_with(prefix) &&
+          first_partition_of(event->stream) == event->stream)
+        found = {std::string(event->stream), r.position, r.time_ms};
+    }
+    return status();
+  };
+  const auto parcels =
+      std::span(backup.records).last(std::min<std::size_t>(backup.records.size(), 64));
+  for (auto p = parcels.rbegin(); p != parcels.rend() && !found; ++p) {
+    if (auto read = read_parcels(from, backup, {&*p, 1}, look); !read) return read.error();
+  }
+  return found;
+}
+
 status limit_plan(restore_plan& plan, const std::string& prefix) {
   if (const std::size_t mark = prefix.find(k_partition_mark); mark != std::string::npos)
     return error{errc::invalid_argument,

@@ -111,5 +111,46 @@ TEST_CASE_FIXTURE(gapped_backups, "an undo doubts replaced keys behind an open f
   CHECK(plan_undo(old.access(), {"kept"})->doubtful.size() == 1);
 }
 
+TEST_CASE_FIXTURE(gapped_backups, "an undo resumes on a node that names another start in a gap") {
+  const std::string undo_for_an_hour =
+      proto::encode_patch({{setting_number("undo_ms").value(), 3'600'000}});
+  old.write({.what = proto::op::patch_settings{undo_for_an_hour}});
+  create({.compact = 1});
+  writer.put("a");
+  writer.put("a");
+  writer.put("ab");
+  old.compact();
+  old.write({"kept", proto::op::trim{4}});
+  const auto undo_from = [this](std::uint64_t start, const cluster_access& cluster) {
+    undo_plan made = *plan_undo(old.access(), {"kept"});
+    made.streams.at(2).bounds.lowest = record_offset(start);
+    return undo(cluster, std::move(made), {.prefix = {}, .as = "copy"}, pace);
+  };
+  cluster_access cut_off = old.access();
+  cut_off.write = [write = cut_off.write](std::string_view bytes) -> status {
+    if (proto::decode_page({nullptr, as_byte_span(bytes)})->step == proto::restore_step::fill)
+      return error{errc::unavailable, "cut off"};
+    return write(bytes);
+  };
+  const auto resumed = [&](std::uint64_t first, std::uint64_t second) {
+    REQUIRE(undo_from(first, cut_off).code() == errc::unavailable);
+    return undo_from(second, old.access());
+  };
+  const auto check_whole = [](const result<restore_summary>& done) {
+    REQUIRE_MESSAGE(done.ok(), done.error().detail);
+    CHECK(done->records == 2);
+    CHECK(done->expiring.empty());
+  };
+  SUBCASE("a higher one") {
+    check_whole(resumed(0, 2));
+  }
+  SUBCASE("a lower one") {
+    check_whole(resumed(2, 0));
+  }
+  SUBCASE("but not if the copy lacks a record") {
+    CHECK(resumed(3, 0).code() == errc::not_found);
+  }
+}
+
 }  // namespace
 }  // namespace cairn::backup
