@@ -8,6 +8,11 @@
 namespace cairn::sim {
 namespace {
 
+/// An entry that deletes the stream leaves no `lowest`, but it may trim the stream first.
+std::uint64_t lowest_at(const cluster_past::stream& s, std::uint64_t position) {
+  return std::max(s.lowest.at(position), s.trimmed.at(position));
+}
+
 /// Judges one stream of the old cluster. The functions return what is wrong with it.
 class stream_judge {
 public:
@@ -15,7 +20,7 @@ public:
       : claim_(claim),
         was_(past.streams().at(id)),
         all_(*past.records().find(id)),
-        lowest_(claim.of_history ? all_.lowest : was_.lowest.at(claim.position)),
+        lowest_(claim.of_history ? all_.lowest : lowest_at(was_, claim.position)),
         next_(all_.offset_at(claim.position)) {}
 
   [[nodiscard]] std::string check_absent() const {
