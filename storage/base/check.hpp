@@ -27,12 +27,3 @@ void set_check_printer(check_printer printer);
       ::cairn::check_failed(__FILE__, __LINE__, #condition, ::fmt::format(__VA_ARGS__)); \
     }                                                                                    \
   } while (false)
-
-/// As CAIRN_CHECK, for checks that cost more than O(1): only in debug and sanitizer builds.
-#ifdef CAIRN_DEBUG_CHECKS
-#define CAIRN_DCHECK(condition, ...) CAIRN_CHECK(condition, __VA_ARGS__)
-#else
-#define CAIRN_DCHECK(condition, ...) \
-  do {                               \
-  } while (false)
-#endif
