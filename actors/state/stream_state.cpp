@@ -65,7 +65,7 @@ status stream_state::apply(const raft::entry& e, applied_entry& out,
   out.changed.clear();
   out.void_bytes = 0;
   out.may_expire = false;
-  tables_.doomed.clear();
+  tables_.deaths.begin_entry();
   tables_.streams.begin_entry(e);
   tables_.journal.begin_write(e.base_offset.value());
   tables_.identities.forget_old(e.timestamp_ms, tables_.streams.clock().known().leapt_to_ms);

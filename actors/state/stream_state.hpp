@@ -94,8 +94,7 @@ public:
   [[nodiscard]] record_offset dead_below() const { return applied().dead_below; }
   /// The last entry that may have a worker's error text, of those applied since loading.
   [[nodiscard]] log_index last_error_entry() const { return tables_.last_error_entry; }
-  /// Increases when runs may have died for a reason other than their stream's retention.
-  [[nodiscard]] std::uint64_t deaths() const { return tables_.deaths; }
+  [[nodiscard]] std::uint64_t deaths() const { return tables_.deaths.count(); }
   /// Increases when defaults change, a stream is closed, a restore opens streams, or a round
   /// begins.
   [[nodiscard]] std::uint64_t revisions() const { return tables_.revisions; }

@@ -73,7 +73,7 @@ status applied_streams::apply(const raft::entry& e, std::vector<append_outcome>&
     changes_.emplace_back(e.base_offset, name);
   for (; changes_.size() > k_changes_max; changes_.pop_front())
     changes_from_ = changes_.front().first.next();
-  for (const death& one : state_->tables().doomed)
+  for (const death& one : state_->tables().deaths.of_entry())
     deaths_.emplace_back(e.index, one);
   for (; deaths_.size() > k_deaths_max; deaths_.pop_front())
     deaths_after_ = deaths_.front().first;

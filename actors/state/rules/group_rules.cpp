@@ -176,10 +176,8 @@ append_outcome apply_transaction(state_tables& state, std::string_view body, con
     if (s == nullptr) continue;
     if (!part.group().empty() && c.end().commits()) put_offset(state, *s, part, done.owner, at);
     if (!part.has_first_position()) continue;
-    if (!c.end().commits()) {
-      ++state.deaths;
-      state.doomed.push_back({stream_filter::of(s->id), part.first_position()});
-    }
+    if (!c.end().commits())
+      state.deaths.report({stream_filter::of(s->id), part.first_position()}, death_kind::other);
     at.wake(s->name);
     state.subscriptions.released(s->name, s->id, at.position, at.out.changed);
   }

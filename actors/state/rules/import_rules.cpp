@@ -176,7 +176,8 @@ append_outcome open_import(state_tables& state, const proto::saved_stream& saved
   if (s->limited) s->limited->floor.offset = s->next_offset;
   s->importing = true;
   // The cluster's retention must spare it from the first record on.
-  configure_stream(state, *s, {.compact = saved.settings.compact != 0 && !s->durable ? 1U : 0U});
+  configure_stream(state, *s, {.compact = saved.settings.compact != 0 && !s->durable ? 1U : 0U},
+                   death_kind::retention);
   state.compaction.follow(s->id);
   state.cursors.put(*s, mark, {});
   hold_for_undo(state, *s, mark);
@@ -234,7 +235,7 @@ append_outcome finish_import(state_tables& state, const proto::saved_stream& sav
   if (saved.cursors.size() > cursor_table::k_stream_cursors_max)
     return cannot_restore(saved.name, "it has too many cursors", errc::limit_reached);
   if (auto refused = refuse_settings(s, saved.settings)) return *std::move(refused);
-  remove_import_mark(state, *s);
+  remove_import_mark(state, *s, death_kind::other);
   for (const cursor_info& one : saved.cursors) {
     // A committed offset is there already, and may be beyond the end.
     if (state.groups.commit_of(s->id, one.name) == nullptr)
@@ -253,9 +254,8 @@ append_outcome finish_import(state_tables& state, const proto::saved_stream& sav
     s->durable->used_ms = state.streams.applied().timestamp_ms;
     s->ensure_limits();
   }
-  configure_stream(state, *s, settings);
+  configure_stream(state, *s, settings, death_kind::other);
   state.streams.expiries().follow(*s);
-  ++state.deaths;
   return {};
 }
 

@@ -47,14 +47,15 @@ std::optional<append_outcome> refuse_settings(const stream_row* s,
 stream_row& create_stream(state_tables& state, std::string_view name,
                           const stream_settings& settings, subject_id owner) {
   stream_row& s = state.streams.add(name, owner);
-  configure_stream(state, s, settings);
+  configure_stream(state, s, settings, death_kind::retention);
   return s;
 }
 
-void configure_stream(state_tables& state, const stream_row& s, const stream_settings& settings) {
+void configure_stream(state_tables& state, const stream_row& s, const stream_settings& settings,
+                      death_kind kind) {
   const stream_settings before = s.settings();
   if (!state.streams.configure(s, settings)) return;
-  state.doom(s);
+  state.deaths.report(runs_of(s), kind);
   state.retention.configured(s, before);
   state.compaction.follow(s.id);
 }
@@ -63,7 +64,8 @@ void trim_stream(state_tables& state, const stream_row& s, std::uint64_t before_
                  const write_step& at) {
   CAIRN_CHECK(state.streams.floor_of(s).offset < before_offset && before_offset <= s.next_offset,
               "stream {} cannot be trimmed at {}", s.id, before_offset);
-  state.doom(s, state.streams.floor_of(s).offset, before_offset);
+  state.deaths.report(runs_of(s, state.streams.floor_of(s).offset, before_offset),
+                      death_kind::other);
   state.streams.edit(s).ensure_limits().floor.offset = before_offset;
   state.compaction.follow(s.id);
   state.subscriptions.removed(s.name, s.id, before_offset, false, at.out.changed);
@@ -72,7 +74,7 @@ void trim_stream(state_tables& state, const stream_row& s, std::uint64_t before_
 
 void remove_stream(state_tables& state, const stream_row& s, const write_step& at) {
   const std::uint64_t id = s.id;
-  state.doom(s);
+  state.deaths.report(runs_of(s), death_kind::counted);
   add_event(state, s, at);
   const bool held_readers = state.transactions.first_open_position(id).has_value();
   state.journal.removes(s, last_facts_of(state, s));
@@ -92,11 +94,11 @@ void remove_stream(state_tables& state, const stream_row& s, const write_step& a
   state.streams.erase(s);
 }
 
-void remove_import_mark(state_tables& state, const stream_row& s) {
+void remove_import_mark(state_tables& state, const stream_row& s, death_kind kind) {
   const auto mark = state.cursors.all().lower_bound({s.id, std::string(proto::k_restore_mark)});
   s.importing = false;
   state.kept.release(s.id);
-  state.doom(s);
+  state.deaths.report(runs_of(s), kind);
   if (s.is_counted()) state.retention.stored(s);
   state.compaction.follow(s.id);
   ++state.revisions;

@@ -13,13 +13,14 @@ namespace cairn::actors {
 stream_row& create_stream(state_tables& state, std::string_view name,
                           const stream_settings& settings, subject_id owner);
 /// @pre refuse_settings() does not object.
-void configure_stream(state_tables& state, const stream_row& s, const stream_settings& settings);
+void configure_stream(state_tables& state, const stream_row& s, const stream_settings& settings,
+                      death_kind kind);
 /// @pre the offset is above the stream's floor, and not beyond its end.
 void trim_stream(state_tables& state, const stream_row& s, std::uint64_t before_offset,
                  const write_step& at);
 /// Destroys `s`.
 void remove_stream(state_tables& state, const stream_row& s, const write_step& at);
 /// Ends its restore, so that it takes appends.
-void remove_import_mark(state_tables& state, const stream_row& s);
+void remove_import_mark(state_tables& state, const stream_row& s, death_kind kind);
 
 }  // namespace cairn::actors

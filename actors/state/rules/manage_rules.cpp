@@ -37,16 +37,15 @@ append_outcome change_settings(state_tables& state, const stream_row& s,
     row.set_revision(row.revision() + 1);
     state.streams.put_topic(s.id, std::move(row));
     for (const stream_row* const partition : state.streams.partitions_of(s))
-      state.doom(*partition);
+      state.deaths.report(runs_of(*partition), death_kind::retention);
   }
   if (changed(before) == before) {
     removal.finish();  // its topic may no longer be spared
     return {};
   }
   for (const stream_row* const partition : state.streams.partitions_of(s))
-    configure_stream(state, *partition, changed(partition->settings()));
+    configure_stream(state, *partition, changed(partition->settings()), death_kind::other);
   removal.finish();
-  ++state.deaths;
   return {};
 }
 
@@ -86,11 +85,10 @@ append_outcome manage_existing(state_tables& state, const stream_row& s, const p
     // This abandons its restore, as deleting does for other streams.
     if (s.importing && s.name == k_default_stream) {
       state.kept.give_up(s.id);
-      remove_import_mark(state, s);
+      remove_import_mark(state, s, death_kind::retention);
     }
     if (trim->before_offset <= state.streams.floor_of(s).offset) return {.replayed = true};
     trim_stream(state, s, trim->before_offset, at);
-    ++state.deaths;
   } else {
     const auto* const expire = c.as<op::expire>();
     CAIRN_CHECK(expire != nullptr || removes, "no rule for commands of kind {}", c.what.index());
@@ -98,7 +96,6 @@ append_outcome manage_existing(state_tables& state, const stream_row& s, const p
     if (expire != nullptr && (due_ms == 0 || due_ms > expire->time_ms)) return {.replayed = true};
     keep_deleted(state, std::array{&s}, at);
     remove_stream(state, s, at);
-    state.note_counted_death();
   }
   return {};
 }

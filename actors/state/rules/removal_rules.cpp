@@ -126,7 +126,7 @@ void change_cluster_retention(state_tables& state, const v1::ClusterRetention& n
     *row.mutable_retention() = before;
     row.set_first_position(first);
     state.kept.add(std::move(row));
-    ++state.deaths;  // another row may have made way
+    state.deaths.report({.from = first, .end = position}, death_kind::other);
   }
   state.kept.set_retention(now);
 }
@@ -227,9 +227,8 @@ bool control_removals(state_tables& state, const log_control& control) {
   if (std::max(state.rules(), control.rules) < proto::k_cluster_version_undo ||
       !parse_row(control.removals, c))
     return false;
-  if (state.kept.end_through(log_index(c.ends_through()))) state.note_counted_death();
-  if (state.rules() >= proto::k_cluster_version_one_history && state.kept.end_named(c.ends()))
-    state.note_counted_death();
+  state.kept.end_through(log_index(c.ends_through()));
+  if (state.rules() >= proto::k_cluster_version_one_history) state.kept.end_named(c.ends());
   if (c.has_undo_ms()) state.kept.set_undo_ms(c.undo_ms());
   if (!c.has_retention()) return true;
   if (!state.kept.head().has_retention()) state.kept.set_retention(c.retention());  // no change

@@ -17,26 +17,21 @@
 
 namespace cairn::actors {
 
+/// The stream's runs at these offsets.
+[[nodiscard]] inline death runs_of(const stream_row& s, std::uint64_t first_offset = 0,
+                                   std::uint64_t end_offset = UINT64_MAX) {
+  const std::uint64_t end = s.next_offset != 0 ? s.last_position + 1 : 0;
+  return {stream_filter::of(s.id), 0, end, first_offset, end_offset};
+}
+
 /// A table knows only those above it. Its line here is enough to have it saved, loaded, and asked
 /// for due commands. Pure. Owner: one thread at a time.
 struct state_tables {
   explicit state_tables(const identity_limits& limits) : identities(all, limits) {}
 
   [[nodiscard]] std::uint64_t rules() const { return streams.rules(); }
-  /// For a deletion, or the end of a removal: usage has nothing to measure.
-  void note_counted_death() {
-    ++deaths;
-    ++counted_deaths;
-  }
 
-  /// Call it whenever a command changes which of these records are live, kept or spared.
-  void doom(const stream_row& s, std::uint64_t first_offset = 0,
-            std::uint64_t end_offset = UINT64_MAX) {
-    if (s.next_offset != 0)
-      doomed.push_back({stream_filter::of(s.id), 0, s.last_position + 1, first_offset, end_offset});
-  }
-
-  std::vector<death> doomed;  ///< by the last entry
+  death_log deaths;  ///< for this node's readers, since loading
   table_list all;
   access_table access{all};
   settings_table settings{all};
@@ -58,12 +53,10 @@ struct state_tables {
   quota_relief relief{all, streams, quotas, compaction};
   retention_table retention{all, streams, transactions, compaction};
   stream_facts view{streams, cursors, transactions, compaction};
-  removal_table kept{all, streams, doomed};
+  removal_table kept{all, streams, deaths};
   subscription_table subscriptions{all, view};  // last, because each slice looks at all of them
 
   // For this node's readers, since loading. See stream_state.
-  std::uint64_t deaths = 0;
-  std::uint64_t counted_deaths = 0;
   std::uint64_t revisions = 0;
   log_index last_error_entry;
 };

@@ -117,7 +117,7 @@ append_outcome put_topic(state_tables& state, const v1::KafkaCommand::Topic& to,
   for (std::uint32_t i = 0; i < row.partitions(); ++i) {
     const std::string name = partition_stream(to.stream(), i);
     if (const stream_row* const s = state.streams.find(name)) {
-      configure_stream(state, *s, settings);
+      configure_stream(state, *s, settings, death_kind::retention);
     } else {
       create_stream(state, name, settings, at.subject());
       at.wake(name);
@@ -126,10 +126,9 @@ append_outcome put_topic(state_tables& state, const v1::KafkaCommand::Topic& to,
   state.streams.put_topic(state.streams.find(to.stream())->id, std::move(row));
   for (const stream_row* const s : state.streams.partitions_of(*state.streams.find(to.stream()))) {
     state.compaction.follow(s->id);
-    state.doom(*s);
+    state.deaths.report(runs_of(*s), creates ? death_kind::retention : death_kind::other);
   }
   removal.finish();
-  if (!creates) ++state.deaths;
   return {};
 }
 
@@ -155,7 +154,6 @@ append_outcome remove_topic(state_tables& state, const proto::command& c, const 
     remove_stream(state, *s, part);
     ++part.position;
   }
-  state.note_counted_death();
   return {};
 }
 

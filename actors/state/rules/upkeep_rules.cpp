@@ -8,7 +8,8 @@ append_outcome apply_count(state_tables& state, const v1::RetentionCount& count)
   if (!state.retention.accept(count)) return {.replayed = true};
   const stream_row& s = *state.streams.find(count.stream_id());
   if (count.before_offset() > s.limited->floor.offset) {
-    state.doom(s, s.limited->floor.offset, count.before_offset());
+    state.deaths.report(runs_of(s, s.limited->floor.offset, count.before_offset()),
+                        death_kind::retention);
     state.streams.edit(s).limited->floor.offset = count.before_offset();
   }
   if (s.settings().compact != 0) state.compaction.counted(count);
@@ -29,7 +30,7 @@ void end_lost_removals(state_tables& state, const v1::HistoryCommand::Commit& c)
                                                     : std::ranges::any_of(row.streams(), is_there);
     return reaches_back && row.position() > c.pack().begin();
   };
-  if (state.kept.end_lost(has_lost)) state.note_counted_death();
+  state.kept.end_lost(has_lost);
 }
 
 }  // namespace
@@ -39,15 +40,14 @@ void apply_control(state_tables& state, const log_control& control) {
   const auto reaches = [&](std::uint64_t version) {
     return rules_before < version && version <= control.rules;
   };
-  if (const record_offset first = state.streams.applied().first_position; control.begin > first) {
-    ++state.deaths;
-    state.doomed.push_back({.from = first.value(), .end = control.begin.value()});
-  }
+  if (const record_offset first = state.streams.applied().first_position; control.begin > first)
+    state.deaths.report({.from = first.value(), .end = control.begin.value()}, death_kind::other);
   state.streams.follow(control);
   state.identities.use_rules(state.rules());
-  if (state.rules() != rules_before) state.doomed.emplace_back();
-  if (reaches(proto::k_cluster_version_settings) && state.streams.topics().spares_any())
-    ++state.deaths;                                    // the cap must count again
+  const bool cap_counts_again =
+      reaches(proto::k_cluster_version_settings) && state.streams.topics().spares_any();
+  if (state.rules() != rules_before)
+    state.deaths.report({}, cap_counts_again ? death_kind::other : death_kind::retention);
   if (reaches(proto::k_cluster_version_whole_copies))  // each member has had its own
     state.journal.start_anew(state.transactions.was_used());
   if (reaches(proto::k_cluster_version_undo)) {

@@ -283,10 +283,10 @@ void removal_table::give_up(std::uint64_t copy_id) {
   release(copy_id);
 }
 
-void removal_table::doom(const v1::RemovalRow& ended) {
-  if (ended.streams().empty()) doomed_.emplace_back();
+void removal_table::report_deaths(const v1::RemovalRow& ended) {
+  if (ended.streams().empty()) deaths_.report({}, death_kind::counted);
   for (const v1::KeptStream& s : ended.streams()) {
-    death& lost = doomed_.emplace_back(death{stream_filter::of(s.id())});
+    death lost{stream_filter::of(s.id())};
     if (has_deleted_streams(ended)) {
       lost.end = s.last_position() + 1;
     } else if (auto now = floor_of(s.id())) {
@@ -295,6 +295,7 @@ void removal_table::doom(const v1::RemovalRow& ended) {
       const std::uint64_t offset = std::exchange(now->offset, s.floor_offset());
       if (*now == floor_before(s)) lost.end_offset = offset;
     }
+    deaths_.report(lost, death_kind::counted);
   }
 }
 
@@ -304,7 +305,7 @@ void removal_table::end(std::uint64_t number) {
     const row_ptr row = rows_.at(number);
     rows_.erase(number);
     index_row(number, *row, false);
-    doom(*row);
+    report_deaths(*row);
     std::set<std::uint64_t> oldest;  // of what is left of its streams
     for (const v1::KeptStream& s : row->streams()) {
       for (const auto& other : rows_of(s.id())) {
@@ -324,15 +325,12 @@ void removal_table::end(std::uint64_t number) {
   }
 }
 
-bool removal_table::end_through(log_index entry) {
-  const bool ends_any = has_any_through(entry);
+void removal_table::end_through(log_index entry) {
   while (has_any_through(entry))
     end(all().begin()->first);
-  return ends_any;
 }
 
-bool removal_table::end_named(const v1::NamedRemovals& named) {
-  const std::size_t before = rows_.size();
+void removal_table::end_named(const v1::NamedRemovals& named) {
   const auto is_due = [&](auto it) {
     return it != ordinary_.end() && it->first <= named.begun_through();
   };
@@ -344,10 +342,9 @@ bool removal_table::end_named(const v1::NamedRemovals& named) {
     if (is_named) end(place.second);
     it = ordinary_.upper_bound(place);
   }
-  return rows_.size() < before;
 }
 
-bool removal_table::end_lost(const std::function<bool(const v1::RemovalRow&)>& have_lost) {
+void removal_table::end_lost(const std::function<bool(const v1::RemovalRow&)>& have_lost) {
   std::uint64_t last_entry = 0;
   for (const auto& [number, row] : all())
     last_entry = have_lost(*row) ? row->index() : last_entry;
@@ -356,7 +353,6 @@ bool removal_table::end_lost(const std::function<bool(const v1::RemovalRow&)>& h
     if (!is_held(number) || have_lost(*it->second)) end(number);
     it = all().upper_bound(number);
   }
-  return last_entry != 0;
 }
 
 void removal_table::put_head(state_rows& to) const {

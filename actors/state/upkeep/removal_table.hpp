@@ -42,11 +42,11 @@ public:
     bool is_held = false;
   };
 
-  /// All outlive it. `doomed` gets what it stops keeping.
-  removal_table(table_list& tables, const stream_table& streams, std::vector<death>& doomed)
+  /// All outlive it. `deaths` gets what it stops keeping.
+  removal_table(table_list& tables, const stream_table& streams, death_log& deaths)
       : state_table(tables, {row_subkind::removals}),
         streams_(streams),
-        doomed_(doomed),
+        deaths_(deaths),
         rows_(tables, row_subkind::removal),
         holds_(tables, row_subkind::undo_hold) {}
 
@@ -86,11 +86,10 @@ public:
   void set_retention(const v1::ClusterRetention& now) { *head_.mutable_retention() = now; }
   /// Never refuses. Above the limit, the subject with the most rows loses its oldest.
   void add(v1::RemovalRow row);
-  // These return true if any row has ended.
-  bool end_through(log_index entry);
-  bool end_named(const v1::NamedRemovals& named);
+  void end_through(log_index entry);
+  void end_named(const v1::NamedRemovals& named);
   /// Ends the rows that `have_lost` records, and the ordinary ones before those.
-  bool end_lost(const std::function<bool(const v1::RemovalRow&)>& have_lost);
+  void end_lost(const std::function<bool(const v1::RemovalRow&)>& have_lost);
 
   /// Holds the rows that the undo into this stream reads. Does nothing if its removal has ended.
   void hold(std::uint64_t copy_id, const proto::undo_mark& mark);
@@ -132,10 +131,10 @@ private:
   void extend_hold(std::uint64_t copy_id, std::uint64_t number);
   /// Also ends the rows that are of no use without it.
   void end(std::uint64_t number);
-  void doom(const v1::RemovalRow& ended);
+  void report_deaths(const v1::RemovalRow& ended);
 
   const stream_table& streams_;
-  std::vector<death>& doomed_;
+  death_log& deaths_;
   std::uint64_t rows_max_ = k_rows_max;
   v1::RemovalsRow head_;
   row_table<format> rows_;

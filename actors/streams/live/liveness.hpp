@@ -1,11 +1,11 @@
 // The one rule for which stored records are live. The cleaner, erasure, copies, packs, backups and
 // all reads ask here.
 //
-// A new reason for a record to be dead is stored in the applied state, which then raises
-// stream_state::deaths() and calls state_tables::doom(). If it takes the oldest records of a
-// stream, it becomes part of stream_table::floor_of(), and that is all. One that takes whole runs
-// goes into next_dead(), and leaves gaps. Replaced records are the exception: the state has no
-// keys, so see live_scan::remove_if().
+// A new reason for a record to be dead is stored in the applied state, which then calls
+// death_log::report(). If it takes the oldest records of a stream, it becomes part of
+// stream_table::floor_of(), and that is all. One that takes whole runs goes into next_dead(), and
+// leaves gaps. Replaced records are the exception: the state has no keys, so see
+// live_scan::remove_if().
 //
 // A dead record is *kept* while its removal can be undone. Files hold it, but no reader sees it.
 //

@@ -13,10 +13,6 @@ stream_usage usage_before(const storage::run& r, live_range range) {
   return {r.end_bytes() - bytes_in(r, range), range.first};
 }
 
-std::uint64_t unmeasured_deaths(const stream_state& state) {
-  return state.deaths() - state.tables().counted_deaths;
-}
-
 stream_usage usage_before(const storage::run& r) {
   return {r.bytes_before, r.offset + r.cut};
 }
@@ -33,8 +29,8 @@ bool has_tombstones_near_quota(const stream_state& state, const stream_row& s) {
 
 usage_meter::facts usage_meter::look() const {
   return store_.streams->with_state([this](const stream_state& state, const auto& tables) {
-    return facts{{unmeasured_deaths(state), tables->local_from, store_.streams->files_round(),
-                  state.quotas().near_mark()},
+    return facts{{state.tables().deaths.uncounted(), tables->local_from,
+                  store_.streams->files_round(), state.quotas().near_mark()},
                  store_.files.changes().tables,
                  state.applied(),
                  state.last_stream_id(),
