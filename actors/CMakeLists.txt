@@ -196,10 +196,33 @@ cairn_library(actors
   PCH <caf/event_based_actor.hpp> <caf/stateful_actor.hpp> <caf/response_promise.hpp>
       <fmt/format.h> <map> <string> <vector>)
 
-add_subdirectory(cluster)
-add_subdirectory(coordinator)
+# Membership rules, without actors: who may join, and how a change is planned.
+cairn_library(cluster KIND cold
+  SRCS cluster/roster.cpp
+  DEPS cairn::raft cairn::proto)
+
+# The actors for membership, consumer groups and operators' questions. They are one library, because
+# each unit spends most of its time on CAF's headers.
+cairn_library(control_actors KIND cold
+  SRCS
+    cluster/cluster_actor.cpp
+    cluster/cluster_changes.cpp
+    cluster/cluster_upgrade.cpp
+    cluster/join_actor.cpp
+    cluster/membership_actor.cpp
+    cluster/peer_requests.cpp
+    coordinator/coordinator_actor.cpp
+    inspect/inspect_actor.cpp
+    inspect/inspect_facts.cpp
+    inspect/inspect_kinds.cpp
+    inspect/inspect_question.cpp
+    inspect/trace_actor.cpp
+    inspect/trace_steps.cpp
+  DEPS cairn::actors cairn::cluster cairn::groups cairn::proto cairn::swim cairn::wire
+  PCH <caf/event_based_actor.hpp> <caf/stateful_actor.hpp> <caf/response_promise.hpp>
+      <fmt/format.h> <map> <string> <vector>)
+
 add_subdirectory(groups)
-add_subdirectory(inspect)
 add_subdirectory(raft)
 add_subdirectory(recorder)
 add_subdirectory(swim)

@@ -7,7 +7,7 @@ cairn_library(peer_hub
 cairn_library(gateway
   SRCS gateway/actor_backend.cpp gateway/actor_port.cpp gateway/actor_port_cluster.cpp
     gateway/actor_port_groups.cpp gateway/actor_port_reads.cpp gateway/port_consumers.cpp
-    gateway/applied_access.cpp gateway/used_key.cpp
+    gateway/used_key.cpp
   DEPS cairn::actors cairn::config_values cairn::net
   PCH <caf/actor_companion.hpp> <caf/send.hpp> <fmt/format.h> <functional> <map> <string> <vector>)
 
@@ -20,6 +20,7 @@ cairn_library(node KIND cold
   SRCS
     cairnd/accept_loss_command.cpp
     cairnd/anchored_env.cpp
+    cairnd/applied_access.cpp
     cairnd/client_ports.cpp
     cairnd/departure.cpp
     cairnd/dev_node.cpp
@@ -66,8 +67,7 @@ cairn_library(node KIND cold
     node/node_repair.cpp
     node/recorder_dumps.cpp
     cairnd/backup_schedule.cpp
-  DEPS cairn::actors cairn::cluster_actors cairn::inspect_actor cairn::net cairn::net_webhook
-    cairn::coordinator_actor cairn::gateway
+  DEPS cairn::actors cairn::control_actors cairn::net cairn::net_webhook cairn::gateway
     cairn::backup cairn::first_release_data cairn::peer_hub CLI11::CLI11
     tomlplusplus::tomlplusplus spdlog::spdlog
     prometheus-cpp::core

@@ -2,7 +2,7 @@
 
 #include "actors/cluster/coordinator_choice.hpp"
 #include "actors/cluster/roster.hpp"
-#include "actors/state/stream_state.hpp"
+#include "actors/state/kafka/group_table.hpp"
 #include "storage/base/log_line.hpp"
 #include "storage/base/plural.hpp"
 #include "storage/base/text.hpp"
@@ -51,10 +51,7 @@ coordinator_state::coordinator_state(caf::event_based_actor* self, coordinator_a
       config_(std::move(config)),
       stats_(*config_.env, "coordinator", "coordinator", config_.parent),
       core_(
-          [streams = config_.streams](const auto& look) {
-            streams->with_state(
-                [&](const stream_state& state, const auto&) { look(state.groups()); });
-          },
+          [streams = config_.streams](const auto& look) { streams->with_table<group_table>(look); },
           config_.limits) {}
 
 group_reply coordinator_state::reply_with(v1::GroupAnswer answer, subject_id who) {

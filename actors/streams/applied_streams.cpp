@@ -271,6 +271,12 @@ std::optional<record_offset> applied_streams::next_offset(std::string_view strea
   return found == nullptr ? std::nullopt : std::optional(record_offset(found->next_offset));
 }
 
+std::tuple<const group_table&, const history_table&, const identity_table&>
+applied_streams::single_tables() const {
+  const stream_state& state = *state_;
+  return {state.groups(), state.history(), state.identities()};
+}
+
 std::optional<topic_info> applied_streams::topic_of(std::string_view stream) const {
   const std::lock_guard lock(mutex_);
   const auto* const found = state_->find(stream);

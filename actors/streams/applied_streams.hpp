@@ -20,10 +20,14 @@
 #include <deque>
 #include <functional>
 #include <mutex>
+#include <tuple>
 #include <utility>
 
 namespace cairn::actors {
 
+class group_table;
+class history_table;
+class identity_table;
 class quota_table;
 class stream_state;
 class usage_table;
@@ -170,6 +174,13 @@ public:
     const std::lock_guard lock(mutex_);
     return look(std::as_const(*state_), tables_);
   }
+  /// Calls `look(table)` in the same way. The caller needs only that table's header, not
+  /// stream_state.hpp, which is costly to compile.
+  template <class Table, class Look>
+  auto with_table(Look look) const {
+    const std::lock_guard lock(mutex_);
+    return look(std::get<const Table&>(single_tables()));
+  }
   [[nodiscard]] std::shared_ptr<const run_tables> tables() const;
   [[nodiscard]] streams_summary summary() const;
   [[nodiscard]] std::optional<record_offset> next_offset(std::string_view stream) const;
@@ -248,6 +259,8 @@ public:
   round_driver rounds;
 
 private:
+  [[nodiscard]] std::tuple<const group_table&, const history_table&, const identity_table&>
+  single_tables() const;
   void start_table(run_tables tables);
   void renew_settings();
   void tell_access() const;

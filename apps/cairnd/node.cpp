@@ -2,6 +2,7 @@
 
 #include "actors/cluster/roster.hpp"
 #include "actors/type_ids.hpp"
+#include "apps/cairnd/applied_access.hpp"
 #include "apps/cairnd/backup_schedule.hpp"
 #include "apps/cairnd/departure.hpp"
 #include "apps/cairnd/dev_node.hpp"
@@ -20,7 +21,6 @@
 #include "apps/cairnd/service_manager.hpp"
 #include "apps/config/version.hpp"
 #include "apps/gateway/actor_backend.hpp"
-#include "apps/gateway/applied_access.hpp"
 #include "apps/logging/log_level_hook.hpp"
 #include "apps/logging/node_log.hpp"
 #include "apps/metrics/cursor_metrics.hpp"

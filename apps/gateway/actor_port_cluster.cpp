@@ -2,7 +2,6 @@
 
 #include "actors/inspect/inspect_question.hpp"
 #include "actors/inspect/inspect_type_ids.hpp"
-#include "actors/state/stream_state.hpp"
 #include "actors/state/upkeep/history_table.hpp"
 #include "apps/config/config_values.hpp"
 #include "apps/gateway/actor_port.hpp"
@@ -86,8 +85,8 @@ std::optional<net::history_description> history_of(const node_actors& node,
   if (!target && counts.packs == 0) return std::nullopt;
   const auto uploads =
       node.admission()->uploads.get()->with_silence(target.get(), node.env().monotonic_ns());
-  const v1::HistoryRow head = node.streams()->with_state(
-      [](const actors::stream_state& state, const auto&) { return state.history().head(); });
+  const v1::HistoryRow head = node.streams()->with_table<actors::history_table>(
+      [](const auto& history) { return history.head(); });
   return net::history_description{.target = target ? target->name() : "",
                                   .next_position = counts.next_position,
                                   .local_from = counts.local_from,

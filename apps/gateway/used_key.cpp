@@ -1,7 +1,7 @@
 #include "apps/gateway/used_key.hpp"
 
 #include "actors/state/producers/identity_table.hpp"
-#include "actors/state/stream_state.hpp"
+#include "actors/streams/applied_streams.hpp"
 
 #include <fmt/format.h>
 
@@ -31,10 +31,10 @@ void explain_used_key(const sent_key& key, const append_outcome& outcome,
         outcome.offset.value(), k_spoilt_key_advice);
   }
   if (outcome.code != errc::key_reused) return;
-  const auto use = streams.with_state([&](const actors::stream_state& state, const auto&) {
-    // An older state may have a former use of the same key.
-    const bool is_current = state.applied().entry.index >= outcome.index;
-    return is_current ? state.identities().use_of_key(key.name) : std::nullopt;
+  // An older state may have a former use of the same key.
+  const bool is_current = streams.summary().applied.entry.index >= outcome.index;
+  const auto use = streams.with_table<actors::identity_table>([&](const auto& identities) {
+    return is_current ? identities.use_of_key(key.name) : std::nullopt;
   });
   if (!use) {
     if (!key.retries_conflicts) return;

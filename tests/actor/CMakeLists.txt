@@ -17,7 +17,7 @@ cairn_test(actor_tests
     segment_test.cpp
     stage_times_test.cpp
     trace_test.cpp
-  DEPS cairn::node cairn::cluster_actors cairn::fake_hub cairn::sim_env
+  DEPS cairn::node cairn::control_actors cairn::fake_hub cairn::sim_env
   PCH ${actor_test_pch} LABELS actor)
 
 # What operators are told; no actor runs.
@@ -28,7 +28,7 @@ cairn_test(event_tests
 # Actors with real threads and files.
 cairn_test(actor_thread_tests
   SRCS raft_threads_test.cpp strand_test.cpp threads_test.cpp
-  DEPS cairn::node cairn::cluster_actors cairn::fake_hub cairn::sim_env
+  DEPS cairn::node cairn::control_actors cairn::fake_hub cairn::sim_env
   PCH ${actor_test_pch} SANITIZE thread LABELS actor TIMEOUT 120)
 
 # Links between hubs over real sockets.

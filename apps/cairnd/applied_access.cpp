@@ -1,4 +1,4 @@
-#include "apps/gateway/applied_access.hpp"
+#include "apps/cairnd/applied_access.hpp"
 
 #include "actors/state/kafka/group_table.hpp"
 #include "actors/state/kafka/transaction_table.hpp"
