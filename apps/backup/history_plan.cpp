@@ -5,6 +5,7 @@
 #include "actors/history/catalog.hpp"
 #include "actors/streams/files/pack_reader.hpp"
 #include "actors/streams/read/stream_list.hpp"
+#include "apps/backup/plan/verdict.hpp"
 #include "apps/backup/whole_point.hpp"
 #include "proto/lost_records.hpp"
 #include "storage/files/posix_env.hpp"
@@ -304,8 +305,7 @@ void apply_cut(const v1::JournalCut& cut, const std::set<std::uint64_t>& transac
       to.plan.doubtful[k_split_transaction].insert(s.name);
     const auto mark = to.plan.compact_to.find(id);
     if (transactional.contains(id) && mark != to.plan.compact_to.end() &&
-        (mark->second > s.bounds.next.value() ||
-         to.plan.open.first_in({id, 0, mark->second, 0, 0, {}})))
+        !has_latest_values(to.plan.open, id, 0, s.bounds.next.value(), mark->second))
       to.plan.doubtful[k_replaced_by_lost].insert(s.name);
   }
 }

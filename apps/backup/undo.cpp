@@ -1,5 +1,6 @@
 #include "apps/backup/undo.hpp"
 
+#include "apps/backup/plan/verdict.hpp"
 #include "apps/backup/removal_index.hpp"
 #include "apps/backup/whole_point.hpp"
 
@@ -36,7 +37,7 @@ bool may_lack_keys(const restore_plan& plan, const proto::saved_stream& s,
   const auto open = plan.open.first_in({s.id, lowest, next - lowest, 0, 0, {}});
   // Committed records may follow an open range, also one that starts the stream.
   const bool shows_some = open ? open->first > lowest || open->end < next : lowest < next;
-  return shows_some && compact_to > (open ? open->first : next);
+  return shows_some && !has_latest_values(plan.open, s.id, lowest, next, compact_to);
 }
 
 /// A removal knows the open transactions of its own streams. For others, the journal shows them.

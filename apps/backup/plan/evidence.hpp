@@ -19,7 +19,7 @@ struct stream_evidence {
   bool has_gaps = false;
   bool has_undecided = false;      ///< Kafka's records below decided_from()
   bool is_restored_later = false;  ///< an earlier restore has written it after the point
-  /// Likewise before a point in time: evidence::reached at that run.
+  /// Set if one has written it before the point in time: evidence::reached at that run.
   std::optional<std::uint64_t> restored_at;
 };
 
@@ -42,10 +42,10 @@ public:
   [[nodiscard]] unix_ms created_by_ms() const { return end_ms.value_or(later.source.log_ms); }
 
   const restore_point point;
-  /// Its streams also have a row for each that is unlisted.
+  /// The earlier backup's plan, with a row added for each unlisted stream.
   restore_plan earlier;
-  /// With what the journal knows about transactions and deleted streams. Its parcels are those
-  /// after the earlier backup.
+  /// The later backup's plan, with what the journal knows about transactions and deleted streams.
+  /// Its parcels are those after the earlier backup.
   restore_plan later;
   undone_steps undone;
   std::optional<split_search> splits;

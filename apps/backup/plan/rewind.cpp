@@ -6,8 +6,6 @@ namespace cairn::backup {
 namespace {
 
 constexpr std::string_view k_no_id = "a deletion or trim by release 0.1.0 cannot be replayed";
-constexpr std::string_view k_undated =
-    "an earlier restore may have run before or after that time (--before-position is exact)";
 
 /// True if the stream gets its cursors from the earlier backup, and not by the journal.
 bool keeps_cursors(const evidence& known, std::uint64_t id) {
@@ -44,7 +42,6 @@ void rewind_streams(evidence& known) {
     const verdict found = judge.judge(s);
     CAIRN_CHECK(found.reason.empty() != (found.is == verdict::finding::doubtful),
                 "the verdict on stream {} and its reason differ", id);
-    if (is_undated(known, id)) plan.doubtful[k_undated].insert(s.name);
     if (found.is == verdict::finding::doubtful) plan.doubtful[found.reason].insert(s.name);
     if (found.may_be_empty) plan.maybe_empty.insert(s.name);
     if (!found.is_restored) continue;

@@ -15,6 +15,8 @@ constexpr std::string_view k_undecided =
     "the backups do not show which transactions were aborted among deleted or trimmed records";
 constexpr std::string_view k_unlisted =
     "a backup with --prefix lacks the records of streams that were deleted before it ran";
+constexpr std::string_view k_undated =
+    "an earlier restore may have run before or after that time (--before-position is exact)";
 constexpr std::string_view k_trim_lost =
     "records may have been trimmed before that point, but the backups do not show when";
 
@@ -34,13 +36,10 @@ struct proofs {
     return !seen.is_unlisted || known.later.source.prefix.empty();
   }
 
-  /// No round has replaced a record by one that was open at the point, or later.
-  [[nodiscard]] bool has_latest_values() const {
+  [[nodiscard]] bool survives_compaction() const {
     const auto mark = known.later.compact_to.find(id);
     if (mark == known.later.compact_to.end()) return !seen.has_gaps;
-    const auto open =
-        known.undone.open.first_in({id, has.trimmed_to, next - has.trimmed_to, 0, 0, {}});
-    return mark->second <= (open ? open->first : next);
+    return has_latest_values(known.undone.open, id, has.trimmed_to, next, mark->second);
   }
 
   /// No value of the earlier backup has a tombstone that neither backup has as committed.
@@ -77,7 +76,7 @@ struct proofs {
 /// Each proof, with the reason for a doubt without it.
 constexpr std::array<std::pair<bool (proofs::*)() const, std::string_view>, 7> k_proofs{{
     {&proofs::were_records_copied, k_unlisted},
-    {&proofs::has_latest_values, k_compacted},
+    {&proofs::survives_compaction, k_compacted},
     {&proofs::has_tombstones, k_purged},
     {&proofs::knows_aborts, k_undecided},
     {&proofs::has_end, k_cleaned},
@@ -87,7 +86,8 @@ constexpr std::array<std::pair<bool (proofs::*)() const, std::string_view>, 7> k
 
 /// True if the two are neighbouring partitions, and one command has probably created both. That is
 /// a guess for streams that no list has.
-bool is_twin(const proto::saved_stream& s, bool is_unlisted, const proto::saved_stream& before) {
+bool is_next_partition(const proto::saved_stream& s, bool is_unlisted,
+                       const proto::saved_stream& before) {
   const std::string_view topic = first_partition_of(s.name);
   return topic != s.name && s.id == before.id + 1 && topic == first_partition_of(before.name) &&
          (is_unlisted || s.created_ms == before.created_ms);
@@ -126,10 +126,10 @@ bool stream_judge::may_be_older(const proto::saved_stream& s) const {
          (known_.runs_end < known_.end || known_.reached_ms >= s.created_ms);
 }
 
-verdict stream_judge::judge(const proto::saved_stream& s) {
+verdict stream_judge::by_records(const proto::saved_stream& s) {
   CAIRN_CHECK(s.id > last_.id, "stream {} is judged after stream {}", s.id, last_.id);
   const stream_evidence& seen = known_.of(s.id);
-  const bool has_twin = is_twin(s, seen.is_unlisted, last_);
+  const bool follows_partition = is_next_partition(s, seen.is_unlisted, last_);
   const bool follows_restored = std::exchange(last_is_restored_, false);
   last_.id = s.id;
   last_.name = s.name;
@@ -138,7 +138,8 @@ verdict stream_judge::judge(const proto::saved_stream& s) {
   if (!seen.trail && seen.is_restored_later) return absent;
 
   // Ids also date the streams whose time of creation no list has.
-  const bool is_created = s.id <= newest_seen_ || (has_twin ? follows_restored : was_created(s));
+  const bool is_created =
+      s.id <= newest_seen_ || (follows_partition ? follows_restored : was_created(s));
   const bool is_name_free = !restored_.contains(s.name);
   const bool existed = seen.trail || (is_created && is_name_free);
   if (known_.survivor(s.id) != nullptr && !existed) {
@@ -165,8 +166,19 @@ verdict stream_judge::judge(const proto::saved_stream& s) {
   return found;
 }
 
-bool is_undated(const evidence& known, std::uint64_t id) {
-  return known.of(id).restored_at == known.reached;
+verdict stream_judge::judge(const proto::saved_stream& s) {
+  verdict found = by_records(s);
+  if (found.is != verdict::finding::doubtful && known_.of(s.id).restored_at == known_.reached) {
+    found.is = verdict::finding::doubtful;
+    found.reason = k_undated;
+  }
+  return found;
+}
+
+bool has_latest_values(const range_set& open, std::uint64_t id, std::uint64_t first,
+                       std::uint64_t next, std::uint64_t compact_to) {
+  const auto first_open = open.first_in({id, first, next - first, 0, 0, {}});
+  return compact_to <= (first_open ? first_open->first : next);
 }
 
 bool may_lack_streams(const evidence& known) {

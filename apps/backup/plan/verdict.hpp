@@ -1,5 +1,5 @@
 // Says what each stream was at the point of a restore. Doubt is the default: a stream is exact only
-// if the evidence proves each thing that could be wrong with it. Pure. Private to apps/backup.
+// if the evidence rules out all that could be wrong with it. Pure. Private to apps/backup.
 #pragma once
 
 #include "apps/backup/plan/evidence.hpp"
@@ -11,7 +11,7 @@ struct verdict {
 
   finding is = finding::doubtful;
   std::string_view reason{};  ///< of a doubt; for restore_plan::doubtful
-  bool is_restored = false;   ///< one that is in doubt may be, or not; one that is exact is
+  bool is_restored = false;   ///< true if exact, false if absent, either if doubtful
   bool may_be_empty = false;  ///< it is absent, but may have existed without records
   // If it is restored.
   log_range bounds{};
@@ -28,6 +28,7 @@ public:
   [[nodiscard]] verdict judge(const proto::saved_stream& s);
 
 private:
+  [[nodiscard]] verdict by_records(const proto::saved_stream& s);
   [[nodiscard]] bool was_created(const proto::saved_stream& s) const;
   [[nodiscard]] bool may_be_older(const proto::saved_stream& s) const;
 
@@ -39,8 +40,10 @@ private:
   bool last_is_restored_ = false;
 };
 
-/// True if an earlier restore may have written the stream before or after the point in time.
-[[nodiscard]] bool is_undated(const evidence& known, std::uint64_t id);
+/// The proof about compaction, also for histories and undo. True if no round up to `compact_to` has
+/// replaced one of the offsets [first, next) by a record that is `open`, or that comes later.
+[[nodiscard]] bool has_latest_values(const range_set& open, std::uint64_t id, std::uint64_t first,
+                                     std::uint64_t next, std::uint64_t compact_to);
 /// True if a stream may have been deleted after the point, of which not even the name is known.
 [[nodiscard]] bool may_lack_streams(const evidence& known);
 
