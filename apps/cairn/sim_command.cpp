@@ -165,8 +165,8 @@ void add_sim_command(CLI::App& app, const global_options& global, int& code) {
       ->add_option(
           "--set", options->changes,
           "Change the parameters that each seed has drawn, in this order. NAME=NUMBER sets "
-          "one, 'calm' turns off all faults and workloads but plain clients, and NAME alone "
-          "restores one. -v shows those that are on")
+          "one, 'calm' resets all to their defaults (plain clients, no faults), and NAME alone "
+          "restores its drawn value. -v prints a run's parameters")
       ->option_text("CHANGE,...");
   command->add_flag("--keep-going,-k", options->keep_going,
                     "Print one line per failed seed and continue");
@@ -181,7 +181,7 @@ void add_sim_command(CLI::App& app, const global_options& global, int& code) {
       "  cairn sim --seeds 300\n"
       "  cairn sim --minutes 10 --nodes 5\n"
       "  cairn sim --seed 4711 -v\n"
-      "  cairn sim --seed 4711 --set kill_ms=0,workers=0\n");
+      "  cairn sim --seed 4711 --set calm,kill_ms=2000,rot_ms=500\n");
   command->callback([options, &global, &code] { code = run_sim(*options, global); });
 }
 

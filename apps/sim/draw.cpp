@@ -24,11 +24,11 @@ void favour_coups(swarm& s, dice& d) {
 // Much is written and deleted, while members are away, lack room or fail to copy. As with the
 // default settings, a segment is much larger than an entry, a follower's window and a block of the
 // disk.
-void favour_sick_members(swarm& s, dice& d) {
+void favour_lagging_members(swarm& s, dice& d) {
   s.set(opt::segment_bytes, 128 * 1024);
   s.set(opt::small_windows, 1);
   s.set(opt::append_bytes, 4000);
-  if (s[opt::cap_segments] != 0) s.set(opt::cap_segments, d.between(8, 48));
+  if (s[opt::cap_segments] != 0 || d.one_in(5)) s.set(opt::cap_segments, d.between(8, 48));
 
   s.set(opt::delay_jitter_us, d.between(10, 5000));
   s.set(opt::loss_percent, d.sometimes(3, 1, 2));
@@ -69,11 +69,11 @@ swarm draw_swarm(std::uint64_t seed, std::uint64_t nodes) {
   if (is_on(&opt::coup_percent)) {
     favour_coups(s, d);
   } else if (is_on(&opt::small_disks) || is_on(&opt::failed_copy_percent)) {
-    favour_sick_members(s, d);
+    favour_lagging_members(s, d);
   }
   for (const exclusion& row : exclusions()) {
-    if (std::ranges::none_of(row.beside, is_on)) continue;
-    for (const option* const one : row.off)
+    if (std::ranges::none_of(row.if_any, is_on)) continue;
+    for (const option* const one : row.turn_off)
       s.set(*one, 0);
   }
   return s;

@@ -1,4 +1,4 @@
-// The faults and workloads that never meet in a drawn swarm. All others do.
+// The faults and workloads that never meet.
 #pragma once
 
 #include "apps/sim/base/swarm.hpp"
@@ -6,8 +6,8 @@
 namespace cairn::sim {
 
 struct exclusion {
-  std::vector<const option*> beside;  ///< if any of these is on
-  std::vector<const option*> off;     ///< all of these are turned off
+  std::vector<const option*> if_any;  ///< of these is on
+  std::vector<const option*> turn_off;
   std::string_view reason;
 };
 

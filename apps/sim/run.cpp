@@ -1,12 +1,19 @@
 #include "apps/sim/run.hpp"
 
 #include "apps/sim/draw.hpp"
+#include "apps/sim/exclusions.hpp"
+#include "apps/sim/faults/clock_faults.hpp"
 #include "apps/sim/faults/flag_changes.hpp"
 #include "apps/sim/faults/member_changes.hpp"
+#include "apps/sim/faults/small_disks.hpp"
 #include "apps/sim/scenario.hpp"
+#include "apps/sim/workloads/kafka/coordinators.hpp"
 #include "storage/base/amount.hpp"
 #include "storage/base/invalid.hpp"
 #include "storage/base/text.hpp"
+
+#include <ranges>
+#include <set>
 
 namespace cairn::sim {
 namespace {
@@ -24,32 +31,59 @@ std::vector<std::string_view> words_of(std::string_view text) {
   return words;
 }
 
-status change(swarm& s, const swarm& drawn, std::string_view word) {
-  if (word == "calm") {
-    for (const auto& [one, value] : drawn.settings())
-      s.set(*one, one->usual);
-    return {};
-  }
+/// The parameters that the changes give a number. The others make way for them.
+using chosen_set = std::set<const option*>;
+
+status change(swarm& s, const swarm& drawn, std::string_view word, chosen_set& chosen) {
   const std::string_view name = word.substr(0, word.find('='));
   const option* const named = drawn.find(name);
-  if (named == nullptr) return invalid("there is no parameter '{}'", clean_text(name, 64));
+  if (named == nullptr) {
+    const auto name_of = [](const swarm::setting& one) { return one.first->name; };
+    return invalid("unknown parameter '{}'. These exist: {}", clean_text(name, 64),
+                   fmt::join(drawn.settings() | std::views::transform(name_of), " "));
+  }
   const auto value = name == word ? drawn[*named] : count_from_text(word.substr(name.size() + 1));
   if (!value) return invalid("'{}': expected a whole number", clean_text(word, 64));
   s.set(*named, *value);
+  if (name != word) chosen.insert(named);
   return {};
 }
 
-status check_ranges(const swarm& s) {
+status apply_exclusions(swarm& s, const chosen_set& chosen) {
+  for (const exclusion& row : exclusions()) {
+    for (const option* const first : row.if_any) {
+      for (const option* const second : row.turn_off) {
+        if (s[*first] == 0 || s[*second] == 0) continue;
+        if (chosen.contains(first) && chosen.contains(second))
+          return invalid("{} excludes {}: {}", first->name, second->name, row.reason);
+        s.set(chosen.contains(second) ? *first : *second, 0);
+      }
+    }
+  }
+  return {};
+}
+
+std::uint64_t most_of(const swarm& s, const option& one) {
+  if (&one == &opt::nodes) return k_nodes_max;
+  if (&one == &opt::voters || &one == &opt::founders)
+    return s[opt::nodes] - std::min(s[opt::standbys], s[opt::nodes] - 1);
+  if (&one == &opt::standbys) return s[opt::nodes] - 1;
+  if (&one == &opt::wrong_clocks || &one == &opt::small_disks) return (s[opt::voters] - 1) / 2;
+  if (&one == &opt::without_kafka) return s[opt::voters] - 1;
+  if (&one == &opt::old_version) return proto::k_cluster_version_max;
+  if (one.name.ends_with("_percent")) return 100;
+  return one.most != nullptr ? s[*one.most] : k_value_max;
+}
+
+status fit_ranges(swarm& s, const chosen_set& chosen) {
+  if (!chosen.contains(&opt::standbys) && s[opt::voters] + s[opt::standbys] > s[opt::nodes])
+    s.set(opt::standbys, 0);
   for (const auto& [one, value] : s.settings()) {
-    std::uint64_t most = one->most != nullptr ? s[*one->most] : k_value_max;
-    if (one == &opt::nodes) most = k_nodes_max;
-    if (one == &opt::old_version) most = proto::k_cluster_version_max;
-    if (one->name.ends_with("_percent")) most = 100;
+    const std::uint64_t most = most_of(s, *one);
+    if (!chosen.contains(one)) s.set(*one, std::min(value, most));
     if (value < one->least || value > most)
       return invalid("{} is {}: expected {} to {}", one->name, value, one->least, most);
   }
-  if (std::max(s[opt::voters], s[opt::founders]) + s[opt::standbys] > s[opt::nodes])
-    return invalid("voters and standbys are more than the {} nodes", s[opt::nodes]);
   return {};
 }
 
@@ -72,10 +106,21 @@ std::string seed_result::failure_text() const {
 result<swarm> swarm_of(const run_choice& choice) {
   const swarm drawn = draw_swarm(choice.seed, choice.nodes);
   swarm s = drawn;
+  chosen_set chosen;
   for (const std::string_view word : words_of(choice.changes)) {
-    if (const status changed = change(s, drawn, word); !changed) return changed.error();
+    if (word != "calm") {
+      if (const status changed = change(s, drawn, word, chosen); !changed) return changed.error();
+      continue;
+    }
+    chosen.clear();
+    for (const auto& [one, value] : drawn.settings())
+      s.set(*one, one->default_value);
+    if (choice.nodes == 0) continue;
+    s.set(opt::nodes, choice.nodes);
+    s.set(opt::voters, choice.nodes);
   }
-  if (const status fits = check_ranges(s); !fits) return fits.error();
+  if (const status fits = apply_exclusions(s, chosen); !fits) return fits.error();
+  if (const status fits = fit_ranges(s, chosen); !fits) return fits.error();
   return s;
 }
 

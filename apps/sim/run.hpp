@@ -19,9 +19,9 @@ struct run_report {
 
 struct run_choice {
   std::uint64_t seed = 1;
-  /// To the swarm that the seed draws. They are words between spaces or commas, applied in order.
-  /// `NAME=NUMBER` sets an option. `calm` gives all their usual values, and `NAME` alone gives one
-  /// its drawn value again.
+  /// Changes to the drawn swarm, separated by spaces or commas, and applied in order.
+  /// `NAME=NUMBER` sets a parameter. `calm` resets all to their defaults, and `NAME` alone gives
+  /// one its drawn value again. The others are lowered or turned off where a number requires it.
   std::string changes{};
   std::uint64_t nodes = 0;  ///< 3 to 7, or 0: drawn from the seed
 
@@ -39,7 +39,7 @@ struct seed_result {
   [[nodiscard]] std::string failure_text() const;
 };
 
-// invalid_argument: a change names no option, or a value is out of its range.
+// invalid_argument: an unknown name, a number out of its range, or two that exclude each other.
 [[nodiscard]] result<swarm> swarm_of(const run_choice& choice);
 [[nodiscard]] result<seed_result> run_seed(const run_choice& choice);
 

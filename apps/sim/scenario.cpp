@@ -21,8 +21,8 @@ void scenario::finish() {
     }
   };
   if (!ok()) return;
-  calm();
-  each_part(&part::calm);
+  stop_faults();
+  each_part(&part::stop_faults);
   revive();
   each_part(&part::settle);
   // Nobody has waited for the nodes that are no members, so they may be writing, or unrepaired.
@@ -53,12 +53,12 @@ run_report scenario::report() const {
   run_report made{.broken = failure(),
                   .trace_hash = events().hash(),
                   .event_count = time.event_count(),
-                  .virtual_ns = now_ns()};
-  made.counts.add("cluster", {{"leaders", log.leader_count()},
-                              {"restarts", counts.restarts},
-                              {"removed", std::ranges::count_if(nodes, &node::is_removed)},
-                              {"cleanings", counts.cleanings},
-                              {"copies", counts.copies}});
+                  .virtual_ns = now_ns(),
+                  .counts = counts};
+  made.counts.add(records.transactions().counts());
+  made.counts.add("cluster", "leaders", log.leader_count());
+  made.counts.add("cluster", "removed", std::ranges::count_if(nodes, &node::is_removed));
+  made.counts.add("bucket", "packs", bucket ? bucket->packs().size() : 0);
   for (const auto& one : parts_)
     one->count(made.counts);
   if (ok()) return made;

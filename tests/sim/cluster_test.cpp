@@ -3,6 +3,7 @@
 // CAIRN_SIM_SEEDS sets how many seeds are tried.
 
 #include "apps/sim/exclusions.hpp"
+#include "proto/cluster_version.hpp"
 #include "storage/base/amount.hpp"
 #include "tests/sim/runs.hpp"
 
@@ -132,7 +133,8 @@ TEST_CASE("cluster: every kind of restore gives a past state, while all members 
 TEST_CASE("cluster: every kind of removal is undone") {
   const auto changes_of = [](std::uint64_t seed) {
     return fmt::format(
-        "calm clients=1 transactors=1 streams=3 segment_bytes=4096 down_ms=100 regret_ms=100 "
+        "calm clients=1 transactors=1 streams=3 segment_bytes=4096 down_ms=100 "
+        "undo_interval_ms=100 "
         "keyed_ms=200 think_ms=200 kafka_think_ms=200 manage_ms=400 topic_ms=400 trim_ms=400 "
         "flag_ms=1000 undo_ms=8000 retention_ms=8000 upload_ms={}",
         seed % 2 * 1000);
@@ -164,6 +166,14 @@ TEST_CASE("cluster: standbys are recovered and promoted, while access and quotas
                {"quotas", "exact figures"}});
 }
 
+TEST_CASE("cluster: standbys are recovered while the cluster version rises") {
+  check_seeds(seed_count() / 50,
+              fmt::format("calm power_cut_ms undo_ms nodes=4 standbys=1 clients=2 think_ms=200 "
+                          "streams=3 manage_ms=400 upgrade_at_ms=10000 old_version={}",
+                          proto::k_cluster_version_access),
+              {{"standbys", "recoveries"}});
+}
+
 TEST_CASE("cluster: packs stay for standbys, and lost ones for removals") {
   check_seeds(seed_count() / 25,
               "calm power_cut_ms erase_ms undo_ms transfer_ms nodes=4 standbys=1 clients=3 "
@@ -192,13 +202,13 @@ TEST_CASE("cluster: the same seed gives the same run") {
 
 TEST_CASE("cluster: any two faults meet in some swarm, unless the table excludes that") {
   const std::vector<std::string_view> faults{
-      "power_cut_ms", "kill_ms",      "pause_ms",      "partition_ms", "isolate_ms",
-      "clog_ms",      "coup_percent", "sync_error_ms", "disk_full_ms", "disk_hang_ms",
-      "bit_flip_ms",  "small_disks",  "rot_ms",        "file_rot_ms",  "record_rot_ms",
-      "wrong_clocks", "member_ms",    "upgrade_at_ms", "flag_ms",      "upload_ms",
-      "compress_ms",  "erase_ms",     "retention_ms",  "cap_segments", "undo_ms",
-      "standbys",     "manage_ms",    "keyed_ms",      "topic_ms",     "workers",
-      "backup_ms"};
+      "power_cut_ms", "kill_ms",       "pause_ms",      "partition_ms", "isolate_ms",
+      "clog_ms",      "coup_percent",  "sync_error_ms", "disk_full_ms", "disk_hang_ms",
+      "bit_flip_ms",  "small_disks",   "rot_ms",        "file_rot_ms",  "record_rot_ms",
+      "wrong_clocks", "member_ms",     "upgrade_at_ms", "flag_ms",      "upload_ms",
+      "compress_ms",  "erase_ms",      "retention_ms",  "cap_segments", "undo_ms",
+      "standbys",     "manage_ms",     "keyed_ms",      "topic_ms",     "workers",
+      "backup_ms",    "large_loss_ms", "durable_ms",    "quota_ms",     "access_ms"};
   using name_pair = std::pair<std::string_view, std::string_view>;
   std::set<name_pair> met;
   for (std::uint64_t seed = 1; seed <= 5000; ++seed) {
@@ -213,8 +223,8 @@ TEST_CASE("cluster: any two faults meet in some swarm, unless the table excludes
   }
   std::set<name_pair> excluded{{"retention_ms", "cap_segments"}};  // two forms of one setting
   for (const sim::exclusion& row : sim::exclusions()) {
-    for (const sim::option* const a : row.beside) {
-      for (const sim::option* const b : row.off)
+    for (const sim::option* const a : row.if_any) {
+      for (const sim::option* const b : row.turn_off)
         excluded.emplace(a->name, b->name);
     }
   }
@@ -243,12 +253,26 @@ TEST_CASE("cluster: a change that makes no sense is refused") {
     const auto s = sim::swarm_of({1, changes});
     return s ? std::string() : s.error().detail;
   };
-  CHECK(error_of("kills=1") == "there is no parameter 'kills'");
+  CHECK(error_of("kills=1").starts_with("unknown parameter 'kills'. These exist: nodes voters "));
   CHECK(error_of("kill_ms=1s") == "'kill_ms=1s': expected a whole number");
   CHECK(error_of("calm voters=4") == "voters is 4: expected 1 to 3");
   CHECK(error_of("streams=0") == "streams is 0: expected 1 to 10000000");
   CHECK(error_of("loss_percent=101") == "loss_percent is 101: expected 0 to 100");
-  CHECK(error_of("calm standbys=1") == "voters and standbys are more than the 3 nodes");
+  CHECK(error_of("calm voters=3 standbys=1") == "voters is 3: expected 1 to 2");
+  CHECK(error_of("calm wrong_clocks=2") == "wrong_clocks is 2: expected 0 to 1");
+  CHECK(error_of("rot_ms=200 sync_error_ms=500").starts_with("sync_error_ms excludes rot_ms: "));
+}
+
+TEST_CASE("cluster: drawn parameters make way for chosen ones") {
+  const auto value_in = [](const sim::swarm& s, std::string_view name) { return s[*s.find(name)]; };
+  CHECK(value_in(*sim::swarm_of({1, "calm", 5}), "voters") == 5);
+  for (std::uint64_t seed = 1; seed <= 200; ++seed) {
+    const auto s = sim::swarm_of({seed, "nodes=5 standbys=1 rot_ms=500 streams=1 group_members=0"});
+    REQUIRE_MESSAGE(s.ok(), s.error().detail);
+    CHECK(value_in(*s, "rot_ms") == 500);
+    CHECK(value_in(*s, "sync_error_ms") == 0);
+    CHECK(value_in(*s, "voters") <= 4);
+  }
 }
 
 }  // namespace cairn::testing

@@ -1,4 +1,4 @@
-// Real systems have shipped these bugs (the numbers are those of docs/internals/known_bugs.md).
+// The bugs of docs/internals/known_bugs.md, by number.
 // Each is planted in turn, in a swarm that favours its circumstances, and must be seen.
 
 #include "storage/base/planted_bug.hpp"

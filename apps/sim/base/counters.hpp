@@ -2,33 +2,26 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <string>
 #include <string_view>
-#include <utility>
-#include <vector>
 
 namespace cairn::sim {
 
-/// Numbers by group and name, in the order in which they were first added. Names are static text.
+/// Numbers by group and name. Names are static text.
 class counters {
 public:
-  using named = std::pair<std::string_view, std::uint64_t>;
-
-  void add(std::string_view group, std::initializer_list<named> numbers);
+  void add(std::string_view group, std::string_view name, std::uint64_t number = 1) {
+    if (number != 0) groups_[group][name] += number;
+  }
   void add(const counters& other);
 
-  /// 0: there is no such counter.
   [[nodiscard]] std::uint64_t of(std::string_view group, std::string_view name) const;
-  /// A line for each group: "backups: 2 full, 5 incremental".
+  /// A line for each group, without zeros: "backups: 2 full, 5 incremental".
   [[nodiscard]] std::string text() const;
 
 private:
-  struct group_row {
-    std::string_view name;
-    std::vector<named> numbers{};
-  };
-
-  std::vector<group_row> groups_;
+  std::map<std::string_view, std::map<std::string_view, std::uint64_t>> groups_;
 };
 
 }  // namespace cairn::sim

@@ -30,8 +30,8 @@ void network::send(packet p) {
   // Raft tolerates duplicates. Forwarded appends and their outcomes rely on a connection, which may
   // break but never duplicates messages.
   const bool repeatable = p.kind == actors::peer_kind::raft;
-  if (repeatable && random_.below(100) < config_.replay_percent) {
-    deliver_after(clog_ns + delay_ns + random_.below(config_.replay_delay_ns), p);
+  if (repeatable && random_.below(100) < config_.duplicate_percent) {
+    deliver_after(clog_ns + delay_ns + random_.below(config_.duplicate_delay_ns), p);
   }
   deliver_after(clog_ns + delay_ns, p);
 }
@@ -62,7 +62,7 @@ void network::heal(bool calm) {
   }
   if (!calm) return;
   config_.loss_percent = 0;
-  config_.replay_percent = 0;
+  config_.duplicate_percent = 0;
   config_.delay_min_ns = std::min<std::uint64_t>(config_.delay_min_ns, k_ns_per_ms);
   config_.delay_jitter_ns = std::min<std::uint64_t>(config_.delay_jitter_ns, 5 * k_ns_per_ms);
 }

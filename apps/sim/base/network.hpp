@@ -17,8 +17,8 @@ struct network_config {
   std::uint64_t delay_min_ns = 100'000;
   std::uint64_t delay_jitter_ns = 500'000;
   std::uint64_t loss_percent = 0;
-  std::uint64_t replay_percent = 0;  ///< of messages are delivered again later
-  std::uint64_t replay_delay_ns = 500 * k_ns_per_ms;
+  std::uint64_t duplicate_percent = 0;  ///< of messages are delivered again later
+  std::uint64_t duplicate_delay_ns = 500 * k_ns_per_ms;
 };
 
 struct packet {

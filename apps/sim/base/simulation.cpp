@@ -13,7 +13,7 @@ bool simulation::run_until(const char* what, const std::function<bool()>& holds)
   note(what);
   const std::uint64_t end_ns = now_ns() + k_liveness_ns;
   for (std::uint64_t look_ns = 0; ok();) {
-    if (!time.run_one(end_ns)) fail(fmt::format("liveness: in vain it {}", what));
+    if (!time.run_one(end_ns)) fail(fmt::format("liveness: the run still {}", what));
     if (now_ns() < look_ns) continue;
     look_ns = now_ns() + 20 * k_ns_per_ms;
     if (holds()) break;

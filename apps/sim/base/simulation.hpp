@@ -1,6 +1,7 @@
 // What every run has: virtual time, a trace, and its first failure.
 #pragma once
 
+#include "apps/sim/base/counters.hpp"
 #include "apps/sim/base/scheduler.hpp"
 #include "apps/sim/base/trace.hpp"
 
@@ -42,8 +43,9 @@ public:
   [[nodiscard]] bool ok() const { return failure_.empty(); }
   [[nodiscard]] const std::string& failure() const { return failure_; }
 
-  testing::sim_random random;  ///< for what is no choice of a fault or a workload
+  testing::sim_random random;  ///< for the cluster; each part has its own
   scheduler time;
+  counters counts;
 
 private:
   trace trace_;

@@ -25,7 +25,7 @@ std::string swarm::text() const {
   std::string lines;
   std::size_t line_start = 0;
   for (const auto& [one, value] : settings_) {
-    if (value == 0 && one->usual == 0) continue;
+    if (value == 0 && one->default_value == 0) continue;
     const std::string pair = fmt::format("{} {}", one->name, value);
     const bool fits = lines.size() - line_start + pair.size() < k_columns;
     if (!lines.empty()) lines += fits ? ' ' : '\n';

@@ -16,12 +16,12 @@ namespace cairn::sim {
 /// An interval is the mean time between two events, in virtual milliseconds; 0 means never.
 struct option {
   std::string_view name;
-  std::uint64_t usual = 0;  ///< in a run without faults
+  std::uint64_t default_value = 0;  ///< in a run without faults
   std::uint64_t least = 0;
   const option* most = nullptr;
 };
 
-/// A value for each option. One that was not set has its usual value.
+/// A value for each option. One that was not set has its default.
 class swarm {
 public:
   using setting = std::pair<const option*, std::uint64_t>;
@@ -30,7 +30,7 @@ public:
     for (const auto& [one, value] : settings_) {
       if (one == &which) return value;
     }
-    return which.usual;
+    return which.default_value;
   }
   void set(const option& which, std::uint64_t value);
 

@@ -1,14 +1,20 @@
 #include "apps/sim/cluster/cluster.hpp"
 
+#include "proto/cluster_context.hpp"
+
 namespace cairn::sim {
 namespace {
+
+std::uint32_t version_in(const shared_bytes& context, std::uint32_t otherwise) {
+  return context.empty() ? otherwise : proto::decode_cluster_context(context.span())->version;
+}
 
 network_config network_of(const swarm& s) {
   return {.delay_min_ns = 1000 * s[opt::delay_min_us],
           .delay_jitter_ns = 1000 * s[opt::delay_jitter_us],
           .loss_percent = s[opt::loss_percent],
-          .replay_percent = s[opt::replay_percent],
-          .replay_delay_ns = k_ns_per_ms * s[opt::replay_delay_ms]};
+          .duplicate_percent = s[opt::duplicate_percent],
+          .duplicate_delay_ns = k_ns_per_ms * s[opt::duplicate_delay_ms]};
 }
 
 cluster_settings usual_flags(const swarm& s) {
@@ -55,6 +61,7 @@ cluster::cluster(std::uint64_t seed, swarm chosen)
 void cluster::start() {
   CAIRN_CHECK(written.empty(), "the cluster has started already");
   const raft::persist_batch batch = first_batch(options[opt::voters], flags.context());
+  version = version_in(flags.context(), version);
   written[{log_index(1), term_id(1)}] = batch.entries[0];
   for (node& n : nodes) {
     n.set_clocks();
@@ -69,7 +76,7 @@ void cluster::start() {
   }
 }
 
-void cluster::calm() {
+void cluster::stop_faults() {
   note("faults stop");
   has_faults_ = false;
   options.set(opt::disk_delay_us, std::min<std::uint64_t>(options[opt::disk_delay_us], 3000));
@@ -181,6 +188,7 @@ void cluster::follow_commits() {
     const raft::entry& e = entry(records.applied().next());
     if (e.kind == raft::entry_kind::config) {
       const raft::configuration config = *raft::decode_configuration(e.payload);
+      version = version_in(config.context, version);
       for (node& n : nodes) {
         n.has_joined |= config.contains(n.id);
         n.is_removed = n.has_joined && !config.contains(n.id);

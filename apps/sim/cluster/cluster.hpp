@@ -41,11 +41,11 @@ public:
 
   /// Gives the voters their first configuration, and starts all nodes. Call it once.
   void start();
-  /// True until calm().
+  /// True until stop_faults().
   [[nodiscard]] bool has_faults() const { return has_faults_; }
-  /// Ends the faults of the network and the disks. Nodes that stop from now on return at once.
-  void calm();
-  /// Resumes and starts all nodes that can run.
+  /// Heals the network and shortens disk delays. Nodes that stop from now on return at once.
+  void stop_faults();
+  /// Clears disk faults, and resumes or starts every node that can run.
   void revive();
 
   [[nodiscard]] node& at(raft::node_id id) { return nodes.at(id.value() - 1); }
@@ -59,7 +59,9 @@ public:
   [[nodiscard]] bool is_at_rest() {
     return std::ranges::none_of(observers_, &observer::is_busy) && has_converged();
   }
-  [[nodiscard]] bool has_sick_node() const { return std::ranges::any_of(nodes, &node::is_sick); }
+  [[nodiscard]] bool has_bad_disk() const {
+    return std::ranges::any_of(nodes, &node::has_bad_disk);
+  }
 
   void send(const node& from, raft::node_id to, wire::envelope_parts parts);
   /// Cuts all links of a node, in both directions.
@@ -105,7 +107,9 @@ public:
   std::shared_ptr<watched_bucket> bucket;  ///< null without opt::upload_ms
   bool keepers_rest = false;               ///< so that the members can be compared
   flag_book flags;
-  std::uint32_t version = 0;  ///< the highest cluster version that any node has started with
+  /// The cluster version of the committed configuration. If that names none: the highest that any
+  /// node has started with.
+  std::uint32_t version = proto::k_cluster_version_first;
 
   truth log;
   std::map<std::pair<log_index, term_id>, raft::entry> written;  ///< by any node
@@ -114,11 +118,6 @@ public:
   std::function<void(const raft::entry&)> apply_to_model = [this](const raft::entry& e) {
     records.apply(e);
   };
-  struct {
-    std::uint64_t restarts = 0;
-    std::uint64_t cleanings = 0;
-    std::uint64_t copies = 0;  ///< of the streams, to a node that was too far behind
-  } counts;
 
   std::deque<node> nodes;  ///< by index
 

@@ -22,7 +22,7 @@ public:
   void write(proto::command c, std::function<void(append_outcome)> done) override;
   [[nodiscard]] std::uint64_t now_ns() const override;
 
-  /// The looks of the pulls that sleep until the state changes.
+  /// The queries of the waiting pulls.
   [[nodiscard]] std::vector<work_query> sleeping() const;
 
 private:

@@ -139,9 +139,7 @@ void node::start_replica(const raft::boot_state& boot, std::vector<raft::entry> 
   }
   rules.streams = store->streams();
   replica = std::make_unique<actors::replica>(rules, boot, raft_random_, std::move(unapplied));
-  // A configuration that has the members' flags also names the newest version.
-  owner.version = !owner.flags.context().empty() ? proto::k_cluster_version_max
-                                                 : std::max(owner.version, rules.version_assumed);
+  if (owner.flags.context().empty()) owner.version = std::max(owner.version, rules.version_assumed);
   port = std::make_unique<replica_port>(*this);
   reads = std::make_unique<read_port>(*this);
   consumers = std::make_unique<consumer_port>(*this);
@@ -195,7 +193,7 @@ void node::crash(testing::crash_keep keep) {
   while_paused_.clear();
   is_paused = false;
   ++life;
-  ++owner.counts.restarts;
+  owner.counts.add("cluster", "restarts");
   owner.tell(&observer::stopped, *this);
   owner.links_changed();
   start_later();
@@ -235,7 +233,7 @@ void node::flip_rot() {
 }
 
 bool node::mend_tables() const {
-  if (!rotten_tables) return true;
+  if (!rotten_tables && !rotten_records) return true;
   bool is_whole = true;
   const auto tables = store->streams()->tables();
   for (const auto& table : tables->files) {

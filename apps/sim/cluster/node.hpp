@@ -27,7 +27,7 @@ struct rotten_bit {
   unsigned bit = 0;
 };
 
-/// Invariant: the pointers are set while it is up, and null otherwise.
+/// Invariant: all pointers are null while it is down.
 class node {
 public:
   /// `number` counts from 1.
@@ -36,8 +36,12 @@ public:
 
   [[nodiscard]] bool up() const { return replica != nullptr; }
   [[nodiscard]] bool leads() const { return up() && status.as == raft::role::leader; }
-  /// Its disk is small or damaged, so its upkeep may never catch up.
-  [[nodiscard]] bool is_sick() const { return flipped || rotten_tables || capacity_bytes; }
+  /// A read of a file that is not the log may fail.
+  [[nodiscard]] bool has_damaged_files() const {
+    return flipped || rotten_tables || rotten_records;
+  }
+  /// It is small or damaged, so the node's upkeep may never catch up.
+  [[nodiscard]] bool has_bad_disk() const { return has_damaged_files() || capacity_bytes; }
 
   /// Does nothing if it is up, ruined or away.
   void start();
@@ -94,7 +98,7 @@ public:
   bool ruined = false;          ///< that bit keeps it from starting
   std::vector<rotten_bit> rot;  ///< not repaired yet
   bool rotten_tables = false;   ///< a run table was damaged at some time
-  bool rotten_records = false;  ///< so were the records of one, which only a peer can give back
+  bool rotten_records = false;  ///< the records of one are, until a peer gives them back
 
   // What would survive a power cut, as raft_checks.hpp has last seen it.
   durable_log durable;

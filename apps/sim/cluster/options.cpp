@@ -15,15 +15,15 @@ void draw_nodes(swarm& s, dice& d, std::uint64_t nodes) {
   s.set(opt::nodes, nodes);
   s.set(opt::voters, std::max<std::uint64_t>(3, voters - standbys));
   s.set(opt::standbys, standbys);
-  s.set(opt::fault_ms, opt::fault_ms.usual);
+  s.set(opt::fault_ms, opt::fault_ms.default_value);
 }
 
 void draw_timing(swarm& s, dice& d) {
   s.set(opt::delay_min_us, d.between(20, 1000));
   s.set(opt::delay_jitter_us, d.one_in(4) ? d.between(5'000, 200'000) : d.between(10, 5000));
   s.set(opt::loss_percent, d.sometimes(2, 1, 30));
-  s.set(opt::replay_percent, d.sometimes(2, 1, 50));
-  s.set(opt::replay_delay_ms, d.between(1, 3000));
+  s.set(opt::duplicate_percent, d.sometimes(2, 1, 50));
+  s.set(opt::duplicate_delay_ms, d.between(1, 3000));
   s.set(opt::disk_delay_us, d.between(100, d.one_in(3) ? 60'000 : 3000));
   s.set(opt::mailbox_us, d.between(1, d.coin() ? 50 : 2000));
   s.set(opt::down_ms, d.between(50, 4000));

@@ -7,27 +7,28 @@ namespace cairn::sim {
 namespace opt {
 
 inline constexpr option nodes{"nodes", 3, 1};
-inline constexpr option voters{"voters", 3, 1, &nodes};  ///< the first nodes start as voters
+inline constexpr option voters{"voters", 3, 1};  ///< the first nodes start as voters
 /// The last nodes have the flag of a standby. They are not among the voters.
-inline constexpr option standbys{"standbys", 0, 0, &nodes};
+inline constexpr option standbys{"standbys"};
 inline constexpr option fault_ms{"fault_ms", 20'000, 1};  ///< how long faults are injected
 
 inline constexpr option delay_min_us{"delay_min_us", 100};
 inline constexpr option delay_jitter_us{"delay_jitter_us", 500};
 inline constexpr option loss_percent{"loss_percent"};
-inline constexpr option replay_percent{"replay_percent"};  ///< of messages arrive twice
-inline constexpr option replay_delay_ms{"replay_delay_ms", 500};
+inline constexpr option duplicate_percent{"duplicate_percent"};  ///< of Raft messages
+inline constexpr option duplicate_delay_ms{"duplicate_delay_ms", 500};
 
 // These are upper limits.
 inline constexpr option disk_delay_us{"disk_delay_us", 500};  ///< of a write and its sync
 inline constexpr option mailbox_us{"mailbox_us", 50};         ///< until a node handles a message
 inline constexpr option down_ms{"down_ms", 2000};             ///< until a node starts again
 inline constexpr option client_timeout_ms{"client_timeout_ms", 3000, 1};
-/// A node's ticks are so much too long or too short.
+/// The largest error of a node's tick length.
 inline constexpr option clock_skew_percent{"clock_skew_percent"};
 
 inline constexpr option small_windows{"small_windows"};  ///< 1: Raft's windows hold a few entries
-inline constexpr option append_bytes{"append_bytes", 600, 1};  ///< of a message, with those
+/// The limit of an append message, with small_windows.
+inline constexpr option append_bytes{"append_bytes", 600, 1};
 inline constexpr option segment_bytes{"segment_bytes", 16 * 1024, 4096};
 inline constexpr option segment_ms{"segment_ms"};  ///< a segment takes writes at most so long
 inline constexpr option key_table_bytes{"key_table_bytes", 4096, 256};  ///< of compaction

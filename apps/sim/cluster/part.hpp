@@ -2,7 +2,6 @@
 // to apps/sim/parts.cpp.
 #pragma once
 
-#include "apps/sim/base/counters.hpp"
 #include "apps/sim/cluster/cluster.hpp"
 
 namespace cairn::sim {
@@ -18,18 +17,19 @@ public:
 
   /// No node runs yet. `seed` is for its own generator.
   part(cluster& of, std::uint64_t seed)
-      : cluster_(of), options_(of.options), model_(of.records), random_(seed) {}
+      : cluster_(of), options_(of.options), model_(of.records), counts_(of.counts), random_(seed) {}
   part(part&&) = delete;
 
   /// The nodes have started.
   virtual void start() {}
   /// The faults have stopped, and the nodes are about to return.
-  virtual void calm() {}
+  virtual void stop_faults() {}
   /// Runs the cluster until its work is done. Earlier parts have settled.
   virtual void settle() {}
   /// Time stands still. @pre the member is ready, and has applied all.
   virtual void check_member(node& /*n*/) {}
   virtual void check() {}
+  /// Adds figures that it has anyway. For others, use counts_ at each event.
   virtual void count(counters& /*to*/) const {}
   /// Lines for the report of a failure.
   [[nodiscard]] virtual std::string describe() const { return {}; }
@@ -37,7 +37,7 @@ public:
   /// One that is up, if there is any.
   [[nodiscard]] node& any_node();
   [[nodiscard]] node& leader_or_any();
-  /// Runs something on some node soon, or never.
+  /// Schedules `what` on the leader or a random node. Dropped if that node is down or stops first.
   void visit(std::function<void(node&)> what);
 
 protected:
@@ -61,6 +61,7 @@ protected:
   cluster& cluster_;
   const swarm& options_;
   const model& model_;
+  counters& counts_;
   testing::sim_random random_;
 };
 

@@ -115,7 +115,7 @@ void read_port::ask(request_id id, actors::pack_read question) {
 
 void read_port::ask(request_id id, actors::repair_step question) {
   node_.note("a read needs a repair: id, of the table", id, question.of_table);
-  if (!question.of_table && !node_.flipped && node_.rot.empty() && !node_.rotten_tables)
+  if (!question.of_table && !node_.has_damaged_files() && node_.rot.empty())
     return node_.fail("a read found damage on a good disk");
   hinder(id);
   if (node_.repair) node_.repair->log.look(question.wanted.again);

@@ -31,13 +31,13 @@ void upkeep_driver::drive() {
   if (crash_ || !out.fenced.empty()) return node_.crash(crash_.value_or(testing::crash_keep::all));
   for (const actors::stream_event& event : out.events) {
     node_.note("streams: event", static_cast<std::uint64_t>(event.what));
-    all.counts.cleanings += event.what == kind::cleaned ? 1 : 0;
-    all.counts.copies += event.what == kind::copied ? 1 : 0;
+    all.counts.add("cluster", "cleanings", event.what == kind::cleaned ? 1 : 0);
+    all.counts.add("cluster", "copies", event.what == kind::copied ? 1 : 0);
   }
   node_.store->admission().stream_counts.set(streams.counts());
   if (streams.applied().value() % 4 == 0) node_.fail(streams.audit());
   all.tell(&observer::after_upkeep, node_, out);
-  if (out.copied || (out.cleaned_changed && all.counts.cleanings % 8 == 0))
+  if (out.copied || (out.cleaned_changed && all.counts.of("cluster", "cleanings") % 8 == 0))
     all.tell(&observer::files_changed, node_);
   for (auto& [to, parts] : out.messages)
     all.send(node_, to, std::move(parts));

@@ -24,7 +24,7 @@ public:
   using part::part;
 
   void start() override;
-  void calm() override { set_down(false); }
+  void stop_faults() override { set_down(false); }
   void before_keeper(node& n) override;
 
 private:

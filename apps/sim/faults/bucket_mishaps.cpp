@@ -33,8 +33,10 @@ void bucket_mishaps::configure(const node& n, node_config& config) const {
 
 void bucket_mishaps::happen() {
   watched_bucket& bucket = *cluster_.bucket;
-  if (loses_packs() && random_.one_in(3) && bucket.lose_any())
-    cluster_.note("a pack is lost: number", ++lost_packs_);
+  if (loses_packs() && random_.one_in(3) && bucket.lose_any()) {
+    cluster_.note("a pack is lost");
+    counts_.add("bucket", "lost packs");
+  }
   const node& n = has(opt::standbys) ? cluster_.nodes.back() : any_node();
   if (!lone_node::can_copy(n)) return;
   if (has(opt::recovery) && !drill_ && !bucket.packs().empty() && random_.coin()) {
@@ -60,7 +62,7 @@ void bucket_mishaps::drive_copy(const v1::HistoryRow& origin, std::uint64_t begu
   const bool is_outrun = cluster_.bucket->has_catalog_after(origin.last_job());
   if (!cluster_.has_faults() || age_ns > k_copy_life_ns || (has_waited && !is_outrun)) {
     cluster_.note("the copy stops: has waited, is outrun", has_waited, is_outrun);
-    outrun_copies_ += has_waited && is_outrun ? 1 : 0;
+    if (has_waited && is_outrun) counts_.add("bucket", "outrun copies");
     return copy_.reset();
   }
   const std::uint64_t due_ns = copy_->work(cluster_.now_ns());
@@ -96,15 +98,9 @@ void bucket_mishaps::settle() {
   if (loses_packs())
     cluster_.run_until("waits until no pack is missing", [&] { return bucket.is_whole(); });
   if (!drill_) return;
+  counts_.add("bucket", "recoveries");
   const auto wrong = drill_->run(bucket, model_, request_faults_of(options_), cluster_.now_ns());
   if (!wrong.empty()) cluster_.fail("after a recovery: " + wrong);
-}
-
-void bucket_mishaps::count(counters& to) const {
-  to.add("bucket", {{"packs", cluster_.bucket->packs().size()},
-                    {"lost packs", lost_packs_},
-                    {"outrun copies", outrun_copies_},
-                    {"recoveries", drill_ ? 1 : 0}});
 }
 
 }  // namespace cairn::sim

@@ -30,7 +30,6 @@ public:
 
   void start() override;
   void settle() override;
-  void count(counters& to) const override;
   void configure(const node& n, node_config& config) const override;
 
 private:
@@ -44,8 +43,6 @@ private:
 
   std::unique_ptr<lone_node> copy_;        // while one runs
   std::unique_ptr<recovery_drill> drill_;  // once its survivor is chosen
-  std::uint64_t lost_packs_ = 0;
-  std::uint64_t outrun_copies_ = 0;  // they have run beyond their wait
 };
 
 }  // namespace cairn::sim

@@ -48,10 +48,12 @@ void clock_faults::jump() {
 
 void clock_faults::persisted(node& n, const raft::persist_batch& batch) {
   if (!n.leads() || !has_true_time(options_)) return;
+  // Without the right clock of a lost node, time need not catch up after an outage.
+  const bool may_lag = has(opt::wrong_clocks) && std::ranges::any_of(cluster_.nodes, &node::ruined);
   for (const raft::entry& e : batch.entries) {
     if (e.record_count == 0 || e.term != n.status.term) continue;
     const unix_ms ahead_ms = e.timestamp_ms - cluster_.true_ms();
-    if (ahead_ms <= k_ahead_max_ms && ahead_ms >= -k_behind_max_ms) continue;
+    if (ahead_ms <= k_ahead_max_ms && (may_lag || ahead_ms >= -k_behind_max_ms)) continue;
     return n.fail(
         fmt::format("entry {} is stamped {} ms ahead of the true time", e.index.value(), ahead_ms));
   }

@@ -10,7 +10,7 @@ namespace opt {
 inline constexpr option clock_jump_ms{"clock_jump_ms"};
 /// The first clocks, fewer than half of the voters', are wrong by up to a year or in 1970, from the
 /// start or later. 0: any clock jumps by up to an hour.
-inline constexpr option wrong_clocks{"wrong_clocks", 0, 0, &nodes};
+inline constexpr option wrong_clocks{"wrong_clocks"};
 
 }  // namespace opt
 

@@ -13,11 +13,18 @@ void flag_changes::draw(swarm& s, dice& d) {
                         proto::k_cluster_version_one_history}) -
                   1
             : d.one_of({proto::k_cluster_version_history, proto::k_cluster_version_undo - 1}));
-  s.set(opt::starts_ancient, d.sometimes(8, 1, 1));
+  if (s[opt::standbys] != 0)
+    s.set(opt::old_version,
+          d.between(proto::k_cluster_version_access, proto::k_cluster_version_max - 1));
+  s.set(opt::starts_at_version_2, d.sometimes(8, 1, 1));
 }
 
 flag_changes::flag_changes(cluster& of, std::uint64_t seed) : part(of, seed) {
   if (has(opt::flag_ms)) cluster_.flags.announce();
+  if (!has(opt::upgrade_at_ms)) return;
+  cluster_.flags.set_version(static_cast<std::uint32_t>(options_[opt::old_version]));
+  cluster_.after(ns_of(opt::upgrade_at_ms),
+                 [this] { cluster_.flags.set_version(proto::k_cluster_version_max); });
 }
 
 void flag_changes::start() {
@@ -28,7 +35,7 @@ void flag_changes::start() {
 void flag_changes::configure(const node& /*n*/, node_config& config) const {
   if (cluster_.now_ns() < ns_of(opt::upgrade_at_ms))
     config.replica.version_assumed = static_cast<std::uint32_t>(options_[opt::old_version]);
-  if (has(opt::starts_ancient) && cluster_.now_ns() < k_ns_per_s)
+  if (has(opt::starts_at_version_2) && cluster_.now_ns() < k_ns_per_s)
     config.replica.version_assumed = proto::k_cluster_version_restore;
 }
 

@@ -9,10 +9,11 @@ namespace opt {
 
 inline constexpr option flag_ms{"flag_ms"};
 /// Nodes that start before this time assume `old_version`. One that restarts brings the new rules.
+/// With standbys, the configuration names the version instead.
 inline constexpr option upgrade_at_ms{"upgrade_at_ms"};
 inline constexpr option old_version{"old_version", proto::k_cluster_version_history, 1};
 /// 1: nodes that start in the first second assume the version that came with restores.
-inline constexpr option starts_ancient{"starts_ancient"};
+inline constexpr option starts_at_version_2{"starts_at_version_2"};
 
 }  // namespace opt
 

@@ -10,7 +10,7 @@ namespace opt {
 inline constexpr option member_ms{"member_ms"};
 /// Only so many nodes start as voters, and the others replace them one by one. It takes the place
 /// of `voters`.
-inline constexpr option founders{"founders", 0, 0, &nodes};
+inline constexpr option founders{"founders"};
 inline constexpr option transfer_ms{"transfer_ms"};
 
 }  // namespace opt

@@ -66,7 +66,7 @@ void rot::rot_entry() {
   if (scrubber.last_index().value() == 0) return;
   const log_index wanted(1 + random_.below(scrubber.last_index().value()));
   if (is_rotten(n, wanted) || !has_good_copy(wanted, n)) return;
-  entries_ += damage_entry(n, wanted, random_) ? 1 : 0;
+  if (damage_entry(n, wanted, random_)) counts_.add("rot", "entries");
 }
 
 void rot::rot_record() {
@@ -80,21 +80,17 @@ void rot::rot_record() {
   if (size == 0) return;
   const std::uint64_t at = random_.below(size);
   n.disk.flip_bit(table.path, at, static_cast<unsigned>(random_.below(8)));
-  n.rotten_tables = n.rotten_records = true;
-  ++records_;
+  n.rotten_records = true;
+  counts_.add("rot", "records");
   n.note("a record rots: in the file from position, byte", table.begin, at);
 }
 
 void rot::settle() {
-  const node& n = cluster_.nodes[0];
+  node& n = cluster_.nodes[0];
   if (!n.rotten_records) return;
   cluster_.run_until("waits until no record is damaged",
                      [&n] { return n.up() && n.mend_tables(); });
-}
-
-void rot::count(counters& to) const {
-  if (entries_ + records_ + files_ != 0)
-    to.add("rot", {{"entries", entries_}, {"records", records_}, {"files", files_}});
+  n.rotten_records = false;
 }
 
 // Spares files without a complete copy.
@@ -124,7 +120,7 @@ void rot::rot_file() {
   if (how == 2) n.disk.resize_file(path, at);
   if (how == 3) n.disk.erase_file(path);
   n.rotten_tables = n.rotten_tables || is_table;
-  ++files_;
+  counts_.add("rot", "files");
   n.note("a file of the streams is damaged: how, byte", how, at);
 }
 

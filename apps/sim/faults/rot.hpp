@@ -27,7 +27,6 @@ public:
   void start() override;
   /// Finds the damaged records, as the scrubber would, and waits for their repair.
   void settle() override;
-  void count(counters& to) const override;
   void configure(const node& n, node_config& config) const override;
 
 private:
@@ -35,10 +34,6 @@ private:
   void rot_record();
   void rot_file();
   [[nodiscard]] bool has_good_copy(log_index entry, const node& but) const;
-
-  std::uint64_t entries_ = 0;
-  std::uint64_t records_ = 0;
-  std::uint64_t files_ = 0;
 };
 
 }  // namespace cairn::sim

@@ -3,9 +3,9 @@
 namespace cairn::sim {
 
 void small_disks::draw(swarm& s, dice& d) {
-  const bool is_sick = d.one_in(16);
-  s.set(opt::small_disks, !is_sick || d.one_in(4) ? 0 : d.between(1, (s[opt::voters] - 1) / 2));
-  s.set(opt::failed_copy_percent, !is_sick ? 0 : d.coin() ? 100 : d.sometimes(2, 5, 50));
+  const bool lags = d.one_in(16);
+  s.set(opt::small_disks, !lags || d.one_in(4) ? 0 : d.between(1, (s[opt::voters] - 1) / 2));
+  s.set(opt::failed_copy_percent, !lags ? 0 : d.coin() ? 100 : d.sometimes(2, 5, 50));
 }
 
 void small_disks::start() {

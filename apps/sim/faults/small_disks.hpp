@@ -7,7 +7,7 @@ namespace cairn::sim {
 namespace opt {
 
 /// Fewer than half of the voters. After the faults they get only what the live records need.
-inline constexpr option small_disks{"small_disks", 0, 0, &nodes};
+inline constexpr option small_disks{"small_disks"};
 /// Of the chunks of copies arrive incomplete.
 inline constexpr option failed_copy_percent{"failed_copy_percent"};
 
@@ -22,7 +22,7 @@ public:
   using part::part;
 
   void start() override;
-  void calm() override { fit(); }
+  void stop_faults() override { fit(); }
   void configure(const node& n, node_config& config) const override;
   void after_upkeep(node& n, actors::stream_effects& out) override;
 

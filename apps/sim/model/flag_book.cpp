@@ -10,9 +10,17 @@
 namespace cairn::sim {
 
 flag_book::flag_book(const cluster_settings& usual, std::uint64_t nodes, std::uint64_t standbys)
-    : usual_(usual), flags_(nodes, usual), standbys_(nodes - standbys, false) {
+    : usual_(usual),
+      flags_(nodes, usual),
+      standbys_(nodes - standbys, false),
+      version_(proto::k_cluster_version_max) {
   standbys_.resize(nodes, true);
   if (standbys != 0) encode_context();
+}
+
+void flag_book::set_version(std::uint32_t version) {
+  version_ = version;
+  if (!context_.empty()) encode_context();
 }
 
 void flag_book::end_standby(std::uint64_t index) {
@@ -44,7 +52,7 @@ std::string flag_book::draw_patch(testing::sim_random& random) const {
 }
 
 void flag_book::encode_context() {
-  proto::cluster_context all{"c", flags_.size() + 1, {}, proto::k_cluster_version_max};
+  proto::cluster_context all{"c", flags_.size() + 1, {}, version_};
   for (const cluster_settings& values : flags_) {
     proto::cluster_member& member = all.members.emplace_back();
     member.number = all.members.size();

@@ -13,6 +13,8 @@ public:
   flag_book(const cluster_settings& usual, std::uint64_t nodes, std::uint64_t standbys);
   /// From now on, configurations announce the flags. They always do if there are standbys.
   void announce() { encode_context(); }
+  /// The cluster version that such configurations name from now on.
+  void set_version(std::uint32_t version);
 
   /// For the machine's next start.
   [[nodiscard]] const cluster_settings& of(std::uint64_t index) const { return flags_[index]; }
@@ -41,6 +43,7 @@ private:
   const cluster_settings usual_;
   std::vector<cluster_settings> flags_;  // by machine
   std::vector<bool> standbys_;           // likewise
+  std::uint32_t version_;
   shared_bytes context_;
   std::vector<cluster_settings> announced_{usual_};  // of the members; never empty
   settings_patch set_;

@@ -8,7 +8,7 @@
 namespace cairn::sim {
 
 bool transaction_book::is_current(const producer& p, std::int64_t id, std::int64_t epoch) {
-  if (p.id == id && p.epoch > epoch) ++counts_.fenced;
+  if (p.id == id && p.epoch > epoch) counts_.add("transactions", "fenced");
   return p.epoch >= 0 && p.id == id && p.epoch == epoch;
 }
 
@@ -23,7 +23,7 @@ void transaction_book::apply(std::string_view body, const raft::entry& e, std::u
     const bool is_timeout = c.abort().has_since_position();
     if (!p.open || (is_timeout && c.abort().since_position() != p.open->since_position)) return;
     if (is_timeout) {
-      ++counts_.timeouts;
+      counts_.add("transactions", "timeouts");
       hurried_ms_ = std::max(hurried_ms_, p.open->since_ms + p.timeout_ms - e.timestamp_ms);
     }
     ++p.epoch;
@@ -51,11 +51,11 @@ void transaction_book::apply(std::string_view body, const raft::entry& e, std::u
 void transaction_book::end(producer& p, bool commits, std::uint64_t position) {
   const auto ended = std::exchange(p.open, std::nullopt);
   if (!ended) return;
-  ++(commits ? counts_.commits : counts_.aborts);
+  counts_.add("transactions", commits ? "commits" : "aborts");
   for (const auto& [fates, offset] : ended->records)
     fates->decide(offset, commits, position + 1);
   if (!commits) return;
-  counts_.offsets += ended->offsets.size();
+  counts_.add("transactions", "offsets", ended->offsets.size());
   for (const auto& [stream, offset] : ended->offsets)
     offsets_[stream] = offset;
 }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "actors/raft/types.hpp"
+#include "apps/sim/base/counters.hpp"
 #include "apps/sim/model/stream_fates.hpp"
 #include "proto/command.hpp"
 
@@ -12,19 +13,6 @@ namespace cairn::sim {
 
 /// The only group for which transactions commit offsets. It has no members.
 inline constexpr std::string_view k_transaction_group = "copier";
-
-/// What happened in a run, to show that it has tested something.
-struct gap_counts {
-  std::uint64_t commits = 0;
-  std::uint64_t aborts = 0;
-  std::uint64_t timeouts = 0;
-  std::uint64_t fenced = 0;   ///< commands and batches
-  std::uint64_t offsets = 0;  ///< of the group
-  std::uint64_t rounds = 0;   ///< that have ended
-  std::uint64_t purges = 0;
-  std::uint64_t count_trims = 0;  ///< by the leader's count for retention
-  std::uint64_t skipped = 0;      ///< offsets, by readers
-};
 
 /// Pure.
 class transaction_book {
@@ -57,7 +45,7 @@ public:
   [[nodiscard]] std::int64_t offset_in(std::uint64_t stream_id) const;
   /// The most by which a timeout has come too early, in the log's time.
   [[nodiscard]] unix_ms hurried_ms() const { return hurried_ms_; }
-  [[nodiscard]] const gap_counts& counts() const { return counts_; }
+  [[nodiscard]] const counters& counts() const { return counts_; }
 
 private:
   [[nodiscard]] bool is_current(const producer& p, std::int64_t id, std::int64_t epoch);
@@ -66,7 +54,7 @@ private:
   std::map<std::string, producer> producers_;
   std::map<std::uint64_t, std::int64_t> offsets_;
   unix_ms hurried_ms_ = 0;
-  gap_counts counts_;
+  counters counts_;
 };
 
 }  // namespace cairn::sim

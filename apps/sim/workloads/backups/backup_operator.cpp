@@ -28,19 +28,6 @@ void backup_operator::settle() {
     cluster_.run_until("waits after the last backup", [this] { return cluster_.is_at_rest(); });
 }
 
-void backup_operator::count(counters& to) const {
-  to.add("backups", {{"full", counts_.full},
-                     {"incremental", counts_.incremental},
-                     {"interrupted", counts_.interrupted}});
-  to.add("restores", {{"newest", counts_.newest},
-                      {"by number", counts_.by_number},
-                      {"by time", counts_.by_time},
-                      {"by position", counts_.by_position},
-                      {"of history", counts_.of_history},
-                      {"in doubt", counts_.doubtful},
-                      {"resumed", counts_.resumed}});
-}
-
 void backup_operator::back_up() {
   // The catalogs of a started copy are of another cluster's states.
   if (cluster_.bucket && !has(opt::started_copy))
@@ -60,13 +47,13 @@ void backup_operator::back_up() {
   const std::uint64_t committed = past_.end();
   const auto made = backup::take_backup({"c", read}, *to, "", full, pace);
   if (!made) {
-    ++counts_.interrupted;
+    counts_.add("backups", "interrupted");
     // unavailable: the cleaner was faster.
     if (is_last_ || (!lacks_page && made.code() != errc::unavailable))
       report("a backup fails: " + made.error().detail);
     return;
   }
-  ++(full || taken_.empty() ? counts_.full : counts_.incremental);
+  counts_.add("backups", full || taken_.empty() ? "full" : "incremental");
   taken_.push_back(static_cast<const backup::manifest&>(*made));
   if (made->position < committed)
     return report(fmt::format("a backup lacks what was committed below position {}", committed));

@@ -23,7 +23,6 @@ public:
   void start() override;
   /// Takes a last backup, which must succeed.
   void settle() override;
-  void count(counters& to) const override;
   void after_commit(const raft::entry& e) override { past_.apply(e); }
 
 private:
@@ -32,7 +31,6 @@ private:
   void report(const std::string& wrong) const;
 
   cluster_past past_{model_};
-  backup_counts counts_;
   restore_drill restores_{random_.next(), past_, counts_};
   testing::sim_env target_clock_;
   testing::sim_bucket target_{target_clock_};

@@ -21,29 +21,28 @@ std::string flag_of(const backup::restore_point& point) {
 std::string restore_drill::from_backups(backup::target& from,
                                         std::span<const backup::manifest> taken) {
   const backup::manifest& newest = taken.back();
-  if (auto wrong = to_point(from, {}, newest.position, counts_.newest); !wrong.empty())
-    return wrong;
+  if (auto wrong = to_point(from, {}, newest.position, "newest"); !wrong.empty()) return wrong;
   const backup::manifest& any = taken[random_.below(taken.size())];
   if (newest.position == 0 || random_.one_in(6))
-    return to_point(from, {.backup = any.number}, any.position, counts_.by_number);
+    return to_point(from, {.backup = any.number}, any.position, "by number");
   // The cleaner has taken least from the recent past, so a restore has the fewest excuses there.
   const std::uint64_t position =
       newest.position - random_.below(1 + random_.below(newest.position));
   const unix_ms time_ms = past_.time_at(position);
   // More may have been written in the backup's last millisecond.
   if (time_ms != 0 && time_ms < newest.log_ms && random_.coin())
-    return to_point(from, {.time_ms = time_ms}, past_.position_at(time_ms), counts_.by_time);
+    return to_point(from, {.time_ms = time_ms}, past_.position_at(time_ms), "by time");
   return to_point(from, {.before_position = position}, past_.start_of_write(position),
-                  counts_.by_position);
+                  "by position");
 }
 
 std::string restore_drill::to_point(backup::target& from, const backup::restore_point& point,
-                                    std::uint64_t position, std::uint64_t& sure_count) {
+                                    std::uint64_t position, std::string_view kind) {
   const auto plan = backup::plan_restore(from, point, "", pace_);
   const restore_claim claim{.position = position,
                             .asked = point.before_position,
                             .limits_cursors = point.time_ms || point.before_position};
-  const std::string wrong = plan ? carry_out(from, *plan, claim, sure_count) : plan.error().detail;
+  const std::string wrong = plan ? carry_out(from, *plan, claim, kind) : plan.error().detail;
   return wrong.empty() ? "" : fmt::format("restore{}: {}", flag_of(point), wrong);
 }
 
@@ -63,12 +62,12 @@ std::string restore_drill::from_history(const testing::sim_bucket& bucket) {
   for (const auto& [id, s] : made->plan.streams) {
     if (made->has_blind_end) claim.doubtful.insert(s.name);
   }
-  const std::string wrong = carry_out(*from, made->plan, claim, counts_.of_history);
+  const std::string wrong = carry_out(*from, made->plan, claim, "of history");
   return wrong.empty() ? "" : fmt::format("restore --history of {}: {}", made->catalog, wrong);
 }
 
 std::string restore_drill::carry_out(backup::target& from, const backup::restore_plan& plan,
-                                     restore_claim claim, std::uint64_t& sure_count) {
+                                     restore_claim claim, std::string_view kind) {
   lone_node fresh(random_.next(), past_.end_ms() + 1);
   const auto some_command = [this] {
     return random_.one_in(4) ? 1 + random_.below(k_restore_commands) : k_never;
@@ -88,7 +87,7 @@ std::string restore_drill::carry_out(backup::target& from, const backup::restore
   options.no_retention = random_.coin();
   auto done = backup::restore(cluster, from, plan, options, pace_);
   if (!done && commands >= breaks_at) {
-    ++counts_.resumed;
+    counts_.add("restores", "resumed");
     done = backup::restore(cluster, from, plan, options, pace_);
   }
   const std::string mishaps = fmt::format("{}{}", commands >= breaks_at ? "when resumed, " : "",
@@ -103,7 +102,7 @@ std::string restore_drill::carry_out(backup::target& from, const backup::restore
   claim.has_inexact_cursors = plan.has_inexact_cursors;
   claim.maybe_empty = plan.maybe_empty;
   claim.expiring = done->expiring;
-  ++(claim.may_lack_streams || claim.has_inexact_cursors ? counts_.doubtful : sure_count);
+  counts_.add("restores", claim.may_lack_streams || claim.has_inexact_cursors ? "in doubt" : kind);
   const std::string wrong = check_restored(fresh.store(), claim, past_);
   return wrong.empty() ? "" : mishaps + wrong;
 }

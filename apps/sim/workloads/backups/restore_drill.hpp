@@ -8,25 +8,11 @@
 
 namespace cairn::sim {
 
-struct backup_counts {
-  std::uint64_t full = 0;
-  std::uint64_t incremental = 0;
-  std::uint64_t interrupted = 0;
-  // Restores that were sure of their result.
-  std::uint64_t newest = 0;
-  std::uint64_t by_number = 0;
-  std::uint64_t by_time = 0;
-  std::uint64_t by_position = 0;
-  std::uint64_t of_history = 0;
-  std::uint64_t doubtful = 0;  ///< the others
-  std::uint64_t resumed = 0;
-};
-
 /// The functions return what is wrong; empty: nothing.
 class restore_drill {
 public:
   /// `past` and `counts` outlive it.
-  restore_drill(std::uint64_t seed, const cluster_past& past, backup_counts& counts)
+  restore_drill(std::uint64_t seed, const cluster_past& past, counters& counts)
       : random_(seed), past_(past), counts_(counts) {}
 
   /// Restores the last of the backups, and then some earlier point. @pre there is one.
@@ -37,13 +23,13 @@ public:
 
 private:
   [[nodiscard]] std::string to_point(backup::target& from, const backup::restore_point& point,
-                                     std::uint64_t position, std::uint64_t& sure_count);
+                                     std::uint64_t position, std::string_view kind);
   [[nodiscard]] std::string carry_out(backup::target& from, const backup::restore_plan& plan,
-                                      restore_claim claim, std::uint64_t& sure_count);
+                                      restore_claim claim, std::string_view kind);
 
   testing::sim_random random_;
   const cluster_past& past_;
-  backup_counts& counts_;
+  counters& counts_;
   const std::atomic<bool> never_ = false;
   backup::pacer pace_{never_};
 };

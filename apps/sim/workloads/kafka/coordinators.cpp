@@ -22,7 +22,7 @@ void coordinators::opened(node& n) {
   });
 }
 
-void coordinators::calm() {
+void coordinators::stop_faults() {
   // The nodes with a port may have been removed or ruined.
   if (has(opt::member_ms) || has(opt::bit_flip_ms)) without_port_ = 0;
   // A follower refuses writes while its clock and the leader's are not set. It may coordinate.
@@ -131,14 +131,6 @@ bool coordinators::is_idle() const {
     return !n.up() || (port->coordinator.group_count() == 0 && port->calls.empty() &&
                        !n.port->has_writes_of(k_clients));
   });
-}
-
-void coordinators::count(counters& to) const {
-  const group_counts& seen = checker_.counts;
-  to.add("groups", {{"generations", seen.generations},
-                    {"replacements", seen.replacements},
-                    {"commits", seen.commits},
-                    {"refused commits", seen.refused_commits}});
 }
 
 }  // namespace cairn::sim

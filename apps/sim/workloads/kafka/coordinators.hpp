@@ -10,7 +10,7 @@ namespace opt {
 
 /// A topic is created, grown or deleted. 0: there are no Kafka clients.
 inline constexpr option topic_ms{"topic_ms"};
-inline constexpr option without_kafka{"without_kafka", 0, 0, &nodes};  ///< the first have no port
+inline constexpr option without_kafka{"without_kafka"};  ///< the first have no port
 
 }  // namespace opt
 
@@ -22,8 +22,7 @@ public:
   [[nodiscard]] static bool is_on(const swarm& s) { return s[opt::topic_ms] != 0; }
   using part::part;
 
-  void calm() override;
-  void count(counters& to) const override;
+  void stop_faults() override;
   void after_commit(const raft::entry& e) override { cluster_.fail(checker_.apply(e)); }
   void opened(node& n) override;
   void stopped(node& n) override { ports_[n.index].reset(); }
@@ -38,6 +37,10 @@ public:
 
   /// True if no node has a group, or an open call or write.
   [[nodiscard]] bool is_idle() const;
+  void count(counters& to) const override {
+    to.add("groups", "generations", checker_.generations);
+    to.add("groups", "replacements", checker_.replacements);
+  }
   [[nodiscard]] const group_checker& checker() const { return checker_; }
 
 private:
@@ -59,7 +62,7 @@ private:
 
   std::vector<std::unique_ptr<kafka_port>> ports_{cluster_.nodes.size()};  // by index
   std::uint64_t without_port_ = options_[opt::without_kafka];
-  group_checker checker_;
+  group_checker checker_{counts_};
 };
 
 }  // namespace cairn::sim

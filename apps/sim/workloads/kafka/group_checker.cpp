@@ -31,7 +31,7 @@ std::string group_checker::apply(const raft::entry& e) {
         c.ParseFromString(std::string(command->body)) && answer.ParseFromString(outcome.answer),
         "a Kafka command is malformed");
     if (answer.error() != v1::GROUP_OK) {
-      if (c.has_commit()) ++counts.refused_commits;
+      if (c.has_commit()) counts_.add("groups", "refused commits");
       continue;
     }
     std::string broken;
@@ -57,14 +57,14 @@ std::string group_checker::stored(const v1::KafkaCommand::Store& store) {
   }
   for (const v1::GroupMember& m : now.members())
     assignments_[{now.number(), m.id()}] = m.assignment();
-  if (now.number() > before.number()) ++counts.generations;
-  if (now.number() == before.number() && !owners.empty()) ++counts.replacements;
+  if (now.number() > before.number()) ++generations;
+  if (now.number() == before.number() && !owners.empty()) ++replacements;
   return {};
 }
 
 // Members commit only for partitions that they believe they own. The text names them.
 std::string group_checker::committed(const v1::KafkaCommand::Commit& commit) {
-  ++counts.commits;
+  counts_.add("groups", "commits");
   const v1::Generation& now = latest_[commit.group()];
   for (const v1::GroupMember& other : now.members()) {
     if (other.id() == commit.member()) continue;

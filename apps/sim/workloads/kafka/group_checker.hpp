@@ -2,22 +2,17 @@
 #pragma once
 
 #include "actors/state/stream_state.hpp"
+#include "apps/sim/base/counters.hpp"
 #include "proto/topics.hpp"
 
 namespace cairn::sim {
-
-/// What happened in a run, to show that it has tested something.
-struct group_counts {
-  std::uint64_t generations = 0;
-  std::uint64_t replacements = 0;  ///< of static members, without a rebalance
-  std::uint64_t commits = 0;
-  std::uint64_t refused_commits = 0;  ///< by the state, after the coordinator had allowed them
-};
 
 /// The real state says which commands took effect; the checker says whether they may have. Its
 /// functions return the violated guarantee, or an empty string.
 class group_checker {
 public:
+  explicit group_checker(counters& counts) : counts_(counts) {}
+
   /// Applies the next committed entry.
   [[nodiscard]] std::string apply(const raft::entry& e);
   /// A coordinator has given a member its assignment.
@@ -26,12 +21,14 @@ public:
   /// The last committed generation of each group.
   [[nodiscard]] const std::map<std::string, v1::Generation>& latest() const { return latest_; }
 
-  group_counts counts;
+  std::uint64_t generations = 0;
+  std::uint64_t replacements = 0;  ///< of static members, without a rebalance
 
 private:
   [[nodiscard]] std::string stored(const v1::KafkaCommand::Store& store);
   [[nodiscard]] std::string committed(const v1::KafkaCommand::Commit& commit);
 
+  counters& counts_;
   actors::stream_state state_;
   actors::applied_entry applied_;
   std::map<std::string, v1::Generation> latest_;

@@ -215,18 +215,18 @@ void group_members::settle() {
     std::uint64_t changes = 0;
     std::uint64_t since_ns = cluster_.now_ns();
     return cluster_.run_until(what, [&] {
-      const std::uint64_t now = checker_.counts.generations + checker_.counts.replacements;
+      const std::uint64_t now = checker_.generations + checker_.replacements;
       if (std::exchange(changes, now) != now) since_ns = cluster_.now_ns();
       return are_stable(since_ns + quiet_ns) && cluster_.has_converged();
     });
   };
   if (!wait("waits for stable groups", ns_of(opt::session_ms))) return;
 
-  const std::uint64_t generations = checker_.counts.generations;
+  const std::uint64_t generations = checker_.generations;
   node* const coordinator = ports_.seen_by(*cluster_.leader());
   (coordinator != nullptr ? coordinator : cluster_.leader())->crash();
   if (!wait("waits for the next coordinator", 0)) return;
-  if (checker_.counts.generations != generations)
+  if (checker_.generations != generations)
     return cluster_.fail("a failover has caused a rebalance");
 
   for (group_member& m : members_)

@@ -126,9 +126,9 @@ void producers::batch_ended(producer& p, const proto::append_identity& sent, std
   if (b == p.open.end() || b->stream_id != 0) return;
   if (outcome.code != errc::none) return batch_refused(p, sent, outcome);
   b->stream_id = stream_id_of(model_, *stored);
-  ++batches_;
-  if (outcome.replayed) ++replays_;
-  if (proto::sequence_after(b->seq, b->values.size()) < b->seq) ++wraps_;
+  counts_.add("batches", "ok");
+  if (outcome.replayed) counts_.add("batches", "replayed");
+  if (proto::sequence_after(b->seq, b->values.size()) < b->seq) counts_.add("batches", "wrapped");
   for (; !p.open.empty() && p.open.front().stream_id != 0; p.open.pop_front())
     p.previous_in = p.open.front().stream_id;
 }
@@ -150,10 +150,6 @@ void producers::batch_refused(producer& p, const proto::append_identity& sent,
 
 bool producers::are_done() const {
   return std::ranges::all_of(producers_, [](const producer& p) { return p.open.empty(); });
-}
-
-void producers::count(counters& to) const {
-  to.add("batches", {{"ok", batches_}, {"replayed", replays_}, {"wrapped", wraps_}});
 }
 
 }  // namespace cairn::sim

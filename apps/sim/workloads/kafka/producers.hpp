@@ -20,7 +20,6 @@ public:
   using part::part;
 
   void start() override;
-  void count(counters& to) const override;
 
   /// After the faults, they only repeat the batches that they have.
   [[nodiscard]] bool are_done() const;
@@ -52,9 +51,6 @@ private:
 
   coordinators& ports_ = earlier<coordinators>();
   std::vector<producer> producers_;
-  std::uint64_t batches_ = 0;
-  std::uint64_t replays_ = 0;
-  std::uint64_t wraps_ = 0;
 };
 
 }  // namespace cairn::sim

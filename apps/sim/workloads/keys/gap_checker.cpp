@@ -96,7 +96,7 @@ std::string gap_checker::foresee(const raft::entry& e) {
 std::string gap_checker::judge_count(const v1::RetentionCount& count) {
   const model::stream& s = *model_.find(count.stream_id());
   if (count.before_offset() <= s.lowest) return {};
-  ++count_trims_;
+  counts_.add("compaction", "counted trims");
   const std::uint64_t end =
       std::max(count.before_offset(), std::min(count.end_offset(), stable_of(s)));
   const std::uint64_t held = held_in(s, count.before_offset(), end, true);
@@ -152,7 +152,7 @@ std::string gap_checker::check_stream(std::uint64_t id, const raft::entry& e) {
   compacted_ms_[id].try_emplace(to.compacted, e.timestamp_ms);
   if (const std::string_view wrong = judge_round(id, to, e); !wrong.empty())
     return fmt::format("{}: to {}, {}, {}", wrong, to.compact_to, to.compacted, to.purged);
-  if (to.purged > s.fates.reached().purged) ++purges_;
+  if (to.purged > s.fates.reached().purged) counts_.add("compaction", "purges");
   model_.fates_of(id).advance(to, e.next_offset().value());
   return {};
 }
@@ -192,7 +192,7 @@ std::string gap_checker::check_window(const model::stream& s, const window& page
     const auto found = shown.extract((*it).*page.unit);
     std::string wrong;
     if (found.empty()) {
-      ++skipped_;
+      counts_.add("compaction", "skipped offsets");
       if (fate.dead == k_never && it->offset >= s.lowest) wrong = "skips the live record";
     } else if (found.mapped() != *it) {
       wrong = fmt::format("has a second value, {} for {},", found.mapped().value, it->value);
@@ -273,15 +273,6 @@ bool gap_checker::is_compacted() const {
            return !right_clocks_ || s.settings.compact == 0 || s.settings.compact_within_ms == 0 ||
                   s.fates.reached().compacted == s.records.size();
          });
-}
-
-gap_counts gap_checker::counts() const {
-  gap_counts all = model_.transactions().counts();
-  all.rounds = state_.compaction().finished_round();
-  all.purges = purges_;
-  all.count_trims = count_trims_;
-  all.skipped = skipped_;
-  return all;
 }
 
 std::string gap_checker::text() const {

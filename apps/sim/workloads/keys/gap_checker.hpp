@@ -12,8 +12,9 @@ namespace cairn::sim {
 /// string.
 class gap_checker {
 public:
-  /// `streams` outlives it. Ages are checked only with `right_clocks`.
-  gap_checker(model& streams, bool right_clocks) : model_(streams), right_clocks_(right_clocks) {}
+  /// `streams` and `counts` outlive it. Ages are checked only with `right_clocks`.
+  gap_checker(model& streams, counters& counts, bool right_clocks)
+      : model_(streams), counts_(counts), right_clocks_(right_clocks) {}
 
   /// The next committed entry. @pre the model has not applied it.
   [[nodiscard]] std::string foresee(const raft::entry& e);
@@ -27,7 +28,7 @@ public:
   [[nodiscard]] bool has_open() const;
   /// True if no round runs, `compact_within_ms` calls for none, and no stream is over its limit.
   [[nodiscard]] bool is_compacted() const;
-  [[nodiscard]] gap_counts counts() const;
+  [[nodiscard]] std::uint64_t rounds() const { return state_.compaction().finished_round(); }
   /// For the report of a failure: the rounds and offsets, and what a node has stored.
   [[nodiscard]] std::string text() const;
   [[nodiscard]] std::string text_of(const actors::log_store& node) const;
@@ -51,13 +52,11 @@ private:
                                          std::map<std::uint64_t, model_record>& shown);
 
   model& model_;
+  counters& counts_;
   const bool right_clocks_;
   actors::stream_state state_;
   actors::applied_entry applied_;
   std::map<std::uint64_t, std::map<std::uint64_t, unix_ms>> compacted_ms_;  // by stream and offset
-  std::uint64_t count_trims_ = 0;
-  std::uint64_t purges_ = 0;
-  std::uint64_t skipped_ = 0;
 };
 
 }  // namespace cairn::sim

@@ -9,20 +9,8 @@ void gaps::draw(swarm& s, dice& d) {
 }
 
 gaps::gaps(cluster& of, std::uint64_t seed)
-    : part(of, seed), checker(of.records, !has(opt::clock_jump_ms) && !has(opt::wrong_clocks)) {}
-
-void gaps::count(counters& to) const {
-  const gap_counts seen = checker.counts();
-  to.add("transactions", {{"commits", seen.commits},
-                          {"aborts", seen.aborts},
-                          {"timeouts", seen.timeouts},
-                          {"fenced", seen.fenced},
-                          {"offsets", seen.offsets}});
-  to.add("compaction", {{"rounds", seen.rounds},
-                        {"purges", seen.purges},
-                        {"counted trims", seen.count_trims},
-                        {"skipped offsets", seen.skipped}});
-}
+    : part(of, seed),
+      checker(of.records, of.counts, !has(opt::clock_jump_ms) && !has(opt::wrong_clocks)) {}
 
 std::string gaps::describe() const {
   std::string text;

@@ -21,7 +21,7 @@ public:
   gaps(cluster& of, std::uint64_t seed);
 
   void check_member(node& n) override { n.fail(checker.check_states(*n.store)); }
-  void count(counters& to) const override;
+  void count(counters& to) const override { to.add("compaction", "rounds", checker.rounds()); }
   [[nodiscard]] std::string describe() const override;
   void before_commit(const raft::entry& e) override { cluster_.fail(checker.foresee(e)); }
   void after_commit(const raft::entry& e) override { cluster_.fail(checker.apply(e)); }

@@ -137,7 +137,7 @@ void keyed_clients::read() {
 
 void keyed_clients::check_read(const node& n, const read_request& asked,
                                const actors::read_outcome& got) {
-  const bool may_have_damage = n.flipped || n.rotten_tables || has(opt::rot_ms);
+  const bool may_have_damage = n.has_damaged_files() || has(opt::rot_ms);
   if (got.code == errc::internal || (got.code == errc::corruption && !may_have_damage))
     return n.fail("a read failed: " + got.detail);
   if (got.code != errc::none) return;
@@ -252,12 +252,12 @@ void keyed_clients::hear(transactor& t, const append_outcome& outcome) {
 
 // A ruined or small disk may hold up a round.
 void keyed_clients::settle() {
-  const bool is_sick = std::ranges::any_of(
+  const bool has_bad_disk = std::ranges::any_of(
       cluster_.nodes, [](const node& n) { return n.flipped || n.capacity_bytes; });
   const std::uint64_t quiet_ns = ns_of(opt::fault_ms) + consumer_port::k_write_ns;
   cluster_.run_until("waits for timeouts and rounds", [&] {
     return cluster_.now_ns() > quiet_ns && !checker_.has_open() &&
-           (is_sick || checker_.is_compacted()) && cluster_.is_at_rest();
+           (has_bad_disk || checker_.is_compacted()) && cluster_.is_at_rest();
   });
 }
 

@@ -37,7 +37,7 @@ void standby_site::act_later() {
       return;
     }
     n.is_away = true;
-    ++counts_.absences;
+    counts_.add("standbys", "absences");
     bring_back(n, cluster_.now_ns() + random_.below(fault_ns * 2 / 3),
                earlier<stream_clients>().receipts());
   });
@@ -67,7 +67,7 @@ void standby_site::after_commit(const raft::entry& e) {
   if (e.kind != raft::entry_kind::config) return;
   const raft::configuration members = *raft::decode_configuration(e.payload);
   for (const raft::node_id id : members.voters) {
-    counts_.promotions += unflagged_.erase(id);
+    counts_.add("standbys", "promotions", unflagged_.erase(id));
     if (cluster_.flags.is_standby(id.value() - 1))
       cluster_.at(id).fail("is promoted, although it is a standby");
   }
@@ -120,23 +120,16 @@ void standby_site::check_member(node& n) {
   if (cluster_.flags.is_standby(n.index)) recover(n);
 }
 
-void standby_site::count(counters& to) const {
-  to.add("standbys", {{"absences", counts_.absences},
-                      {"promotions", counts_.promotions},
-                      {"recoveries", counts_.recoveries},
-                      {"refused", counts_.refused_recoveries}});
-}
-
 // The command verifies the disk first, and refuses a damaged one.
 void standby_site::recover(const node& n) {
-  if (n.flipped || n.rotten_tables || !n.rot.empty()) return;
+  if (n.has_damaged_files() || !n.rot.empty()) return;
   const auto disk = n.disk.clone_crashed(random_.next(), testing::crash_keep::at_random);
   disk->set_capacity_bytes(std::nullopt);
   const auto is_judged = try_recovery(*disk, n.id, committed_, model_);
   if (is_judged) {
-    counts_.recoveries += *is_judged && cluster_.has_faults() ? 1 : 0;
+    counts_.add("standbys", "recoveries", *is_judged && cluster_.has_faults() ? 1 : 0);
   } else if (is_judged.code() == errc::unavailable && cluster_.has_faults()) {
-    ++counts_.refused_recoveries;
+    counts_.add("standbys", "refused");
   } else {
     n.fail("a recovery from it: " + is_judged.error().detail);
   }

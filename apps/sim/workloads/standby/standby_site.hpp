@@ -12,13 +12,6 @@ inline constexpr option distance_ms{"distance_ms"};  ///< between standbys and o
 
 }  // namespace opt
 
-struct standby_counts {
-  std::uint64_t absences = 0;
-  std::uint64_t promotions = 0;
-  std::uint64_t recoveries = 0;  ///< during the faults
-  std::uint64_t refused_recoveries = 0;
-};
-
 class standby_site final : public part {
 public:
   static void draw(swarm& s, dice& d);
@@ -29,7 +22,6 @@ public:
   void start() override { act_later(); }
   /// A standby must be fit for a recovery.
   void check_member(node& n) override;
-  void count(counters& to) const override;
   /// Until all have joined, and those without the flag have become voters.
   [[nodiscard]] bool is_busy() const override;
   /// It must make no voter of a node that has the flag.
@@ -52,7 +44,6 @@ private:
   std::map<std::uint64_t, log_index> trashed_by_;  // by job
   std::map<raft::node_id, log_index> applied_by_;  // the most so far
   std::set<raft::node_id> unflagged_;              // and not promoted yet
-  standby_counts counts_;
 };
 
 }  // namespace cairn::sim

@@ -3,7 +3,6 @@
 #include "actors/streams/live/stream_holes.hpp"
 #include "apps/sim/cluster/direct_reads.hpp"
 #include "apps/sim/faults/disk_faults.hpp"
-#include "apps/sim/faults/rot.hpp"
 
 namespace cairn::sim {
 
@@ -31,7 +30,7 @@ void cleaning::after_upkeep(node& n, actors::stream_effects& /*out*/) {
   }
   const auto counts = n.store->admission().stream_counts.get();
   const std::uint64_t segment_bytes = options_[opt::segment_bytes];
-  const bool is_healthy = !n.capacity_bytes && !has(opt::disk_full_ms) && !has(opt::rot_ms) &&
+  const bool is_healthy = !n.capacity_bytes && !has(opt::disk_full_ms) && n.rot.empty() &&
                           !n.flipped && counts->damaged_files == 0 && counts->unready.empty();
   const bool has_many = dead_bytes > live_bytes + 8 * segment_bytes + 2 * counts->state_bytes;
   const bool idles = std::exchange(seen.front, front) == front && is_healthy;

@@ -135,7 +135,7 @@ void erasure::check_packs(const node& n, const deaths& dead) const {
 // A sick node may hold erasure up for good, and so do the old rules.
 void erasure::settle() {
   const node* const leader = cluster_.leader();
-  if (!has(opt::erase_ms) || cluster_.has_sick_node() || leader == nullptr ||
+  if (!has(opt::erase_ms) || cluster_.has_bad_disk() || leader == nullptr ||
       leader->store->streams()->summary().rules < proto::k_cluster_version_history)
     return;
   const record_offset end = cluster_.log.end();

@@ -43,7 +43,7 @@ std::optional<read_call> read_checker::check_page(const node& n, std::uint64_t s
   std::vector<model_record> records;
   for (const record_frame& frame : page.frames) {
     add_records(records, frame, name);
-    if (frame.rest_count != 0) ++cuts_;
+    if (frame.rest_count != 0) cluster_.counts.add("reads", "cut frames");
   }
   for (const model_record& record : records) {
     if (record.offset >= *read.end || record != expected->records[record.offset])

@@ -10,7 +10,7 @@ namespace cairn::sim {
 class read_checker {
 public:
   /// `of` outlives it.
-  explicit read_checker(const cluster& of) : cluster_(of) {}
+  explicit read_checker(cluster& of) : cluster_(of) {}
 
   /// The page for the history, without its times. Nothing: the read has failed.
   [[nodiscard]] std::optional<read_call> check_page(const node& n, std::uint64_t stream,
@@ -20,14 +20,10 @@ public:
   /// Reads the whole log. @pre the node has applied all.
   void check_log(const node& n) const;
 
-  /// Frames that ended inside their append.
-  [[nodiscard]] std::uint64_t cuts() const { return cuts_; }
-
 private:
   [[nodiscard]] bool may_find_damage(const node& n) const;
 
-  const cluster& cluster_;
-  std::uint64_t cuts_ = 0;
+  cluster& cluster_;
 };
 
 }  // namespace cairn::sim

@@ -103,10 +103,8 @@ void retention::settle() {
     look_ns = cluster_.now_ns() + 500 * k_ns_per_ms;
     trim();
   }
-  while (cluster_.ok() && !cluster_.is_at_rest()) {  // a client may have called meanwhile
-    if (!cluster_.time.run_one(end_ns + 30 * k_ns_per_s))
-      return cluster_.fail("the group does not settle again");
-  }
+  // A client may have called meanwhile.
+  cluster_.run_until("waits for rest after the trims", [this] { return cluster_.is_at_rest(); });
   if (!cluster_.ok() || cluster_.flags.in_effect().retention_ms == 0) return;
   const node& leader = *cluster_.leader();
   const std::uint64_t lowest = leader.store->range().lowest.value();

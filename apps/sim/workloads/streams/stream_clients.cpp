@@ -285,20 +285,15 @@ void stream_clients::read_ended(open_call& open, const actors::read_outcome& got
 // --- after the faults ----------------------------------------------------------------------------
 
 void stream_clients::settle() {
-  const std::uint64_t end_ns = cluster_.now_ns() + k_liveness_ns;
   const std::uint64_t receipts_before = receipts();
   bool is_quiet = clients_.empty();
-  for (std::uint64_t look_ns = 0; cluster_.ok();) {
-    if (!cluster_.time.run_one(end_ns))
-      return cluster_.fail("liveness: the group did not agree in time");
-    if (cluster_.now_ns() < look_ns) continue;
-    look_ns = cluster_.now_ns() + 20 * k_ns_per_ms;
+  cluster_.run_until("waits for an append, and for rest", [&] {
     if (receipts() > receipts_before && cluster_.leader() != nullptr) {
       is_quiet = true;
       think_ns_ = 2 * k_liveness_ns;
     }
-    if (is_quiet && cluster_.is_at_rest()) return;
-  }
+    return is_quiet && cluster_.is_at_rest();
+  });
 }
 
 void stream_clients::check_member(node& n) {
@@ -329,14 +324,12 @@ void stream_clients::check() {
 }
 
 void stream_clients::count(counters& to) const {
-  std::uint64_t reads = 0;
   for (const auto& [stream, calls] : histories_)
-    reads += calls.reads.size();
-  to.add("appends", {{"ok", receipts()},
-                     {"replayed", appends_.replays()},
-                     {"failed", appends_.count_of(append_fate::failed)},
-                     {"unknown", appends_.count_of(append_fate::unknown)}});
-  to.add("reads", {{"ok", reads}, {"cut frames", reads_.cuts()}});
+    to.add("reads", "ok", calls.reads.size());
+  to.add("appends", "ok", receipts());
+  to.add("appends", "replayed", appends_.replays());
+  to.add("appends", "failed", appends_.count_of(append_fate::failed));
+  to.add("appends", "unknown", appends_.count_of(append_fate::unknown));
 }
 
 }  // namespace cairn::sim

@@ -6,7 +6,7 @@ namespace cairn::sim {
 
 void uploads::settle() {
   const node* const leader = cluster_.leader();
-  if (leader != nullptr && !cluster_.has_sick_node() && !has(opt::clock_jump_ms) &&
+  if (leader != nullptr && !cluster_.has_bad_disk() && !has(opt::clock_jump_ms) &&
       leader->store->streams()->summary().rules >= proto::k_cluster_version_history) {
     const std::vector<node*> members = cluster_.members_of(*leader);
     const std::uint64_t end = cluster_.log.end().value();

@@ -80,7 +80,7 @@ void delivery_checker::follow_write(const raft::entry& e,
     return violate(fmt::format("the appends of the ack at position {} are {}", position_,
                                stored ? "refused: " + outcome.detail : "stored, but must not be"));
   }
-  counts_.appends += has_acks && stored;
+  counts_.add("leases", "acks with appends", has_acks && stored ? 1 : 0);
   if (c.has_cursor()) return follow_cursor(c, outcome);
   if (!has_acks || stored) follow(c, outcome);
   if (account* const after = find(c)) check_rows(*after);
@@ -130,7 +130,7 @@ void delivery_checker::follow(const v1::ConsumerCommand& c, const append_outcome
   if (c.has_tick()) tick(*a, c.tick().ends_leases());
   if (c.has_resume()) resume(*a, c.resume());
   if (c.has_seek()) seek(*a, c);
-  counts_.seeks += c.has_seek();
+  counts_.add("leases", "seeks", c.has_seek() ? 1 : 0);
   if (c.has_redrive()) redrive(*a, c.redrive(), answer.redrive());
   for (const v1::Grant& given : answer.leases()) {
     if (a->settings.paused() || actors::records_from(given, given.offset()) > c.lease().records() ||
@@ -218,7 +218,7 @@ void delivery_checker::redrive(account& a, const v1::ConsumerCommand::Redrive& c
       ++redriven;
     }
   }
-  counts_.redriven += redriven;
+  counts_.add("records", "redriven", redriven);
   if (told.redriven() >= redriven && told.missing() >= missing &&
       told.redriven() + told.missing() <= redriven + missing + gaps &&
       told.next_offset() == due.next_offset)
@@ -249,7 +249,7 @@ void delivery_checker::resume(account& a, const v1::ResumeOptions& which) {
     if (which.has_stream() && model_.find(id)->records.at(0).stream != which.stream()) continue;
     for (auto it = records.begin(); it != records.end();) {
       const bool parked = it->second.parked;
-      counts_.resumed += parked;
+      counts_.add("records", "resumed", parked);
       if (parked) it->second = {};
       it = parked && which.skip() ? records.erase(it) : std::next(it);
     }

@@ -13,27 +13,12 @@
 
 namespace cairn::sim {
 
-/// How often things have happened, in all subscriptions.
-struct delivery_counts {
-  std::uint64_t done = 0;  ///< records
-  std::uint64_t dead_letters = 0;
-  std::uint64_t resumed = 0;
-  std::uint64_t timeouts = 0;  ///< of leases
-  std::uint64_t lost_acks = 0;
-  std::uint64_t appends = 0;  ///< stored together with acks
-  std::uint64_t seeks = 0;
-  std::uint64_t redriven = 0;  ///< records
-  std::uint64_t delays = 0;    ///< by workers
-  std::uint64_t not_due = 0;   ///< delays by a node
-  std::uint64_t spanned = 0;   ///< gaps inside leases
-};
-
 /// After the first violation, its account is no longer right.
 class delivery_checker {
 public:
-  /// `streams` outlives it. `fail` gets each violated guarantee.
-  delivery_checker(model& streams, std::function<void(const std::string&)> fail)
-      : model_(streams), fail_(std::move(fail)) {}
+  /// `streams` and `counts` outlive it. `fail` gets each violated guarantee.
+  delivery_checker(model& streams, counters& counts, std::function<void(const std::string&)> fail)
+      : model_(streams), counts_(counts), fail_(std::move(fail)) {}
 
   /// Applies the next committed entry, to the model too.
   void apply(const raft::entry& e);
@@ -42,7 +27,6 @@ public:
   /// A worker has got a lease.
   void saw_lease(const leased_records& got);
 
-  [[nodiscard]] const delivery_counts& counts() const { return counts_; }
   /// As of the last entry.
   [[nodiscard]] const actors::subscription_table& subscriptions() const {
     return state_.subscriptions();
@@ -121,6 +105,7 @@ private:
   void tick(account& a, bool ends_leases);
 
   model& model_;
+  counters& counts_;
   const std::function<void(const std::string&)> fail_;
   delivery_notes notes_{model_};
   actors::stream_state state_;
@@ -134,8 +119,6 @@ private:
   const proto::command* write_ = nullptr;
   std::uint64_t position_ = 0;
   std::uint64_t time_ms_ = 0;
-
-  delivery_counts counts_;
 };
 
 }  // namespace cairn::sim

@@ -57,7 +57,7 @@ void delivery_checker::grant(account& a, const v1::Grant& given, bool dying) {
       violate(a, id, first, fmt::format("is leased while offset {} is leased", other.next));
   }
   const proto::gap_list gaps(given.gaps());
-  counts_.spanned += gaps.size();
+  counts_.add("leases", "spanned gaps", gaps.size());
   if (!gaps.empty() && !a.settings.span_gaps()) violate(a, id, first, "is leased with gaps");
   auto& records = a.open[id];
   // A dead letter only continues a lease. Earlier records may have been redriven during that.
@@ -103,7 +103,7 @@ void delivery_checker::acknowledge(account& a, const v1::ConsumerCommand::Acknow
     if (held) end_lease(a, acks, i);
     if (const auto kept = a.leases.find(lease_of(acks.acks(i)).lease); kept != a.leases.end())
       kept->second.unseen = acks.unseen() && state_.rules() >= proto::k_cluster_version_settings;
-    counts_.lost_acks += !held;
+    counts_.add("leases", "lost acks", held ? 0 : 1);
   }
 }
 
@@ -136,13 +136,13 @@ void delivery_checker::end_lease(account& a, const v1::ConsumerCommand::Acknowle
   for (; lease.next < next; ++lease.next) {
     if (lease.gaps.skip(lease.next) != lease.next) continue;
     ++a.done;
-    ++counts_.done;
+    counts_.add("records", "done");
   }
   if (done || next == id.end) {
     give_back(a, lease, next);
   } else if (ack.action() == v1::Ack::DELAY) {
     give_back(a, lease, next);
-    ++(is_about_due ? counts_.not_due : counts_.delays);
+    counts_.add("records", is_about_due ? "not due" : "delayed");
     if (const auto first = records.find(next); first != records.end()) {
       first->second.delayed_to_ms = is_about_due
                                         ? std::max(time_ms_, notes_.due_ms(lease.stream, next))
@@ -178,7 +178,7 @@ void delivery_checker::end_dying(account& a, const held_lease& lease) {
   notes_.add_letter({a.key.name, lease.stream, lease.next});
   a.open[lease.stream].erase(lease.next);
   ++a.dead;
-  ++counts_.dead_letters;
+  counts_.add("records", "dead");
 }
 
 // A record must not be given up for the failure of a neighbour in its lease.
@@ -199,7 +199,7 @@ void delivery_checker::tick(account& a, bool ends_leases) {
     } else if (!lease.dying) {
       blame(a, lease, lease.next + 1 == lease.end, false);
     }
-    ++counts_.timeouts;
+    counts_.add("leases", "timeouts");
     return true;
   });
 }

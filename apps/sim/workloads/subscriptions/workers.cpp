@@ -36,7 +36,8 @@ void workers::draw(swarm& s, dice& d) {
 
 // Whether the appends of an ack are stored depends on its leases, which only the checker knows.
 workers::workers(cluster& of, std::uint64_t seed)
-    : part(of, seed), checker(of.records, [&of](const std::string& why) { of.fail(why); }) {
+    : part(of, seed),
+      checker(of.records, of.counts, [&of](const std::string& why) { of.fail(why); }) {
   of.apply_to_model = [this](const raft::entry& e) { checker.apply(e); };
 }
 
@@ -246,21 +247,6 @@ void workers::reads_woken(node& n) {
         n.fail(fmt::format("a pull of {} sleeps, although it has changed", look.of.name));
     });
   }
-}
-
-void workers::count(counters& to) const {
-  const delivery_counts& seen = checker.counts();
-  to.add("records", {{"done", seen.done},
-                     {"dead", seen.dead_letters},
-                     {"redriven", seen.redriven},
-                     {"resumed", seen.resumed},
-                     {"delayed", seen.delays},
-                     {"not due", seen.not_due}});
-  to.add("leases", {{"timeouts", seen.timeouts},
-                    {"lost acks", seen.lost_acks},
-                    {"acks with appends", seen.appends},
-                    {"seeks", seen.seeks},
-                    {"spanned gaps", seen.spanned}});
 }
 
 std::string workers::describe() const {

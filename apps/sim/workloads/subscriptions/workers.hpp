@@ -31,8 +31,7 @@ public:
   workers(cluster& of, std::uint64_t seed);
 
   void start() override { restart(); }
-  void calm() override { phase = work_phase::stopped; }
-  void count(counters& to) const override;
+  void stop_faults() override { phase = work_phase::stopped; }
   [[nodiscard]] std::string describe() const override;
   void answered(node& n, actors::client_token client, const append_outcome& outcome) override;
   void reads_woken(node& n) override;

@@ -72,7 +72,6 @@ void access_operator::after_commit(const raft::entry& e) {
         follow(actors::parse_command<v1::AccessCommand>(sent->body), e.timestamp_ms, next);
     outcomes_.emplace(e.index, sent->body, code);
     next.position = position;
-    next.changes = counts_.patches + counts_.revoked + counts_.expired;
     versions_.push_back(std::move(next));
   }
 }
@@ -80,10 +79,13 @@ void access_operator::after_commit(const raft::entry& e) {
 errc access_operator::follow(const v1::AccessCommand& c, unix_ms entry_ms, version& to) {
   if (c.has_revoke()) {
     if (to.tokens.erase(c.revoke()) == 0) return errc::not_found;
-    ++counts_.revoked;
+    ++to.changes;
+    counts_.add("access", "tokens revoked");
   } else if (c.has_issue()) {
     const unix_ms now_ms = std::min<unix_ms>(c.issue().token().created_ms(), entry_ms);
-    counts_.expired += std::erase_if(to.tokens, [&](const auto& t) { return t.second <= now_ms; });
+    const auto ended = std::erase_if(to.tokens, [&](const auto& t) { return t.second <= now_ms; });
+    to.changes += ended;
+    counts_.add("access", "expired", ended);
     to.tokens[c.issue().token().id()] = now_ms + static_cast<unix_ms>(c.issue().lifetime_ms());
   } else {
     if (c.patch().has_expected() && c.patch().expected() != to.revision)
@@ -91,7 +93,10 @@ errc access_operator::follow(const v1::AccessCommand& c, unix_ms entry_ms, versi
     for (const std::string& rule : c.patch().remove())
       to.rules.erase(rule);
     to.rules.insert(c.patch().add().begin(), c.patch().add().end());
-    if (to.rules != versions_.back().rules) to.revision = ++counts_.patches;
+    if (to.rules == versions_.back().rules) return errc::none;
+    ++to.revision;
+    ++to.changes;
+    counts_.add("access", "changes of rules");
   }
   return errc::none;
 }
@@ -137,12 +142,6 @@ void access_operator::stepped(node& n, const raft::core_status& /*before*/) {
 void access_operator::check_member(node& n) {
   stepped(n, n.status);
   if (n.store->streams()->awaits_access()) n.fail("never decides requests");
-}
-
-void access_operator::count(counters& to) const {
-  to.add("access", {{"changes of rules", counts_.patches},
-                    {"tokens revoked", counts_.revoked},
-                    {"expired", counts_.expired}});
 }
 
 }  // namespace cairn::sim

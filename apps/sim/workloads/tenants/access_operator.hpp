@@ -13,12 +13,6 @@ inline constexpr option access_ms{"access_ms"};  ///< rules change, or a token i
 
 }  // namespace opt
 
-struct access_counts {
-  std::uint64_t patches = 0;  ///< that have changed a rule
-  std::uint64_t revoked = 0;
-  std::uint64_t expired = 0;
-};
-
 class access_operator final : public part {
 public:
   static void draw(swarm& s, dice& d);
@@ -28,7 +22,6 @@ public:
   void start() override;
   /// It must decide requests.
   void check_member(node& n) override;
-  void count(counters& to) const override;
   void after_commit(const raft::entry& e) override;
   /// Stands for the node's gatekeeper.
   void opened(node& n) override;
@@ -59,7 +52,6 @@ private:
   std::set<std::tuple<log_index, std::string, errc>> outcomes_;  // with the command
   std::map<raft::node_id, gatekeeper> gatekeepers_;
   std::uint64_t last_token_ = 0;
-  access_counts counts_;
 };
 
 }  // namespace cairn::sim

@@ -71,7 +71,7 @@ void quota_operator::after_commit(const raft::entry& e) {
 void quota_operator::answered(node& /*n*/, actors::client_token /*client*/,
                               const append_outcome& outcome) {
   if (outcome.code != errc::quota_exceeded) return;
-  ++refusals_;
+  counts_.add("quotas", "refusals");
   const auto named = actors::parse_command<v1::Quota>(outcome.answer);
   if (named.bytes() < named.bytes_max() ||
       !past_limits_.contains({named.prefix(), named.bytes_max()}))
@@ -105,11 +105,6 @@ void quota_operator::check() {
   }
 }
 
-void quota_operator::count(counters& to) const {
-  if (has(opt::quota_ms))
-    to.add("quotas", {{"refusals", refusals_}, {"exact figures", exact_figures_}});
-}
-
 std::string quota_operator::compare(const node& n) {
   const auto listed = read_at_last(*n.store, {quotas_query{}});
   if (listed.code != errc::none) return listed.detail;
@@ -131,7 +126,7 @@ std::string quota_operator::compare(const node& n) {
       return fmt::format("counts {} bytes for '{}', but the live records have {} to {}", *one.bytes,
                          one.prefix, due.bytes_min, due.bytes_max);
     }
-    if (due.bytes_min == due.bytes_max && due.bytes_min > 0) ++exact_figures_;
+    if (due.bytes_min == due.bytes_max && due.bytes_min > 0) counts_.add("quotas", "exact figures");
   }
   return {};
 }

@@ -22,7 +22,6 @@ public:
   void settle() override;
   /// No refused value was in the node's log, because such a retry must get its receipt.
   void check() override;
-  void count(counters& to) const override;
   void after_commit(const raft::entry& e) override;
   /// A refusal must name a quota that was set, and is used up.
   void answered(node& n, actors::client_token client, const append_outcome& outcome) override;
@@ -38,8 +37,6 @@ private:
   usage_book usage_{model_};
   std::map<std::string, std::uint64_t> limits_;  // by prefix
   std::set<std::pair<std::string, std::uint64_t>> past_limits_;
-  std::uint64_t refusals_ = 0;
-  std::uint64_t exact_figures_ = 0;  // of usage above 0, where the model allows only one value
 };
 
 }  // namespace cairn::sim

@@ -17,11 +17,10 @@ constexpr std::uint64_t k_undo_commands = 8;
 /// A run does not wait for the end of a longer window.
 constexpr std::uint64_t k_awaited_window_ms = 10'000;
 
-std::uint64_t& count_of(const v1::RemovalRow& row, undo_counts& counts) {
-  if (row.kind() == v1::RemovalRow::TRIM) return counts.trims;
-  if (row.kind() == v1::RemovalRow::DELETE)
-    return row.streams_size() > 1 ? counts.topics : counts.deletions;
-  return row.streams().empty() ? counts.of_cluster : counts.retentions;
+std::string_view kind_of(const v1::RemovalRow& row) {
+  if (row.kind() == v1::RemovalRow::TRIM) return "trims";
+  if (row.kind() == v1::RemovalRow::DELETE) return row.streams_size() > 1 ? "topics" : "deletions";
+  return row.streams().empty() ? "of the cluster" : "retentions";
 }
 
 /// True if a round has reached records that were open or not written at this position.
@@ -48,7 +47,7 @@ std::vector<std::uint64_t> floors_of_topic(const removal_book& book,
 }  // namespace
 
 void undo_operator::draw(swarm& s, dice& d) {
-  s.set(opt::regret_ms, d.between(1000, 3000));
+  s.set(opt::undo_interval_ms, d.between(1000, 3000));
 }
 
 undo_operator::undo_operator(cluster& of, std::uint64_t seed)
@@ -56,7 +55,7 @@ undo_operator::undo_operator(cluster& of, std::uint64_t seed)
       book_(options_, of.records, of.flags, [&of](const std::string& why) { of.fail(why); }) {}
 
 void undo_operator::start() {
-  pages_.repeat(options_[opt::regret_ms], [this] {
+  pages_.repeat(options_[opt::undo_interval_ms], [this] {
     stall_or_give_up();
     undo_under_faults();
   });
@@ -132,18 +131,6 @@ void undo_operator::settle() {
                      [this] { return is_settled() && cluster_.is_at_rest(); });
 }
 
-void undo_operator::count(counters& to) const {
-  to.add("undone", {{"deletions", counts_.deletions},
-                    {"topics", counts_.topics},
-                    {"trims", counts_.trims},
-                    {"retentions", counts_.retentions},
-                    {"of the cluster", counts_.of_cluster},
-                    {"in doubt", counts_.doubtful},
-                    {"too late", counts_.too_late},
-                    {"resumed", counts_.resumed},
-                    {"overdue", counts_.overdue}});
-}
-
 void undo_operator::check_member(node& n) {
   if (book_.oldest() != nullptr) {
     const auto read = [&n](const read_request& request) {
@@ -212,7 +199,7 @@ status undo_operator::carry_out(attempt& a, const page_source& read, lone_node& 
     return {};
   };
   if (status done = run(); done || commands < breaks_at) return done;
-  ++counts_.resumed;
+  counts_.add("undone", "resumed");
   return run();
 }
 
@@ -233,7 +220,7 @@ void undo_operator::undo(attempt a, const page_source& read, const bool& is_excu
 std::string undo_operator::judge_refusal(const attempt& a, const error& why) {
   if (why.code != errc::not_found) return why.detail;
   if (a.removal.has_ended) {
-    ++counts_.too_late;
+    counts_.add("undone", "too late");
     return {};
   }
   const std::uint64_t position = a.removal.row->position();
@@ -261,8 +248,8 @@ std::string undo_operator::judge_copy(const attempt& a, const lone_node& to) {
                          s.bounds.next.value(), wrong);
   }
   const auto age_ms = static_cast<std::uint64_t>(book_.log_ms() - a.removal.row->time_ms());
-  if (a.removal.is_held && age_ms > book_.window_ms()) ++counts_.overdue;
-  ++(a.plan.doubtful.empty() ? count_of(*a.removal.row, counts_) : counts_.doubtful);
+  if (a.removal.is_held && age_ms > book_.window_ms()) counts_.add("undone", "overdue");
+  counts_.add("undone", a.plan.doubtful.empty() ? kind_of(*a.removal.row) : "in doubt");
   return {};
 }
 

@@ -13,24 +13,12 @@
 namespace cairn::sim {
 namespace opt {
 
-inline constexpr option regret_ms{"regret_ms", 2000, 1};  ///< with undo_ms: a removal is undone
+inline constexpr option undo_interval_ms{"undo_interval_ms", 2000,
+                                         1};  ///< with undo_ms: a removal is undone
 
 }  // namespace opt
 
 class lone_node;
-
-struct undo_counts {
-  // Undos that were sure of their result, by the kind of removal.
-  std::uint64_t deletions = 0;
-  std::uint64_t topics = 0;  ///< deletions of several partitions
-  std::uint64_t trims = 0;
-  std::uint64_t retentions = 0;
-  std::uint64_t of_cluster = 0;
-  std::uint64_t doubtful = 0;  ///< the others
-  std::uint64_t too_late = 0;
-  std::uint64_t resumed = 0;
-  std::uint64_t overdue = 0;  ///< undos of removals that only a stalled undo has kept so long
-};
 
 class undo_operator final : public part {
 public:
@@ -44,7 +32,6 @@ public:
   void settle() override;
   /// Undoes a removal from this member alone. If all have ended, it must keep no removed record.
   void check_member(node& n) override;
-  void count(counters& to) const override;
   void before_commit(const raft::entry& e) override { book_.apply(e); }
   void before_upkeep(node& n) override;
   /// No removal may keep records below `erased_to`.
@@ -80,7 +67,6 @@ private:
   removal_book book_;
   page_reader pages_{random_.next(), cluster_, *this};
   record_offset erased_to_;  // the highest that any node has named
-  undo_counts counts_;
 };
 
 }  // namespace cairn::sim
