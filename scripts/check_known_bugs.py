@@ -1,14 +1,16 @@
 #!/usr/bin/env python3
-"""Checks that docs/internals/known_bugs.md names tests that exist.
+"""Checks that docs/internals/known_bugs.md and tests/data/seeds.txt name tests that exist.
 
 usage: check_known_bugs.py [ROOT]
 
 Every bug from 1 to 102 must have a row. All files, tests and scripts that a row names must exist.
+Each bug of the product in seeds.txt must have a test.
 Prints one line per problem, and exits with 1 if there are any.
 """
 
 import re
 import sys
+from collections.abc import Iterator
 from pathlib import Path
 
 BUGS = 102
@@ -55,9 +57,18 @@ def problems_of(tests, number, part):
             yield f"bug {number}: {file[1]} has no test \"{name}\""
 
 
+def problems_of_seeds(root: Path) -> Iterator[str]:
+    bugs = (root / "tests/data/seeds.txt").read_text().partition("# Mistakes in the simulator")[0].strip()
+    if bugs.splitlines()[-1].startswith("cluster"):
+        yield "seeds.txt: the last bug of the product has no test"
+    for file, name in re.findall(r'^  (\S+) "(.+)"$', bugs, re.MULTILINE):
+        if not (root / file).is_file() or f'"{name}"' not in (root / file).read_text():
+            yield f'seeds.txt: {file} has no test "{name}"'
+
+
 def main():
     root = Path(sys.argv[1]) if len(sys.argv) > 1 else Path(__file__).resolve().parent.parent
-    found = list(problems(root))
+    found = [*problems(root), *problems_of_seeds(root)]
     for problem in found:
         print(problem)
     return 1 if found else 0

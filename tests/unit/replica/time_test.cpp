@@ -36,6 +36,37 @@ TEST_CASE("time: a leader whose clock is a year ahead stamps the time of the oth
   CHECK(leader.it.wrong_clocks().empty());
 }
 
+TEST_CASE("time: a command is stamped no earlier than it was found due") {
+  replica_group group(3);
+  replica_host& leader = group.elect();
+  leader.clock_error_ms = k_year_ms;  // so it goes by the messages of the others
+  append_item brief = write_of({"brief", proto::op::create{{{{}, {}, {}, 5000}}}});
+  brief.deadline_ns = UINT64_MAX / 2;
+  const unix_ms due_ms = group.true_ms() + 5000;
+  leader.it.append(1, {brief});
+  group.deliver();
+
+  // The command that ends the stream waits for a slow write.
+  group.tick(90);
+  leader.hold_writes = true;
+  leader.it.append(1, {item_of(1, 10, 60'000)});
+  group.tick(20);
+  REQUIRE(group.true_ms() > due_ms);
+  for (std::uint64_t number = 1; number <= 3; ++number) {
+    if (&group[number] != &leader) group[number].clock_error_ms = -3000;  // as from late messages
+  }
+  group.tick(4);
+  leader.hold_writes = false;
+  group.deliver();
+
+  const raft::entry& last = leader.writes.back()->entries.back();
+  std::vector<proto::command> write;
+  byte_span rest = last.payload.span();
+  REQUIRE(proto::next_write(rest, write));
+  REQUIRE(write[0].is<proto::op::expire>());
+  CHECK(last.timestamp_ms >= due_ms);
+}
+
 TEST_CASE("trim: the leader decides for all replicas, once, and no follower does") {
   replica_group group(3);
   replica_host& leader = group.elect();

@@ -101,6 +101,32 @@ TEST_CASE("usage: a deletion needs no pass, and a trim does") {
   CHECK_FALSE(meter.is_idle());
 }
 
+TEST_CASE("usage: a figure from a damaged table is corrected once that is mended in place") {
+  measured_streams s;
+  s.write({.stream = "kept", .what = proto::op::create{{{{}, {}, 1000}}}});
+  const auto usage = [&s] { return s.ask({usage_query{}}).as<usage_reply>().all.bytes; };
+  s.fill(100, 1);
+  REQUIRE(s.store->save().ok());
+  const auto flip_tables = [&s] {
+    for (const auto& table : s.log->streams()->tables()->files)
+      s.env.flip_bit(table->path, 20, 1);
+  };
+  flip_tables();
+  actors::store_context store{s.env, {"/log"}, s.log->streams(), s.log->reader()};
+  actors::usage_meter meter(store);
+  meter.step();
+  REQUIRE(usage() < 100 * 500);
+
+  SUBCASE("the stream has retention") {}
+  SUBCASE("it has lost its retention, so it can lack no records") {
+    s.write({.stream = "kept", .what = proto::op::configure{{std::nullopt, std::nullopt, 0}}});
+  }
+  flip_tables();
+  s.env.advance_ms(60'000);
+  meter.step();
+  CHECK(usage() == 100 * 500);
+}
+
 TEST_CASE("usage: trims and retention count, before and after cleaning and a restart") {
   measured_streams s;
   s.limit("kept");
