@@ -26,7 +26,7 @@ function(cairn_library name)
   set_target_properties(cairn_${name}_link_test PROPERTIES
     RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/link_tests)
   if(NOT CMAKE_CURRENT_SOURCE_DIR STREQUAL "${PROJECT_SOURCE_DIR}/bench")
-    add_dependencies(default_tier cairn_${name}_link_test)
+    add_dependencies(ci_tier cairn_${name}_link_test)
   endif()
 endfunction()
 

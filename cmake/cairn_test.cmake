@@ -1,11 +1,13 @@
-# Tests and their tiers (docs/internals/testing.md). A test is in the tier `quick`, `default` or `long`, and
-# has that label. The target TIER_tier builds what the tier and those before it need.
+# Tests and their tiers (docs/internals/testing.md). A test is in the tier `quick`, `default`, `ci` or `long`,
+# and has that label. The target TIER_tier builds what the tier and those before it need.
 add_custom_target(quick_tier)
 add_custom_target(default_tier)
+add_custom_target(ci_tier)
 add_custom_target(long_tier)
 add_dependencies(quick_tier cairnd cairn)
 add_dependencies(default_tier quick_tier)
-add_dependencies(long_tier default_tier)
+add_dependencies(ci_tier default_tier)
+add_dependencies(long_tier ci_tier)
 
 # cairn_add_test(name COMMAND ... [TIER tier] [LABELS ...] [TIMEOUT s] [COST s] [ENVIRONMENT NAME=VALUE ...]
 #   [WORKING_DIRECTORY dir] [SANITIZE])

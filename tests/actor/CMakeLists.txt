@@ -29,15 +29,15 @@ cairn_test(event_tests
 cairn_test(actor_thread_tests
   SRCS raft_threads_test.cpp strand_test.cpp threads_test.cpp
   DEPS cairn::node cairn::control_actors cairn::fake_hub cairn::sim_env
-  PCH ${actor_test_pch} SANITIZE thread LABELS actor TIMEOUT 120)
+  PCH ${actor_test_pch} SANITIZE thread TIER ci LABELS actor TIMEOUT 120)
 
 # Links between hubs over real sockets.
 cairn_test(peer_hub_tests
   SRCS peer_frame_test.cpp peer_hostile_test.cpp peer_hub_test.cpp peer_observer_test.cpp
   DEPS cairn::node cairn::raw_peer
-  PCH ${actor_test_pch} SANITIZE thread LABELS actor TIMEOUT 300)
+  PCH ${actor_test_pch} SANITIZE thread TIER ci LABELS actor TIMEOUT 300)
 
 cairn_test(observer_tests
   SRCS observer_test.cpp
   DEPS cairn::console_link cairn::node cairn::raw_peer
-  PCH ${actor_test_pch} LABELS actor TIMEOUT 120)
+  PCH ${actor_test_pch} TIER ci LABELS actor TIMEOUT 120)

@@ -1,11 +1,11 @@
 # The clients for Python and TypeScript, against real nodes.
-cairn_script_test(bank_test.py TIMEOUT 900 COST 20)
+cairn_script_test(bank_test.py TIMEOUT 900 COST 20 TIER ci)
 cairn_script_test(python_older_test.py TIMEOUT 400 TIER long)
 cairn_script_test(python_cluster_test.py TIMEOUT 600)
 cairn_script_test(python_decide_test.py TIMEOUT 400)
 cairn_script_test(python_everyday_test.py TIMEOUT 400)
 cairn_script_test(python_package_test.py TIMEOUT 600 TIER long)
-cairn_script_test(python_docs_test.py TIMEOUT 600)
+cairn_script_test(python_docs_test.py TIMEOUT 600 TIER ci)
 cairn_script_test(python_frameworks_test.py TIMEOUT 600 TIER long)
 cairn_script_test(python_process_test.py TIMEOUT 600)
 cairn_script_test(python_gaps_test.py TIMEOUT 400)

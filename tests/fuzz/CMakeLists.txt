@@ -1,5 +1,5 @@
 # cairn_fuzzer(name DEPS ...): name_fuzz.cpp defines name_fuzz(), which runs one input. All fuzzers are in
-# one program, tests/fuzzers, and its first argument selects one. Every test run replays the corpus in
+# one program, tests/fuzzers, and its first argument selects one. CI replays the corpus in
 # tests/data/corpus/name/. The preset asan adds libFuzzer, and then tries new inputs for a few seconds.
 # To search for longer:
 #   build/asan/tests/fuzzers name -max_total_time=600 build/asan/found/name tests/data/corpus/name
@@ -8,7 +8,7 @@ if(CAIRN_SANITIZE STREQUAL "thread")
 endif()
 add_executable(fuzzers fuzzers.cpp)
 cairn_target_options(fuzzers test)
-add_dependencies(quick_tier fuzzers)
+add_dependencies(ci_tier fuzzers)
 set_target_properties(fuzzers PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
 if(CAIRN_LIBFUZZER)
   target_link_options(fuzzers PRIVATE -fsanitize=fuzzer)
@@ -29,7 +29,7 @@ function(cairn_fuzzer name)
     list(PREPEND corpus -max_total_time=5 -timeout=20 -rss_limit_mb=2048 -artifact_prefix=${found}- ${found})
   endif()
   cairn_add_test(fuzz_${name} COMMAND fuzzers ${name} ${corpus}
-    SANITIZE TIER quick LABELS unit fuzz TIMEOUT 300)
+    SANITIZE TIER ci LABELS unit fuzz TIMEOUT 300)
 endfunction()
 
 cairn_fuzzer(access DEPS cairn::net_auth cairn::net_records cairn::streams)

@@ -3,9 +3,9 @@ if(CAIRN_SANITIZE)
   set(seeds ENVIRONMENT CAIRN_SIM_SEEDS=50)
 else()
   set(seeds ARGS "--test-case=*every seed" ENVIRONMENT CAIRN_SIM_SEEDS=50)
-  cairn_add_test(cluster_sim_100_seeds COMMAND cluster_sim_tests LABELS sim COST 60 TIMEOUT 1800)
+  cairn_add_test(cluster_sim_100_seeds COMMAND cluster_sim_tests TIER ci LABELS sim COST 60 TIMEOUT 1800)
   cairn_add_test(cluster_sim_300_seeds COMMAND cluster_sim_tests TIER long LABELS sim COST 120
-    ENVIRONMENT CAIRN_SIM_SEEDS=300)
+    TIMEOUT 1800 ENVIRONMENT CAIRN_SIM_SEEDS=300)
 endif()
 cairn_test(cluster_sim_tests KIND hot
   SRCS cluster_test.cpp
@@ -36,4 +36,4 @@ cairn_library(swim_world SRCS swim_world.cpp DEPS cairn::swim)
 
 cairn_test(swim_world_tests
   SRCS swim_world_test.cpp
-  DEPS cairn::swim_world LABELS sim TIMEOUT 300)
+  DEPS cairn::swim_world TIER ci LABELS sim TIMEOUT 300)

@@ -8,9 +8,11 @@ function(cairn_ui_test name command)
 endfunction()
 
 cairn_ui_test(bundle_test "npm run check")
-foreach(name access_test cluster_test consumers_test folder_test kafka_test members_test
-    search_test stream_test token_test)
+foreach(name cluster_test stream_test)
   cairn_ui_test(${name} "exec node ../../tests/ui/${name}.mjs" COST 30)
+endforeach()
+foreach(name access_test consumers_test folder_test kafka_test members_test search_test token_test)
+  cairn_ui_test(${name} "exec node ../../tests/ui/${name}.mjs" TIER ci COST 30)
 endforeach()
 foreach(name proxy_console_test proxy_streams_test)
   cairn_ui_test(${name} "exec node ../../tests/ui/${name}.mjs" TIER long COST 90)

@@ -1,7 +1,7 @@
 cairn_test(state_digest_tests
   SRCS digest_test.cpp log_player.cpp stored_settings_test.cpp
   DEPS cairn::streams cairn::net_compression
-  KIND cold TIER default LABELS unit)
+  KIND cold TIER ci LABELS unit)
 
 # The same tests, on codecs and a state that have one more stream setting.
 set(header ${PROJECT_SOURCE_DIR}/storage/base/stream.hpp)

@@ -39,6 +39,6 @@ cairn_test(object_reader_tests
 # Large logs: seconds, not milliseconds.
 cairn_test(storage_scale_tests
   SRCS log_scale_test.cpp
-  DEPS cairn::storage cairn::sim_env LABELS unit TIMEOUT 600 ARGS "--test-case-exclude=*4 GiB*")
+  DEPS cairn::storage cairn::sim_env TIER ci LABELS unit TIMEOUT 600 ARGS "--test-case-exclude=*4 GiB*")
 cairn_add_test(storage_scale_tests_long COMMAND storage_scale_tests "--test-case=*4 GiB*"
   TIER long LABELS unit TIMEOUT 600 COST 50)
