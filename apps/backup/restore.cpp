@@ -61,7 +61,6 @@ public:
     if (done) done = look();
     if (done) done = leave_out_existing();
     if (done) leave_out_partial_topics();
-    if (done && is_undo()) keep_lower_starts();
     if (done && !options_.dry_run) done = check_times();
     if (done && !options_.dry_run && !plan_.kafka.empty())
       done = require_kafka("Nothing was restored. The backup has Kafka topics or groups");
@@ -142,7 +141,9 @@ private:
     status done = open();
     if (done) done = look();
     if (done) leave_out_reserved();
+    if (done) lower_starts(&log_range::next);
     if (done) done = fill(from);
+    if (done) lower_starts(&log_range::lowest);
     if (done) done = look();
     if (done) done = compare(from, first_position);
     if (done) done = add_consumers();  // while the marks make a repeated restore resume
@@ -242,14 +243,12 @@ private:
     plan_.kafka.keep(is_planned);
   }
 
-  // Where a stream starts in a gap, the nodes may name different starts. So an undo that resumes
-  // reads from the start of its copy, as the first attempt would have. For a higher start, see
-  // has_lost_start().
-  void keep_lower_starts() {
+  // The copy of a resumed undo may start below the plan: its source's retention has moved on, or
+  // another node has named the start in a gap. For a higher start, see has_lost_start().
+  void lower_starts(record_offset log_range::*to) {
     for (auto& [id, s] : plan_.streams) {
-      const auto there = present_.find(id);
-      if (there != present_.end() && there->second.ours)
-        s.bounds.lowest = std::min(s.bounds.lowest, there->second.bounds.lowest);
+      if (is_undo() && present_[id].ours)
+        s.bounds.lowest = std::min(s.bounds.lowest, present_[id].bounds.*to);
     }
   }
 
@@ -385,8 +384,8 @@ private:
 
   status fill(const run_source& from) {
     for (const auto& [id, s] : plan_.streams) {
-      const record_offset copied = present_[id].bounds.next;
-      if (is_undo() && s.bounds.lowest < copied && copied < s.bounds.next &&
+      const auto [first, copied] = present_[id].bounds;
+      if (is_undo() && std::min(s.bounds.lowest, first) < copied && copied < s.bounds.next &&
           plan_.purged_offset[id] > copied.value())
         return purged_meanwhile(s.name);
     }

@@ -109,6 +109,10 @@ status note_removals(const removal_index& index, std::span<const removed_place> 
     const proto::saved_stream& s = found->second;
     const v1::RemovalRow& row = index.row(place.removal);
     if (index.has_lost_later(s)) plan.lost_later.insert(s.name);
+    // If later records have replaced all of them, only a gap is left, and the stream seems empty.
+    if (row.streams().empty() && s.bounds.lowest == s.bounds.next &&
+        !has_latest_values(plan.open, s.id, 0, s.bounds.next.value(), plan.compact_to[s.id]))
+      plan.doubtful[k_replaced_since].insert(s.name);
     if (row.streams().empty() && !filled.contains(std::string(first_partition_of(s.name)))) {
       plan.streams.erase(found);
       continue;
@@ -211,6 +215,8 @@ result<undo_plan> plan_undo(const cluster_access& cluster, const undo_choice& ch
   if (done && plan.has_transactions && !choice.with_later)
     done = hide_later_commits(cluster, all, plan);
   if (!done) return done.error();
+  if (plan.streams.empty() && plan.doubtful.contains(k_replaced_since))
+    return error{errc::not_found, fmt::format("'{}': {}", choice.name, k_replaced_since)};
   if (plan.streams.empty()) return nothing_to_undo(choice);
   name_set alone;
   plan.topics = join_partitions(plan.streams, plan.kafka, alone);

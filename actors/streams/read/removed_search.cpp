@@ -108,12 +108,14 @@ public:
     if (query.places.empty()) list(query.prefix, query.from);
     for (const removed_place& place : query.places) {
       if (is_full()) break;
+      had_nothing_ = false;
       status done = place.end == 0 ? describe(place, query.with_later) : copy(place);
       // Only while the row exists, a search that finds nothing means that there was nothing.
       const bool is_kept = source_.streams.with_state([&](const stream_state& state, const auto&) {
         const auto row = state.kept().all().find(place.removal);
         if (row == state.kept().all().end()) return false;
         marks_.push_back(mark_since(state, *row->second, place.stream));
+        if (had_nothing_) marks_.back().compact_to = 0;
         return true;
       });
       if (!is_kept) out_.lost = false;
@@ -256,6 +258,8 @@ private:
           s.view, {.offset = s.saved.bounds.lowest.value(), .position = s.removal->position()});
     }
     if (!end) return end.error();
+    had_nothing_ = then == nullptr && *end == s.saved.bounds.lowest && !runs_.empty() &&
+                   runs_[0].first_position() >= s.removal->position();
     for (int i = 0; then != nullptr && i + 1 < then->uncommitted_size(); i += 2)
       page_.open.push_back({s.view.id, then->uncommitted(i), then->uncommitted(i + 1)});
     if (*end == s.saved.bounds.next) return {};
@@ -342,6 +346,7 @@ private:
   proto::backup_page page_;
   std::vector<proto::compaction_mark> marks_;  // one for each place that was begun
   std::string kafka_;                          // a v1::SavedKafka
+  bool had_nothing_ = false;  // the described stream, at the removal; so nothing was replaced
   // Of the stream that is being copied.
   std::uint64_t next_ = 0;
   std::uint64_t append_end_ = 0;

@@ -111,6 +111,63 @@ TEST_CASE_FIXTURE(gapped_backups, "an undo doubts replaced keys behind an open f
   CHECK(plan_undo(old.access(), {"kept"})->doubtful.size() == 1);
 }
 
+TEST_CASE_FIXTURE(gapped_backups, "an undo names a stream whose records were all replaced since") {
+  const auto set = [this](std::string_view name, std::uint64_t value) {
+    old.write({.what = proto::op::patch_settings{
+                   proto::encode_patch({{setting_number(name).value(), value}})}});
+  };
+  set("undo_ms", 3'600'000);
+  create({.compact = 1});
+  old.write(testing::append_of("x", "kept2"));
+  bool had_records = true;
+  SUBCASE("it had some") {
+    writer.put("ab");
+  }
+  SUBCASE("it had none") {
+    had_records = false;
+  }
+  set("retention_ms", 3'600'000);
+  writer.put("ab");
+  writer.put("ab");
+  old.compact();
+  const auto both = plan_undo(old.access(), {.name = "kept", .is_prefix = true});
+  REQUIRE_MESSAGE(both.ok(), both.error().detail);
+  CHECK(both->doubtful.size() == (had_records ? 1 : 0));
+  const auto alone = plan_undo(old.access(), {"kept"});
+  REQUIRE(alone.code() == errc::not_found);
+  CHECK((alone.error().detail.find("--with-later") != std::string::npos) == had_records);
+}
+
+TEST_CASE_FIXTURE(gapped_backups, "an undo resumes after its source's retention has moved on") {
+  const std::string undo_for_an_hour =
+      proto::encode_patch({{setting_number("undo_ms").value(), 3'600'000}});
+  old.write({.what = proto::op::patch_settings{undo_for_an_hour}});
+  create({});
+  for (const char* const key : {"a", "b", "c"})
+    writer.put(key);
+  old.write({"kept", proto::op::trim{3}});
+  cluster_access cut_off = old.access();
+  cut_off.write = [write = cut_off.write](std::string_view bytes) -> status {
+    if (proto::decode_page({nullptr, as_byte_span(bytes)})->step == proto::restore_step::finish)
+      return error{errc::unavailable, "cut off"};
+    return write(bytes);
+  };
+  const restore_options as_copy{.prefix = {}, .as = "copy"};
+  undo_plan made = *plan_undo(old.access(), {"kept"});
+  REQUIRE(undo(cut_off, made, as_copy, pace).code() == errc::unavailable);
+
+  made.streams.at(2).bounds.lowest = record_offset(1);
+  cluster_access moved_on = old.access();
+  moved_on.read = [read = moved_on.read](const read_request& request) {
+    if (const auto* const asked = request.as<removed_query>())
+      CHECK(asked->places.at(0).offset > 0);
+    return read(request);
+  };
+  const auto done = undo(moved_on, made, as_copy, pace);
+  REQUIRE_MESSAGE(done.ok(), done.error().detail);
+  CHECK(done->records == 3);
+}
+
 TEST_CASE_FIXTURE(gapped_backups, "an undo resumes on a node that names another start in a gap") {
   const std::string undo_for_an_hour =
       proto::encode_patch({{setting_number("undo_ms").value(), 3'600'000}});
