@@ -152,6 +152,7 @@ cairn_library(replica
     replica/replica_room.cpp
     replica/replica_time.cpp
     replica/standby_batches.cpp
+    replica/write_window.cpp
     requests/request_rules.cpp
     subscriptions/answer_watch.cpp
     subscriptions/dead_letters.cpp

@@ -17,7 +17,7 @@ struct core_config {
   std::uint32_t election_ticks = 10;
   std::uint32_t heartbeat_ticks = 2;
   /// A write that takes this many ticks counts as a hung disk: a leader steps down, and the node
-  /// does not campaign.
+  /// does not campaign. A leader allows more for an entry above 4 MiB, in proportion.
   std::uint32_t disk_stall_ticks = 40;
   /// A leader steps down when appends wait this long for a commit and its data does not reach a
   /// quorum.

@@ -12,6 +12,17 @@ namespace {
 // Raft tolerates lost messages, so it is safe to drop those above this limit.
 constexpr std::size_t k_waiting_messages_max = 4096;
 
+// An entry cannot be split, so a large one may take longer on a slow disk.
+std::uint64_t stall_ticks_of(const core_config& config, const log_view& log,
+                             const persist_queue& persist) {
+  constexpr std::uint64_t k_stall_bytes = 4 * k_mib_bytes;
+  std::uint64_t largest_bytes = 0;
+  for (log_index i = std::max(persist.durable().next(), log.window_first());
+       i <= std::min(persist.handed(), log.last_index()); i = i.next())
+    largest_bytes = std::max<std::uint64_t>(largest_bytes, log.at(i).payload.size());
+  return config.disk_stall_ticks * std::max(largest_bytes, k_stall_bytes) / k_stall_bytes;
+}
+
 const append_response* accepted_append(const message& m) {
   const auto* response = std::get_if<append_response>(&m.body);
   return response != nullptr && response->accepted ? response : nullptr;
@@ -273,7 +284,9 @@ void core::restart_election_timer() {
 // leader forever. The only voter stays: none could take over, and its appends would fail in vain.
 void core::tick_disk() {
   if (!persist_.in_flight()) return;
-  if (++stall_ticks_ != config_.disk_stall_ticks) return;
+  if (++stall_ticks_ < config_.disk_stall_ticks ||
+      stall_ticks_ != stall_ticks_of(config_, log_, persist_))
+    return;
   const auto is_self = [this](node_id node) { return node == config_.self; };
   if (role_ == role::leader && !is_quorum(members(), is_self))
     return step_down(notice_kind::disk_stalled);

@@ -21,6 +21,13 @@ void move_to_end(std::vector<T>& to, std::vector<T>& from) {
   }
 }
 
+// A full window should commit in one heartbeat, and must stay well below a stall.
+write_window window_of(const replica_config& config) {
+  const std::uint64_t heartbeat_ns = config.core.heartbeat_ticks * config.tick_ns;
+  const std::uint64_t stall_ns = config.core.disk_stall_ticks * config.tick_ns;
+  return {config.window, heartbeat_ns, std::max(heartbeat_ns, stall_ns / 2)};
+}
+
 }  // namespace
 
 replica::replica(const replica_config& config, const raft::boot_state& boot,
@@ -34,7 +41,8 @@ replica::replica(const replica_config& config, const raft::boot_state& boot,
       clock_(config.core.self, boot.last_timestamp_ms, config.clock_set_from_ms),
       streams_(config.streams ? config.streams : std::make_shared<applied_streams>()),
       unapplied_(unapplied.begin(), unapplied.end()),
-      first_position_(streams_->summary().applied.first_position) {
+      first_position_(streams_->summary().applied.first_position),
+      window_(window_of(config)) {
   CAIRN_CHECK(config_.tick_ns > 0, "tick_ns must be positive");
   if (boot.next_offset == record_offset{}) {
     clock_.trust_first_reading();  // there is nothing to lose
@@ -112,8 +120,6 @@ replica_effects replica::take() {
 // @returns true if there is new work.
 bool replica::take_ready() {
   raft::ready ready = core_.take_ready();
-  const bool was_new_leader = leads() && ready.visible && !waiting_.empty() &&
-                              core_.log().term_of(visible_) != core_.term();
   if (ready.visible) core_visible_ = *ready.visible;
   publish_visible();
   for (raft::message& m : ready.messages) {
@@ -149,13 +155,16 @@ bool replica::take_ready() {
   move_to_end(out_.elections, ready.elections);
   if (ready.lead) take_leadership(*ready.lead);
   give_snapshots(ready.snapshots);
-  return ready.lead.has_value() || !ready.snapshots.empty() || (ready.visible && trim_is_due()) ||
-         was_new_leader;
+  // Applying frees the window, and shows a new leader its quotas.
+  const bool may_propose = leads() && !writing_ && !waiting_.empty();
+  return ready.lead.has_value() || !ready.snapshots.empty() ||
+         (ready.visible && (may_propose || trim_is_due()));
 }
 
 void replica::take_leadership(const raft::leadership& lead) {
   out_.lead = lead;
   pace_ = {};
+  window_ = window_of(config_);
   if (leads()) lags_.leads_from(core_.log().last_index());
   ask_again_ = true;
   forward_paused_ = false;

@@ -10,9 +10,9 @@
 //   carry out the rest, in any order
 //
 // Appends, and other writes (proto/command.hpp). The leader queues them while a write to the disk
-// is in flight, then proposes the whole queue without a timer. A follower forwards them to the
-// leader in batches. Without a leader, they wait for twice the longest election timeout. The state
-// decides about them when their entry is applied. Every append gets exactly one outcome:
+// is in flight, then proposes what fits its write_window, without a timer. A follower forwards them
+// to the leader in batches. Without a leader, they wait for twice the longest election timeout. The
+// state decides about them when their entry is applied. Every append gets exactly one outcome:
 //   none             committed, and applied here unless this node is seconds behind
 //   outcome_unknown  it may be in the log, but leadership, the link to the leader, the disk or
 //                    the deadline was lost before we knew
@@ -33,6 +33,7 @@
 #include "actors/replica/log_clock.hpp"
 #include "actors/replica/messages.hpp"
 #include "actors/replica/standby_batches.hpp"
+#include "actors/replica/write_window.hpp"
 #include "actors/state/streams/outage_log.hpp"
 #include "actors/streams/applied_streams.hpp"
 #include "actors/streams/stream_messages.hpp"
@@ -66,6 +67,7 @@ struct replica_config {
   /// Limit for unanswered appends from other nodes. Further ones are refused as overloaded.
   std::uint64_t forwarded_bytes_max = 64 * k_mib_bytes;
   std::uint64_t forwarded_items_max = 64 * 1024;
+  write_window_sizes window;
   /// Space that a leader keeps reserved. Refilled when a quarter is left.
   std::uint64_t room_wanted_bytes = 8 * k_mib_bytes;
   /// Limit for unanswered linearizable reads. Further ones are refused as overloaded.
@@ -486,6 +488,7 @@ private:
   std::deque<open_frame> open_;        // ascending in id
   std::uint64_t open_bytes_ = 0;
   std::size_t open_items_ = 0;
+  write_window window_;  // in this term
   std::uint64_t last_proposal_ = 0;
   std::deque<held_answer> held_;
   std::map<origin, append_outcomes> outcomes_;  // since the last take()

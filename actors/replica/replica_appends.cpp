@@ -70,9 +70,13 @@ void replica::propose_waiting() {
     propose(rest.first(count), timestamp_ms);
     rest = rest.subspan(count);
   }
+  if (group.empty()) return;
+  const bool holds_back =
+      !waiting_.empty() && open_bytes_ + waiting_.front().item.payload.size() > window_.bytes();
+  window_.proposed(core_.log().last_index(), open_bytes_, holds_back, now_.monotonic_ns);
 }
 
-// Takes as many waiting appends as fit the reserved space and the core's limit.
+// Takes as many waiting appends as fit the reserved space, the window and the core's limit.
 std::vector<replica::waiting_item> replica::next_group(bool checks_quotas) {
   std::vector<waiting_item> group;
   std::uint64_t room_bytes = 0;
@@ -98,7 +102,7 @@ std::vector<replica::waiting_item> replica::next_group(bool checks_quotas) {
     open_bytes += raft::k_entry_overhead_bytes + payload_bytes;
     const bool first = group.empty() && open_.empty();
     if (room_bytes > room_.bytes || group.size() >= room_.frames) break;
-    if (!first && open_bytes > config_.core.uncommitted_bytes_max) break;
+    if (!first && open_bytes > std::min(window_.bytes(), config_.core.uncommitted_bytes_max)) break;
     group.push_back(std::move(waiting_.front()));
     waiting_.pop_front();
   }

@@ -63,6 +63,7 @@ void replica::apply_visible() {
     if (!fence_reason_.empty()) return;
     const raft::entry& e = unapplied_.front();
     if (auto done = streams_->apply(e, applied_); !done) return fence(done.error().detail);
+    window_.applied(e.index, now_.monotonic_ns);
     // Quotas must not wait for the next measurement to see the trims of earlier terms.
     if (e.kind == raft::entry_kind::no_op && any_quota_is_reached()) out_.checkpoint_due = true;
     if (e.kind == raft::entry_kind::control)

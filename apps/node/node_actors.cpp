@@ -378,6 +378,9 @@ void node_actors::spawn_raft(const storage::log_publisher& publisher, raft::boot
   core.heartbeat_ticks = k_heartbeat_ticks;
   core.election_ticks =
       static_cast<std::uint32_t>(std::chrono::nanoseconds(config_.election) / tick);
+  // Whoever raises the election timeout for slow disks must not meet these limits instead.
+  core.disk_stall_ticks = std::max(core.disk_stall_ticks, 4 * core.election_ticks);
+  core.commit_stall_ticks = 2 * core.disk_stall_ticks;
   core.entry_bytes_max = k_entry_bytes_max;
   core.uncommitted_bytes_max = core.unpersisted_bytes_max = raft.replica.forwarded_bytes_max =
       config_.limits.replication_bytes_max;

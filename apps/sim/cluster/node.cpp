@@ -42,8 +42,10 @@ std::uint64_t node::disk_delay_ns() const {
   return owner.random.below(owner.options[opt::disk_delay_us] * 1000);
 }
 
-void node::disk_job(std::function<void()> what) {
+void node::disk_job(std::function<void()> what, std::uint64_t written_bytes) {
   disk_free_ns = std::max(owner.now_ns(), disk_free_ns) + 1 + disk_delay_ns();
+  if (const std::uint64_t rate = owner.options[opt::disk_kib_per_s] * k_kib_bytes; rate != 0)
+    disk_free_ns += written_bytes * k_ns_per_s / rate;
   later(disk_free_ns - owner.now_ns(), std::move(what));
 }
 
@@ -90,6 +92,7 @@ node_config node::config() const {
     core.window_bytes_max = 2000;
     core.uncommitted_bytes_max = 20'000;
     core.promote_lag_entries_max = 5;
+    made.replica.window = {.first_bytes = 2000, .least_bytes = 500};
   }
   owner.tell(&observer::configure, *this, made);
   return made;

@@ -55,7 +55,7 @@ public:
   /// An event of the process. It waits while that is paused, and is dropped if that ends.
   void later(std::uint64_t delay_ns, std::function<void()> what);
   /// Likewise, after the log's earlier jobs and the time that the disk takes.
-  void disk_job(std::function<void()> what);
+  void disk_job(std::function<void()> what, std::uint64_t written_bytes = 0);
   /// A random time for one use of the disk.
   [[nodiscard]] std::uint64_t disk_delay_ns() const;
   void set_clocks();

@@ -18,6 +18,8 @@ inline constexpr option loss_percent{"loss_percent"};
 inline constexpr option duplicate_percent{"duplicate_percent"};  ///< of Raft messages
 inline constexpr option duplicate_delay_ms{"duplicate_delay_ms", 500};
 
+inline constexpr option disk_kib_per_s{"disk_kib_per_s"};  ///< of writes to the log; 0: no limit
+
 // These are upper limits.
 inline constexpr option disk_delay_us{"disk_delay_us", 500};  ///< of a write and its sync
 inline constexpr option mailbox_us{"mailbox_us", 50};         ///< until a node handles a message

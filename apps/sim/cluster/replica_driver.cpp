@@ -147,7 +147,10 @@ void replica_driver::use_disk(actors::replica_effects& out) {
 void replica_driver::persist(std::shared_ptr<const raft::persist_batch> batch) {
   if (writing_) return node_.fail("two writes at a time");
   writing_ = batch;
-  node_.disk_job([this, batch = std::move(batch)] {
+  std::uint64_t bytes = 0;
+  for (const raft::entry& e : batch->entries)
+    bytes += e.size_bytes();
+  const auto write = [this, batch = std::move(batch)] {
     actors::log_store& store = *node_.store;
     const status done = store.write(*batch);
     node_.note("persisted: ticket, entries, code", batch->ticket.value(), batch->entries.size(),
@@ -163,7 +166,8 @@ void replica_driver::persist(std::shared_ptr<const raft::persist_batch> batch) {
     if (!has_failed || !node_.owner.ok()) return;
     node_.note("ends: the disk failed");
     node_.crash();
-  });
+  };
+  node_.disk_job(write, bytes);
 }
 
 void replica_driver::break_off() {

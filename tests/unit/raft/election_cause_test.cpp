@@ -104,6 +104,20 @@ TEST_CASE("election cause: a hung disk makes a leader step down") {
   CHECK(leader.elections.front().cause == election_cause::disk_stalled);
 }
 
+TEST_CASE("election cause: the write of a large entry may take longer, but not for ever") {
+  raft_group group(3);
+  raft_node& leader = group.elect(1);
+  leader.elections.clear();
+  leader.instant_disk = false;
+  leader.propose(1, 8 * k_mib_bytes);
+  group.deliver();
+  group.tick(75);
+  CHECK(leader.elections.empty());
+  group.tick(10);
+  REQUIRE_FALSE(leader.elections.empty());
+  CHECK(leader.elections.front().cause == election_cause::disk_stalled);
+}
+
 TEST_CASE("election cause: a leader meets a later term") {
   raft_group group(3);
   raft_node& leader = group.elect(1);

@@ -14,6 +14,7 @@ cairn_test(replica_tests
     access_test.cpp
     settings_test.cpp
     time_test.cpp
+    write_window_test.cpp
   DEPS cairn::actors LABELS unit)
 
 cairn_test(log_store_tests
