@@ -37,9 +37,11 @@ cairn_executable(find_field
   SRCS find_field.cpp
   DEPS fmt::fmt simdjson::simdjson)
 
-add_library(slow_disk MODULE slow_disk.c)
-target_compile_options(slow_disk PRIVATE -Wall -Wextra -Werror)
-set_target_properties(slow_disk PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
+foreach(shim slow_disk volume)
+  add_library(${shim} MODULE ${shim}.c)
+  target_compile_options(${shim} PRIVATE -Wall -Wextra -Werror)
+  set_target_properties(${shim} PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
+endforeach()
 
 # The load generator of bench/compare/run.py.
 cairn_library(bench_wires
@@ -73,6 +75,7 @@ cairn_bench_script(subscriptions_bench subscriptions.py ${bin} --smoke)
 cairn_bench_script(kafka_bench kafka.py ${bin} --smoke)
 cairn_bench_script(exactly_once exactly_once.py ${bin} --smoke)
 cairn_bench_script(catch_up catch_up.py ${bin} --seconds 1 --connections 4)
+cairn_bench_script(steady steady.py ${bin} --volume-mb 125 --writers 4 --seconds 1 --settle 0)
 cairn_bench_script(idle idle.py ${bin} --seconds 1 --settle 0)
 cairn_bench_script(observed observed.py ${bin} --rounds 1 --seconds 2 --connections 4)
 foreach(name access age backup browsers grpc_load standby tls_cost undo)
