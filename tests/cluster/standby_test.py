@@ -76,7 +76,8 @@ class Standby(Case):
         self.cluster.wait_voters(["n1", "n3"])
         self.assertIn("--standby", Streams(first).call("POST", "/v1/log/leader", {"node": "n2"}, 400)["detail"])
         self.assertEqual([one["standby"] for one in self.cluster.members().values()], [False, True, False])
-        self.assertRegex(self.printed("cluster", "members"), "n2 +alive +standby")
+        # SWIM may suspect it for a moment, if a busy machine answers a probe late.
+        self.wait(lambda: re.search("n2 +alive +standby", self.printed("cluster", "members")))
         self.assertRegex(self.printed("console", "-c", "raft"), r"n2 +standby +replicate .*\(")
         self.assertIn("n2 is a standby", self.printed("doctor"))
         with Connection(first.kafka_address) as kafka:
