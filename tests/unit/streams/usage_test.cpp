@@ -101,6 +101,19 @@ TEST_CASE("usage: a deletion needs no pass, and a trim does") {
   CHECK_FALSE(meter.is_idle());
 }
 
+TEST_CASE("usage: what a lagging node applies below its local start is not counted") {
+  measured_streams s;
+  s.fill(4, 1);
+  s.log->streams()->set_history(nullptr, s.log->log().next_offset().value() + 2);
+  actors::store_context store{s.env, {"/log"}, s.log->streams(), s.log->reader()};
+  actors::usage_meter meter(store);
+  meter.step();
+  s.fill(3, 1);
+  s.env.advance_ms(60'000);
+  meter.step();
+  CHECK(s.ask({usage_query{}}).as<usage_reply>().all.bytes == 500);
+}
+
 TEST_CASE("usage: a figure from a damaged table is corrected once that is mended in place") {
   measured_streams s;
   s.write({.stream = "kept", .what = proto::op::create{{{{}, {}, 1000}}}});
