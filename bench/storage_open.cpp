@@ -66,7 +66,7 @@ void drop_cache(env& env, const std::string& directory) {
   for_each_file(env, directory, "", [&](const std::string& path) {
     const auto opened = must(env.open(path, open_mode::read_write));
     must(opened->sync_data());
-    opened->drop_cache();
+    opened->drop_cache(0, 0);
   });
 }
 

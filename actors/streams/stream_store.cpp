@@ -83,6 +83,7 @@ stream_effects stream_store::work() {
     planner_.end_rest();
   }
   eraser_.look();
+  store_.appends.look(store_.streams->summary().applied_bytes, store_.now_ns());
   drive_copy();  // one that gives up leaves this turn to the others
   repair_.look();
   compactor_.look(repair_.is_stuck());
@@ -140,6 +141,7 @@ upkeep_facts stream_store::take_turn() {
   upkeep_facts now = facts();
   for (upkeep_job job{}; (job = planner_.next(now)) != upkeep_job::idle; now = facts()) {
     CAIRN_CHECK(store_.writable.ok(), "a job would run after a failed write");
+    store_.is_urgent = now.now_ns >= now.erasure_urgent_ns;
     const std::uint64_t cleaned = files_.changes().cleaned;
     const result<pace> step = run(job, now);
     CAIRN_CHECK(!now.copying || files_.changes().cleaned == cleaned, "a copy has lost its table");

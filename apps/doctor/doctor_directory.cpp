@@ -158,7 +158,7 @@ result<disk_speed> measure_disk(storage::env& env, const std::string& path) {
   } while (written < k_probe_bytes && env.monotonic_ns() - begun < k_probe_ns_max);
   const auto rate = written * 1'000'000'000 / (env.monotonic_ns() - begun + 1);
   // Like the log, small writes go to space that already holds data.
-  (*file)->drop_cache();
+  (*file)->drop_cache(0, 0);
   syncs.clear();
   begun = env.monotonic_ns();
   do {

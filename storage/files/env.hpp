@@ -18,6 +18,9 @@
 
 namespace cairn::storage {
 
+/// How much background work reads or syncs at once. Each sync of the log waits for such a step.
+inline constexpr std::uint64_t k_background_step_bytes = std::uint64_t{256} << 10U;
+
 /// One open file. Positions and sizes are bytes. pread is thread-safe; everything else belongs to
 /// one thread at a time, except that two may pwrite to different ranges. Closed on destruction;
 /// closing makes nothing durable.
@@ -56,8 +59,9 @@ public:
   /// True if the file is known to have no name left, so that its bytes go when it is closed.
   [[nodiscard]] virtual bool is_unlinked() { return false; }
 
-  /// Advises the kernel that the cached pages of the file will not be needed soon. Best effort.
-  virtual void drop_cache() = 0;
+  /// Advises the kernel that the cached pages of a range will not be needed soon. Best effort. A
+  /// `size` of 0 means the rest of the file.
+  virtual void drop_cache(std::uint64_t position, std::uint64_t size) = 0;
 
   /// Lets the disk start to read a range that will be needed soon. Best effort; thread-safe.
   virtual void will_read(std::uint64_t /*position*/, std::uint64_t /*size*/) {}

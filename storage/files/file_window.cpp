@@ -7,6 +7,8 @@ namespace cairn::storage {
 namespace {
 
 constexpr std::uint64_t k_page_bytes = 4096;
+/// Linux caches files in pieces of up to this size, and drops only whole ones.
+constexpr std::uint64_t k_folio_bytes = 2 * k_mib_bytes;
 /// A real payload is unlikely to have a whole page of this byte at the same place.
 constexpr std::byte k_junk{0xdb};
 
@@ -25,7 +27,13 @@ status file_window::load(std::uint64_t position, std::uint64_t size) {
   // Limit the buffer to the file's size: most files of a small log are far smaller than a window,
   // and the size in a frame header may be corrupt.
   const std::uint64_t left = file_bytes_ - std::min(position, file_bytes_);
-  buffer_.resize(std::min(std::max(size, k_window_bytes), left));
+  const std::uint64_t step_bytes = dropped_to_ ? k_background_step_bytes : k_window_bytes;
+  buffer_.resize(std::min(std::max(size, step_bytes), left));
+  if (dropped_to_ && position + buffer_.size() > *dropped_to_) {
+    const std::uint64_t end = ((position + buffer_.size()) / k_folio_bytes + 1) * k_folio_bytes;
+    source_.drop_cache(*dropped_to_, end - *dropped_to_);
+    dropped_to_ = end;
+  }
   auto count = source_.pread(buffer_, position);
   if (!count && policy_ == unreadable::fails) return count.error();
   start_ = position;

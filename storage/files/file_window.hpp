@@ -7,6 +7,7 @@
 #include "storage/files/env.hpp"
 
 #include <cstdint>
+#include <optional>
 #include <vector>
 
 namespace cairn::storage {
@@ -24,6 +25,10 @@ public:
   file_window(file& source, std::uint64_t file_bytes, unreadable policy = unreadable::fails)
       : source_(source), file_bytes_(file_bytes), policy_(policy) {}
 
+  /// For a check, which must see the disk and not the cache. Reads in small steps, and drops only
+  /// the pages just ahead, so that readers miss the cache only briefly.
+  void bypass_cache() { dropped_to_ = 0; }
+
   /// The bytes at [position, position + size), fewer at the end of the file. io_error.
   [[nodiscard]] result<byte_span> at(std::uint64_t position, std::uint64_t size);
 
@@ -39,6 +44,7 @@ private:
   std::uint64_t start_ = 0;
   std::uint64_t filled_ = 0;
   bool ended_ = false;
+  std::optional<std::uint64_t> dropped_to_;  // set by bypass_cache()
 };
 
 }  // namespace cairn::storage

@@ -165,7 +165,10 @@ public:
     return ::fstat(opened_.number(), &all) == 0 && all.st_nlink == 0;
   }
 
-  void drop_cache() override { ::posix_fadvise(opened_.number(), 0, 0, POSIX_FADV_DONTNEED); }
+  void drop_cache(std::uint64_t position, std::uint64_t size) override {
+    ::posix_fadvise(opened_.number(), static_cast<off_t>(position), static_cast<off_t>(size),
+                    POSIX_FADV_DONTNEED);
+  }
 
   void will_read(std::uint64_t position, std::uint64_t size) override {
     if (size == 0) return;  // it would mean the rest of the file

@@ -1,6 +1,5 @@
 #include "storage/log/log_scrubber.hpp"
 
-#include "storage/base/units.hpp"
 #include "storage/log/damaged_log.hpp"
 #include "storage/log/log_shared.hpp"
 #include "storage/log/segmented_log.hpp"
@@ -23,16 +22,6 @@ check_limit published_part(const log_shared& shared, const segment& part, const 
   extent.next_offset = whole ? next->header.base_offset
                              : record_offset(shared.visible_end.load(std::memory_order_acquire));
   return {extent, whole && !shared.unopened};
-}
-
-/// A check must see the disk, not old pages of the cache. But it may take many minutes, and readers
-/// should not miss the cache for that long.
-void reload_from_disk(file& store, std::uint64_t size_bytes) {
-  constexpr std::uint64_t k_burst_bytes_max = 64 * k_mib_bytes;
-  constexpr std::uint64_t k_notice_bytes = 128 * k_kib_bytes;  // Linux may shorten a larger one
-  store.drop_cache();
-  for (std::uint64_t at = 0; at < std::min(size_bytes, k_burst_bytes_max); at += k_notice_bytes)
-    store.will_read(at, k_notice_bytes);
 }
 
 }  // namespace
@@ -59,8 +48,9 @@ std::unique_ptr<segment_check> log_scrubber::check(log_index from,
       if (skipped && !removed(*part)) skipped(*part, store.error());
       continue;
     }
-    if (part->sealed) reload_from_disk(**store, limit.extent.end_bytes);
-    return std::make_unique<segment_check>(part, std::move(*store), limit);
+    auto begun_check = std::make_unique<segment_check>(part, std::move(*store), limit);
+    if (part->sealed) begun_check->bypass_cache();
+    return begun_check;
   }
   return nullptr;
 }

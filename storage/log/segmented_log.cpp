@@ -92,6 +92,7 @@ status segmented_log::fence(status failed) {
 status segmented_log::sync() {
   if (auto s = refusal(); !s) return s;
   if (!active_ || active_->durable_bytes == active_->extent.end_bytes) return {};
+  spread_zeros(active_->extent.end_bytes - active_->durable_bytes);
   usual_sync_bytes_ =
       (7 * usual_sync_bytes_ + active_->extent.end_bytes - active_->durable_bytes) / 8;
   if (active_->extent.end_bytes > active_->filled_bytes) {
@@ -133,12 +134,25 @@ void segmented_log::set_mark(const segment& of, std::uint64_t position_bytes,
 
 // Zero-filling ahead makes small syncs fast, but halves the throughput of large ones.
 void segmented_log::request_spare() {
-  background_->add(background_work::kind::luxury, [spares = spares_] { spares->prepare_one(); });
+  background_->add(background_work::kind::luxury,
+                   [spares = spares_] { spares->prepare_one(k_zeros_step_bytes); });
+}
+
+// The spare is filled a little faster than the active segment, so that every second bears the same
+// share of the zeros.
+void segmented_log::spread_zeros(std::uint64_t written_bytes) {
+  if (config_.spare_segments_max == 0 || usual_sync_bytes_ >= k_large_sync_bytes) return;
+  owed_zeros_bytes_ += std::min(written_bytes + written_bytes / 8, k_zeros_step_bytes);
+  // A full queue of chores would drop more important ones.
+  if (owed_zeros_bytes_ < k_zeros_step_bytes || !background_->empty()) return;
+  const std::uint64_t bytes = owed_zeros_bytes_ - owed_zeros_bytes_ % k_zeros_step_bytes;
+  owed_zeros_bytes_ -= bytes;
+  background_->add(background_work::kind::luxury,
+                   [spares = spares_, bytes] { spares->fill_more(bytes); });
 }
 
 void segmented_log::drop_spares() {
-  while (const auto spare = spares_->take())
-    static_cast<void>(env_.remove(spare->path));  // otherwise the next start finds it
+  spares_->remove_all();
 }
 
 status segmented_log::set_recycling(bool recycles) {

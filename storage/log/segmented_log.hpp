@@ -273,6 +273,7 @@ private:
   void set_mark(const segment& of, std::uint64_t position_bytes, std::uint64_t index_checksum = 0);
   status fill_ahead();
   void request_spare();
+  void spread_zeros(std::uint64_t written_bytes);
   [[nodiscard]] status refusal() const;
 
   env& env_;
@@ -286,6 +287,7 @@ private:
   std::vector<stored_config> configs_;  // ascending; only the last before the start matters
   bool configs_changed_ = false;        // the file still lists dropped configurations
   std::uint64_t room_end_ = 0;          // the active segment always takes frames up to here
+  std::uint64_t owed_zeros_bytes_ = 0;  // to the spare
   std::uint64_t usual_sync_bytes_ = 0;  // a moving average over about eight syncs
   std::shared_ptr<spare_segments> spares_;
   std::shared_ptr<background_work> background_;

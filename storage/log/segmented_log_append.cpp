@@ -279,7 +279,7 @@ result<segmented_log::prepared_segment> segmented_log::prepare_segment(const run
                       std::string(k_temporary_suffix),
                   0, false};
   header.recycled = out.origin.recycled;
-  const std::uint64_t spare_bytes = out.origin.size_bytes;
+  const std::uint64_t spare_bytes = out.origin.size_bytes - out.origin.unfilled_bytes;
   const std::uint64_t missing =
       first_run.end_bytes - std::min(first_run.end_bytes, out.origin.size_bytes);
   if (auto s = disk_has(missing, out.origin.path); !s) {

@@ -57,7 +57,7 @@ status segmented_log::load(recovery_report& report) {
     if (auto s = cut_recycled(); !s) return s;
   } else {
     // Pre-fill the first segment too. The first append reports any failure.
-    spares_->prepare_one();
+    spares_->prepare_one(UINT64_MAX);
   }
   if (next_offset_ < start_.lowest) {
     return error{

@@ -14,9 +14,6 @@ namespace {
 // Create no spare if the disk has space for fewer than this many.
 constexpr std::uint64_t k_free_spares_min = 8;
 constexpr std::size_t k_zeros_bytes = 256 * k_kib_bytes;
-// Sync in pieces of this size. Syncing a whole file of zeros would delay the log's own syncs by
-// tens of milliseconds.
-constexpr std::uint64_t k_fill_step_bytes = 512 * k_kib_bytes;
 const std::vector<std::byte> k_zeros(k_zeros_bytes);
 }  // namespace
 
@@ -33,17 +30,22 @@ status fill_with_zeros(file& target, std::uint64_t position, std::uint64_t size_
 
 namespace {
 
-/// Fills a new file with zeros and makes it durable under its own name.
-status make_spare_file(env& env, const std::string& path, std::uint64_t fill_bytes) {
-  auto made = env.open(path, open_mode::create);
-  if (!made) return made.error();
-  if (auto s = (*made)->allocate(0, fill_bytes); !s) return s;
-  for (std::uint64_t at = 0; at < fill_bytes; at += k_fill_step_bytes) {
-    const std::uint64_t count = std::min(k_fill_step_bytes, fill_bytes - at);
-    if (auto s = fill_with_zeros(**made, at, count); !s) return s;
-    if (auto s = (*made)->sync_data(); !s) return s;
+/// Syncs in steps, because the log's own syncs wait for each.
+status sync_zeros(file& target, std::uint64_t at, std::uint64_t end) {
+  for (; at < end; at += k_zeros_step_bytes) {
+    if (auto s = fill_with_zeros(target, at, std::min(k_zeros_step_bytes, end - at)); !s) return s;
+    if (auto s = target.sync_data(); !s) return s;
   }
   return {};
+}
+
+/// Makes a new file durable under its own name.
+status make_spare_file(env& env, const std::string& path, std::uint64_t size_bytes,
+                       std::uint64_t filled_bytes) {
+  auto made = env.open(path, open_mode::create);
+  if (!made) return made.error();
+  if (auto s = (*made)->allocate(0, size_bytes); !s) return s;
+  return sync_zeros(**made, 0, filled_bytes);
 }
 
 }  // namespace
@@ -100,13 +102,20 @@ std::optional<spare_segments::spare> spare_segments::take() {
   return taken;
 }
 
+void spare_segments::remove_all() {
+  const std::lock_guard preparing(preparing_);
+  while (const auto one = take())
+    static_cast<void>(env_.remove(one->path));  // otherwise the next start finds it
+}
+
 void spare_segments::give_back(spare unused) {
   const std::lock_guard lock(mutex_);
   unused.recycled = true;  // its first bytes may have been overwritten
   spares_.push_back(std::move(unused));
 }
 
-void spare_segments::prepare_one() {
+void spare_segments::prepare_one(std::uint64_t filled_bytes) {
+  filled_bytes = std::min(filled_bytes, fill_bytes_);
   const std::lock_guard preparing(preparing_);
   std::string path;
   {
@@ -117,14 +126,37 @@ void spare_segments::prepare_one() {
   const auto room = env_.free_bytes(directory_);
   if (!room || *room < k_free_spares_min * fill_bytes_) return;
   const std::string fresh = path + std::string(k_temporary_suffix);
-  const bool usable = make_spare_file(env_, fresh, fill_bytes_).ok() &&
+  const bool usable = make_spare_file(env_, fresh, fill_bytes_, filled_bytes).ok() &&
                       env_.rename(fresh, path).ok() && env_.sync_directory(directory_).ok();
   if (!usable) {
     static_cast<void>(env_.remove(fresh));
     return;
   }
   const std::lock_guard lock(mutex_);
-  spares_.push_back({path, fill_bytes_, false});
+  spares_.push_back({path, fill_bytes_, false, fill_bytes_ - filled_bytes});
+}
+
+// The file leaves the list, because zeros must never reach a segment that is in use.
+void spare_segments::fill_more(std::uint64_t more_bytes) {
+  const std::lock_guard preparing(preparing_);
+  spare one;
+  {
+    const std::lock_guard lock(mutex_);
+    const auto found = std::ranges::find_if(
+        spares_, [](const spare& other) { return !other.recycled && other.unfilled_bytes > 0; });
+    if (found == spares_.end()) return;
+    one = std::move(*found);
+    spares_.erase(found);
+  }
+  const std::uint64_t at = one.size_bytes - one.unfilled_bytes;
+  one.unfilled_bytes -= std::min(one.unfilled_bytes, more_bytes);
+  const auto opened = env_.open(one.path, open_mode::read_write);
+  if (!opened || !sync_zeros(**opened, at, one.size_bytes - one.unfilled_bytes)) {
+    static_cast<void>(env_.remove(one.path));
+    return;
+  }
+  const std::lock_guard lock(mutex_);
+  spares_.push_back(std::move(one));
 }
 
 bool spare_segments::recycle(const std::string& store_path, std::uint64_t size_bytes) {

@@ -20,13 +20,17 @@ namespace cairn::storage {
 /// would.
 inline constexpr std::uint64_t k_large_sync_bytes = 64 * k_kib_bytes;
 
+/// Zeros are synced in steps of this size.
+inline constexpr std::uint64_t k_zeros_step_bytes = 512 * k_kib_bytes;
+
 /// Thread-safe.
 class spare_segments {
 public:
   struct spare {
     std::string path;
-    std::uint64_t size_bytes = 0;  ///< reserved on disk, holds data
-    bool recycled = false;         ///< the data is an old segment's, not zeros
+    std::uint64_t size_bytes = 0;      ///< reserved on disk
+    bool recycled = false;             ///< the data is an old segment's, not zeros
+    std::uint64_t unfilled_bytes = 0;  ///< at its end, which holds no data yet
   };
 
   /// Without `recycles`, it keeps only files that it has filled with zeros itself.
@@ -42,12 +46,18 @@ public:
   /// A prepared file, or nothing. The caller owns the file from then on.
   [[nodiscard]] std::optional<spare> take();
 
+  /// Frees their space. Waits for a file that is being prepared.
+  void remove_all();
+
   /// Gives back a file that take() returned and that was not used after all.
   void give_back(spare unused);
 
-  /// Creates one zero-filled file, unless there are enough or the disk is nearly full. Blocks while
-  /// it writes, but does not block other calls. A failure is harmless.
-  void prepare_one();
+  /// Creates one file, unless there are enough or the disk is nearly full, and fills it with zeros
+  /// up to `filled_bytes`. Blocks while it writes, but does not block other calls. A failure is
+  /// harmless.
+  void prepare_one(std::uint64_t filled_bytes);
+  /// Writes up to `more_bytes` of the zeros that a spare lacks. Meanwhile take() does not see it.
+  void fill_more(std::uint64_t more_bytes);
 
   /// Keeps the file of a trimmed segment for later use, by renaming it, if there is room for one
   /// more. False: the caller removes it. The file must have no readers.

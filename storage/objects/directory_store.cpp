@@ -9,7 +9,7 @@ status directory_store::put(const std::string& name, std::string_view bytes) {
   const std::string path = path_of(name);
   status written = replace_whole_file(*env_, path, as_byte_span(bytes));
   // A node on this machine needs the page cache more.
-  if (auto file = env_->open(path, open_mode::read)) (*file)->drop_cache();
+  if (auto file = env_->open(path, open_mode::read)) (*file)->drop_cache(0, 0);
   return written;
 }
 

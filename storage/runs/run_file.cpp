@@ -337,12 +337,13 @@ status run_file::read(std::span<const run> runs, bool cached_only,
 
 status run_file::verify() const {
   if (!source) {
-    if (auto opened = env_.open(path, open_mode::read)) (*opened)->drop_cache();
+    if (auto opened = env_.open(path, open_mode::read)) (*opened)->drop_cache(0, 0);
   }
   unload();
   const auto list = blocks(false);
   if (!list) return list.error();
   block_reader file(env_, path, false, source.get());
+  const std::uint64_t step_bytes = source ? k_mib_bytes : k_background_step_bytes;
   std::vector<run> unread;
   std::uint64_t unread_bytes = 0;
   const auto read_records = [&] {
@@ -358,7 +359,7 @@ status run_file::verify() const {
     for (const run& r : rows) {
       unread.push_back(r);
       unread_bytes += r.size;
-      if (unread.size() < k_step_runs && unread_bytes < k_mib_bytes) continue;
+      if (unread.size() < k_step_runs && unread_bytes < step_bytes) continue;
       if (auto good = read_records(); !good) return good;
     }
   }

@@ -53,6 +53,9 @@ public:
   segment_check(std::shared_ptr<segment> where, std::unique_ptr<file> store,
                 const check_limit& limit);
 
+  /// See file_window::bypass_cache().
+  void bypass_cache() { bytes_.bypass_cache(); }
+
   /// Reads about `bytes_max` more, at least one frame. Returns true at the end. Read errors count
   /// as damage.
   [[nodiscard]] bool step(std::uint64_t bytes_max);

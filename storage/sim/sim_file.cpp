@@ -101,7 +101,7 @@ public:
     return inode_->size();
   }
 
-  void drop_cache() override {}
+  void drop_cache(std::uint64_t /*position*/, std::uint64_t /*size*/) override {}
 
 private:
   [[nodiscard]] std::optional<error> refuse_dead() const {

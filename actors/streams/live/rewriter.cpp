@@ -33,10 +33,10 @@ void add_with_late_skip(rewriter& to, live_run r) {
 }  // namespace
 
 rewriter::rewriter(const stream_files& files, std::uint64_t number, std::uint64_t begin,
-                   bool compress)
+                   bool compress, std::uint64_t sync_bytes)
     : files_(&files),
       info_{.number = number, .cleaned = true, .begin = begin, .end = begin},
-      to_(files.env(), files.path(info_.name()), storage::block_writer::k_bulk_step_bytes) {
+      to_(files.env(), files.path(info_.name()), sync_bytes) {
   if (compress) compressor_.emplace(to_, number);
 }
 

@@ -18,7 +18,8 @@ class rewriter {
 public:
   /// A cleaned segment. `compress` needs proto::k_cluster_version_history.
   rewriter(const stream_files& files, std::uint64_t number, std::uint64_t begin,
-           bool compress = false);
+           bool compress = false,
+           std::uint64_t sync_bytes = storage::block_writer::k_bulk_step_bytes);
   /// A pack. It is built in memory, because the disk may be full.
   rewriter(std::uint64_t token, std::uint64_t begin);
 

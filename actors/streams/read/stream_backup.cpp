@@ -243,10 +243,25 @@ private:
     page.next_id = page.cleaned_to;
     page.time_ms = std::max<unix_ms>(lacks_any ? applied.timestamp_ms : events_expired_ms(), 1);
     std::vector<shared_bytes> bytes;
-    const status read = tables.read(log_, table, chosen.stored(), false, bytes);
+    const status read = read_in_steps(tables, table, chosen.stored(), bytes);
     if (!read) out_.last_position = record_offset(chosen.stored()[bytes.size()].position);
     chosen.fill(bytes, page);
     return read;
+  }
+
+  /// Reads local tables in small steps, so that appends wait less. Reads packs at once, to save
+  /// requests to the bucket.
+  status read_in_steps(const table_view& tables, std::size_t table, std::span<const run> runs,
+                       std::vector<shared_bytes>& to) const {
+    if (table < tables.pack_count()) return tables.read(log_, table, runs, false, to);
+    while (!runs.empty()) {
+      std::size_t count = 0;
+      for (std::uint64_t size = 0; count < runs.size() && size < storage::k_background_step_bytes;)
+        size += runs[count++].size;
+      if (auto read = tables.read(log_, table, runs.first(count), false, to); !read) return read;
+      runs = runs.subspan(count);
+    }
+    return {};
   }
 
   /// May lower the page's end. Dead runs below `first` are left out.

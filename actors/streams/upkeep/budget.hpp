@@ -1,7 +1,9 @@
 // How much time and space background work may take, on the disk and in the bucket.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
+#include <optional>
 #include <utility>
 
 namespace cairn::actors {
@@ -14,6 +16,7 @@ inline constexpr std::uint64_t k_rest_ns_max = 5 * k_look_again_ns;
 /// How many times as long as it took a step is followed by rest.
 enum class pace : std::uint8_t {
   none = 0,
+  trickle = 2,   ///< like `reclaim`, but its small syncs make it half as fast
   reclaim = 4,   ///< mostly waits for the disk
   compress = 9,  ///< keeps a core busy
   search = 20,   ///< may gain nothing
@@ -36,6 +39,34 @@ public:
 private:
   std::uint64_t entry_ = 0;
   std::uint64_t at_ns_ = 0;
+};
+
+/// Sizes the steps of a rewrite. A small writer waits for each step, but heavy writers must not
+/// outrun the cleaner. So a step is what they append in a quarter of a second.
+class step_gauge {
+public:
+  /// Call it at least once in k_look_again_ns, with the bytes of all entries so far.
+  void look(std::uint64_t applied_bytes, std::uint64_t now_ns) {
+    if (!grew_ns_ || applied_bytes != bytes_) grew_ns_ = now_ns;
+    bytes_ = applied_bytes;
+    if (now_ns < begun_ns_ + k_look_again_ns) return;
+    const std::uint64_t period_ms = (now_ns - std::exchange(begun_ns_, now_ns)) / 1'000'000;
+    quarter_bytes_ =
+        (bytes_ - std::min(bytes_, std::exchange(begun_bytes_, bytes_))) * 250 / period_ms;
+  }
+  /// Nothing: no appends have arrived for 10 s, so steps may be of any size. A start counts as an
+  /// append, because clients are about to return.
+  [[nodiscard]] std::optional<std::uint64_t> wanted_bytes(std::uint64_t now_ns) const {
+    if (!grew_ns_ || now_ns > *grew_ns_ + 10 * k_look_again_ns) return std::nullopt;
+    return quarter_bytes_;
+  }
+
+private:
+  std::uint64_t bytes_ = 0;
+  std::optional<std::uint64_t> grew_ns_;
+  std::uint64_t begun_ns_ = 0;
+  std::uint64_t begun_bytes_ = 0;
+  std::uint64_t quarter_bytes_ = 0;
 };
 
 /// Keeps files below 1 / (1 - 0.3) = 1.43 times their live records.

@@ -57,7 +57,9 @@ result<pace> cleaner::step(bool hurries) {
   if (choice && choice.why == free_log && keeps_log(hurries)) choice = now.choose(false);
   if (choice && (choice.why != compress || !release_waits_)) {
     if (auto done = rewrite(now, choice); !done) return done.error();
-    return choice.why == compress ? pace::compress : pace::reclaim;
+    if (store_.step_bytes() >= k_mib_bytes)
+      return choice.why == compress ? pace::compress : pace::reclaim;
+    return choice.why == compress ? pace::reclaim : pace::trickle;  // it has mostly waited
   }
   if (has_more) return meter_.above_cap() ? pace::reclaim : pace::search;  // the cap waits for it
   const std::uint64_t ended_ns = store_.now_ns();
@@ -94,14 +96,16 @@ status cleaner::rewrite(const table_layout& now, const rewrite_choice& choice,
   if (!store_.writable) return store_.writable;
   const auto old = files_.tables().slice(choice.first, choice.end);
   CAIRN_CHECK(old.back()->info.number == now.tables[choice.end - 1].number, "a table has changed");
-  rewriter to(files_.disk(), files_.new_number(), old.front()->begin, now.compresses(choice));
+  const std::uint64_t step_bytes = store_.step_bytes();
+  rewriter to(files_.disk(), files_.new_number(), old.front()->begin, now.compresses(choice),
+              step_bytes);
   std::uint64_t old_bytes = 0;
   for (const auto& table : old) {
     old_bytes += table->info.disk_bytes();
     if (table->live_bytes == 0) continue;
     live_scan scan = store_.scan(table->begin, table->info.end);
     if (dead != nullptr) dead->filter(scan);
-    scrubber_.after_read(*table, to.add(scan));
+    scrubber_.after_read(*table, to.add(scan, std::min(step_bytes, k_mib_bytes)));
     if (!scan.outcome()) return error{errc::unavailable, scan.outcome().error().detail};
   }
   const auto made = to.finish(old.back()->info.end);

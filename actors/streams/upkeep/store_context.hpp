@@ -50,6 +50,8 @@ struct store_context {
   cluster_settings settings = streams->settings();  ///< as of the start of the turn
   std::vector<raft::node_id> peers{};
   std::uint64_t last_request = env.random_u64();
+  step_gauge appends{};
+  bool is_urgent = false;  ///< the deadline for erasure is near
   stream_effects out{};
   stream_store_counts counts{};
   status writable{};  ///< the first failed write; nothing is written after it
@@ -94,6 +96,13 @@ struct store_context {
     const std::uint64_t count = files.tables().size() + files.content().copied.size();
     return {*free - std::min({*free, config.segment_bytes / 4, 16 * k_kib_bytes + 256 * count}),
             *free < reserve_bytes()};
+  }
+  /// How much a rewrite syncs at once.
+  [[nodiscard]] std::uint64_t step_bytes() const {
+    constexpr std::uint64_t k_most = storage::block_writer::k_bulk_step_bytes;
+    if (is_urgent || space().is_short) return k_most;
+    return std::clamp(appends.wanted_bytes(now_ns()).value_or(k_most),
+                      storage::k_background_step_bytes, k_most);
   }
 };
 

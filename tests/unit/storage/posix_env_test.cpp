@@ -241,7 +241,7 @@ TEST_CASE(
   const std::string text(8 * k_mib_bytes, 'd');
   REQUIRE(write(*f, text, 0).ok());
   REQUIRE(f->sync_data().ok());
-  f->drop_cache();
+  f->drop_cache(0, 0);
   std::string got(text.size(), '?');
   const auto cold = f->pread_cached(std::as_writable_bytes(std::span(got)), 0);
   // Dropping is advice, so a hit is legal; a short count without an error is not.

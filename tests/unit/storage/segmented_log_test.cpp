@@ -269,6 +269,32 @@ TEST_CASE(
   REQUIRE(log.close().ok());
 }
 
+TEST_CASE("log: the next segment gets its zeros while the active one is written") {
+  sim_env env(1);
+  storage::log_config config;
+  config.segment_bytes = 8 * k_mib_bytes;
+  storage::recovery_report report;
+  auto opened = cairn::testing::open_published(env, "/log", config, report);
+  REQUIRE(opened.ok());
+  auto& log = **opened;
+  const auto background_changes = [&](std::size_t segments, int appends) {
+    std::uint64_t changes = 0;
+    for (; appends > 0 && log.segment_count() < segments; --appends) {
+      append_one(log, std::string(16 * k_kib_bytes, 'v'));
+      const auto before = env.operations();
+      while (log.background()->run_one()) {
+      }
+      changes += env.operations() - before;
+    }
+    return changes;
+  };
+  background_changes(2, 1000);
+  const std::uint64_t first = background_changes(3, 200);
+  CHECK(first > 10);
+  CHECK(background_changes(3, 200) >= first - 3);
+  REQUIRE(log.close().ok());
+}
+
 TEST_CASE("log: its last record can be read while more are published") {
   sim_env env;
   recovery_report report;
