@@ -27,6 +27,7 @@ struct broker_list {
   std::string unsupported{};      ///< why the cluster cannot serve Kafka clients yet; usually empty
   std::string no_transactions{};  ///< why it serves them without transactions; usually empty
   std::uint64_t term = 0;         ///< of `leader`
+  bool has_fetch_codecs = false;  ///< see proto::k_cluster_version_fetch_codecs
 };
 
 }  // namespace cairn::net

@@ -40,7 +40,9 @@ inline constexpr std::uint32_t k_cluster_version_access = 13;
 inline constexpr std::uint32_t k_cluster_version_scale = 14;
 /// Copies of a disk retire; an undo holds its rows; leases span gaps only where that was asked for.
 inline constexpr std::uint32_t k_cluster_version_one_history = 15;
+/// Kafka fetches have the codec that their topic names.
+inline constexpr std::uint32_t k_cluster_version_fetch_codecs = 16;
 /// This program supports all versions up to this one.
-inline constexpr std::uint32_t k_cluster_version_max = 15;
+inline constexpr std::uint32_t k_cluster_version_max = 16;
 
 }  // namespace cairn::proto

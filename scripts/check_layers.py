@@ -120,7 +120,7 @@ ALLOWED = {
     "actors/groups/": ["fmt"],
     "actors/": ["caf", "fmt", "posix"],
     "net/compression/": ["fmt", "zlib", "zstd"],
-    "net/kafka/": ["boost", "openssl", "fmt", "prometheus", "lz4", "snappy"],
+    "net/kafka/": ["boost", "openssl", "fmt", "prometheus", "lz4", "snappy", "zlib", "zstd"],
     "net/outbound/": ["fmt", "curl", "posix"],
     "net/": ["boost", "openssl", "simdjson", "fmt", "protobuf", "nghttp2", "prometheus", "posix"],
     "apps/sim/": ["fmt"],

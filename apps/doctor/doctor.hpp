@@ -48,8 +48,9 @@ void check_tokens(net::log_client& client, std::vector<finding>& into);
 void compare_flags(const std::map<std::string, boost::json::object>& facts, bool has_settings,
                    std::vector<finding>& into);
 
-/// Finds the topics with cleanup.policy=compact that have not opted in to compaction.
-class compact_topics {
+/// Finds the topics whose cleanup.policy=compact or compression.type is from a cluster version in
+/// which it had no effect, and still has none.
+class dormant_topics {
 public:
   /// Pass the pages of a backup's list of streams. corruption.
   [[nodiscard]] status take(const proto::backup_page& page);
@@ -58,6 +59,7 @@ public:
 
 private:
   std::map<std::string, std::uint64_t> bytes_;  // by the stream of partition 0
+  std::map<std::string, std::string> codecs_;   // likewise
 };
 
 /// Checks a data directory, or a directory that will become one, and its disk. Writes to a

@@ -382,7 +382,7 @@ void check_streams(net::log_client& client, bool spares_topics, std::vector<find
   std::size_t count = 0;
   double ahead_s = 0;
   std::set<std::uint64_t> undos;  // by the position of the removal
-  compact_topics topics;
+  dormant_topics topics;
   const auto listed =
       backup::cluster_access{{}, read}.list_streams("", [&](proto::backup_page& page) {
         ahead_s = static_cast<double>(page.time_ms - wall_clock_ms()) / 1000;

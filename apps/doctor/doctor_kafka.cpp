@@ -5,6 +5,7 @@
 #include "apps/doctor/doctor.hpp"
 #include "net/explain/human.hpp"
 #include "net/outbound/url.hpp"
+#include "proto/cluster_version.hpp"
 #include "proto/topic_policy.hpp"
 #include "proto/topics.hpp"
 
@@ -86,7 +87,7 @@ void check_shared_addresses(const std::vector<kafka_member>& members, std::vecto
 }  // namespace
 
 // The list is by id, so partition 0 comes before the others.
-status compact_topics::take(const proto::backup_page& page) {
+status dormant_topics::take(const proto::backup_page& page) {
   backup::saved_kafka kafka;
   if (auto taken = kafka.take(page); !taken) return taken;
   for (const proto::saved_stream& s : page.streams) {
@@ -94,13 +95,17 @@ status compact_topics::take(const proto::backup_page& page) {
     if (row != kafka.topics.end() && s.settings.compact == 0 &&
         proto::has_policy(&row->second, "compact"))
       bytes_[s.name] = 0;
+    if (row != kafka.topics.end() && !row->second.compresses()) {
+      const std::string_view codec = proto::stored_setting(&row->second, "compression.type");
+      if (!codec.empty() && codec != "producer" && codec != "uncompressed") codecs_[s.name] = codec;
+    }
     const auto topic = bytes_.find(std::string(first_partition_of(s.name)));
     if (topic != bytes_.end()) topic->second += s.bytes;
   }
   return {};
 }
 
-void compact_topics::report(bool spared, std::vector<finding>& into) const {
+void dormant_topics::report(bool spared, std::vector<finding>& into) const {
   for (const auto& [stream, bytes] : bytes_) {
     into.push_back(
         {"compaction", weight::note,
@@ -114,6 +119,16 @@ void compact_topics::report(bool spared, std::vector<finding>& into) const {
                            stream)
              : "The nodes' retention deletes its records until the upgrade is finished. After "
                "that, it can fill the disks."});
+  }
+  for (const auto& [stream, codec] : codecs_) {
+    into.push_back(
+        {"kafka", weight::note,
+         fmt::format(
+             "Topic '{}' has compression.type={}, but is fetched uncompressed, because that "
+             "was set or restored before cluster version {}.",
+             proto::topic_of_stream(stream), codec, proto::k_cluster_version_fetch_codecs),
+         "If all its consumers support the codec, finish the upgrade, and set compression.type to "
+         "producer and back."});
   }
 }
 

@@ -82,6 +82,7 @@ net::broker_list actor_backend::brokers() const {
   }
   all.coordinator = actors::coordinator_of(*cluster, all.leader);
   all.term = lead.term.value();
+  all.has_fetch_codecs = cluster->version >= proto::k_cluster_version_fetch_codecs;
   const auto why_not = [&](std::uint32_t needed, std::string_view feature) {
     const status allowed = actors::require_version(cluster->version, needed, feature);
     return allowed ? std::string() : allowed.error().detail;

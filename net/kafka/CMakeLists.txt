@@ -2,7 +2,8 @@
 cairn_library(kafka_formats
   SRCS batch.cpp broker_watch.cpp codecs.cpp errors.cpp producer_order.cpp topic_settings.cpp
     wire.cpp
-  DEPS cairn::net_compression cairn::net_records PkgConfig::lz4 PkgConfig::snappy)
+  DEPS cairn::net_compression cairn::net_records PkgConfig::lz4 PkgConfig::snappy
+    PkgConfig::zstd ZLIB::ZLIB)
 
 # Only cairnd links with this.
 cairn_library(net_kafka

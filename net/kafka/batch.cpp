@@ -1,6 +1,5 @@
 #include "net/kafka/batch.hpp"
 
-#include "net/kafka/codecs.hpp"
 #include "net/kafka/wire.hpp"
 #include "net/records/append_body.hpp"
 #include "net/records/json_text.hpp"
@@ -257,6 +256,29 @@ produced_batch decode_batch(std::string_view bytes, const batch_rules& rules) {
   batch.refused = opened ? record_decoder(header, rules, records).decode(batch.records)
                          : of_produce({opened.code(), opened.error().detail});
   return batch;
+}
+
+std::string compress_batches(codec format, std::string_view batches) {
+  std::string to;
+  while (!batches.empty()) {
+    batch_header header;
+    CAIRN_CHECK(message_reader(batches, 0, false, 0)(header).ok(), "a batch is truncated");
+    const std::string_view plain =
+        batches.substr(0, k_length_end + static_cast<std::size_t>(header.length));
+    batches.remove_prefix(plain.size());
+    const std::size_t start = to.size();
+    to.resize(start + k_batch_header_bytes);
+    const bool is_gap = header.count == 0 || (header.attributes & k_control_bit) != 0;
+    if (!is_gap && compress(format, plain.substr(k_batch_header_bytes), to) &&
+        to.size() - start < plain.size()) {
+      header.attributes |= static_cast<std::uint16_t>(format);
+      seal_batch(header, to, start);
+    } else {
+      to.resize(start);
+      to += plain;
+    }
+  }
+  return to;
 }
 
 bool batch_writer::add(const proto::record_view& record, record_offset offset, unix_ms log_ms,

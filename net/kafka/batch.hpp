@@ -1,6 +1,7 @@
 // Turns Kafka's record batches (format 2) into Cairn's records, and back.
 #pragma once
 
+#include "net/kafka/codecs.hpp"
 #include "net/kafka/errors.hpp"
 #include "proto/record_codec.hpp"
 #include "storage/base/units.hpp"
@@ -72,6 +73,10 @@ private:
   std::int64_t base_ms_ = 0;
   std::int64_t max_ms_ = 0;
 };
+
+/// Compresses each batch of a batch_writer that gets smaller by that. Thread-safe.
+/// @pre format != codec::none
+[[nodiscard]] std::string compress_batches(codec format, std::string_view batches);
 
 /// The timestamp that a Kafka client sees.
 [[nodiscard]] inline std::int64_t time_of(const proto::record_view& record, unix_ms log_ms,

@@ -8,6 +8,8 @@
 #include <boost/crc.hpp>
 #include <lz4frame.h>
 #include <snappy.h>
+#include <zlib.h>
+#include <zstd.h>
 
 namespace cairn::net::kafka {
 namespace {
@@ -101,7 +103,70 @@ status inflate_snappy(std::string_view input, std::size_t bytes_max, std::string
   return {};
 }
 
+/// Calls `write(room, room_bytes)`, which returns how much it wrote, or more after a failure.
+template <class Write>
+bool append_within(std::size_t room_bytes, std::string& to, Write write) {
+  const std::size_t start = to.size();
+  to.resize(start + room_bytes);
+  const std::size_t size = write(to.data() + start, room_bytes);
+  if (size <= room_bytes) to.resize(start + size);
+  return size <= room_bytes;
+}
+
+bool deflate_gzip(std::string_view input, std::string& to) {
+  constexpr int k_gzip_window_bits = 15 + 16;
+  z_stream z{};
+  if (deflateInit2(&z, Z_BEST_SPEED, Z_DEFLATED, k_gzip_window_bits, 8, Z_DEFAULT_STRATEGY) != Z_OK)
+    return false;
+  const std::unique_ptr<z_stream, decltype(&deflateEnd)> ends(&z, deflateEnd);
+  return append_within(deflateBound(&z, input.size()), to, [&](char* room, std::size_t room_bytes) {
+    // NOLINTNEXTLINE(cppcoreguidelines-pro-type-const-cast): zlib only reads it
+    z.next_in = reinterpret_cast<Bytef*>(const_cast<char*>(input.data()));
+    z.avail_in = static_cast<uInt>(input.size());
+    z.next_out = reinterpret_cast<Bytef*>(room);
+    z.avail_out = static_cast<uInt>(room_bytes);
+    return deflate(&z, Z_FINISH) == Z_STREAM_END ? z.total_out : SIZE_MAX;
+  });
+}
+
+void deflate_snappy(std::string_view input, std::string& to) {
+  constexpr std::size_t k_block_bytes = 32 * k_kib_bytes;
+  to.append(k_xerial_magic).append("\0\0\0\1\0\0\0\1", 8);
+  std::string block;
+  for (std::size_t at = 0; at < input.size(); at += k_block_bytes) {
+    snappy::Compress(input.data() + at, std::min(k_block_bytes, input.size() - at), &block);
+    to.resize(to.size() + sizeof(std::uint32_t));
+    store_be(to.data() + to.size() - sizeof(std::uint32_t),
+             static_cast<std::uint32_t>(block.size()));
+    to += block;
+  }
+}
+
 }  // namespace
+
+bool compress(codec format, std::string_view input, std::string& to) {
+  CAIRN_CHECK(format != codec::none, "there is no codec");
+  if (format == codec::gzip) return deflate_gzip(input, to);
+  if (format == codec::snappy) {
+    deflate_snappy(input, to);
+    return true;
+  }
+  if (format == codec::lz4) {
+    LZ4F_preferences_t how{};
+    how.frameInfo.blockMode = LZ4F_blockIndependent;  // Java's client reads no other
+    return append_within(
+        LZ4F_compressFrameBound(input.size(), &how), to, [&](char* room, std::size_t room_bytes) {
+          return LZ4F_compressFrame(room, room_bytes, input.data(), input.size(), &how);
+        });
+  }
+  thread_local const std::unique_ptr<ZSTD_CCtx, decltype(&ZSTD_freeCCtx)> context(ZSTD_createCCtx(),
+                                                                                  ZSTD_freeCCtx);
+  return context && append_within(ZSTD_compressBound(input.size()), to,
+                                  [&](char* room, std::size_t room_bytes) {
+                                    return ZSTD_compressCCtx(context.get(), room, room_bytes,
+                                                             input.data(), input.size(), 1);
+                                  });
+}
 
 std::uint32_t crc32c(std::string_view bytes) {
 #if defined(__x86_64__)

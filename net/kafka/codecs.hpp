@@ -16,4 +16,9 @@ enum class codec : std::uint8_t { none, gzip, snappy, lz4, zstd };
 [[nodiscard]] status decompress(codec format, std::string_view input, std::size_t bytes_max,
                                 std::string& to);
 
+/// Appends the compressed input to `to`, at the codec's fastest usual level, and in the framing
+/// that Kafka's brokers use. False: out of memory, and the end of `to` is junk. @pre format !=
+/// codec::none
+[[nodiscard]] bool compress(codec format, std::string_view input, std::string& to);
+
 }  // namespace cairn::net::kafka

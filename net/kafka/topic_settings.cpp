@@ -17,13 +17,14 @@ constexpr std::size_t k_setting_bytes_max = 256;
 constexpr std::string_view k_never = "9223372036854775807";
 constexpr std::string_view k_policy = proto::k_cleanup_policy;
 constexpr std::string_view k_time_type = "message.timestamp.type";
+constexpr std::string_view k_codec_setting = "compression.type";
 
 // The usual values say what Cairn does, where it does something of the kind.
 constexpr known_setting k_known[] = {
     {k_policy, "delete", setting_type::list, "compact delete"},
     {"compression.gzip.level", "-1", setting_type::number, {}, -1},
     {"compression.lz4.level", "9"},
-    {"compression.type", "uncompressed", setting_type::text,
+    {k_codec_setting, "uncompressed", setting_type::text,
      "uncompressed producer gzip snappy lz4 zstd"},
     {"compression.zstd.level", "3", setting_type::number, {}, -131'072},
     {"delete.retention.ms", "86400000"},
@@ -136,6 +137,7 @@ std::span<const known_setting> known_settings() {
 
 topic_settings::topic_settings(const topic_info& topic) {
   if (topic.row) {
+    compresses_ = topic.row->compresses();
     for (const v1::TopicRow::Setting& one : topic.row->settings())
       values_[one.name()] = one.value();
   }
@@ -173,7 +175,14 @@ refusal topic_settings::set(const std::string& name, const std::optional<std::st
             fmt::format("{}: expected {}, not '{}'", name, *expected, clean_text(*value, 80))};
   }
   values_[name] = trimmed(*value);
+  if (name == k_codec_setting) compresses_ = true;
   return {};
+}
+
+void topic_settings::replaces(const topic_settings& before) {
+  const std::string* const now = find(k_codec_setting);
+  const std::string* const old = before.find(k_codec_setting);
+  if (now != nullptr && old != nullptr && *now == *old) compresses_ = before.compresses_;
 }
 
 refusal topic_settings::change_list(const std::string& name, std::string_view value, bool adds) {
@@ -208,7 +217,9 @@ bool topic_settings::keeps_everything() const {
   return policy != nullptr && !has_word(words_in(*policy, ","), "delete");
 }
 
-void topic_settings::write_to(v1::KafkaCommand::Topic& command, bool keeps_defaults) const {
+void topic_settings::write_to(v1::KafkaCommand::Topic& command, bool keeps_defaults,
+                              bool has_codecs) const {
+  if (compresses_ && has_codecs) command.mutable_row()->set_compresses(true);
   for (const auto& [name, value] : values_) {
     v1::TopicRow::Setting& one = *command.mutable_row()->add_settings();
     one.set_name(name);
@@ -230,6 +241,15 @@ bool needs_keys(const topic_info& topic) {
 
 bool shows_log_time(const topic_info& topic) {
   return proto::stored_setting(topic.row.get(), k_time_type) == "LogAppendTime";
+}
+
+codec fetch_codec(const topic_info& topic) {
+  if (!topic.row || !topic.row->compresses()) return codec::none;
+  const std::string_view name = proto::stored_setting(topic.row.get(), k_codec_setting);
+  if (name == "gzip") return codec::gzip;
+  if (name == "snappy") return codec::snappy;
+  if (name == "lz4") return codec::lz4;
+  return name == "zstd" ? codec::zstd : codec::none;
 }
 
 }  // namespace cairn::net::kafka

@@ -1,7 +1,8 @@
-// Kafka's settings of a topic. Three are limits of its streams, and one changes how records are
-// shown. The state reads those of proto/topic_policy.hpp. The others are only kept. Pure.
+// Kafka's settings of a topic. Three are limits of its streams, and two change how records are
+// sent. The state reads those of proto/topic_policy.hpp. The others are only kept. Pure.
 #pragma once
 
+#include "net/kafka/codecs.hpp"
 #include "net/kafka/errors.hpp"
 #include "proto/topics.hpp"
 
@@ -40,9 +41,13 @@ public:
   /// Null: it has the usual value.
   [[nodiscard]] const std::string* find(std::string_view name) const;
 
+  /// For settings that replace all of `before`. A tool that sends them again unchanged must not
+  /// turn on a codec that had no effect so far, because a consumer may lack it.
+  void replaces(const topic_settings& before);
+
   /// Fills in the settings of a command. With `keeps_defaults`, it leaves those of a new stream
-  /// alone unless they are named.
-  void write_to(v1::KafkaCommand::Topic& command, bool keeps_defaults) const;
+  /// alone unless they are named. Without `has_codecs`, compression.type is only kept.
+  void write_to(v1::KafkaCommand::Topic& command, bool keeps_defaults, bool has_codecs) const;
 
 private:
   [[nodiscard]] bool keeps_everything() const;
@@ -50,10 +55,12 @@ private:
   std::map<std::string, std::string, std::less<>> values_;
   // Retention that another protocol gave a compacted stream outlasts changes of other settings.
   stream_settings in_force_;
+  bool compresses_ = false;  // see TopicRow
 };
 
 /// Cheap enough for each request.
 [[nodiscard]] bool needs_keys(const topic_info& topic);
 [[nodiscard]] bool shows_log_time(const topic_info& topic);
+[[nodiscard]] codec fetch_codec(const topic_info& topic);
 
 }  // namespace cairn::net::kafka

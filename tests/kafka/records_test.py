@@ -6,13 +6,15 @@ import random
 import time
 from datetime import datetime
 
-from harness.kafka.clients import LIMIT_S, ClientCase, numbered, take
+from harness.kafka.clients import LIMIT_S, ClientCase, Rdkafka, numbered, take
 
 import confluent_kafka
 import kafka
 from confluent_kafka import KafkaError, TopicPartition
 from harness.case import main, wait_until
 from harness.kafka.brokers import Broker
+from harness.kafka.wire import Connection
+from harness.node import cairn
 from harness.streams import path
 
 CODECS = ("gzip", "snappy", "lz4", "zstd")
@@ -50,6 +52,27 @@ class BothWays(ClientCase):
         self.api.append(self.name, 2)
         message = consumer.poll(LIMIT_S)
         self.assertEqual((message.offset(), message.value()), (1, b"2"))
+
+    def test_consumers_get_the_codec_of_the_topic(self):
+        values = [b"%d " % number * 100 for number in range(500)]
+        for number, codec in enumerate(("producer", *CODECS)):
+            with self.subTest(codec), Connection(self.node.kafka_address) as raw:
+                topic = f"{self.name}-{codec}"
+                self.rd.create(topic, settings={"compression.type": codec})
+                self.rd.produce(topic, [{"value": value} for value in values])
+                self.assertEqual([message.value() for message in self.rd.read(topic, len(values))], values)
+                consumer = self.python(kafka.KafkaConsumer, topic, auto_offset_reset="earliest")
+                self.assertEqual([record.value for record in take(consumer, len(values))], values)
+                self.assertEqual(raw.fetch(topic).records[22] & 7, number)
+
+    def test_a_codec_below_its_cluster_version_has_no_effect_and_the_doctor_says_so(self):
+        with Broker(self.dir / "held", ["--max-cluster-version", "15"]).start() as node, \
+                Connection(node.kafka_address) as raw:
+            held = Rdkafka(self, node.bootstrap)
+            held.create(self.name, settings={"compression.type": "gzip"})
+            held.produce(self.name, [{"value": bytes(5000)}])
+            self.assertEqual(raw.fetch(self.name).records[22] & 7, 0)
+            self.assertIn(b"has compression.type=gzip", cairn("--server", node.url, "doctor").stdout)
 
     def test_names_with_a_slash_or_a_leading_underscore(self):
         nested, reserved = f"{self.name}/ada", f"_{self.name}"

@@ -31,6 +31,7 @@ append_outcome import_topics(stream_table& streams, const proto::backup_page& pa
     if (first == nullptr) continue;  // forks reserve its name
     v1::TopicRow row = topic.row();
     row.DiscardUnknownFields();
+    if (streams.rules() < proto::k_cluster_version_fetch_codecs) row.clear_compresses();
     // The stream 'default' exists before its restore, and may be a topic already.
     const topic_info before = streams.topic_of(*first);
     row.set_partitions(std::max(row.partitions(), before.partitions));

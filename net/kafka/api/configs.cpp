@@ -181,6 +181,7 @@ private:
       result = apply(one, settings);
       if (result) return;
     }
+    if (!Incremental) settings.replaces(topic_settings(*topic));
     result = settings.check();
     if (!result) result = budget_.take(topic->partitions);
     if (!result && !this->asked.only_checks) change_topic(*this, *topic, settings, 0, 0, result);
@@ -225,7 +226,7 @@ void change_topic(exchange& x, const topic_info& topic, const topic_settings& se
   change.set_stream(topic.stream);
   change.mutable_row()->set_partitions(partitions);
   change.mutable_row()->set_revision(topic.row ? topic.row->revision() : 0);
-  settings.write_to(change, false);
+  settings.write_to(change, false, x.node().brokers().has_fetch_codecs);
   send_command(x, c, timeout_ms, [&result](const outcome<v1::KafkaAnswer>& got) {
     if (const auto* const failed = std::get_if<failure>(&got)) result = of_change(*failed);
   });

@@ -27,6 +27,7 @@ constexpr std::size_t k_reads_at_once = 128;
 constexpr std::chrono::milliseconds k_bucket_patience{200};
 constexpr std::chrono::milliseconds k_unfinished_patience{500};
 constexpr int k_first_version_with_ids = 13;
+constexpr int k_first_version_with_zstd = 10;
 
 struct fetch_request {
   struct partition {
@@ -101,6 +102,7 @@ private:
     stream_place place;  // its offset is that of the next record to add
     std::size_t bytes_max = 0;
     bool shows_log_time = false;
+    codec format = codec::none;
     bool is_in_bucket = false;       // as its last read has shown
     std::uint64_t record_bytes = 0;  // the mean of its stream
   };
@@ -194,8 +196,14 @@ private:
       // With the stream's id, its deletion ends the wait, and its successor is not read.
       stream_place place{std::move(stream), record_offset(static_cast<std::uint64_t>(one.offset)),
                          partition.id};
-      sources_.push_back({&answer, std::move(place), size_of(one.max_bytes), has_log_time});
+      sources_.push_back(
+          {&answer, std::move(place), size_of(one.max_bytes), has_log_time, codec_of(topic)});
     }
+  }
+
+  [[nodiscard]] codec codec_of(const topic_info& topic) const {
+    const codec wanted = fetch_codec(topic);
+    return wanted == codec::zstd && version < k_first_version_with_zstd ? codec::none : wanted;
   }
 
   /// Drops the sources that the subject may no longer read, with their records. That moves the
@@ -465,6 +473,11 @@ private:
     // Without memory the answer is empty, and the client would ask again at once.
     if (bytes_ == 0 && is_full_) later([] {});
     static_cast<void>(recheck());  // reads of the bucket may have taken long
+    // Only now, so that all limits count plain bytes, which are the work and the memory.
+    for (const source& one : sources_) {
+      std::string& batches = one.answer->records.bytes;
+      if (one.format != codec::none) batches = compress_batches(one.format, batches);
+    }
     // Without a leader nothing new arrives here, and consumers would wait for ever.
     if (bytes_ == 0 && (node().brokers().leader == 0 || !service().config.excluded->get()->empty()))
       fail_empty_sources();

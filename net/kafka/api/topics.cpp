@@ -164,7 +164,7 @@ private:
     v1::KafkaCommand c;
     c.mutable_create_topic()->set_stream(stream);
     c.mutable_create_topic()->mutable_row()->set_partitions(static_cast<std::uint32_t>(partitions));
-    own.write_to(*c.mutable_create_topic(), true);
+    own.write_to(*c.mutable_create_topic(), true, node().brokers().has_fetch_codecs);
     send_command(*this, c, asked.timeout_ms, [=, this, &answer](const auto& got) {
       if (const auto* const failed = std::get_if<failure>(&got)) {
         answer.refused = of_change(*failed);

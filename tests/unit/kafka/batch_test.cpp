@@ -142,5 +142,19 @@ TEST_CASE("batch_writer: the marker of a gap is at its last offset, if it fits")
   CHECK(spans_of(bytes) == batch_spans(1, {8, 8}));
 }
 
+TEST_CASE("compress_batches: keeps the records, and leaves alone what would not shrink") {
+  std::string gap;
+  REQUIRE(batch_writer(gap, false).add_gap({}, record_offset(5), gap_form::control_batch, 1000));
+  const std::string rest = batch_of("x") + gap;
+  const std::string large = batch_of(std::string(200'000, 'v'));
+  for (const codec format : {codec::gzip, codec::snappy, codec::lz4, codec::zstd}) {
+    const std::string all = compress_batches(format, large + rest);
+    CHECK(all.size() < large.size() / 10);
+    REQUIRE(all.ends_with(rest));
+    CHECK((decode_batch(all.substr(0, all.size() - rest.size()), {}).records.payload.text() ==
+           decode_batch(large, {}).records.payload.text()));
+  }
+}
+
 }  // namespace
 }  // namespace cairn::net::kafka

@@ -6,9 +6,9 @@ namespace cairn::net::kafka {
 namespace {
 
 /// The topic once the settings are applied.
-topic_info topic_with(const topic_settings& settings) {
+topic_info topic_with(const topic_settings& settings, bool has_codecs = true) {
   v1::KafkaCommand::Topic command;
-  settings.write_to(command, false);
+  settings.write_to(command, false, has_codecs);
   return {.settings = changed_by(proto::settings_of(command), {}),
           .row = std::make_shared<v1::TopicRow>(command.row())};
 }
@@ -71,7 +71,7 @@ TEST_CASE("topic_settings: a new topic keeps its prefix's defaults, unless they 
   topic_settings settings;
   REQUIRE_FALSE(settings.set("retention.bytes", "-1"));
   v1::KafkaCommand::Topic command;
-  settings.write_to(command, true);
+  settings.write_to(command, true, true);
   CHECK(changed_by(proto::settings_of(command), {.retention_ms = 5, .retention_bytes = 6}) ==
         stream_settings{.retention_ms = 5});
 }
@@ -93,6 +93,24 @@ TEST_CASE("topic_settings: takes every usual value, and names a setting that it 
     CHECK(testing::mentions(refused.message.value_or(""), {name}));
     CHECK(settings.find(name) == nullptr);
   }
+}
+
+TEST_CASE("topic_settings: a codec from an earlier cluster version applies once it is set again") {
+  topic_settings settings;
+  REQUIRE_FALSE(settings.set("compression.type", "lz4"));
+  CHECK(fetch_codec(topic_with(settings)) == codec::lz4);
+  const topic_info old = topic_with(settings, false);
+  CHECK(fetch_codec(old) == codec::none);
+  settings.replaces(topic_settings(old));
+  CHECK(fetch_codec(topic_with(settings)) == codec::none);
+
+  settings = topic_settings(old);
+  REQUIRE_FALSE(settings.set("retention.ms", "5"));
+  CHECK(fetch_codec(topic_with(settings)) == codec::none);
+  REQUIRE_FALSE(settings.set("compression.type", "lz4"));
+  CHECK(fetch_codec(topic_with(topic_settings(topic_with(settings)))) == codec::lz4);
+  REQUIRE_FALSE(settings.set("compression.type", "producer"));
+  CHECK(fetch_codec(topic_with(settings)) == codec::none);
 }
 
 }  // namespace
