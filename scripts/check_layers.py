@@ -111,7 +111,7 @@ ALLOWED = {
     "actors/recorder/": ["fmt"],
     "actors/state/": ["fmt", "boost"],
     "actors/streams/": ["fmt", "boost"],
-    "actors/wire/": ["fmt", "protobuf"],
+    "actors/wire/": ["fmt", "protobuf", "zstd"],
     "actors/history/": ["fmt"],
     "actors/replica/": ["fmt"],
     "actors/reads/": ["fmt"],

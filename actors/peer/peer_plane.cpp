@@ -2,6 +2,7 @@
 
 #include "actors/peer/envelope_inspect.hpp"
 #include "actors/peer/peer_scribe.hpp"
+#include "actors/wire/body_compressor.hpp"
 
 #include <algorithm>
 #include <caf/actor_companion.hpp>
@@ -83,6 +84,7 @@ public:
   channel(std::shared_ptr<plane_inlet> inlet, peer_attachment what, const peer_plane_config& limits)
       : inlet_(std::move(inlet)),
         what_(std::move(what)),
+        compresses_(what_.compresses),
         frame_bytes_max_(what_.role == peer_role::observed ? limits.observer_frame_bytes_max
                                                            : limits.frame_bytes_max),
         waiting_bytes_max_(what_.role == peer_role::observer ? limits.observer_waiting_bytes_max
@@ -97,12 +99,15 @@ private:
 
   const std::shared_ptr<plane_inlet> inlet_;
   peer_attachment what_;  // plane's strand
+  const bool compresses_;
+  std::atomic<std::size_t> queued_ = 0;  // envelopes that wait for the plane's strand
   const std::size_t frame_bytes_max_;
   const std::size_t waiting_bytes_max_;
   std::shared_ptr<peer_waiting> waiting_ = std::make_shared<peer_waiting>();
   caf::intrusive_ptr<peer_scribe> scribe_;  // plane's strand; null: not attached
-  std::string closed_;  // plane's strand; the reason, if closed before it was attached
-  bool over_ = false;   // plane's strand
+  std::string closed_;   // plane's strand; the reason, if closed before it was attached
+  bool over_ = false;    // plane's strand
+  bool is_cut_ = false;  // plane's strand; it is about to be closed
   std::mutex mutex_;
   caf::actor remote_;  // guarded by mutex_; null: not connected
 };
@@ -129,8 +134,11 @@ public:
     system_.middleman().backend().post(std::move(work));
   }
   void close_now(channel& c, const std::string& reason);
+  void compress_and_send(const std::shared_ptr<channel>& c, const caf::actor& to,
+                         peer_envelope envelope);
 
 private:
+  [[nodiscard]] bool expand(peer_envelope& envelope);
   void close_all(const std::shared_ptr<std::latch>& ended);
   void end_basp();
   void attach_now(const std::shared_ptr<channel>& c);
@@ -153,8 +161,10 @@ private:
   caf::actor_companion* companion_ = nullptr;  // kept by published_
   std::string transport_;
   const std::shared_ptr<plane_inlet> inlet_ = std::make_shared<plane_inlet>();
-  bool ended_ = false;                       // plane's strand
-  std::set<std::shared_ptr<channel>> open_;  // plane's strand
+  bool ended_ = false;                                       // plane's strand
+  std::set<std::shared_ptr<channel>> open_;                  // plane's strand
+  wire::body_compressor compressor_{config_.thread_cpu_ns};  // plane's strand
+  std::atomic<std::size_t> queued_ = 0;                      // the sum of all channels
 };
 
 // --- channel -------------------------------------------------------------------------------------
@@ -176,7 +186,14 @@ bool channel::send(peer_envelope envelope) {
     to = remote_;
   }
   if (!to) return false;
-  caf::anon_send(to, std::move(envelope));
+  // A small one must not overtake those that are being compressed.
+  if (!compresses_ || (queued_ == 0 && !wire::body_compressor::may_compress(envelope))) {
+    caf::anon_send(to, std::move(envelope));
+    return true;
+  }
+  const std::lock_guard lock(inlet_->mutex);
+  if (inlet_->owner == nullptr) return false;
+  inlet_->owner->compress_and_send(shared_from_this(), to, std::move(envelope));
   return true;
 }
 
@@ -185,6 +202,46 @@ void channel::close(std::string reason) {
   if (inlet_->owner == nullptr) return;
   inlet_->owner->post([owner = inlet_->owner, self = shared_from_this(),
                        reason = std::move(reason)] { owner->close_now(*self, reason); });
+}
+
+// --- plane: compression --------------------------------------------------------------------------
+
+void plane::compress_and_send(const std::shared_ptr<channel>& c, const caf::actor& to,
+                              peer_envelope envelope) {
+  ++c->queued_;
+  ++queued_;
+  post([this, c, to, envelope = std::move(envelope)]() mutable {
+    if (!c->over_ && wire::body_compressor::may_compress(envelope)) {
+      const std::uint64_t plain_bytes = peer_envelope_bytes(envelope);
+      const shared_bytes counted = envelope.head;  // it holds the ticket
+      const auto now = std::chrono::steady_clock::now().time_since_epoch();
+      compressor_.compress(envelope, static_cast<std::uint64_t>(now / std::chrono::nanoseconds(1)));
+      const auto both =
+          std::make_shared<std::pair<shared_bytes, shared_bytes>>(counted, envelope.head);
+      envelope.head = shared_bytes(both, both->second.span());
+      if (config_.saved) config_.saved(plain_bytes - peer_envelope_bytes(envelope));
+    }
+    if (!c->over_) caf::anon_send(to, std::move(envelope));
+    --c->queued_;
+    if (--queued_ == 0) compressor_.forget();
+  });
+}
+
+/// False: it is invalid, and its link ends.
+bool plane::expand(peer_envelope& envelope) {
+  const auto from = std::ranges::find_if(
+      open_, [&](const auto& one) { return one->what_.node == envelope.sender; });
+  // What follows an invalid envelope must not be taken without it.
+  if (from != open_.end() && (*from)->is_cut_) return false;
+  if (envelope.kind != peer_kind::compressed) return true;
+  const status done = wire::expand(envelope, config_.frame_bytes_max);
+  if (done || from == open_.end()) return done.ok();
+  const std::shared_ptr<channel> c = *from;
+  if (c->what_.noted) c->what_.noted(frame_event::cut);
+  c->is_cut_ = true;
+  // BASP is still reading from it.
+  post([this, c, why = done.error().detail] { close_now(*c, "it sent " + why); });
+  return false;
 }
 
 // --- plane: start and shutdown -------------------------------------------------------------------
@@ -196,8 +253,10 @@ void plane::begin() {
   published_ = system_.spawn<caf::actor_companion, caf::hidden>();
   companion_ =
       static_cast<caf::actor_companion*>(caf::actor_cast<caf::abstract_actor*>(published_));
-  companion_->on_enqueue([deliver = config_.deliver](caf::mailbox_element_ptr message) {
-    if (message->payload.match_elements<peer_envelope>()) deliver(std::move(message));
+  companion_->on_enqueue([this](caf::mailbox_element_ptr message) {
+    if (message->payload.match_elements<peer_envelope>() &&
+        expand(message->payload.get_mutable_as<peer_envelope>(0)))
+      config_.deliver(std::move(message));
   });
   // BASP looks up receivers by number.
   system_.registry().put(published_.id(), caf::actor_cast<caf::strong_actor_ptr>(published_));

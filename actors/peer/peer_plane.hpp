@@ -36,6 +36,9 @@ struct peer_plane_config {
   std::function<std::string()> own_cluster;  ///< any thread
   /// Called for each envelope on the plane's strand; must be fast.
   std::function<void(caf::mailbox_element_ptr)> deliver;
+  /// Likewise, with the bytes that compression has taken off an envelope. May be null.
+  std::function<void(std::uint64_t)> saved;
+  std::function<std::uint64_t()> thread_cpu_ns;  ///< may be null if no channel compresses
 };
 
 /// One connection of a plane. Thread-safe.
@@ -53,8 +56,9 @@ struct peer_attachment {
   int descriptor = -1;  ///< connected; the plane takes ownership
   bool dialled = false;
   peer_role role = peer_role::member;
-  std::string node;                        ///< node id of the peer
-  std::string transport;                   ///< id of the peer's plane
+  std::string node;         ///< node id of the peer
+  std::string transport;    ///< id of the peer's plane
+  bool compresses = false;  ///< large envelopes to it are compressed, on the plane's strand
   std::function<void(frame_event)> noted;  ///< on the plane's strand; may be null
   /// Called on the plane's strand after the handshake, when send() works.
   std::function<void()> ready;

@@ -25,8 +25,9 @@ enum class peer_kind : std::uint8_t {
   inspect_answer = 8,
   copy = 9,
   copy_answer = 10,
+  compressed = 11,  ///< one of the others; see body_compressor.hpp
 };
-inline constexpr std::uint8_t k_peer_kind_last = 10;
+inline constexpr std::uint8_t k_peer_kind_last = 11;
 /// Kinds up to here are reserved for later versions. Unknown ones from a member are dropped and
 /// counted. A higher kind closes the link.
 inline constexpr std::uint8_t k_peer_kind_reserved_last = 63;

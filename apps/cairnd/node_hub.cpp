@@ -31,6 +31,7 @@ result<std::unique_ptr<node_peer_hub>> start_hub(
   hub.listen_host = config.peer.host;
   hub.listen_port = config.peer.port;
   if (!config.advertise_host.empty()) hub.advertise = advertised(config, config.peer);
+  hub.zone = config.zone;
   hub.guard = std::move(guard);
   hub.tls = security.tls;
   hub.keeper = security.keeper;

@@ -131,7 +131,7 @@ std::vector<node_option> cluster_options() {
        "leave the cluster on SIGTERM or SIGINT; for nodes that will not return",
        parsed(
            parse_bool, [](node_config & c) -> auto& { return c.leave; })},
-      {"zone", "NAME", "", "availability zone or rack, shown by 'cairn cluster members'",
+      {"zone", "NAME", "", "availability zone or rack; traffic between zones is compressed",
        parsed(
            parse_node_id, [](node_config & c) -> auto& { return c.zone; })},
       {"max-cluster-version", "N", std::to_string(proto::k_cluster_version_max),

@@ -1,5 +1,6 @@
 #include "apps/peer/peer_hub.hpp"
 
+#include "actors/events/actor_stats.hpp"
 #include "actors/peer/peer_plane.hpp"
 #include "actors/type_ids.hpp"
 #include "apps/peer/console_changes.hpp"
@@ -192,6 +193,8 @@ void hub::make_planes() {
     plane.observer_waiting_bytes_max = limits.observer_waiting_bytes;
     plane.own_cluster = config_.cluster_id;
     plane.deliver = [this](caf::mailbox_element_ptr message) { deliver(std::move(message)); };
+    plane.thread_cpu_ns = actors::thread_cpu_ns;
+    plane.saved = [this](std::uint64_t bytes) { metrics_.count_saved(bytes); };
     planes_.at(i) = peer_plane::start(std::move(plane));
   }
 }
@@ -206,7 +209,8 @@ status hub::begin() {
     endpoint.self.address = config_.advertise;
   }
   endpoint.self.capabilities =
-      config_.observes ? net::k_peer_observer : net::k_peer_takes_observers;
+      config_.observes ? net::k_peer_observer : net::k_peer_takes_observers | net::k_peer_expands;
+  endpoint.self.zone = config_.zone;
   endpoint.limits.half_open = limits.half_open;
   endpoint.limits.observers = limits.observers;
   endpoint.limits.dial = limits.dial;
@@ -285,6 +289,9 @@ void hub::on_link(net::peer_link made) {
   fresh->dialled = made.dialled;
   if (config_.observes) fresh->role = peer_role::observed;
   if (net::is_observer(made.hello)) fresh->role = peer_role::observer;
+  const bool compresses = fresh->role == peer_role::member &&
+                          (made.hello.capabilities & net::k_peer_expands) != 0 &&
+                          net::is_distant(made.hello, fresh->origin.host, config_.zone, address());
   link_ptr earlier;
   bool stopped = false;
   {
@@ -310,6 +317,7 @@ void hub::on_link(net::peer_link made) {
          .role = fresh->role,
          .node = fresh->node,
          .transport = made.transports.at(i),
+         .compresses = compresses && i == number_of(peer_lane::bulk),
          .noted = [this, fresh](frame_event what) { note(*fresh, what); },
          .ready = [this, fresh] { lane_ready(fresh); },
          .lost = [this, fresh](const std::string& reason) { end_link(fresh, reason); }});

@@ -70,6 +70,7 @@ struct peer_hub_config {
   std::string listen_host = "127.0.0.1";
   std::uint16_t listen_port = 0;  ///< 0: any
   std::string advertise;          ///< "host:port" announced to others; empty: the listening address
+  std::string zone;               ///< see net::is_distant()
   peer_hub_limits limits;
   std::shared_ptr<actors::strand_pool> threads;  ///< shared with the node's actors; null: its own
   std::shared_ptr<const net::tls_credentials> tls;  ///< null: plain text

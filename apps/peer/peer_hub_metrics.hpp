@@ -29,9 +29,14 @@ public:
         *registry, "cairn_peer_cut_total",
         "Links cut because the peer sent invalid data, by the peer's role");
     cut_ = {&cut.Add({{"role", "node"}}), &cut.Add({{"role", "observer"}})};
-    auto& sent = net::family<prometheus::Counter>(*registry, "cairn_peer_sent_bytes_total",
-                                                  "Bytes of envelopes sent, by lane");
+    auto& sent =
+        net::family<prometheus::Counter>(*registry, "cairn_peer_sent_bytes_total",
+                                         "Bytes of envelopes sent, before compression, by lane");
     sent_ = {&sent.Add({{"lane", "control"}}), &sent.Add({{"lane", "bulk"}})};
+    saved_ =
+        &net::family<prometheus::Counter>(*registry, "cairn_peer_saved_bytes_total",
+                                          "Bytes that compression has taken off sent envelopes")
+             .Add({});
     auto& dropped = net::family<prometheus::Counter>(*registry, "cairn_peer_dropped_total",
                                                      "Dropped envelopes, by reason");
     constexpr std::array names{"no-link", "no-room", "too-large", "no-receiver", "unknown-kind"};
@@ -54,6 +59,9 @@ public:
   void count_sent(std::size_t lane, std::uint64_t bytes) {
     if (links_ != nullptr) sent_.at(lane)->Increment(static_cast<double>(bytes));
   }
+  void count_saved(std::uint64_t bytes) {
+    if (links_ != nullptr) saved_->Increment(static_cast<double>(bytes));
+  }
   void count_dropped(peer_drop why) {
     if (links_ != nullptr) dropped_.at(static_cast<std::size_t>(why))->Increment();
   }
@@ -69,6 +77,7 @@ private:
   prometheus::Gauge* observers_ = nullptr;
   std::array<prometheus::Counter*, 2> cut_{};
   std::array<prometheus::Counter*, actors::k_peer_lanes> sent_{};
+  prometheus::Counter* saved_ = nullptr;
   std::array<prometheus::Counter*, 5> dropped_{};
   prometheus::Family<prometheus::Counter>* refused_ = nullptr;
 };

@@ -16,7 +16,7 @@ constexpr std::size_t k_address_bytes_max = 300;  // host names have at most 253
 constexpr std::size_t k_transport_bytes_max = 512;
 constexpr std::size_t k_reason_bytes_max = 400;
 static_assert(k_magic.size() == 8);
-static_assert(41 + 3 * k_id_bytes_max + k_address_bytes_max + k_transport_bytes_max + 10 <
+static_assert(59 + 4 * k_id_bytes_max + k_address_bytes_max + k_transport_bytes_max + 10 <
               k_peer_body_bytes_max);
 
 void put_short_text(std::string& to, std::string_view text) {
@@ -92,6 +92,16 @@ std::string_view to_string(peer_refusal why) {
   return "unknown";
 }
 
+bool is_distant(const peer_hello& peer, std::string_view host, std::string_view own_zone,
+                std::string_view own_address) {
+  if (!peer.zone.empty() || !own_zone.empty()) return peer.zone != own_zone;
+  const auto host_of = [](std::string_view address) {
+    return address.substr(0, address.rfind(':'));
+  };
+  const bool is_loopback = host.starts_with("127.") || host == "[::1]" || host == "localhost";
+  return !is_loopback && host_of(peer.address) != host_of(own_address);
+}
+
 std::string encode_hello(peer_frame_type type, const peer_hello& hello) {
   std::string body;
   put_fixed(body, hello.lane);
@@ -103,10 +113,11 @@ std::string encode_hello(peer_frame_type type, const peer_hello& hello) {
     put_short_text(body, *text);
   }
   put_fixed(body, hello.cluster_version_max);
-  if (hello.number != 0) {
+  if (hello.number != 0 || !hello.zone.empty()) {
     put_fixed(body, hello.number);
     put_fixed(body, hello.members_index);
   }
+  if (!hello.zone.empty()) put_short_text(body, hello.zone);
   return frame(type, body);
 }
 
@@ -151,7 +162,9 @@ result<peer_hello> decode_hello(std::string_view body) {
   if (!in.empty()) out.cluster_version_max = in.fixed<std::uint32_t>();
   if (in.rest().size() >= 2 * sizeof(std::uint64_t)) {
     out.number = in.fixed<std::uint64_t>();
-    if (out.number != 0) out.members_index = in.fixed<std::uint64_t>();
+    const auto members_index = in.fixed<std::uint64_t>();
+    if (out.number != 0) out.members_index = members_index;
+    if (!in.empty()) out.zone = take_short_text(in, k_id_bytes_max);
   }
   if (!in.ok()) return invalid("the hello is truncated or has a field that is too long");
   if (out.lane >= k_peer_lane_count) return invalid("unknown lane {}", out.lane);

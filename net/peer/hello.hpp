@@ -63,6 +63,8 @@ enum peer_capability : std::uint32_t {
   /// In the welcome to a probe: see peer_standing.
   k_peer_undecided = 8,
   k_peer_resigned = 16,
+  /// It accepts compressed envelopes.
+  k_peer_expands = 32,
 };
 
 /// Whether a process that answers a probe claims to be the member that has its data directory.
@@ -87,11 +89,17 @@ struct peer_hello {
   // Of a member with an open log. Programs before cluster version 15 do not send them.
   std::uint64_t number = 0;
   std::uint64_t members_index = 0;  ///< its configuration is from this entry, or an earlier one
+  std::string zone{};               ///< empty: none, or a release before 0.16.0
 };
 
 [[nodiscard]] inline bool is_observer(const peer_hello& hello) {
   return (hello.capabilities & k_peer_observer) != 0;
 }
+
+/// True if traffic with this peer is worth compressing: it leaves the zone, or without zones, the
+/// host. `host` is the peer's end of the connection.
+[[nodiscard]] bool is_distant(const peer_hello& peer, std::string_view host,
+                              std::string_view own_zone, std::string_view own_address);
 
 [[nodiscard]] inline peer_standing standing_of(const peer_hello& welcome) {
   if ((welcome.capabilities & k_peer_resigned) != 0) return peer_standing::resigned;

@@ -66,6 +66,17 @@ TEST_CASE("hostile peer: a correct peer is served") {
   CHECK(world.n1->hub->send("evil", peer_lane::control, text_envelope("hello")));
 }
 
+TEST_CASE("hostile peer: a compressed envelope that is damaged or too large ends the link") {
+  for (const std::string head : {"\x01\x10\x10\x10\x7f", "\x01\x10\x10\x10\x01", "\x01"}) {
+    hostile_world world;
+    auto x = world.intruder();
+    const raw_envelope packed{.kind = 11, .head = head, .body = "no zstd"};
+    CHECK(x.bulk.send(whole(packed, x.bulk_actor) + whole({}, x.bulk_actor)));
+    CHECK(world.n1->got.wait_line("compressed envelope"));
+    CHECK(world.n1->got.take().empty());
+  }
+}
+
 TEST_CASE("hostile peer: a header that announces 4 GiB ends the link and costs no memory") {
   hostile_world world;
   auto x = world.intruder();

@@ -35,7 +35,12 @@ TEST_CASE("peer hub: two nodes link, both hear of it, envelopes go both ways on 
 
 TEST_CASE("peer hub: large and many small envelopes come whole and in order") {
   hub_world world;
-  auto n1 = world.start("n1");
+  auto config = world.settings("n1");
+  SUBCASE("plain") {}
+  SUBCASE("compressed") {
+    config.zone = "a";
+  }
+  auto n1 = world.start(std::move(config));
   auto n2 = world.start("n2");
   link(*n1, *n2, "n2");
   REQUIRE(n1->got.wait_up("n2"));
@@ -55,6 +60,7 @@ TEST_CASE("peer hub: large and many small envelopes come whole and in order") {
   for (const auto& x : n2->got.take()) {
     if (x.head.text() == "large") {
       CHECK((x.body.text() == large));
+      CHECK(odd == 1);
       continue;
     }
     const auto number = std::stoul(std::string(x.head.text()));

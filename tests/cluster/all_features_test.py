@@ -66,8 +66,10 @@ class AllFeatures(Case):
                 "--backup-target", self.backups, "--backup-interval-ms", "3s", "--backup-keep", "0",
                 "--webhook-allow", "127.0.0.1", "--webhook-key-file", str(self.dir / "key")]
         self.receiver = self.enterContext(Receiver()).start()
-        self.cluster = self.enterContext(BrokerCluster(self.dir, 3, args, environment=lambda _: self.env)).start()
+        self.cluster = self.enterContext(BrokerCluster(self.dir, 3, args, environment=lambda _: self.env))
         self.nodes = list(self.cluster)
+        self.nodes[0].args += ["--zone", "far"]  # so its links are compressed
+        self.cluster.start()
         self.rpc = {node: Client(node) for node in self.nodes}
         self.http = {node: node.http_address for node in self.nodes}
         self.kafka = Rdkafka(self, self.cluster.bootstrap)

@@ -35,7 +35,7 @@ class InSync(Case):
 
     def test_a_node_that_hears_the_leader_but_gets_no_records_is_not_in_sync(self):
         network = self.enterContext(Network(3))
-        cluster = self.enterContext(Cluster(self.dir, 3, network=network)).start()
+        cluster = self.enterContext(Cluster(self.dir, 3, ["--zone", "one"], network)).start()  # so LARGE stays large
         behind = cluster["n3"]
         behind.pause()  # so that it does not lead
         run(*network.prefix(3), "iptables", "-I", "INPUT", "-m", "length", "--length", "600:65535", "-j", "DROP")

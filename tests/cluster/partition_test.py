@@ -5,6 +5,7 @@ Covers one-way and two-way partitions, chains and rings of majorities, and delay
 must not acknowledge appends or answer linearizable reads. The history checker sees all its responses.
 """
 
+import os
 import subprocess
 
 from harness.case import bin_dir, long
@@ -232,7 +233,7 @@ class LargePackets(PartitionCase):
     def test_a_node_that_has_joined_but_has_no_entries_starts_again(self):
         with Network(2) as network, Cluster(self.dir, 1, self.args, network).start() as cluster:
             with cluster.wait_leader().client() as client:
-                self.assertEqual(append(client, self.history, ["x" * 5000])[0].outcome, OK)
+                self.assertEqual(append(client, self.history, [os.urandom(2500).hex()])[0].outcome, OK)
             leader = cluster.wait_leader()
             self.assertEqual(leader.stop(), 0)
             cluster.restart(leader)  # now it sends all its entries in one large message

@@ -42,6 +42,7 @@ const char* name_of(peer_kind kind) {
     case peer_kind::inspect:
       return "inspect";
     case peer_kind::inspect_answer:
+    case peer_kind::compressed:
       return "inspect answer";
     case peer_kind::copy:
       return "copy";

@@ -155,5 +155,19 @@ TEST_CASE("refusal log: a line of each kind, then the rest is counted") {
   CHECK(lines.back() == "garbage (999 similar lines suppressed)");
 }
 
+TEST_CASE("hello: a peer is distant if it has another zone, or without zones, another host") {
+  peer_hello peer = some_hello();
+  peer.address = "10.0.0.2:7080";
+  CHECK(is_distant(peer, "10.0.0.2", "", "10.0.0.1:7080"));
+  CHECK_FALSE(is_distant(peer, "10.0.0.2", "", "10.0.0.2:7081"));
+  CHECK_FALSE(is_distant(peer, "127.0.0.1", "", "10.0.0.1:7080"));
+  peer.zone = "b";
+  const auto came =
+      decode_hello(encode_hello(peer_frame_type::hello, peer).substr(k_peer_header_bytes));
+  REQUIRE(came.ok());
+  CHECK(is_distant(*came, "127.0.0.1", "a", "10.0.0.2:7081"));
+  CHECK_FALSE(is_distant(*came, "10.0.0.2", "b", "10.0.0.1:7080"));
+}
+
 }  // namespace
 }  // namespace cairn::net
