@@ -138,6 +138,7 @@ cairn_library(replica
     replica/disk_pace.cpp
     replica/entry_times.cpp
     replica/lag_meter.cpp
+    replica/link_pace.cpp
     replica/log_clock.cpp
     replica/admission_control.cpp
     replica/log_repair.cpp
@@ -152,7 +153,9 @@ cairn_library(replica
     replica/replica_room.cpp
     replica/replica_time.cpp
     replica/standby_batches.cpp
+    replica/turn_table.cpp
     replica/write_window.cpp
+    requests/overload_guard.cpp
     requests/request_rules.cpp
     subscriptions/answer_watch.cpp
     subscriptions/dead_letters.cpp

@@ -200,6 +200,8 @@ public:
   /// Cancels a request, for example because the client has disconnected. Its completion is never
   /// called. An append that was already submitted still runs.
   virtual void cancel(request_id id) = 0;
+  /// Notes that the client of a write seems to have left. The completion is still called.
+  virtual void client_left(request_id /*id*/) {}
 
   /// Submits the requests made since the last flush. Call it after each round of socket events, so
   /// that requests that arrived together are sent in one batch. The port may submit them earlier.

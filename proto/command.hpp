@@ -219,6 +219,9 @@ struct command {
   /// The epoch of the rules and tokens that have allowed it; 0: it needs none. Not stored: the
   /// leader checks it. Only in the first command of a write.
   std::uint64_t access_epoch = 0;
+  /// Neither is stored, and only the first command of a write has them.
+  queue_key queue = k_shared_queue;
+  bool may_be_shed = false;  ///< its client retries a refusal; see overload_guard
 
   template <class Op>
   [[nodiscard]] bool is() const {

@@ -83,6 +83,8 @@ void membership_state::receive(const peer_envelope& envelope) {
   const auto m = wire::decode_swim(envelope.head, envelope.body);
   if (!m) return refuse(envelope, m.error().detail);
   ++counters_.received;
+  if (round_trips_.received(envelope.sender, *m, config_.env->monotonic_ns()))
+    config_.view->round_trips_us.set(round_trips_.all_us());
   core_.receive(monotonic_ms(), envelope.sender, *m);
   carry_out();
 }
@@ -101,6 +103,7 @@ void membership_state::link(const link_changed& change) {
     linked_.insert(change.node);
   } else {
     linked_.erase(change.node);
+    forget_round_trip(change.node);
   }
   if (members_.count(change.node) != 0) core_.link_changed(monotonic_ms(), change.node, change.up);
   published_version_ = std::numeric_limits<std::uint64_t>::max();
@@ -135,6 +138,7 @@ void membership_state::raft_told(const raft_changed& told) {
 void membership_state::carry_out() {
   auto out = core_.take();
   for (auto& m : out.messages) {
+    round_trips_.sent(m.to, m.what, config_.env->monotonic_ns());
     auto parts = wire::encode_swim(m.what);
     const bool sent = config_.hub->send(
         m.to, parts.lane,
@@ -150,6 +154,7 @@ void membership_state::carry_out() {
 void membership_state::tell(const swim::member_changed& change) {
   since_ms_[change.node] = config_.env->now_ms();
   if (change.node == config_.self.node_id) return;
+  if (change.after != swim::member_state::alive) forget_round_trip(change.node);
   const auto by = change.by.empty() ? config_.self.node_id : change.by;
   const bool failed = change.after == swim::member_state::failed;
   const bool bad = failed || change.after == swim::member_state::suspect;
@@ -180,6 +185,11 @@ void membership_state::tell_event(const link_changed& change) {
   if (change.up) return std::move(event).say("linked to {} at {}", node, change.address);
   std::move(event).say("lost the link to {}: {}", node,
                        change.reason.empty() ? "unknown reason" : change.reason);
+}
+
+void membership_state::forget_round_trip(const std::string& node) {
+  round_trips_.forget(node);
+  config_.view->round_trips_us.set(round_trips_.all_us());
 }
 
 void membership_state::publish() {

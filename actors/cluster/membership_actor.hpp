@@ -8,6 +8,7 @@
 // An idle actor wakes up a few times per second and sends one probe.
 
 #include "actors/cluster/membership_view.hpp"
+#include "actors/cluster/round_trips.hpp"
 #include "actors/events/actor_stats.hpp"
 #include "actors/events/node_events.hpp"
 #include "actors/messages.hpp"
@@ -56,6 +57,7 @@ private:
   void carry_out();
   void tell(const swim::member_changed& change);
   void tell_event(const link_changed& change);
+  void forget_round_trip(const std::string& node);
   void publish();
   void arm();
   [[nodiscard]] std::uint64_t monotonic_ms() { return config_.env->monotonic_ns() / 1'000'000; }
@@ -85,6 +87,7 @@ private:
   std::uint64_t alarm_generation_ = 0;
   std::uint64_t alarm_ms_ = 0;  // time of the pending alarm; 0: none
   membership_counters counters_;
+  round_trips round_trips_;
 };
 
 using membership_actor = caf::stateful_actor<membership_state>;

@@ -5,6 +5,7 @@
 #include "storage/base/ids.hpp"
 #include "storage/base/latest.hpp"
 
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -44,6 +45,7 @@ struct membership_counters {
 /// Thread-safe.
 struct membership_view : latest<membership_report> {
   latest<membership_counters> counters;
+  latest<std::map<std::string, std::uint64_t>> round_trips_us;  ///< by node id, if it answers
 };
 
 }  // namespace cairn::actors

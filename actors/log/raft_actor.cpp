@@ -166,6 +166,7 @@ void raft_state::tick() {
       flush_queued_ && config_.env->monotonic_ns() - flush_asked_ns_ >= config_.replica.tick_ns;
   entered();
   time_shared_ms_.reset();
+  survey_peers();
   for (; ticks_due_ > 0; --ticks_due_) {
     replica_.tick(behind);
     watch_flow();
@@ -328,6 +329,7 @@ void raft_state::take_changes(const replica_effects& out) {
   chronicle_.elections(out.elections);
   if (out.clocks_changed) tell_clocks();
   if (out.yielded) tell_slow_disk(*out.yielded);
+  if (out.yielded_to) tell_slow_link(*out.yielded_to);
   if (!out.lead && !out.members_changed) return;
   if (out.members_changed) {
     const auto before =

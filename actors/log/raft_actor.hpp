@@ -17,6 +17,7 @@
 #include "actors/replica/admission_control.hpp"
 #include "actors/replica/entry_times.hpp"
 #include "actors/replica/log_observer.hpp"
+#include "actors/replica/recent_syncs.hpp"
 #include "actors/replica/replica.hpp"
 #include "actors/threads/hosted_actor.hpp"
 #include "actors/type_ids.hpp"
@@ -50,6 +51,8 @@ struct raft_actor_config {
   std::shared_ptr<admission_control> admission;
   std::shared_ptr<log_observer> observer;
   std::shared_ptr<raft_view> view;
+  /// The latest round trips to other nodes, by node id. May be null.
+  std::function<std::map<std::string, std::uint64_t>()> round_trips_us;
   std::string node_id;     ///< this node's
   node_events_ptr events;  ///< may be null
   /// Publishes the log up to an entry and returns the next offset (storage's log_publisher).
@@ -97,6 +100,7 @@ private:
   // raft_actor_report.cpp
   [[nodiscard]] raft_report report() const;
   void show(const raft_report& report, v1::RaftState& out) const;
+  void tell_slow_link(const slow_link& slow);
   void tell_clocks();
   void tell_slow_disk(const slow_disk& slow);
   [[nodiscard]] std::string why_refused() const;
@@ -128,6 +132,7 @@ private:
   bool send(raft::node_id to, wire::envelope_parts parts);
   void link(const link_changed& change);
   void watch_flow();
+  void survey_peers();
   void take_notices(const std::vector<raft::notice>& notices);
   void stop_serving(const raft::notice& why);
 
@@ -148,6 +153,11 @@ private:
   std::uint64_t flush_asked_ns_ = 0;
   std::uint32_t flow_ticks_ = 0;                          // since watch_flow() last ran
   std::map<raft::node_id, std::uint64_t> arrived_bytes_;  // at that time
+  std::uint64_t survey_due_ns_ = 0;
+  std::map<raft::node_id, std::uint64_t> round_trips_us_;          // at the last survey
+  std::map<raft::node_id, std::array<std::uint64_t, 3>> lags_ms_;  // at the last three
+  recent_syncs syncs_;
+  std::uint64_t writing_bytes_ = 0;
   std::uint32_t report_due_ticks_ = 0;
   bool awaiting_repair_ = false;
   bool fence_reported_ = false;

@@ -220,6 +220,20 @@ void raft_state::link(const link_changed& change) {
   }
 }
 
+void raft_state::survey_peers() {
+  constexpr std::uint64_t k_survey_ns = 1'000'000'000;
+  if (now_ns_ < survey_due_ns_ || !config_.round_trips_us) return;
+  survey_due_ns_ = now_ns_ + k_survey_ns;
+  round_trips_us_.clear();
+  for (const auto& [node, time_us] : config_.round_trips_us()) {
+    if (const auto number = peers_.number_of(node)) round_trips_us_[*number] = time_us;
+  }
+  replica_.set_round_trips(round_trips_us_);
+  auto before = std::exchange(lags_ms_, {});
+  for (const auto& [node, peer] : replica_.core().status().peers)
+    lags_ms_[node] = {before[node][1], before[node][2], replica_.lag_ms(node, peer.match)};
+}
+
 // A follower that acknowledges nothing may still receive a large entry over a slow link.
 void raft_state::watch_flow() {
   constexpr std::uint32_t k_look_ticks = 10;

@@ -24,6 +24,21 @@ void raft_state::tell_slow_disk(const slow_disk& slow) {
           static_cast<double>(slow.others_ns) / k_ns_per_ms);
 }
 
+void raft_state::tell_slow_link(const slow_link& slow) {
+  constexpr double k_us_per_ms = 1e3;
+  events_.warning(event_kind::link)
+      .field("state", "slow")
+      .field("node", peers_.name_of(slow.nearer))
+      .field("own_us", slow.own_us)
+      .field("others_us", slow.nearer_us)
+      .say(
+          "this node's links are slow, so it is transferring its leadership to {}: a round trip to "
+          "a majority takes {:.1f} ms from here, and {:.1f} ms from there. Point this node's "
+          "clients to another node, and check this node's network.",
+          peers_.name_of(slow.nearer), static_cast<double>(slow.own_us) / k_us_per_ms,
+          static_cast<double>(slow.nearer_us) / k_us_per_ms);
+}
+
 void raft_state::tell_clocks() {
   // Only the leader reports clocks as wrong or corrected.
   if (replica_.leads()) chronicle_.clocks(wrong_clocks_, replica_.wrong_clocks());
@@ -100,6 +115,12 @@ void raft_state::show(const raft_report& report, v1::RaftState& out) const {
   out.set_open_appends(replica_.open_count());
   out.set_queued_bytes(admission.queued_bytes());
   out.set_queued_bytes_max(admission.queued_bytes_max());
+  const std::uint64_t now_ns = config_.env->monotonic_ns();
+  if (const recent_syncs::sums syncs = syncs_.total(now_ns); syncs.count > 0) {
+    out.set_recent_syncs(syncs.count);
+    out.set_recent_sync_us(syncs_.mean_ns(now_ns) / 1000);
+    out.set_recent_sync_bytes(syncs.bytes / syncs.count);
+  }
   for (const clock_difference& clock : wrong_clocks_) {
     auto& one = *out.add_wrong_clocks();
     one.set_node(clean_text(peers_.name_of(clock.node)));
@@ -108,6 +129,9 @@ void raft_state::show(const raft_report& report, v1::RaftState& out) const {
   for (v1::RaftPeer& one : *out.mutable_peers()) {
     one.set_standby(raft::holds(standbys, raft::node_id(one.number())));
     if (config_.hub != nullptr) one.set_stuck_ms(config_.hub->flow(one.node()).stuck_ms);
+    if (const auto known = round_trips_us_.find(raft::node_id(one.number()));
+        known != round_trips_us_.end())
+      one.set_round_trip_us(known->second);
     const auto peer =
         std::ranges::find(report.peers, raft::node_id(one.number()), &raft_peer_report::node);
     if (peer == report.peers.end()) continue;  // this node is not the leader
@@ -120,6 +144,8 @@ void raft_state::show(const raft_report& report, v1::RaftState& out) const {
     one.set_in_flight_messages(peer->window_messages);
     one.set_active(peer->active);
     one.set_lag_ms(peer->lag_ms);
+    const auto lags = lags_ms_.find(peer->node);
+    one.set_lag_grows(lags != lags_ms_.end() && lags->second.back() > lags->second.front());
   }
 }
 

@@ -27,6 +27,9 @@ void raft_state::time_taken(const replica_effects& out, std::uint64_t now_ns) {
     const auto& entries = out.persist->entries;
     writing_first_ = entries.empty() ? log_index(1) : entries.front().index;
     writing_last_ = entries.empty() ? log_index(0) : entries.back().index;
+    writing_bytes_ = 0;
+    for (const raft::entry& e : entries)
+      writing_bytes_ += e.payload.size();
   }
   if (times_.leads()) times_.committed(replica_.core().commit_index(), now_ns);
 }
@@ -44,6 +47,8 @@ void raft_state::time_sent(const std::vector<raft::message>& messages) {
 void raft_state::time_written(const persisted& done) {
   if (done.code != errc::none) return;
   writing_segment_ = done.segment;
+  if (writing_first_ <= writing_last_ && done.times.synced_ns >= done.times.written_ns)
+    syncs_.add(done.times.synced_ns - done.times.written_ns, writing_bytes_, now_ns_);
   if (times_.leads() && writing_first_ <= writing_last_) {
     times_.persisted(writing_first_, writing_last_, done.times);
   }

@@ -106,6 +106,8 @@ struct message {
   unix_ms clock_ms = 0;
   /// The sender's disk will soon refuse entries. Set and read by the driver.
   bool short_of_room = false;
+  /// From the sender to a majority; 0: unknown. Likewise.
+  std::uint32_t round_trip_us = 0;
 };
 
 /// Stable lower-case name of the body, such as "append-request": for logs and metrics.

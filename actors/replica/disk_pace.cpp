@@ -27,7 +27,11 @@ std::optional<slow_disk> disk_pace::write_ends(std::uint64_t now_ns) {
   const bool is_over = period_.writes >= k_writes_min && now_ns >= period_.begun_ns + k_period_ns;
   if (!crawls && !is_over) return {};
   const period judged = std::exchange(period_, {});
-  if (!crawls && 100 * judged.slow_writes < k_slow_percent * judged.writes) return {};
+  const std::uint64_t lost_ns = judged.sums.own_ns - judged.sums.others_ns;
+  const bool loses_time = 100 * lost_ns >= k_lost_percent * (now_ns - judged.begun_ns);
+  const bool stutters = std::exchange(has_lost_time_, loses_time) && loses_time;
+  const bool is_slow = 100 * judged.slow_writes >= k_slow_percent * judged.writes;
+  if (!crawls && !stutters && !is_slow) return {};
   return slow_disk{judged.sums.own_ns / judged.slow_writes,
                    judged.sums.others_ns / judged.slow_writes};
 }

@@ -23,6 +23,8 @@ public:
   static constexpr std::uint64_t k_excess_ns_min = 500'000;
   /// A disk is slow if this share of a period's writes is.
   static constexpr std::uint64_t k_slow_percent = 80;
+  /// It is slow too if it stutters: the others were ahead for this share of two periods in a row.
+  static constexpr std::uint64_t k_lost_percent = 25;
 
   void write_begins(std::uint64_t now_ns) { write_ = {now_ns, {}}; }
   /// The entries of the write in flight are committed. Only the first call counts.
@@ -46,6 +48,7 @@ private:
 
   std::optional<write> write_;
   period period_;
+  bool has_lost_time_ = false;  // in the period before
 };
 
 }  // namespace cairn::actors

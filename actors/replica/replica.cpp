@@ -87,6 +87,7 @@ void replica::tick(bool behind) {
   if (room_pause_ticks_ > 0) --room_pause_ticks_;
   watch_expiry();
   watch_subscriptions();
+  judge_links();
   sweep_open();
   sweep_forwards();
   sweep_barriers();
@@ -125,6 +126,11 @@ bool replica::take_ready() {
   for (raft::message& m : ready.messages) {
     m.clock_ms = std::max<unix_ms>(now_.wall_ms, 1);
     m.short_of_room = room_.is_short;
+    m.round_trip_us = static_cast<std::uint32_t>(link_pace_.own_us());
+    if (const auto* const sent = std::get_if<raft::append_request>(&m.body)) {
+      for (const raft::entry& e : sent->entries)
+        link_pace_.sent(e.payload.size());
+    }
   }
   move_to_end(out_.messages, ready.messages);
   move_to_end(out_.loads, ready.loads);
@@ -152,6 +158,8 @@ bool replica::take_ready() {
   take_reads(ready.reads);
   take_notices(ready.notices);
   move_to_end(out_.notices, ready.notices);
+  if (!ready.elections.empty())
+    was_chosen_ = ready.elections.back().cause == raft::election_cause::transfer;
   move_to_end(out_.elections, ready.elections);
   if (ready.lead) take_leadership(*ready.lead);
   give_snapshots(ready.snapshots);
@@ -164,8 +172,12 @@ bool replica::take_ready() {
 void replica::take_leadership(const raft::leadership& lead) {
   out_.lead = lead;
   pace_ = {};
+  link_pace_.begin_term(was_chosen_);
   window_ = window_of(config_);
-  if (leads()) lags_.leads_from(core_.log().last_index());
+  if (leads()) {
+    lags_.leads_from(core_.log().last_index());
+    window_.proposed(core_.log().last_index(), 0, now_.monotonic_ns);  // shows the quickest commit
+  }
   ask_again_ = true;
   forward_paused_ = false;
   // The old leader still answers forwarded appends, unless it is down.
@@ -238,9 +250,7 @@ void replica::persisted(raft::persist_ticket ticket, errc code, const std::strin
 
 void replica::judge_disk() {
   const std::optional<slow_disk> slow = pace_.write_ends(now_.monotonic_ns);
-  if (!slow || transfer_) return;
-  yield_leadership(true);  // a slow leader is better than one that refuses appends
-  if (transfer_) out_.yielded = slow;
+  if (slow && yield_for_slowness(raft::k_nobody)) out_.yielded = slow;
 }
 
 void replica::fence(const std::string& reason) {
@@ -278,6 +288,7 @@ void replica::receive(raft::node_id from, raft::message m) {
   }
   if (m.clock_ms > 0) clock_.heard(from, m.clock_ms);
   had_room_ns_[from] = m.short_of_room ? std::nullopt : std::optional(now_.monotonic_ns);
+  link_pace_.heard(from, members().is_voter(from) ? m.round_trip_us : 0);
   if (std::holds_alternative<raft::read_index_request>(m.body)) awaited_by(from);
   if (!defers_snapshot(m)) core_.step(std::move(m));
 }
@@ -290,6 +301,7 @@ void replica::awaited_by(raft::node_id node) {
 void replica::link_changed(raft::node_id node, bool up) {
   lags_.link_changed(node, up);
   if (!up) had_room_ns_.erase(node);
+  if (!up) link_pace_.heard(node, 0);
   core_.step(raft::link_changed{node, up});
   if (up) {
     access_fence_.close(streams_->access_epoch());
@@ -297,6 +309,25 @@ void replica::link_changed(raft::node_id node, bool up) {
   } else {
     lose_forwards(node, "the link to the leader was lost before it reported the append's outcome");
   }
+}
+
+void replica::set_round_trips(const std::map<raft::node_id, std::uint64_t>& by_node) {
+  std::vector<std::uint64_t> times_us;
+  for (const auto& [node, time_us] : by_node) {
+    if (raft::holds(members().voters, node)) times_us.push_back(time_us);
+  }
+  std::ranges::sort(times_us);
+  const std::size_t needed = members().voters.size() / 2;  // besides this node
+  const bool is_known = needed > 0 && needed <= times_us.size();
+  link_pace_.measured(is_known ? std::clamp<std::uint64_t>(times_us[needed - 1], 1, UINT32_MAX)
+                               : 0);
+}
+
+void replica::judge_links() {
+  if (!leads()) return;
+  const std::optional<slow_link> slow =
+      link_pace_.judge(open_bytes_ >= window_.bytes(), now_.monotonic_ns);
+  if (slow && yield_for_slowness(slow->nearer)) out_.yielded_to = slow;
 }
 
 // --- the group -----------------------------------------------------------------------------------

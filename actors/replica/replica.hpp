@@ -10,9 +10,10 @@
 //   carry out the rest, in any order
 //
 // Appends, and other writes (proto/command.hpp). The leader queues them while a write to the disk
-// is in flight, then proposes what fits its write_window, without a timer. A follower forwards them
-// to the leader in batches. Without a leader, they wait for twice the longest election timeout. The
-// state decides about them when their entry is applied. Every append gets exactly one outcome:
+// is in flight, then fills its write_window, without a timer. If more are waiting, their queues
+// take turns (turn_table). A follower forwards them to the leader in batches. Without a leader,
+// they wait for twice the longest election timeout. The state decides about them when their entry
+// is applied. Every append gets exactly one outcome:
 //   none             committed, and applied here unless this node is seconds behind
 //   outcome_unknown  it may be in the log, but leadership, the link to the leader, the disk or
 //                    the deadline was lost before we knew
@@ -30,9 +31,11 @@
 #include "actors/replica/disk_pace.hpp"
 #include "actors/replica/entry_times.hpp"
 #include "actors/replica/lag_meter.hpp"
+#include "actors/replica/link_pace.hpp"
 #include "actors/replica/log_clock.hpp"
 #include "actors/replica/messages.hpp"
 #include "actors/replica/standby_batches.hpp"
+#include "actors/replica/turn_table.hpp"
 #include "actors/replica/write_window.hpp"
 #include "actors/state/streams/outage_log.hpp"
 #include "actors/streams/applied_streams.hpp"
@@ -137,6 +140,7 @@ struct replica_effects {
   log_range range;                             ///< as published now
   std::optional<std::uint64_t> take_at_ns;     ///< call take() again by then
   std::optional<slow_disk> yielded;            ///< why it has begun to transfer leadership
+  std::optional<slow_link> yielded_to;         ///< likewise
 };
 
 /// Owner: one thread. Deterministic: equal inputs and random numbers give equal effects.
@@ -184,6 +188,8 @@ public:
   void link_changed(raft::node_id node, bool up);
   /// Reports that a node's machine has received more data.
   void bytes_arrived(raft::node_id node) { core_.step(raft::bytes_arrived{node}); }
+  /// Reports the latest round trips of probes, in microseconds. Nodes that are down have none.
+  void set_round_trips(const std::map<raft::node_id, std::uint64_t>& by_node);
 
   // --- storage ----------------------------------------------------------------------------------
 
@@ -207,8 +213,7 @@ public:
                          shared_bytes context);
   void transfer(std::uint64_t request, raft::node_id target);
   /// Transfers leadership to any suitable voter, because of trouble with this disk. Rate-limited.
-  /// `needs_room`: not to one that is short of disk space.
-  void yield_leadership(bool needs_room = false);
+  void yield_leadership();
 
   // --- shutdown ---------------------------------------------------------------------------------
 
@@ -276,6 +281,7 @@ private:
     bool needs_time = false;          // it must not be stamped by a clock that is not set
     bool needs_reserve = false;       // there was no ordinary room for it
     bool is_patch = false;            // it changes cluster settings
+    turn its_turn{};
 
     [[nodiscard]] std::uint64_t room_bytes() const {
       return storage::frame_stride_bytes(item.payload.size());
@@ -292,6 +298,7 @@ private:
     origin from;
     append_outcome outcome;
     std::uint64_t size_bytes = 0;
+    queue_key queue = k_shared_queue;
     std::uint64_t deadline_ns = 0;
     std::size_t place = 0;  // among the writes of its entry
   };
@@ -333,6 +340,9 @@ private:
   void publish_visible();
   void retry_persist();
   void judge_disk();
+  void judge_links();
+  /// True: a transfer has begun. `to`: see successor().
+  [[nodiscard]] bool yield_for_slowness(raft::node_id to);
   void awaited_by(raft::node_id node);
   void sends_old(raft::node_id node, log_index index, unix_ms timestamp_ms);
   void fence(const std::string& reason);
@@ -355,6 +365,7 @@ private:
   // replica_appends.cpp
   void wait(waiting_item item);
   void propose_waiting();
+  void take_turns();
   [[nodiscard]] std::vector<waiting_item> next_group(bool checks_quotas);
   void propose(std::span<const waiting_item> items, unix_ms timestamp_ms);
   [[nodiscard]] append_item without_futile_records(const append_item& item);
@@ -382,6 +393,8 @@ private:
   void settle_possible_retries();
   void answer_unwritten(const waiting_item& item, append_outcome outcome);
   void disk_is_full(std::uint64_t refused_bytes);
+  /// The best voter to transfer to; k_nobody: none. Unless `only` is k_nobody, no other counts.
+  [[nodiscard]] raft::node_id successor(bool needs_room, raft::node_id only) const;
   void room_is_found(std::uint64_t reserved_bytes);
 
   // replica_apply.cpp
@@ -478,11 +491,17 @@ private:
   std::map<raft::node_id, std::optional<std::uint64_t>> had_room_ns_;
   std::uint64_t next_transfer_ns_ = 0;
   disk_pace pace_;  // in this term
+  link_pace link_pace_;
+  bool was_chosen_ = false;          // the latest election began with a transfer
+  std::uint64_t slow_pause_ns_ = 0;  // after the latest transfer for slowness
+  std::uint64_t slow_paused_to_ns_ = 0;
   std::string fence_reason_;
   std::string close_reason_;
 
   // Appends.
-  std::deque<waiting_item> waiting_;
+  std::deque<waiting_item> waiting_;  // in the order of arrival, or else of places
+  turn_table turns_{config_.core.election_ticks};
+  bool light_went_alone_ = false;  // in the last group
   std::vector<possible_retry> possible_retries_;
   std::vector<proto::command> write_;  // the commands of the current item
   std::deque<open_frame> open_;        // ascending in id

@@ -8,6 +8,7 @@ namespace cairn::actors {
 
 void replica::answer(const open_item& item, const answer_facts& facts) {
   if (item.from == origin{}) return;
+  turns_.answered(item.queue, item.size_bytes, now_.monotonic_ns);
   if (item.from.remote()) {
     --remote_items_;
     remote_bytes_ -= item.size_bytes;
@@ -43,7 +44,7 @@ void replica::fail(open_item item, errc code, const std::string& detail) {
 
 void replica::refuse(const waiting_item& item, errc code, std::string detail) {
   if (code == errc::disk_full) note_refusal(item.item);
-  open_item out{item.from, {}, item.item.payload.size(), 0};
+  open_item out{item.from, {}, item.item.payload.size(), item.item.queue};
   out.outcome.id = item.item.id;
   fail(std::move(out), code, detail);
 }

@@ -1,6 +1,7 @@
 // Appends on the leader: queued, proposed, and answered.
 
 #include "actors/replica/replica.hpp"
+#include "proto/access.hpp"
 #include "storage/segment/frame.hpp"
 
 #include <algorithm>
@@ -12,11 +13,20 @@ namespace {
 /// Appends share an entry up to this size. A larger one has its own.
 constexpr std::uint64_t k_merged_payload_bytes = 64 * k_kib_bytes;
 
+bool may_revoke(const proto::command& c) {
+  const auto* const change = c.as<proto::op::access>();
+  if (change == nullptr) return false;
+  v1::AccessCommand parsed;
+  return !parsed.ParseFromString(std::string(change->body)) || !parsed.has_issue();
+}
+
 }  // namespace
 
 void replica::append(client_token client, std::vector<append_item> items) {
-  for (append_item& item : items)
+  for (append_item& item : items) {
+    turns_.arrived(item.queue, item.payload.size());
     wait({{client, {}, 0, 0}, std::move(item), now_.monotonic_ns + hold_ns()});
+  }
 }
 
 void replica::wait(waiting_item item) {
@@ -44,6 +54,9 @@ void replica::wait(waiting_item item) {
   if (item.needs_time && clock_.is_missing())
     return refuse(item, errc::unavailable, std::string(log_clock::k_not_set));
   if (c.is<op::renew>()) streams_->note_read(c.stream, settled_time());  // it may not be written
+  // Appends that came before a revocation must be stored before it is answered.
+  item.its_turn = may_revoke(c) ? turns_.barrier()
+                                : turns_.next_turn(item.item.queue, item.item.payload.size());
   waiting_.push_back(std::move(item));
 }
 
@@ -60,6 +73,7 @@ void replica::propose_waiting() {
   const bool checks_quotas = any_quota_is_reached();
   if (checks_quotas && core_.log().term_of(visible_) != core_.term()) return;
   const unix_ms timestamp_ms = log_time();
+  take_turns();
   const std::vector<waiting_item> group = next_group(checks_quotas);
   for (std::span rest(group); !rest.empty();) {
     std::size_t count = 1;
@@ -71,17 +85,34 @@ void replica::propose_waiting() {
     rest = rest.subspan(count);
   }
   if (group.empty()) return;
-  const bool holds_back =
-      !waiting_.empty() && open_bytes_ + waiting_.front().item.payload.size() > window_.bytes();
-  window_.proposed(core_.log().last_index(), open_bytes_, holds_back, now_.monotonic_ns);
+  window_.proposed(core_.log().last_index(), open_bytes_, now_.monotonic_ns);
 }
 
-// Takes as many waiting appends as fit the reserved space, the window and the core's limit.
+// Puts the waiting appends into the order of their places, unless they all go into one write.
+void replica::take_turns() {
+  window_.set_contended(turns_.is_contended(now_.monotonic_ns));
+  // Room from the reserve is only for the writes that have asked for it.
+  if (open_bytes_ >= window_.bytes() || waiting_.front().needs_reserve) return;
+  std::uint64_t bytes = open_bytes_;
+  const bool all_fit = std::ranges::all_of(waiting_, [&](const waiting_item& one) {
+    return (bytes += one.item.payload.size()) < window_.bytes();
+  });
+  if (all_fit) return;
+  const auto place_of = [](const waiting_item& one) { return one.its_turn.place; };
+  const auto newer = std::ranges::is_sorted_until(waiting_, {}, place_of);
+  std::ranges::stable_sort(newer, waiting_.end(), {}, place_of);
+  std::ranges::inplace_merge(waiting_, newer, {}, place_of);
+}
+
+// Takes waiting appends until the window is full, within the reserved space and the core's limit.
+// The last one may exceed the window, or small ones could keep a large one out for ever.
 std::vector<replica::waiting_item> replica::next_group(bool checks_quotas) {
   std::vector<waiting_item> group;
   std::uint64_t room_bytes = 0;
   std::uint64_t open_bytes = open_bytes_;
-  while (!waiting_.empty()) {
+  const bool is_contended = turns_.is_contended(now_.monotonic_ns);
+  const bool may_go_alone = !std::exchange(light_went_alone_, false) && is_contended;
+  while (!waiting_.empty() && open_bytes < window_.bytes()) {
     const append_item& next = waiting_.front().item;
     if (next.deadline_ns < now_.monotonic_ns) {
       refuse(waiting_.front(), errc::unavailable, "the request timed out before its write began");
@@ -98,11 +129,19 @@ std::vector<replica::waiting_item> replica::next_group(bool checks_quotas) {
       continue;
     }
     const std::uint64_t payload_bytes = next.payload.size();
+    // Light appends get a write of their own, but not twice in a row.
+    light_went_alone_ = may_go_alone && !group.empty() && payload_bytes > k_merged_payload_bytes &&
+                        payload_bytes > turn_table::k_heavy_factor * room_bytes;
+    if (light_went_alone_) break;
+    // They would wait twice as long if a second large one could exceed the window.
+    const bool exceeds = open_bytes + payload_bytes > window_.bytes();
+    if (is_contended && exceeds && 2 * open_bytes >= payload_bytes) break;
+    turns_.reached(waiting_.front().its_turn, payload_bytes);
     room_bytes += storage::frame_stride_bytes(payload_bytes);
     open_bytes += raft::k_entry_overhead_bytes + payload_bytes;
     const bool first = group.empty() && open_.empty();
     if (room_bytes > room_.bytes || group.size() >= room_.frames) break;
-    if (!first && open_bytes > std::min(window_.bytes(), config_.core.uncommitted_bytes_max)) break;
+    if (!first && open_bytes > config_.core.uncommitted_bytes_max) break;
     group.push_back(std::move(waiting_.front()));
     waiting_.pop_front();
   }
@@ -154,6 +193,7 @@ void replica::propose(std::span<const waiting_item> items, unix_ms timestamp_ms)
     frame.items.push_back({waiting.from,
                            {.id = waiting.item.id},
                            waiting.item.payload.size(),
+                           waiting.item.queue,
                            waiting.item.deadline_ns,
                            frame.items.size()});
     count_proposed(out_.proposed.back(), waiting.item);
@@ -198,6 +238,7 @@ void replica::lose(open_frame& frame, const std::string& why) {
 
 void replica::sweep_waiting() {
   const bool reaches_leader = leads() || (core_.leader() != raft::k_nobody && !forward_paused_);
+  turns_.begin_review(now_.monotonic_ns);
   for (waiting_item& item : std::exchange(waiting_, {})) {
     if (item.item.deadline_ns < now_.monotonic_ns) {
       refuse(item, errc::unavailable, "the request timed out before its write began");
@@ -205,6 +246,7 @@ void replica::sweep_waiting() {
       refuse(item, errc::unavailable,
              "no leader is known: a majority of the nodes must be up and connected");
     } else {
+      turns_.review(item.item.queue, item.item.payload.size(), item.its_turn);
       waiting_.push_back(std::move(item));
     }
   }

@@ -51,7 +51,8 @@ void replica::send_forward(raft::node_id to, std::vector<waiting_item> items) {
                                  .record_count = item.item.record_count,
                                  .remaining_ms = static_cast<std::uint32_t>(
                                      std::min<std::uint64_t>(left_ms, wire::k_remaining_ms_max)),
-                                 .access_epoch = item.item.access_epoch});
+                                 .access_epoch = item.item.access_epoch,
+                                 .queue = item.item.queue});
     sent.items.emplace_back(std::move(item));
   }
   forwards_.emplace(batch, std::move(sent));
@@ -86,7 +87,8 @@ void replica::receive(raft::node_id from, const wire::forwarded_outcomes& answer
       wait(std::move(item));
       continue;
     }
-    open_item out{item.from, outcome, item.item.payload.size(), item.item.deadline_ns};
+    open_item out{item.from, outcome, item.item.payload.size(), item.item.queue,
+                  item.item.deadline_ns};
     out.outcome.id = item.item.id;
     // From the access_fence. Only a retry by the client is checked by the new rules.
     if (outcome.code == errc::unauthenticated) out.outcome.code = errc::unavailable;
@@ -140,6 +142,8 @@ void replica::receive(raft::node_id from, wire::forwarded_appends appends) {
     item.item.deadline_ns = now_.monotonic_ns + std::uint64_t{forwarded.remaining_ms} * 1'000'000;
     item.item.payload = std::move(forwarded.payload);
     const std::uint64_t size_bytes = item.item.payload.size();
+    item.item.queue = forwarded.queue;
+    turns_.arrived(forwarded.queue, size_bytes);
     ++remote_items_;
     remote_bytes_ += size_bytes;
     if (!leads()) {

@@ -126,7 +126,8 @@ void replica::refuse_for_room(const waiting_item& item, errc code, const std::st
 void replica::answer_unwritten(const waiting_item& item, append_outcome outcome) {
   if (outcome.code == errc::quota_exceeded) note_refusal(item.item);
   outcome.id = item.item.id;
-  answer({item.from, std::move(outcome), item.item.payload.size()}, facts_at(visible_));
+  answer({item.from, std::move(outcome), item.item.payload.size(), item.item.queue},
+         facts_at(visible_));
 }
 
 bool replica::any_quota_is_reached() const {
@@ -224,21 +225,40 @@ void replica::room_reserved(errc code, const std::string& detail, const write_ro
   yield_leadership();
 }
 
-// Another node may still have space.
-void replica::yield_leadership(bool needs_room) {
-  if (!leads() || transfer_ || now_.monotonic_ns < next_transfer_ns_) return;
-  raft::node_id successor;
+raft::node_id replica::successor(bool needs_room, raft::node_id only) const {
+  raft::node_id best;
+  if (!leads() || transfer_ || now_.monotonic_ns < next_transfer_ns_) return best;
   log_index most;
   for (const auto& [node, peer] : core_.status().peers) {
     if (!peer.active || !members().is_voter(node) || peer.match <= most) continue;
+    if (only != raft::k_nobody && node != only) continue;
     const auto room = had_room_ns_.find(node);
     if (needs_room && (room == had_room_ns_.end() || !room->second)) continue;
-    successor = node;
+    best = node;
     most = peer.match;
   }
-  if (successor == raft::k_nobody) return;
+  return best;
+}
+
+// Another node may still have space.
+void replica::yield_leadership() {
+  const raft::node_id next = successor(false, raft::k_nobody);
+  if (next == raft::k_nobody) return;
   next_transfer_ns_ = now_.monotonic_ns + k_transfer_pause_ticks * config_.tick_ns;
-  transfer(k_own_request, successor);
+  transfer(k_own_request, next);
+}
+
+// The pause doubles each time, because all nodes may be slow.
+bool replica::yield_for_slowness(raft::node_id to) {
+  constexpr std::uint64_t k_pause_ns_max = 600'000'000'000;
+  if (now_.monotonic_ns < slow_paused_to_ns_) return false;
+  const raft::node_id next = successor(true, to);  // a slow leader is better than a full one
+  if (next == raft::k_nobody) return false;
+  slow_pause_ns_ = std::max(std::min(2 * slow_pause_ns_, k_pause_ns_max),
+                            k_transfer_pause_ticks * config_.tick_ns);
+  slow_paused_to_ns_ = now_.monotonic_ns + slow_pause_ns_;
+  transfer(k_own_request, next);
+  return true;
 }
 
 }  // namespace cairn::actors

@@ -24,7 +24,7 @@ result<forwarded_append> decode_append(const v1::ForwardedAppend& from, body_rea
   auto payload = body.take(from.payload_bytes(), "payload");
   if (!payload) return payload.error();
   return forwarded_append{std::move(*payload), from.record_count(), from.remaining_ms(),
-                          from.access_epoch()};
+                          from.access_epoch(), from.queue()};
 }
 
 void put(v1::ForwardedOutcome* to, const append_outcome& outcome) {
@@ -117,6 +117,7 @@ envelope_parts encode_appends(const forwarded_appends& appends) {
     to->set_record_count(item.record_count);
     to->set_remaining_ms(std::min(item.remaining_ms, k_remaining_ms_max));
     to->set_access_epoch(item.access_epoch);
+    to->set_queue(item.queue);
     body.add(item.payload);
   }
   CAIRN_CHECK(body.size_bytes() <= k_body_bytes_max, "{} bytes in a batch", body.size_bytes());

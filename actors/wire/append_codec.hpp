@@ -23,6 +23,7 @@ struct forwarded_append {
   std::uint32_t record_count = 0;
   std::uint32_t remaining_ms = 0;  ///< of its deadline, when it was sent
   std::uint64_t access_epoch = 0;  ///< see proto::command
+  queue_key queue = k_shared_queue;
 };
 
 struct forwarded_appends {

@@ -128,6 +128,7 @@ public:
     head_.set_to(m.to.value());
     head_.set_clock_ms(m.clock_ms);
     head_.set_short_of_room(m.short_of_room);
+    head_.set_round_trip_us(m.round_trip_us);
     auto* to = head_.add_messages();
     to->set_term(m.term.value());
     to->set_body_bytes(cost.body_bytes);
@@ -241,7 +242,8 @@ result<raft::message> decode_message(const v1::RaftMessage& from, const v1::Raft
                   term_id(from.term()),
                   std::move(*what),
                   batch.clock_ms(),
-                  batch.short_of_room()};
+                  batch.short_of_room(),
+                  batch.round_trip_us()};
   const auto reason = raft::malformed(m);
   if (!reason.empty()) return invalid("{}: {}", raft::name_of(m.body), reason);
   return m;

@@ -100,13 +100,14 @@ std::string print_clients(const document& learned, const arguments& /*given*/, c
               {"ADDRESS"},
               {"PROTOCOL"},
               {"CONNECTIONS", align::right},
-              {"REQUESTS/S", align::right}});
+              {"REQUESTS/S", align::right},
+              {"BYTES/S", align::right}});
   for (const auto& from : learned.replies) {
     for (const auto& one : from.answer.node_facts().clients()) {
       list.add({from.node, shown(one.subject()),
                 one.protocol().empty() ? std::string("all others") : shown(one.address()),
                 shown(one.protocol()), std::to_string(one.connections()),
-                std::to_string(one.requests_per_second())});
+                std::to_string(one.requests_per_second()), bytes_text(one.bytes_per_second())});
     }
   }
   return list.text(on) + silent_nodes_text(learned, on);
@@ -172,10 +173,11 @@ void add_node_commands(std::vector<command>& to) {
        print_nodes});
   to.push_back(
       {"clients",
-       "who is connected, and how many requests they send",
+       "who is connected, and how much they send",
        "Shows the 100 busiest clients of each node, or of NODE, in about the last second. A line "
        "stands for the connections of one subject from one address. SUBJECT is - without "
-       "authentication. A batch or a stream of records counts as one request.",
+       "authentication. A batch or a stream of records counts as one request. BYTES/S is what the "
+       "client sends.",
        {{"NODE", word_kind::node}},
        {},
        ask_clients,

@@ -160,16 +160,19 @@ void check_clocks(const std::vector<clock_offset>& clocks, std::vector<finding>&
 void check_disk(const scrape& of, std::vector<finding>& into) {
   const auto count = of.find("cairn_log_sync_seconds_count").value_or(0);
   const auto total_s = of.find("cairn_log_sync_seconds_sum").value_or(0);
-  if (count < k_syncs_min) {
+  const auto is_judged = [about = "The disk of " + of.node + " is"](const finding& one) {
+    return one.text.starts_with(about);
+  };
+  if (count < k_syncs_min && std::ranges::none_of(into, is_judged)) {
     into.push_back({"disk", weight::note,
                     fmt::format("The disk speed of {} is unknown: too few writes so far.", of.node),
                     "'cairn doctor DATA_DIR' measures it."});
-  } else {
+  } else if (count >= k_syncs_min) {
     const auto mean_ms = total_s * 1000 / count;
-    into.push_back(verdict(
-        "disk", mean_ms > k_slow_sync_ms,
-        fmt::format("A sync on {} took {:.2f} ms on average since its start.", of.node, mean_ms),
-        "Every append waits for a sync: use a faster or dedicated disk."));
+    // The explanation judges the last minute, and knows if the load was the cause.
+    into.push_back(
+        {"disk", mean_ms > k_slow_sync_ms ? weight::note : weight::good,
+         fmt::format("A sync on {} took {:.2f} ms on average since its start.", of.node, mean_ms)});
   }
   if (const auto free = of.find("cairn_disk_free_bytes")) {
     into.push_back(

@@ -37,6 +37,8 @@ actor_port::actor_port(actor_backend& backend, std::string name, std::function<v
       companion_(backend.actors().system().spawn<caf::actor_companion, caf::hidden>()),
       companion_ptr_(
           static_cast<caf::actor_companion*>(caf::actor_cast<caf::abstract_actor*>(companion_))),
+      overload_(static_cast<std::uint64_t>(
+          std::chrono::nanoseconds(backend.actors().config().election).count())),
       stages_(backend.actors().observer().times()->open()),
       name_(std::move(name)),
       consumers_(std::make_unique<port_consumers>(*this, backend)) {
@@ -74,7 +76,9 @@ void actor_port::run_ready() {
 
 // --- appends -------------------------------------------------------------------------------------
 
-std::optional<net::failure> actor_port::admit(request_id id, subject_id who, std::uint64_t bytes) {
+std::optional<net::failure> actor_port::admit(open_append& append) {
+  const subject_id who = append.who;
+  const std::uint64_t bytes = append.bytes;
   if (bytes > storage::k_frame_payload_bytes_max) {
     return make_failure(errc::too_large, fmt::format("a batch of {} bytes is over the limit of {}",
                                                      bytes, storage::k_frame_payload_bytes_max));
@@ -83,17 +87,17 @@ std::optional<net::failure> actor_port::admit(request_id id, subject_id who, std
   if (auto closed = admission.closed_reason(); !closed.empty() || writer_down_) {
     return make_failure(errc::unavailable, closed.empty() ? "the log has stopped" : closed);
   }
-  queue_share share;
+  if (append.may_be_shed && overload_.refuses(who, bytes, append.received_ns)) {
+    return refuse_overload(
+        "appends arrive faster than the cluster can store them, and some timed out or lost their "
+        "client; wait, then send fewer at once");
+  }
   if (who != k_no_subject) {
     // An append may be larger than the whole queue.
     const std::uint64_t counted = std::min(bytes, backend_.queued_bytes.limit() / 2);
-    auto refused = share.append.set(backend_.queued_appends, who);
-    if (!refused) refused = share.bytes.set(backend_.queued_bytes, who, counted);
-    if (refused) {
-      admission.count_refused();
-      backend_.actors().observer().append_failed(errc::overloaded, 1);
-      return make_failure(errc::overloaded, std::move(refused->detail));
-    }
+    auto refused = append.append_share.set(backend_.queued_appends, who);
+    if (!refused) refused = append.bytes_share.set(backend_.queued_bytes, who, counted);
+    if (refused) return refuse_overload(std::move(refused->detail));
   }
   if (!admission.admit_append(bytes)) {
     backend_.actors().observer().append_failed(errc::overloaded, 1);
@@ -101,8 +105,32 @@ std::optional<net::failure> actor_port::admit(request_id id, subject_id who, std
                         fmt::format("the write queue is full ({} appends, {} bytes)",
                                     admission.queued_appends(), admission.queued_bytes()));
   }
-  if (who != k_no_subject) queue_shares_.emplace(id, std::move(share));
+  if (append.may_be_shed) overload_.admitted(who, bytes, append.received_ns);
   return std::nullopt;
+}
+
+net::failure actor_port::refuse_overload(std::string detail) {
+  backend_.actors().admission()->count_refused();
+  backend_.actors().observer().append_failed(errc::overloaded, 1);
+  return make_failure(errc::overloaded, std::move(detail));
+}
+
+void actor_port::give_up(open_append& append, std::uint64_t now_ns) {
+  if (append.may_be_shed && !std::exchange(append.is_given_up, true))
+    overload_.gave_up(append.who, append.bytes, now_ns - append.received_ns, now_ns);
+}
+
+void actor_port::release(open_append& append, errc code, std::uint64_t now_ns) {
+  append.append_share.release();
+  append.bytes_share.release();
+  if (!append.may_be_shed) return;
+  if (code != errc::none && now_ns >= append.deadline_ns) give_up(append, now_ns);
+  overload_.answered(append.who, append.bytes, code == errc::none, now_ns);
+}
+
+void actor_port::client_left(request_id id) {
+  const auto found = appends_.find(id);
+  if (found != appends_.end()) give_up(found->second, backend_.actors().env().monotonic_ns());
 }
 
 request_id actor_port::write(std::span<proto::command> parts, net::steady_time deadline,
@@ -123,8 +151,6 @@ request_id actor_port::submit(std::span<proto::command> parts, net::steady_time 
     return fail_later(id, std::move(done), make_failure(prepared.code(), prepared.error().detail));
   if (missing) return fail_later(id, std::move(done), *std::move(missing));
   append_item& item = *prepared;
-  if (auto refused = admit(id, who, item.payload.size()))
-    return fail_later(id, std::move(done), *std::move(refused));
   // Deadlines use the env's clock, as the log does, also in simulation.
   const auto now_ns = backend_.actors().env().monotonic_ns();
   const auto left = deadline - std::chrono::steady_clock::now();
@@ -133,9 +159,18 @@ request_id actor_port::submit(std::span<proto::command> parts, net::steady_time 
   item.deadline_ns = left_ns > 0 ? now_ns + static_cast<std::uint64_t>(left_ns) : 0;
   item.received_ns = now_ns;
   item.access_epoch = parts[0].access_epoch;
+  item.queue = parts[0].queue;
+  open_append append{.who = who,
+                     .bytes = item.payload.size(),
+                     .may_be_shed = parts[0].may_be_shed && parts[0].is<proto::op::append>(),
+                     .received_ns = now_ns,
+                     .deadline_ns = item.deadline_ns,
+                     .key = sent_key::of(parts)};
+  if (auto refused = admit(append)) return fail_later(id, std::move(done), *std::move(refused));
+  append.done = std::move(done);
   gathered_bytes_ += item.payload.size();
   gathered_.items.push_back(std::move(item));
-  appends_.emplace(id, open_append{std::move(done), now_ns, sent_key::of(parts)});
+  appends_.emplace(id, std::move(append));
   if (gathered_bytes_ >= k_gathered_bytes_max) flush();
   return id;
 }
@@ -155,11 +190,12 @@ void actor_port::receive_appends(append_outcomes& outcomes) {
   auto& total = stages_->of(actors::append_stage::total);
   const shared_retirement& retirement = backend_.actors().admission()->retirement;
   for (auto& outcome : outcomes.items) {
-    if (!queue_shares_.empty()) queue_shares_.erase(outcome.id);
     auto pending = appends_.extract(outcome.id);
-    if (pending.empty()) continue;  // cancelled
-    ++completed_;
+    if (pending.empty()) continue;  // see writer_down()
+    release(pending.mapped(), outcome.code, now_ns);
     const auto& done = pending.mapped().done;
+    if (!done) continue;
+    ++completed_;
     // The receipt may have left the RaftActor before it knew.
     if (outcome.code == errc::none && retirement.is_retired()) {
       done(make_failure(errc::outcome_unknown, retirement.reason()));
@@ -199,8 +235,8 @@ void actor_port::receive_appends(append_outcomes& outcomes) {
 
 void actor_port::writer_down() {
   writer_down_ = true;
-  queue_shares_.clear();
   for (auto& [id, append] : std::exchange(appends_, {})) {
+    if (!append.done) continue;
     fail_later(id, std::move(append.done),
                make_failure(errc::outcome_unknown, "the log stopped; the records may be stored"));
   }
@@ -290,7 +326,10 @@ void actor_port::poll() {
 }
 
 void actor_port::cancel(request_id id) {
-  if (appends_.erase(id) > 0) return;
+  if (const auto found = appends_.find(id); found != appends_.end()) {
+    found->second.done = nullptr;
+    return client_left(id);
+  }
   if (reads_.erase(id) > 0) return scheduler_->cancel(id);
   if (consumers_->cancel_request(id)) return;
   std::erase_if(ready_, [&](const auto& entry) { return entry.first == id; });

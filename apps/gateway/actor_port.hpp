@@ -10,6 +10,7 @@
 
 #include "actors/messages.hpp"
 #include "actors/reads/read_scheduler.hpp"
+#include "actors/requests/overload_guard.hpp"
 #include "actors/requests/request_rules.hpp"
 #include "apps/gateway/actor_backend.hpp"
 #include "apps/gateway/port_inbox.hpp"
@@ -46,6 +47,7 @@ public:
   request_id change_cluster(net::cluster_change change,
                             net::completion<net::cluster_changed> done) override;
   void cancel(request_id id) override;
+  void client_left(request_id id) override;
   void flush() override;
   void poll() override;
 
@@ -81,17 +83,24 @@ private:
   void writer_down();
 
   // Appends.
+  /// Even a cancelled one stays in the queue until its outcome comes.
   struct open_append {
-    net::completion<net::append_receipt> done;
+    subject_id who = k_no_subject;
+    std::uint64_t bytes = 0;
+    bool may_be_shed = false;
+    bool is_given_up = false;
     std::uint64_t received_ns = 0;  // env::monotonic_ns()
-    std::optional<sent_key> key;
+    std::uint64_t deadline_ns = 0;  // likewise
+    std::optional<sent_key> key{};
+    net::completion<net::append_receipt> done{};  // null: cancelled
+    // Its subject's share of the queue.
+    net::client_limit::claim append_share{};
+    net::client_limit::claim bytes_share{};
   };
-  struct queue_share {
-    net::client_limit::claim append;
-    net::client_limit::claim bytes;
-  };
-  [[nodiscard]] std::optional<net::failure> admit(request_id id, subject_id who,
-                                                  std::uint64_t bytes);
+  [[nodiscard]] std::optional<net::failure> admit(open_append& append);
+  [[nodiscard]] net::failure refuse_overload(std::string detail);
+  void give_up(open_append& append, std::uint64_t now_ns);
+  void release(open_append& append, errc code, std::uint64_t now_ns);
 
   // Reads (actor_port_reads.cpp).
   void run_reads();
@@ -122,8 +131,7 @@ private:
   actors::append_batch gathered_;
   std::uint64_t gathered_bytes_ = 0;
   std::unordered_map<request_id, open_append> appends_;
-  // Of appends with a subject. Even a cancelled one stays in the queue until its outcome comes.
-  std::unordered_map<request_id, queue_share> queue_shares_;
+  actors::overload_guard overload_;
   bool watches_writer_ = false;
   bool writer_down_ = false;
 

@@ -38,6 +38,7 @@ std::function<void(v1::NodeFacts&)> process_facts_hook(process_sources sources) 
       row.set_protocol(std::string(one.name.protocol));
       row.set_connections(one.connections);
       row.set_requests_per_second(one.requests_per_second);
+      row.set_bytes_per_second(one.bytes_per_second);
     }
     if (const auto now = from.transactions ? from.transactions->get() : nullptr;
         now && now->open() > 0)

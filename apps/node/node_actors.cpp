@@ -361,6 +361,7 @@ void node_actors::spawn_raft(const storage::log_publisher& publisher, raft::boot
   raft.admission = admission_;
   raft.observer = config_.observer;
   raft.view = raft_view_;
+  raft.round_trips_us = [view = membership_view_] { return *view->round_trips_us.get(); };
   raft.node_id = config_.node_id;
   raft.events = config_.events;
   raft.publish = [publisher](log_index last) { return publisher.publish(last); };

@@ -272,6 +272,9 @@ std::vector<finding> explain(const situation& seen) {
   explain_subscriptions(seen, into);
   explain_transactions(seen, into);
   explain_nodes(seen, into);
+  explain_pace(seen, into);
+  std::ranges::stable_sort(
+      into, {}, [](const finding& one) { return std::ranges::find(k_topics, one.topic); });
   return into;
 }
 

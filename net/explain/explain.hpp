@@ -95,6 +95,7 @@ inline constexpr std::string_view k_topics[] = {
 void explain_leader(const situation& seen, std::vector<finding>& into);
 void explain_election(const situation& seen, std::vector<finding>& into);
 void explain_replicas(const situation& seen, std::vector<finding>& into);
+void explain_pace(const situation& seen, std::vector<finding>& into);
 void explain_writes(const situation& seen, std::vector<finding>& into);
 void explain_subscriptions(const situation& seen, std::vector<finding>& into);
 void explain_transactions(const situation& seen, std::vector<finding>& into);

@@ -12,7 +12,9 @@ namespace cairn::console {
 
 namespace {
 
-/// Under load a few entries are always in flight.
+/// Under load a few entries are always in flight, but none for this long.
+constexpr std::uint64_t k_voter_lag_ms_max = 1'000;
+/// For a leader that does not tell the time.
 constexpr std::uint64_t k_near_entries = 512;
 constexpr std::size_t k_troubles_told = 6;
 /// A connection without an acknowledgement for this long is losing packets. One or two
@@ -87,11 +89,15 @@ std::string why_behind(const situation& seen, const node_view& leader, const v1:
                        leader.node);
   }
   // Over a distance, many entries are in flight.
-  if (peer.standby() ? peer.lag_ms() > k_standby_lag_ms_max : behind > k_near_entries) {
-    return fmt::format("{} {} and catching up: {} in flight{}.", who, lag,
-                       bytes_text(peer.in_flight_bytes()), left_text(leader, view));
-  }
-  return {};
+  const bool is_near = peer.lag_ms() == 0 ? peer.standby() || behind <= k_near_entries
+                                          : peer.lag_ms() <= (peer.standby() ? k_standby_lag_ms_max
+                                                                             : k_voter_lag_ms_max);
+  if (is_near) return {};
+  if (peer.lag_grows()) advice = "Check its disk and its link, or slow the writers down.";
+  return fmt::format("{} {}{} and {}: {} in flight{}.", who, lag,
+                     peer.lag_ms() == 0 ? "" : fmt::format(" ({})", duration_text(peer.lag_ms())),
+                     peer.lag_grows() ? "falling further behind" : "catching up",
+                     bytes_text(peer.in_flight_bytes()), left_text(leader, view));
 }
 
 finding explain_standby(const v1::RaftPeer& peer, const node_view* own) {

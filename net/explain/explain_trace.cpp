@@ -38,6 +38,9 @@ bool waited_for(const v1::Trace& trace, const v1::TraceStep& step) {
   for (const auto& one : trace.steps()) {
     const bool durable =
         one.what().starts_with(proto::step::k_synced) || one.what() == proto::step::k_acknowledged;
+    // The followers may commit it alone, but the answer still waits for the leader's disk.
+    if (durable && one.node() == trace.leader() && end_ns_of(one) > committed_ns)
+      return step.node() == trace.leader();
     if (!durable || end_ns_of(one) > committed_ns) continue;
     if (last == nullptr || end_ns_of(one) > end_ns_of(*last)) last = &one;
   }

@@ -160,6 +160,8 @@ void call::admit() {
     }
   }
   owner_.count_request("grpc", who);
+  queue = owner_.queue_of(who);
+  may_be_shed = !method_->takes_many();  // a stream stops reading instead
   const auto needs = method_->needs;
   accepted_ = !needs || is_about_streams(*needs) || check(who.require(*needs));
   // What arrived during a wait for the key has counted for nobody.

@@ -115,8 +115,9 @@ private:
   boost::beast::flat_buffer body_;
   std::unique_ptr<body_decoder> decoder_;  // holds a compressed body, instead of `body_`
   std::uint64_t in_flight_body_bytes_ = 0;
-  steady_time idle_since_{};   // end of the last response
-  steady_time phase_since_{};  // start of the head or the body
+  queue_key queue_ = k_shared_queue;  // of all requests in flight
+  steady_time idle_since_{};          // end of the last response
+  steady_time phase_since_{};         // start of the head or the body
   bool head_begun_ = false;
 
   // Output.

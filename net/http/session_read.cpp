@@ -95,6 +95,7 @@ void session::on_end_of_input() {
   // client may half-close right after its request.
   for (const exchange* const x : exchanges_) {
     if (x->waits) return close();
+    x->note_end_of_input();
   }
   wake();
 }
@@ -161,6 +162,10 @@ std::optional<problem> session::check(exchange& x) {
   if (auto wrong = parse_target(head_.target, target_)) return wrong;
   if (auto wrong = check_request(x, head_, target_, identity("http"))) return wrong;
   count_request("http", x.who);
+  // Pipelined requests keep their order, even if their subjects differ.
+  if (exchanges_.size() == 1) queue_ = queue_of(x.who);
+  x.queue = queue_;
+  x.may_be_shed = true;
   if (x.who.id() != k_no_subject) held_for = x.who.id();
   if (overflow_ && !has_trait(x.route, k_vital)) {
     home_.metrics.count_refused(refusal::too_many_connections);

@@ -129,7 +129,9 @@ bool connection::may_start(std::string_view frame) {
       frame.size() < 2 ? nullptr : find_api(port.apis, load_be<std::int16_t>(frame.data()));
   if (next == nullptr || next->kind != api_kind::produce) return open_.empty();
   if (!open_.empty() && (open_.back()->called != next || open_.size() == k_open_max)) return false;
-  if (port.waiting.empty() && port.has_room_to_produce()) return true;
+  if (port.waiting.empty() && port.producing.has_room()) return true;
+  if (port.producing.is_within_share(queue, std::max<std::uint64_t>(frame.size(), produced_bytes)))
+    return true;
   waits_for_room = true;
   port.waiting.emplace_back(this);
   return false;
@@ -204,6 +206,7 @@ void connection::start_request(std::string_view frame) {
   std::unique_ptr<exchange> x = take_header(frame);
   if (!x || !authenticate(*x)) return;
   count_request("kafka", x->who);
+  if (open_.empty()) queue = queue_of(x->who);
   const api& called = *x->called;
   // The body of a newer ApiVersions request cannot be known.
   const bool is_offered = called.offered.has(x->version);
@@ -222,7 +225,7 @@ void connection::start_request(std::string_view frame) {
     return end("the node's memory for requests is full");
   stall.request_arrived();
   x->start();
-  if (produces) port.producing_bytes += x->held_bytes();
+  if (produces) port.producing.add(queue, produced_bytes = x->held_bytes());
   open_.push_back(std::move(x));
 }
 
@@ -247,7 +250,7 @@ void connection::finish_requests() {
     }
     if (!respond(x)) return;
     if (x.called->kind != api_kind::produce) continue;
-    port.producing_bytes -= x.held_bytes();
+    port.producing.remove(queue, x.held_bytes());
     const std::size_t kept = producers.failure_bytes();
     if (failures_claim_.set(service_.usage.request_bytes, held_for,
                             kept > k_accounted_bytes ? kept : 0))
@@ -350,7 +353,7 @@ void connection::drain() {
 
 void connection::on_close() {
   for (const auto& x : open_) {
-    if (x->called->kind == api_kind::produce) port.producing_bytes -= x->held_bytes();
+    if (x->called->kind == api_kind::produce) port.producing.remove(queue, x->held_bytes());
   }
   response_.reset();
   open_.clear();

@@ -11,6 +11,7 @@ public:
         of_(owner),
         failed_(std::move(failed)) {
     who = owner.who;
+    queue = owner.client.queue;
     started = service().now;
   }
 

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "net/kafka/broker_watch.hpp"
+#include "net/kafka/produce_room.hpp"
 #include "net/kafka/producer_order.hpp"
 #include "net/kafka/server.hpp"
 #include "net/kafka/stall_watch.hpp"
@@ -54,7 +55,9 @@ public:
   stall_watch stall;
   bool is_java = false;  ///< as its ApiVersions request says
   std::size_t fetches = 0;
-  bool waits_for_room = false;  ///< it is in port_context::waiting
+  bool waits_for_room = false;       ///< it is in port_context::waiting
+  queue_key queue = k_shared_queue;  ///< of its open requests
+  std::uint64_t produced_bytes = 0;  ///< what its latest Produce request held, after decompression
 
   /// Takes no more requests, and closes after the responses to the open ones. Logs `why`, unless it
   /// is empty.
@@ -83,16 +86,10 @@ public:
   const port_settings& settings;
   const std::span<const api> apis;
   broker_watch brokers;
-  bool is_supported = false;          ///< the cluster version is known to be high enough
-  std::uint64_t producing_bytes = 0;  ///< the sum of exchange::held_bytes() of all Produce requests
+  bool is_supported = false;  ///< the cluster version is known to be high enough
+  produce_room producing{settings.queue_bytes / 4 / loop.config().threads};
   /// Connections whose next Produce request waits for room, in the order of their arrival.
   std::vector<boost::intrusive_ptr<session>> waiting;
-
-  /// Clients drop or reorder records that the write queue refuses. So a request stays unread until
-  /// the queue is likely to have room: Kafka's clients get a quarter of it.
-  [[nodiscard]] bool has_room_to_produce() const {
-    return producing_bytes <= settings.queue_bytes / 4 / loop.config().threads;
-  }
 };
 
 /// Owner: its session. Destruction cancels its calls; a write that was submitted still runs.

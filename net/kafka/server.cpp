@@ -43,7 +43,7 @@ public:
   }
 
   void end_round() override {
-    if (waiting.empty() || !has_room_to_produce()) return;
+    if (waiting.empty() || !producing.has_room()) return;
     for (const auto& one : std::exchange(waiting, {})) {
       one->waits_for_room = false;
       one->wake();

@@ -7,6 +7,7 @@
 #include <array>
 #include <boost/asio/post.hpp>
 #include <netinet/tcp.h>
+#include <random>
 #include <sys/socket.h>
 
 namespace cairn::net {
@@ -29,11 +30,18 @@ auto wait_of(tls_state state) {
 
 }  // namespace
 
+// Random, so that the keys of different nodes differ. If two were equal, they would share a turn.
+static queue_key new_queue_key() {
+  static std::atomic<queue_key> last = std::uint64_t{std::random_device()()} << 32U;
+  return last.fetch_add(1, std::memory_order_relaxed) + 1;
+}
+
 client_connection::client_connection(event_loop& home, std::chrono::milliseconds handshake_timeout,
                                      bool http2)
     : loop_(home),
       socket_(home.io()),
       close_at_(home.service().now + handshake_timeout),
+      own_queue_(new_queue_key()),
       http2_(http2) {}
 
 void client_connection::start(int descriptor) {
@@ -114,6 +122,7 @@ void client_connection::count_request(const char* door, const caller& who) {
     counted_in_ = &loop_.clients_.connect({std::string(who.subject()), address(), door});
   }
   ++counted_in_->requests;
+  counted_in_->received_bytes += std::exchange(uncounted_bytes_, 0);
 }
 
 void client_connection::leave_client_table() {
@@ -125,9 +134,16 @@ void client_connection::wake() {
 }
 
 tls_step client_connection::read(std::span<char> into) {
-  if (tls_) return tls_->read(into.data(), into.size());
-  return step_of(::recv(socket_.native_handle(), into.data(), into.size(), 0),
-                 tls_state::wants_read);
+  const tls_step step = tls_ ? tls_->read(into.data(), into.size())
+                             : step_of(::recv(socket_.native_handle(), into.data(), into.size(), 0),
+                                       tls_state::wants_read);
+  count_received(step.bytes);
+  return step;
+}
+
+// What comes before the first request is checked counts with that request.
+void client_connection::count_received(std::size_t bytes) {
+  (counted_in_ != nullptr ? counted_in_->received_bytes : uncounted_bytes_) += bytes;
 }
 
 tls_step client_connection::write(std::string_view bytes) {
@@ -164,6 +180,7 @@ void client_connection::receive(std::span<char> into) {
   socket_.async_read_some(
       boost::asio::buffer(into.data(), into.size()),
       [self = connection_ptr(this)](const error_code& ec, std::size_t count) {
+        self->count_received(count);
         if (!ec) return self->finish_receive({tls_state::done, count});
         self->finish_receive(
             {ec == boost::asio::error::eof ? tls_state::closed : tls_state::failed});

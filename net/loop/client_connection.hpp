@@ -48,6 +48,10 @@ public:
   [[nodiscard]] bool is_stranger() const { return stranger_place_.has_value(); }
   /// Counts a request for the list of clients. `door`: a literal, the same in each call.
   void count_request(const char* door, const caller& who);
+  /// The queue in which the writes of `who` on this connection wait for their turn.
+  [[nodiscard]] queue_key queue_of(const caller& who) const {
+    return who.id() == k_no_subject ? own_queue_ : who.id();
+  }
 
 protected:
   /// `http2`: the TLS handshake agrees to "h2".
@@ -110,6 +114,7 @@ private:
   void continue_handshake();
   void check_deadlines();
   void on_ready();
+  void count_received(std::size_t bytes);
   void leave_client_table();
   void receive_tls(std::span<char> into, tls_state wanted);
   void finish_receive(tls_step step);
@@ -126,7 +131,9 @@ private:
   std::optional<std::list<client_connection*>::iterator> stranger_place_;
   client_limit::claim claim_;
   client_table::counts* counted_in_ = nullptr;  // null before the first request, and once closed
+  std::uint64_t uncounted_bytes_ = 0;
   subject_id counted_as_ = k_no_subject;
+  const queue_key own_queue_;
   phase phase_ = phase::handshake;
   const bool http2_;
   bool is_due_ = false;

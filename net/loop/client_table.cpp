@@ -13,6 +13,7 @@ namespace {
 void add_activity(client_activity& to, const client_activity& more) {
   to.connections += more.connections;
   to.requests_per_second += more.requests_per_second;
+  to.bytes_per_second += more.bytes_per_second;
 }
 
 }  // namespace
@@ -35,7 +36,8 @@ std::vector<client_activity> client_table::report(std::chrono::milliseconds peri
   for (auto& [name, has] : clients_) {
     // Rounded up, so that 0 means none.
     const std::uint64_t rate = (std::exchange(has.requests, 0) * 1'000 + period_ms - 1) / period_ms;
-    all.push_back({name, has.connections, rate});
+    all.push_back(
+        {name, has.connections, rate, std::exchange(has.received_bytes, 0) * 1'000 / period_ms});
   }
   return all;
 }
@@ -55,7 +57,7 @@ std::vector<client_activity> busiest_clients(const std::vector<client_activity>&
     }
   }
   std::ranges::sort(named, std::greater{}, [](const client_activity& one) {
-    return std::pair(one.requests_per_second, one.connections);
+    return std::pair(one.requests_per_second * 1024 + one.bytes_per_second, one.connections);
   });
   for (; named.size() > most; named.pop_back())
     add_activity(others, named.back());

@@ -23,6 +23,7 @@ struct client_activity {
   client_name name;
   std::uint64_t connections = 0;
   std::uint64_t requests_per_second = 0;
+  std::uint64_t bytes_per_second = 0;  ///< that it sends
 };
 
 /// The clients of one thread. Pure. Owner: that thread.
@@ -32,7 +33,8 @@ public:
 
   struct counts {
     std::uint64_t connections = 0;
-    std::uint64_t requests = 0;  ///< since the last report
+    std::uint64_t requests = 0;        ///< since the last report
+    std::uint64_t received_bytes = 0;  ///< likewise
   };
 
   /// Counts one more connection. The result is valid until the caller has subtracted it again.
@@ -47,6 +49,7 @@ private:
 };
 
 /// Adds up the reports of several threads: the `most` busiest clients, and then all others as one.
+/// A request counts as 1 KiB more than its bytes, so that both kinds of load are listed.
 [[nodiscard]] std::vector<client_activity> busiest_clients(const std::vector<client_activity>& all,
                                                            std::size_t most);
 

@@ -90,6 +90,8 @@ void request::submit(std::span<proto::command> parts, completion<append_receipt>
     span_ = tracer->watch({door_, stream, parent_, started}, done);
   parts[0].subject = who.id();
   parts[0].access_epoch = who.access_epoch();
+  parts[0].queue = queue;
+  parts[0].may_be_shed = may_be_shed;
   if (parts[0].subject != k_no_subject && parts[0].may_remove()) parts[0].sender = who.subject();
   if (expected) parts[0].expected = expected;
   if (only_if.stream_id) parts[0].only_if.stream_id = only_if.stream_id;

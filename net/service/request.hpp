@@ -91,6 +91,9 @@ public:
   /// Conditions from outside the body. write() adds them to its first command.
   std::optional<record_offset> expected;
   proto::conditions only_if;
+  /// write() adds these too; see proto::command.
+  queue_key queue = k_shared_queue;
+  bool may_be_shed = false;
 
   [[nodiscard]] client_service& service() const { return *service_; }
 
@@ -164,6 +167,10 @@ public:
   [[nodiscard]] bool has_written() const { return has_written_; }
   /// Forgets the pending call and the deadline. A write still runs, so `outcome` becomes unknown.
   void cancel();
+  /// The client has stopped sending. It may have left, or may still read the answer.
+  void note_end_of_input() const {
+    if (pending() && pending_writes_) service_->port_->client_left(pending_);
+  }
   /// Cancels the pending call, and tells the client.
   virtual void fail(const failure& what) = 0;
   /// Why a request that has waited may no longer be answered. A waiting reader gets this in place

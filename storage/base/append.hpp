@@ -15,6 +15,12 @@ namespace cairn {
 /// Identifies a request within its port. Never reused.
 using request_id = std::uint64_t;
 
+/// Names the queue in which a write waits for its turn: that of its subject, or else of its
+/// connection. Only writes of one queue keep their order.
+using queue_key = std::uint64_t;
+/// For the node's own writes, and those that an older node forwards.
+inline constexpr queue_key k_shared_queue = 0;
+
 /// The committed range of a log, [lowest, next).
 struct log_range {
   record_offset lowest;
@@ -29,6 +35,7 @@ struct append_item {
   std::uint64_t deadline_ns = 0;   ///< env::monotonic_ns(); refused if not started by then
   std::uint64_t received_ns = 0;   ///< env::monotonic_ns() on arrival; 0: unknown
   std::uint64_t access_epoch = 0;  ///< see proto::command
+  queue_key queue = k_shared_queue;
 };
 
 /// The outcome of one append, by `code`. none: durable on a quorum, at the place in the other

@@ -45,6 +45,7 @@ class Syncs(ClusterCase):
         successor = self.cluster.wait_leader(but=slow)
         self.load.wait_progress(200, "appends with the next leader")
         self.assertIs(self.cluster.wait_leader(), successor)
+        self.assertIn(f"The disk of {slow.node_id} is slow", str(successor.ask("/v1/explain")))
         self.shims.say(slow, "ok")
         self.conclude()
 

@@ -209,6 +209,16 @@ class Rings(PartitionCase):
 
 
 class BadLinks(PartitionCase):
+    def test_a_leader_with_slow_links_hands_over_and_explain_names_them(self):
+        self.begin_on_network()
+        slow = self.cluster.wait_leader()
+        with faulty(self.network):
+            self.network.delay(self.number(slow), 100)
+            wait_until(lambda: "links are slow" in slow.output(), 90, "the leader's warning")
+            successor = self.cluster.wait_leader(but=slow)
+            self.assertRegex(str(successor.ask("/v1/explain")), rf"The link between[ \w]* {slow.node_id} [ \w]*is slow")
+        self.conclude()
+
     def test_delay_loss_and_duplicates(self):
         self.run_with_losses(5)
 

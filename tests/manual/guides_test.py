@@ -109,10 +109,7 @@ class Operate(Operator):
     def test_a_token_is_issued_blocked_and_revoked(self):
         self.follow("operate/access")
         self.wait_status(201)
-        logged = self.follow("runbooks/noisy_client", instead={
-            "sleep 2": "curl --cacert $CAIRN_CA --cert $CAIRN_CERT --key $CAIRN_KEY -d 1 "
-                       "https://10.0.0.1:8080/v1/streams/noise/records; sleep 2"})
-        self.assertRegex(logged, "stream=noise .*client=10")
+        self.assertIn("BYTES/S", self.follow("runbooks/noisy_client"))
         self.wait_status(403)
         token_id = re.search(r"\b[0-9a-f]{24}\b", self.follow("runbooks/leaked_token", 1))[0]
         self.follow("runbooks/leaked_token", instead={"TOKEN_ID": token_id})

@@ -18,13 +18,19 @@ network::network(scheduler& time, std::uint64_t seed, std::uint64_t machine_coun
 }
 
 void network::send(packet p) {
-  const directed_link& l = link(p.from, p.to);
+  directed_link& l = link(p.from, p.to);
   if (l.cut || random_.below(100) < config_.loss_percent) return;
   const std::uint64_t bytes = p.head.size() + p.body.size();
   if (l.lost_from_bytes != 0 && bytes >= l.lost_from_bytes) return;
-  const std::uint64_t delay_ns =
+  std::uint64_t delay_ns =
       l.distance_ns +
       l.slowness * (config_.delay_min_ns + random_.below(config_.delay_jitter_ns + 1));
+  if (config_.bytes_per_s != 0 && p.lane == actors::peer_lane::bulk) {
+    l.busy_until_ns =
+        std::max(l.busy_until_ns, time_.now_ns()) + bytes * k_ns_per_s / config_.bytes_per_s;
+    l.last_arrival_ns = std::max(l.last_arrival_ns + 1, l.busy_until_ns + delay_ns);
+    delay_ns = l.last_arrival_ns - time_.now_ns();
+  }
   const std::uint64_t clog_ns =
       l.clogged_until_ns > time_.now_ns() ? l.clogged_until_ns - time_.now_ns() : 0;
   // Raft tolerates duplicates. Forwarded appends and their outcomes rely on a connection, which may

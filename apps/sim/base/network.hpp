@@ -19,6 +19,7 @@ struct network_config {
   std::uint64_t loss_percent = 0;
   std::uint64_t duplicate_percent = 0;  ///< of messages are delivered again later
   std::uint64_t duplicate_delay_ns = 500 * k_ns_per_ms;
+  std::uint64_t bytes_per_s = 0;  ///< of each bulk lane, which then keeps its order; 0: no limit
 };
 
 struct packet {
@@ -27,6 +28,7 @@ struct packet {
   actors::peer_kind kind = actors::peer_kind::raft;
   shared_bytes head;
   shared_bytes body;
+  actors::peer_lane lane = actors::peer_lane::control;
 };
 
 class network {
@@ -67,6 +69,8 @@ private:
     std::uint64_t clogged_until_ns = 0;
     std::uint64_t lost_from_bytes = 0;
     std::uint64_t distance_ns = 0;
+    std::uint64_t busy_until_ns = 0;
+    std::uint64_t last_arrival_ns = 0;
     std::uint64_t slowness = 1;  // factor of the delay
   };
 

@@ -14,7 +14,8 @@ network_config network_of(const swarm& s) {
           .delay_jitter_ns = 1000 * s[opt::delay_jitter_us],
           .loss_percent = s[opt::loss_percent],
           .duplicate_percent = s[opt::duplicate_percent],
-          .duplicate_delay_ns = k_ns_per_ms * s[opt::duplicate_delay_ms]};
+          .duplicate_delay_ns = k_ns_per_ms * s[opt::duplicate_delay_ms],
+          .bytes_per_s = k_kib_bytes * s[opt::link_kib_per_s]};
 }
 
 cluster_settings usual_flags(const swarm& s) {
@@ -126,7 +127,8 @@ bool cluster::has_converged() {
 }
 
 void cluster::send(const node& from, raft::node_id to, wire::envelope_parts parts) {
-  net.send({from.index, to.value() - 1, parts.kind, std::move(parts.head), std::move(parts.body)});
+  net.send({from.index, to.value() - 1, parts.kind, std::move(parts.head), std::move(parts.body),
+            parts.lane});
 }
 
 void cluster::deliver(const packet& p) {

@@ -26,6 +26,7 @@ void draw_timing(swarm& s, dice& d) {
   s.set(opt::duplicate_delay_ms, d.between(1, 3000));
   s.set(opt::disk_delay_us, d.between(100, d.one_in(3) ? 60'000 : 3000));
   s.set(opt::disk_kib_per_s, d.sometimes(4, 500, 5000));
+  s.set(opt::link_kib_per_s, d.sometimes(4, 500, 5000));
   s.set(opt::mailbox_us, d.between(1, d.coin() ? 50 : 2000));
   s.set(opt::down_ms, d.between(50, 4000));
   s.set(opt::client_timeout_ms, d.between(500, 6000));

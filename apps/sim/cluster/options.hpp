@@ -19,6 +19,7 @@ inline constexpr option duplicate_percent{"duplicate_percent"};  ///< of Raft me
 inline constexpr option duplicate_delay_ms{"duplicate_delay_ms", 500};
 
 inline constexpr option disk_kib_per_s{"disk_kib_per_s"};  ///< of writes to the log; 0: no limit
+inline constexpr option link_kib_per_s{"link_kib_per_s"};  ///< of each link; 0: no limit
 
 // These are upper limits.
 inline constexpr option disk_delay_us{"disk_delay_us", 500};  ///< of a write and its sync

@@ -19,6 +19,7 @@ status replica_port::submit(actors::client_token client, const append_item& sent
   if (!item) return item.error();
   item->id = sent.id;
   item->deadline_ns = sent.deadline_ns;
+  item->queue = client;
   append(client, *std::move(item), std::move(done));
   return {};
 }

@@ -76,7 +76,7 @@ void append_node_facts(std::string& out, const v1::InspectAnswer& answer) {
   objects(out, "links", facts.links(), "node up address since@");
   member(out, "observers", facts.observers());
   objects(out, "clients", facts.clients(),
-          "subject? address? protocol? connections requests_per_second");
+          "subject? address? protocol? connections requests_per_second bytes_per_second");
 }
 
 void append_raft(std::string& out, const v1::InspectAnswer& answer) {
@@ -86,10 +86,12 @@ void append_raft(std::string& out, const v1::InspectAnswer& answer) {
           "number role voter term voted_for? leader? since@ leader_since@ first_index commit_index "
           "applied_index last_index durable_index next_offset applied_offset joint last_contact_ms "
           "election_timeout_ms heartbeat_ms fenced fence_reason? disk_full disk_full_reason? "
-          "refuses? waiting_appends open_appends queued_bytes queued_bytes_max standby");
+          "refuses? waiting_appends open_appends queued_bytes queued_bytes_max standby "
+          "recent_syncs recent_sync_us recent_sync_bytes");
   objects(out, "peers", raft.peers(),
           "node number role state? match_index next_index match_offset in_flight_bytes "
-          "in_flight_messages last_contact_ms active linked stuck_ms standby lag_ms");
+          "in_flight_messages last_contact_ms active linked stuck_ms standby lag_ms lag_grows "
+          "round_trip_us");
   objects(out, "elections", raft.elections(),
           "term time@ cause leader? previous? silence_ms detail");
   objects(out, "wrong_clocks", raft.wrong_clocks(), "node ahead_ms");

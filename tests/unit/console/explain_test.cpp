@@ -360,4 +360,36 @@ TEST_CASE("explain: an append waits for the disk that completes the majority") {
   CHECK_FALSE(waited_for(trace, trace.steps(0)));
   trace.mutable_steps(0)->set_took_ns(650);
   CHECK(longest_wait(trace) == &trace.steps(0));
+  trace.mutable_steps(0)->set_took_ns(950);  // the followers have committed it alone
+  CHECK(headline(trace).ends_with("95 % of it was waiting for the disk of n1."));
+}
+
+TEST_CASE_FIXTURE(explained, "explain: a follower lags by time, however few entries it lacks") {
+  v1::RaftPeer& peer = peer_of_leader(seen, "n3");
+  peer.set_match_index(peer.match_index() - 30);
+  peer.set_lag_ms(200);
+  CHECK(!anything_bad(seen));
+  peer.set_lag_ms(4'000);
+  peer.set_lag_grows(true);
+  show("replicas");
+}
+
+TEST_CASE_FIXTURE(explained,
+                  "explain: a slow disk, a slow link and the heaviest client are named") {
+  for (node_view& one : seen.nodes) {
+    one.raft.set_recent_syncs(50);
+    one.raft.set_recent_sync_us(one.node == "n3" ? 150'000 : 900);
+  }
+  show("nodes");
+  for (node_view& one : seen.nodes) {
+    one.raft.set_recent_sync_us(120'000);
+    one.raft.set_recent_sync_bytes(12'000'000);
+  }
+  CHECK(!anything_bad(seen));
+  peer_of_leader(seen, "n3").set_round_trip_us(40'000);
+  show("replicas");
+  node(seen, "n1").facts = from_text<v1::NodeFacts>(R"(cluster_id: "c"
+    clients { subject: "shop" protocol: "http" bytes_per_second: 1000000 }
+    clients { subject: "etl" protocol: "kafka" bytes_per_second: 9000000 })");
+  show("writes");
 }

@@ -8,12 +8,14 @@ cairn_test(replica_tests
     forward_test.cpp
     standby_test.cpp
     lease_expiry_test.cpp
+    link_pace_test.cpp
     log_clock_test.cpp
     quota_test.cpp
     read_test.cpp
     access_test.cpp
     settings_test.cpp
     time_test.cpp
+    turns_test.cpp
     write_window_test.cpp
   DEPS cairn::actors LABELS unit)
 

@@ -41,7 +41,15 @@ TEST_CASE("disk pace: noise, short trouble and disks that are all slow are not")
   CHECK_FALSE(verdict_on({{500, 100}}));
   CHECK_FALSE(verdict_on({{30'000, 20'000}}));
   CHECK_FALSE(verdict_on({{30'000, 0}}));
-  CHECK_FALSE(verdict_on({{30'000, 400}, {30'000, 400}, {300, 0}}));
+}
+
+TEST_CASE("disk pace: a disk that stutters is reported, if that loses a quarter of the time") {
+  std::vector<paced_write> second(700, {1'000, 0});
+  second.push_back({400'000, 400});
+  CHECK(verdict_on(second));
+  CHECK_FALSE(verdict_on(second, 5));
+  second.back().own_us = 150'000;
+  CHECK_FALSE(verdict_on(second));
 }
 
 }  // namespace

@@ -15,7 +15,7 @@ struct loaded_leader {
     const std::uint64_t bytes =
         std::max(append_bytes, window.bytes() - window.bytes() % append_bytes);
     const std::uint64_t took_ns = fixed_ns + bytes * k_ms / bytes_per_ms;
-    window.proposed(last = last.next(), bytes, true, now_ns);
+    window.proposed(last = last.next(), bytes, now_ns);
     window.applied(last, now_ns += took_ns);
     return took_ns;
   }
@@ -34,10 +34,13 @@ struct loaded_leader {
 
 TEST_CASE("write window: it follows the rate of the disk, up and down") {
   loaded_leader leader;
-  for (const std::uint64_t bytes_per_ms : {125'000U, 12'500U, 500'000U}) {
+  for (const std::uint64_t bytes_per_ms : {125'000U, 12'500U, 150'000U}) {
     leader.bytes_per_ms = bytes_per_ms;
     CHECK(leader.settle() / k_ms == doctest::Approx(100).epsilon(0.05));
   }
+  leader.bytes_per_ms = 500'000;
+  leader.settle();
+  CHECK(leader.window.bytes() == 16 * k_mib_bytes);
 }
 
 TEST_CASE("write window: one stall only halves it, however much was proposed meanwhile") {
@@ -45,7 +48,7 @@ TEST_CASE("write window: one stall only halves it, however much was proposed mea
   leader.settle();
   const std::uint64_t before = leader.window.bytes();
   for (std::uint64_t i = 100; i < 110; ++i)
-    leader.window.proposed(log_index(i), before, true, leader.now_ns);
+    leader.window.proposed(log_index(i), before, leader.now_ns);
   for (std::uint64_t i = 100; i < 110; ++i)
     leader.window.applied(log_index(i), leader.now_ns + 1500 * k_ms);
   CHECK(leader.window.bytes() == before / 2);
@@ -54,14 +57,14 @@ TEST_CASE("write window: one stall only halves it, however much was proposed mea
 TEST_CASE("write window: small commits do not change it") {
   loaded_leader leader;
   for (const std::uint64_t took_ns : {k_ms, 900 * k_ms}) {
-    leader.window.proposed(leader.last = leader.last.next(), 100, false, leader.now_ns);
+    leader.window.proposed(leader.last = leader.last.next(), 100, leader.now_ns);
     leader.window.applied(leader.last, leader.now_ns += took_ns);
     CHECK(leader.window.bytes() == k_mib_bytes);
   }
 }
 
 TEST_CASE("write window: members that become distant still get about half of the rate") {
-  loaded_leader leader;
+  loaded_leader leader{.bytes_per_ms = 40'000};
   leader.settle();
   leader.fixed_ns = 300 * k_ms;
   const std::uint64_t took_ns = leader.settle();
@@ -76,6 +79,18 @@ TEST_CASE("write window: slow appends never make it grow beyond the longest targ
       CHECK(leader.window.bytes() <= 1000 * leader.bytes_per_ms);
     }
   }
+}
+
+TEST_CASE("write window: beside a light writer, a commit takes six times the quickest") {
+  loaded_leader leader;
+  leader.window.proposed(leader.last = leader.last.next(), 100, leader.now_ns);
+  leader.window.applied(leader.last, leader.now_ns += k_ms);
+  leader.settle();
+  leader.window.set_contended(true);
+  leader.commit();
+  CHECK(leader.commit() / k_ms == 6);
+  leader.window.set_contended(false);
+  CHECK(leader.settle() / k_ms == doctest::Approx(100).epsilon(0.05));
 }
 
 TEST_CASE("write window: a backlog is written in parts, and none waits for a tick") {

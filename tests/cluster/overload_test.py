@@ -1,0 +1,61 @@
+#!/usr/bin/env python3
+"""More load than the disk can take."""
+
+import threading
+from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
+
+from harness.case import Case, main, wait_until
+from harness.cluster import Cluster
+from harness.faults.disks import Shims
+from harness.http import NotSent, Unknown
+
+WRITERS = 24
+LARGE = bytes(300_000)
+
+
+class Overload(Case):
+    def setUp(self):
+        super().setUp()
+        self.shims = Shims(self.dir)
+        self.node = self.enterContext(Cluster(self.dir, 1, environment=self.shims.environment)).start()["n1"]
+        self.shims.say(self.node, "slow .store 400")
+        self.pool = self.enterContext(ThreadPoolExecutor(WRITERS))
+
+    def append(self, body, patience_s=120):
+        try:
+            with self.node.client(patience_s) as client:
+                return client.request("POST", "/v1/streams/s/records", {"Content-Type": "application/octet-stream"},
+                                      body).status
+        except (NotSent, Unknown):
+            return None
+
+    def test_a_burst_of_patient_clients_only_waits(self):
+        self.assertEqual(set(self.pool.map(self.append, [LARGE] * 2 * WRITERS)), {201})
+
+    def test_a_standing_queue_is_refused_but_not_a_small_writer(self):
+        answers, ending = Counter(), threading.Event()
+        self.addCleanup(ending.set)
+
+        def retry():
+            while not ending.wait(0.05):
+                answers[self.append(LARGE, 0.6)] += 1
+        for _ in range(WRITERS):
+            self.pool.submit(retry)
+        wait_until(lambda: answers[429] > WRITERS, 120, lambda: f"refusals; {answers}")
+        self.assertIn("faster than the cluster can store", self.refusal())
+        self.assertEqual([self.append(b"small") for _ in range(3)], [201] * 3)
+        wait_until(lambda: "The client at 127.0.0.1 sends the most" in str(self.node.ask("/v1/explain")), 60,
+                   "the heaviest client in the explanation")
+
+    def refusal(self):
+        def refused():
+            with self.node.client(120) as client:
+                answer = client.request("POST", "/v1/streams/s/records",
+                                        {"Content-Type": "application/octet-stream"}, LARGE)
+            return answer.status == 429 and answer.body.decode()
+        return wait_until(refused, 120, "a refusal")
+
+
+if __name__ == "__main__":
+    main()
