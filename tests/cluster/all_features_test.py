@@ -212,7 +212,7 @@ class AllFeatures(Case):
         Subscription(first, "hook").create(stream="http", lease_ms=2000,
                                            webhook={"url": self.receiver.url, "headers": {"X-Token": "t"}})
         Subscription(first, "work").create(stream="http", due_header="due", dead_letter="dead")
-        self.kafka.create("kafka", 2)
+        self.kafka.create("kafka", 2, {"compression.type": "zstd"})
         self.kafka.create("table", 1, {"cleanup.policy": "compact", "max.compaction.lag.ms": "2000"})
         Streams(first).call("PATCH", path("table"), {"retention_records": KEYS}, 200)  # it must remove no key
         for prefix, bytes_max in (("", 10 ** 12), ("frozen/", 0)):
