@@ -130,6 +130,7 @@ cairn_library(replica
     history/owned_bucket.cpp
     history/pack_check.cpp
     history/pack_compactor.cpp
+    history/pack_rebuilder.cpp
     history/pack_sweep.cpp
     history/upload_survey.cpp
     reads/read_scheduler.cpp

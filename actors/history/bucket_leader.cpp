@@ -1,5 +1,6 @@
 #include "actors/history/bucket_leader.hpp"
 
+#include "actors/history/pack_rebuilder.hpp"
 #include "actors/streams/upkeep/budget.hpp"
 #include "storage/base/planted_bug.hpp"
 
@@ -23,16 +24,6 @@ bool readers_use_old_packs(const stream_state& state,
     return pack->info.number != k_pack_token_bit &&
            (now == state.history().packs().end() || now->second->token() != pack->info.number);
   });
-}
-
-/// True if the `lost` pack can have had this foreign run. It then begins after the run, so that
-/// none out of order fits. A log that has gone another way has other records there, but at other
-/// times.
-bool take_place_in(v1::PackRow& lost, const storage::run& r) {
-  const bool fits = r.position >= lost.begin() && r.end_position() <= lost.end() &&
-                    r.time_ms >= lost.first_ms() && r.time_ms <= lost.last_ms();
-  if (fits && !r.is_gap()) lost.set_begin(r.end_position());
-  return fits;
 }
 
 }  // namespace
@@ -348,16 +339,22 @@ status bucket_leader::add_packs(const history_facts& now, const own_job& job, re
   CAIRN_CHECK(!own.empty(), "no pack has position {}", job.row.begin());
   if (own.front()->begin() != job.row.begin() || own.back()->end() != job.row.end())
     return error{errc::unavailable, "another leader has changed the packs"};
-  const bool adopts = job.kind == job_kind::adopt;
-  v1::PackRow lost = *own.front();
-  for (const pack_row& pack : adopts ? tenure_.successors_of(lost) : own) {
-    if (pack->end() <= now.applied.kept_below.value()) continue;
+  const auto is_expired = [&](const pack_row& pack) {
+    return pack->end() <= now.applied.kept_below.value();
+  };
+  if (job.kind == job_kind::adopt) {
+    pack_rebuilder rebuilt(node_, *own.front(), tenure_.found().missing, to);
+    for (const pack_row& pack : tenure_.successors_of(*own.front())) {
+      if (is_expired(pack)) continue;
+      if (status added = rebuilt.add(*pack, k_pack_step_bytes); !added) return added;
+    }
+    return rebuilt.finish();
+  }
+  for (const pack_row& pack : own) {
+    if (is_expired(pack)) continue;
     live_scan scan = node_.scan_of(*pack);
-    if (adopts) scan.keep_only([&lost](const storage::run& r) { return take_place_in(lost, r); });
     if (job.kind == job_kind::compact) compactor_.filter(scan);
-    status added = to.add(scan, k_pack_step_bytes);
-    // The other cluster may have deleted it after its last catalog.
-    if (!added && (!adopts || added.code() != errc::not_found)) return added;
+    if (status added = to.add(scan, k_pack_step_bytes); !added) return added;
   }
   return {};
 }

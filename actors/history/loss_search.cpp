@@ -1,6 +1,7 @@
 #include "actors/history/loss_search.hpp"
 
 #include "actors/state/upkeep/removal_table.hpp"
+#include "actors/streams/live/stream_holes.hpp"
 
 #include <fmt/ranges.h>
 #include <ranges>
@@ -127,12 +128,9 @@ void loss_search::look_at_newest_runs() {
         const auto* const s = state.find(state.first_id_from(id));
         id = s == nullptr ? UINT64_MAX : s->id + 1;
         if (s == nullptr || s->last_position >= next_) continue;
-        follow(state, {.stream = s->id,
-                       .offset = s->next_offset,
-                       .position = next_,
-                       .previous = s->last_position,
-                       .bytes_before = s->total_bytes,
-                       .time_ms = static_cast<std::uint64_t>(s->last_append_ms)});
+        storage::run end = *end_of_stream(state, s->id);
+        end.position = next_;
+        follow(state, end);
       }
     });
   }

@@ -48,12 +48,8 @@ rewriter::rewriter(std::uint64_t token, std::uint64_t begin)
 void rewriter::add(const storage::run& r, std::string_view bytes) {
   CAIRN_CHECK(r.position >= info_.end, "the run at position {} is out of order", r.position);
   CAIRN_CHECK(r.size == bytes.size(), "the run at position {} has other bytes", r.position);
+  if (r.is_gap()) return add_gap(r);
   if (joins_gap(r)) return;
-  if (r.is_gap()) {
-    open_gaps_.emplace(r.stream, r);
-    ++gap_count_;
-    return;
-  }
   storage::run stored = r;
   if (compressor_) {
     stored.at = compressor_->add(bytes);
@@ -69,6 +65,13 @@ void rewriter::add(const storage::run& r, std::string_view bytes) {
   runs_.push_back(stored);
   info_.end = r.position + r.count;
   record_bytes_ += bytes.size();
+}
+
+void rewriter::add_gap(const storage::run& gap) {
+  CAIRN_CHECK(gap.is_gap() && gap.size == 0, "the run at position {} is no gap", gap.position);
+  if (joins_gap(gap)) return;
+  open_gaps_.emplace(gap.stream, gap);
+  ++gap_count_;
 }
 
 // If not, the stream has no open gap afterwards.

@@ -26,6 +26,8 @@ public:
   /// Takes rows in the order of a live_scan, or of several that follow each other. Drops those that
   /// the stream's last gap row covers.
   void add(const storage::run& r, std::string_view bytes);
+  /// Like add(), but the gap row only has to follow those of its own stream.
+  void add_gap(const storage::run& gap);
   /// Adds the rest of a scan, and returns its outcome.
   [[nodiscard]] status add(live_scan& scan, std::uint64_t step_bytes = k_mib_bytes);
   /// With a generous allowance for its table.

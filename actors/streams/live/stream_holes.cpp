@@ -16,19 +16,6 @@ std::uint64_t first_offset(const stream_state& state, const stream_state::stream
                                                              : std::max(floor.offset, found);
 }
 
-// Ends a gap row with its stream's last run. False: nothing is left of it.
-bool end_with_stream(const stream_state& state, storage::run& gap) {
-  const auto* const s = state.find(gap.stream);
-  if (s == nullptr || s->next_offset <= gap.offset) return false;
-  gap.gap_span = s->last_position - gap.first_position() + 1;
-  gap.position = s->last_position;
-  gap.count = s->next_offset - gap.offset;
-  gap.removed_bytes = s->total_bytes - gap.bytes_before;
-  gap.rest_bytes = gap.rest_count = 0;
-  gap.time_ms = static_cast<std::uint64_t>(s->last_append_ms);
-  return true;
-}
-
 /// Adds rows of `table` with their records, by position. Those with the same keep their order.
 status add_sorted(const storage::run_file& table, const storage::packed_runs& rows, rewriter& to) {
   const std::vector<std::uint32_t> order = rows.order_by(storage::packed_runs::key::position);
@@ -45,6 +32,30 @@ status add_sorted(const storage::run_file& table, const storage::packed_runs& ro
 }
 
 }  // namespace
+
+std::optional<storage::run> end_of_stream(const stream_state& state, std::uint64_t id) {
+  const auto* const s = state.find(id);
+  if (s == nullptr) return std::nullopt;
+  return storage::run{.stream = id,
+                      .offset = s->next_offset,
+                      .previous = s->last_position,
+                      .bytes_before = s->total_bytes,
+                      .time_ms = static_cast<std::uint64_t>(s->last_append_ms)};
+}
+
+bool end_gap_before(storage::run& gap, const storage::run& next) {
+  if (next.offset <= gap.offset || next.offset >= gap.end_offset() ||
+      next.previous < gap.first_position())
+    return false;
+  gap.gap_span = next.previous - gap.first_position() + 1;
+  gap.position = next.previous;
+  gap.count = next.offset - gap.offset;
+  gap.removed_bytes = next.bytes_before - gap.bytes_before;
+  gap.rest_bytes = next.previous_rest;
+  gap.rest_count = next.previous_rest == 0 ? 0 : next.count + next.rest_count;
+  gap.time_ms = std::min(gap.time_ms, next.time_ms);
+  return true;
+}
 
 void hole_search::add(const stream_state& state, const storage::run& r, bool readable) {
   const auto* const s = state.find(r.stream);
@@ -107,8 +118,11 @@ status shorten_gaps(file_set& files, const stream_state& state) {
     storage::packed_runs kept;
     for (std::size_t i = rows->size(); i-- > 0;) {
       storage::run r = (*rows)[i];
-      if ((r.position < end || end_with_stream(state, r)) && r.position >= info.begin)
-        kept.push_back(r);
+      if (r.position >= end) {
+        const auto next = end_of_stream(state, r.stream);
+        if (!next || !end_gap_before(r, *next)) continue;
+      }
+      if (r.position >= info.begin) kept.push_back(r);
     }
     rewriter to(files.disk(), files.new_number(), info.begin, info.compressed());
     if (auto added = add_sorted(*table, kept, to); !added) return added;

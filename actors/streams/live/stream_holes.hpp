@@ -37,6 +37,13 @@ private:
 [[nodiscard]] result<std::map<std::string, std::uint64_t>> find_holes(
     const applied_streams& streams, record_offset in_log_from);
 
+/// An empty run after the stream's newest one, without a position. Nothing: it does not exist.
+[[nodiscard]] std::optional<storage::run> end_of_stream(const stream_state& state,
+                                                        std::uint64_t id);
+/// Ends a gap row with the run before `next`. That run's time is not known, so the row gets an
+/// upper bound. False: `next` does not begin inside it.
+[[nodiscard]] bool end_gap_before(storage::run& gap, const storage::run& next);
+
 /// For a stopped node whose log will go another way after `state`. A copied gap row may reach
 /// further, and would hide the new records. Rewrites such files; durable on return. Errors of
 /// run_file and rewriter.

@@ -480,4 +480,80 @@ TEST_CASE("compactor: a gap row stands in for a lost pack only once it is in the
   s.check_compacted();
 }
 
+/// Two nodes with the same past. The original goes on alone, and replaces the key "hot".
+struct forked {
+  forked() {
+    both([](with_bucket& s) {
+      s.put({"cold"});
+      s.put({"hot"});
+    });
+  }
+
+  void both(const auto& step) {
+    step(original);
+    step(copy);
+  }
+  void take_over() {
+    original.put({"hot"});
+    original.put({"hot"});
+    original.run(30);
+    original.pass(60);
+    original.check_compacted();
+    copy.history.target = copy.target = original.target;
+    for (int i = 0; i < 10'000; ++i)
+      static_cast<void>(copy.env.random_u64());
+    copy.restart();
+    copy.start_keeper("recovered");
+    copy.run(20);
+    REQUIRE(copy.head().findings().missing_packs() > 0);
+    v1::HistoryCommand c;
+    c.mutable_takeover();
+    const std::string body = c.SerializeAsString();
+    copy.write({.what = proto::op::history{body}});
+    copy.run(30);
+    REQUIRE(copy.status.writes);
+  }
+
+  with_bucket original;
+  with_bucket copy;
+};
+
+TEST_CASE("compactor: a takeover cuts the other cluster's gap at the end of a rebuilt pack") {
+  forked t;
+  t.both([](with_bucket& s) { s.run(30); });
+  REQUIRE(t.copy.target->packs().size() == 1);
+  keys_by_offset expected{{0, "cold"}};
+  SUBCASE("the stream ends in the pack") {}
+  SUBCASE("it goes on on the disk") {
+    t.both([](with_bucket& s) { s.put({"hot"}); });
+    expected[2] = "hot";
+  }
+  SUBCASE("it goes on in a second lost pack") {
+    t.both([](with_bucket& s) {
+      s.put({"hot"});
+      s.run(30);
+    });
+  }
+  t.take_over();
+  CHECK(t.copy.status.trouble == "");
+  CHECK(t.copy.shown() == expected);
+  expected[t.copy.next] = "new";
+  t.copy.put({"new"});
+  t.copy.run(30);
+  CHECK(t.copy.shown() == expected);
+}
+
+TEST_CASE("compactor: a takeover takes no gap from a log that has forked within the pack") {
+  forked t;
+  t.copy.put({"only here"});
+  t.copy.put({"only here too"});
+  t.copy.run(30);
+  t.original.env.advance_ms(60'000);
+  t.original.write(append_of("plain", "other"));
+  for (int i = 0; i < 10; ++i)
+    t.original.put({"hot"});
+  t.take_over();
+  CHECK(t.copy.status.trouble.find("'kept' before offset 4") != std::string::npos);
+}
+
 }  // namespace cairn::testing::compactor_test

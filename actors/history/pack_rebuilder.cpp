@@ -1,0 +1,97 @@
+#include "actors/history/pack_rebuilder.hpp"
+
+#include "actors/streams/live/stream_holes.hpp"
+
+#include <set>
+
+namespace cairn::actors {
+
+// A log that has gone another way has other records at these positions, but at other times.
+bool pack_rebuilder::is_in_time(const storage::run& r) const {
+  return r.time_ms >= lost_.first_ms() && r.time_ms <= lost_.last_ms();
+}
+
+bool pack_rebuilder::takes(const storage::run& r) {
+  if (r.is_gap() && r.first_position() < lost_.end() && r.position >= lost_.end())
+    long_gaps_.push_back(r);
+  if (r.position < next_ || r.end_position() > lost_.end() || !is_in_time(r)) return false;
+  if (!r.is_gap()) next_ = r.end_position();
+  std::uint64_t& taken = taken_[r.stream];
+  taken = std::max(taken, r.end_offset());
+  return true;
+}
+
+status pack_rebuilder::add(const v1::PackRow& foreign, std::uint64_t step_bytes) {
+  live_scan scan = node_.scan_of(foreign);
+  scan.keep_only([this](const storage::run& r) { return takes(r); });
+  while (scan.next(step_bytes)) {
+    for (const storage::run& r : scan.runs_with_dead())
+      has_forked_ |= r.position >= lost_.begin() && r.position < lost_.end() && !is_in_time(r);
+    for (const live_run& r : scan.runs())
+      to_.add(r, r.bytes.text());
+  }
+  return scan.outcome().code() == errc::not_found ? status() : scan.outcome();
+}
+
+status pack_rebuilder::finish() {
+  // After a fork, those gaps may cover offsets at which this cluster had live records.
+  if (has_forked_ || long_gaps_.empty()) return {};
+  const auto own = own_next_rows();
+  if (!own) return own.error();
+  for (storage::run gap : long_gaps_) {
+    const auto found = own->find(gap.stream);
+    if (found == own->end()) continue;
+    const storage::run& next = found->second;
+    std::uint64_t& taken = taken_[gap.stream];
+    const auto take = [&](const storage::run& r) {
+      if (r.end_offset() <= taken) return;
+      to_.add_gap(r);
+      taken = r.end_offset();
+    };
+    // The stream's last run before `next` may be in another missing pack, which then gets the gap.
+    if (next.previous >= lost_.end()) continue;
+    if (next.previous >= lost_.begin() && end_gap_before(gap, next)) take(gap);
+    // Other members may have split this one, so that their rows lead into the pack.
+    if (next.is_gap() && next.first_position() < lost_.end()) take(next);
+  }
+  return {};
+}
+
+result<pack_rebuilder::rows_by_stream> pack_rebuilder::own_next_rows() const {
+  rows_by_stream rows;
+  std::set<std::uint64_t> wanted;
+  node_.with_state([&](const stream_state& state) {
+    for (const storage::run& gap : long_gaps_) {
+      const auto end = end_of_stream(state, gap.stream);
+      if (end && end->previous < lost_.end()) {
+        rows[gap.stream] = *end;
+      } else if (end) {
+        wanted.insert(gap.stream);
+      }
+    }
+  });
+  const auto search = [&](live_scan scan) {
+    while (!wanted.empty() && scan.next()) {
+      for (const storage::run& r : scan.runs_with_dead()) {
+        if (wanted.erase(r.stream) != 0) rows[r.stream] = r;
+      }
+    }
+    return scan.outcome();
+  };
+  const std::uint64_t local_from = node_.local_from();
+  for (const pack_row& pack : node_.packs_in(lost_.end(), UINT64_MAX)) {
+    if (wanted.empty() || pack->begin() >= local_from) break;
+    const auto is_this = [&](const pack_row& other) { return other->token() == pack->token(); };
+    if (pack->file_bytes() == 0 || std::ranges::any_of(missing_, is_this)) continue;
+    const status searched = search(node_.scan_of(*pack));
+    if (!searched && searched.code() != errc::not_found) return searched.error();
+  }
+  if (const status searched = search(node_.scan_from(lost_.end())); !searched)
+    return searched.error();
+  // Checked last, because the scan skips silently what the node has left to the bucket.
+  if (node_.local_from() != local_from)
+    return error{errc::unavailable, "this node has removed some files meanwhile"};
+  return rows;
+}
+
+}  // namespace cairn::actors
