@@ -16,6 +16,7 @@ bool pack_rebuilder::takes(const storage::run& r) {
     long_gaps_.push_back(r);
   if (r.position < next_ || r.end_position() > lost_.end() || !is_in_time(r)) return false;
   if (!r.is_gap()) next_ = r.end_position();
+  positions_.push_back(r.position);
   std::uint64_t& taken = taken_[r.stream];
   taken = std::max(taken, r.end_offset());
   return true;
@@ -38,19 +39,24 @@ status pack_rebuilder::finish() {
   if (has_forked_ || long_gaps_.empty()) return {};
   const auto own = own_next_rows();
   if (!own) return own.error();
+  std::ranges::sort(positions_);
   for (storage::run gap : long_gaps_) {
     const auto found = own->find(gap.stream);
     if (found == own->end()) continue;
     const storage::run& next = found->second;
     std::uint64_t& taken = taken_[gap.stream];
     const auto take = [&](const storage::run& r) {
-      if (r.end_offset() <= taken) return;
+      // Another row at its position shows a fork too.
+      if (r.end_offset() <= taken || std::ranges::binary_search(positions_, r.position)) return;
       to_.add_gap(r);
       taken = r.end_offset();
     };
     // The stream's last run before `next` may be in another missing pack, which then gets the gap.
     if (next.previous >= lost_.end()) continue;
-    if (next.previous >= lost_.begin() && end_gap_before(gap, next)) take(gap);
+    if (next.previous >= lost_.begin() && end_gap_before(gap, next)) {
+      gap.time_ms = std::min(gap.time_ms, lost_.last_ms());  // or the pack would expire late
+      take(gap);
+    }
     // Other members may have split this one, so that their rows lead into the pack.
     if (next.is_gap() && next.first_position() < lost_.end()) take(next);
   }

@@ -40,6 +40,7 @@ private:
   std::uint64_t next_;                            // no later run starts below this position
   bool has_forked_ = false;                       // the logs differ within the lost pack
   std::map<std::uint64_t, std::uint64_t> taken_;  // end offsets, by stream id
+  std::vector<std::uint64_t> positions_;          // of the rows that add() has taken
   std::vector<storage::run> long_gaps_;           // they begin before the pack's end, and pass it
 };
 
