@@ -45,6 +45,9 @@ void eraser::look() {
     if (now.kept_removals > 0) round_->last_number = UINT64_MAX;  // new files get kept records
     round_->clears_log =
         std::exchange(drops_seen_, files_.changes().drops) != files_.changes().drops;
+    // Copied files show no sign of the deaths up to that entry, but a retried append may still
+    // bring such a record into the log. So the next round must clear it too.
+    if (files_.content().whole_at > at.entry.index) drops_seen_.reset();
     // An error text may quote a record that has died in the bucket, or before the last round.
     round_->clears_log |= now.last_error_entry > files_.content().erased.index;
   }

@@ -229,6 +229,36 @@ TEST_CASE("erasure: after a copy, it waits for an old log with entries that were
   CHECK(s.has(leader.kept));
 }
 
+TEST_CASE("erasure: a refused append goes too if the copied files already lacked its record") {
+  stored_streams s(k_with_deadline);
+  stored_streams leader(actors::history_config{});
+  leader.fill(5, 1);
+  leader.write(append_of(k_secret, "secret"));
+  REQUIRE(leader.store->save().ok());
+  proto::command refused = append_of(k_secret, "secret");
+  refused.expected = record_offset(0);
+  leader.write(refused);
+  delete_secret(leader);
+
+  s.store->catch_up(offer_of(leader));
+  s.work(k_deadline_s, &leader);
+  REQUIRE(s.copied);
+  const actors::applied_point copy = s.log->streams()->summary().applied;
+  raft::persist_batch reset;
+  reset.ticket = raft::persist_ticket(copy.entry.index.value());
+  reset.install = {copy.entry, copy.next_position, {}, copy.timestamp_ms};
+  REQUIRE(s.log->write(reset).ok());
+  s.work(k_deadline_s);
+  REQUIRE_FALSE(has_secret(s));
+
+  s.write(refused);
+  delete_secret(s);
+  REQUIRE(has_secret(s));
+  s.work(k_deadline_s);
+  CHECK(is_erased(s));
+  CHECK_FALSE(has_secret(s));
+}
+
 TEST_CASE("erasure schedule: rounds follow the deadline, whatever the wall clock says") {
   constexpr std::uint64_t k_day_ms = 86'400'000;
   constexpr std::uint64_t k_day_ns = k_day_ms * 1'000'000;
