@@ -183,10 +183,10 @@ TEST_CASE("cluster: packs stay for standbys, and lost ones for removals") {
 }
 
 TEST_CASE("cluster: the recording of a core replays exactly") {
-  const auto changes_of = [](std::uint64_t seed) {  // the state of seven nodes must fit
+  const auto changes_of = [](std::uint64_t seed) {
     return fmt::format("recorder_bytes={} kill_ms=3000", std::uint64_t{16 * 1024} << (seed % 4));
   };
-  check_seeds(seed_count() / 2, changes_of, {{"cluster", "restarts"}});
+  check_seeds(seed_count() / 2, changes_of, {{"cluster", "replays"}});
 }
 
 TEST_CASE("cluster: the same seed gives the same run") {

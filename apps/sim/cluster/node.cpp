@@ -168,7 +168,9 @@ void node::start_later() {
 }
 
 void node::check_recording() const {
-  if (!started_with.replica.recorder) return;
+  // A recorder stays empty while the core's state is too large for it.
+  if (!started_with.replica.recorder || started_with.replica.recorder->counts().images == 0) return;
+  owner.counts.add("cluster", "replays");
   const auto dump = actors::decode_dump(started_with.replica.recorder->dump("simulation", 0));
   const std::string wrong = dump ? actors::first_mismatch(*dump) : dump.error().detail;
   if (!wrong.empty()) fail("the recording does not replay: " + wrong);

@@ -1,6 +1,7 @@
 // Follows the log, and compares each subscription's position and rows with its account.
 #include "apps/sim/workloads/subscriptions/delivery_checker.hpp"
 
+#include "actors/state/upkeep/history_table.hpp"
 #include "actors/subscriptions/log_access.hpp"
 #include "apps/sim/model/records.hpp"
 #include "proto/record_walk.hpp"
@@ -175,6 +176,13 @@ void delivery_checker::seek(account& a, const v1::ConsumerCommand& c) {
   start(a, c.seek());
   const actors::subscription& s = *subscriptions().find(a.key);
   if (!c.has_plan() || s.position() >= position_) return;
+  // A node that cannot read the bucket counts too few, and takes a seek forward for one back.
+  const bool was_counted = std::ranges::none_of(before.open, [this](const auto& stream) {
+    return !stream.second.empty() &&
+           model_.find(stream.first)->records[stream.second.begin()->first].position <
+               state_.history().end();
+  });
+  const bool keeps_all = c.plan().goes_back() && c.plan().unreached() == 0 && was_counted;
   for (const auto& [id, records] : before.open) {
     auto& open = a.open[id];
     for (const auto& [offset, record] : records) {
@@ -188,7 +196,7 @@ void delivery_checker::seek(account& a, const v1::ConsumerCommand& c) {
           !c.seek().has_from_time_ms() || std::ranges::any_of(c.plan().cuts(), is_cut_later);
       if (stays && !open.emplace(offset, record).second)
         violate(a, id, offset, "keeps its row, although the seek delivers it again");
-      if (c.plan().goes_back() && c.plan().unreached() == 0 && was_known && !open.contains(offset))
+      if (keeps_all && was_known && !open.contains(offset))
         violate(a, id, offset, "is unfinished, but a seek back has dropped it");
     }
   }
