@@ -41,7 +41,7 @@ set(state_sources
   state/subscriptions/subscription_table.cpp
   state/upkeep/history_table.cpp
   state/upkeep/quota_relief.cpp
-  state/upkeep/removal_table.cpp
+  state/upkeep/removal_order.cpp state/upkeep/removal_table.cpp
   state/upkeep/retention_table.cpp)
 
 # The applied state, and how it is kept on disk and read.

@@ -42,7 +42,9 @@ inline constexpr std::uint32_t k_cluster_version_scale = 14;
 inline constexpr std::uint32_t k_cluster_version_one_history = 15;
 /// Kafka fetches have the codec that their topic names.
 inline constexpr std::uint32_t k_cluster_version_fetch_codecs = 16;
+/// A restore can add rules and tokens; each deletion is a removal; routine trims end first.
+inline constexpr std::uint32_t k_cluster_version_replace = 17;
 /// This program supports all versions up to this one.
-inline constexpr std::uint32_t k_cluster_version_max = 16;
+inline constexpr std::uint32_t k_cluster_version_max = 17;
 
 }  // namespace cairn::proto

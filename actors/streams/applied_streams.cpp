@@ -134,7 +134,8 @@ void applied_streams::watch_removals(std::uint64_t now_ns) {
 
 std::string applied_streams::removal_control(const removal_driver::leader_facts& now) const {
   const std::lock_guard lock(mutex_);
-  return removals_.control(*state_, settings_, now, rounds.progress().ends_through);
+  const round_progress asked = rounds.progress();
+  return removals_.control(*state_, settings_, now, {asked.ends_through, asked.space});
 }
 
 void applied_streams::note_read(std::string_view stream, unix_ms settled_ms) {

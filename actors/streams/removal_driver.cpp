@@ -61,7 +61,8 @@ void removal_driver::entry_ages::watch(const stream_state& state, std::uint64_t 
 }
 
 std::string removal_driver::control(const stream_state& state, const settings_report& settings,
-                                    const leader_facts& now, log_index unwanted) const {
+                                    const leader_facts& now,
+                                    const unwanted_removals& unwanted) const {
   const removal_table& kept = state.kept();
   const cluster_settings& values = settings.values;
   v1::RemovalControl c;
@@ -91,14 +92,22 @@ std::string removal_driver::control(const stream_state& state, const settings_re
       window_ms == 0
           ? applied
           : log_index(last_old_entry(ordinary, window_ms, for_undo_.last_old(), now.time));
-  const log_index last = std::max(old, std::min(unwanted, applied));
+  const log_index last = std::max(old, std::min(unwanted.through, applied));
   if (state.rules() < proto::k_cluster_version_one_history) {
     if (kept.has_any_through(last)) c.set_ends_through(last.value());
     return c.SerializeAsString();
   }
-  // A control entry has no room for both.
-  if (kept.has_ordinary_through(last) && !c.has_retention())
+  // A control entry has room for only one of these, or for the retention.
+  if (kept.has_ordinary_through(last) && !c.has_retention()) {
     name_removals(kept, last, *c.mutable_ends());
+  } else if (const wire::wanted_space& space = unwanted.space;
+             space.bytes != 0 && !c.has_retention() &&
+             state.rules() >= proto::k_cluster_version_replace &&
+             space.asked_at.value() >= kept.head().freed_at() && space.asked_at <= applied) {
+    c.mutable_frees()->set_bytes(space.bytes);
+    c.mutable_frees()->set_only_routine(space.only_routine);
+    c.mutable_frees()->set_asked_at(space.asked_at.value());
+  }
   const auto all = kept.all() | std::views::transform([](const auto& row) {
                      return std::pair(row.second->index(), row.second->time_ms());
                    });

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "actors/state/rows/expiry_time.hpp"
+#include "actors/streams/round_driver.hpp"
 #include "storage/base/cluster_settings.hpp"
 
 #include <deque>
@@ -21,10 +22,10 @@ public:
 
   /// Notes when rows appear. Every member calls it on each tick, because any may lead next.
   void watch(const stream_state& state, const cluster_settings& settings, std::uint64_t now_ns);
-  /// For log_control::removals. Empty: there is nothing to say. `unwanted`: some member cannot keep
-  /// the ordinary removals up to this entry.
+  /// For log_control::removals. Empty: there is nothing to say.
   [[nodiscard]] std::string control(const stream_state& state, const settings_report& settings,
-                                    const leader_facts& now, log_index unwanted) const;
+                                    const leader_facts& now,
+                                    const unwanted_removals& unwanted) const;
 
 private:
   /// Finds the entries that are older than a window by this node's monotonic clock.

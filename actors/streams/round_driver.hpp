@@ -5,6 +5,7 @@
 
 #include "actors/raft/types.hpp"
 #include "actors/state/rows/expiry_time.hpp"
+#include "actors/wire/copy_codec.hpp"
 
 #include <map>
 #include <mutex>
@@ -19,6 +20,14 @@ class stream_state;
 /// The round that all packs have passed, but for held streams. New packs must have passed it too.
 [[nodiscard]] std::uint64_t round_of_packs(const stream_state& state);
 
+/// What a member asks the leader to end. See undo_room.
+struct unwanted_removals {
+  log_index through{};  ///< all ordinary ones up to this entry
+  wire::wanted_space space{};
+
+  bool operator==(const unwanted_removals&) const = default;
+};
+
 struct round_progress {
   std::uint64_t passed = 0;   ///< by all members, with the packs that they read
   std::uint64_t settled = 0;  ///< no member is working on this round: each has passed it, or cannot
@@ -30,6 +39,7 @@ struct round_progress {
   bool has_passed = false;     ///< this node's files, the last round
   bool needs_room = false;     ///< the disk of some member is nearly full
   log_index ends_through{};    ///< some member cannot keep the removals up to this entry
+  wire::wanted_space space{};  ///< the latest request of a member
   /// A standby lacks the last round. If `begun` has gone on without it, packs lose only aborted
   /// records.
   bool standby_is_behind = false;

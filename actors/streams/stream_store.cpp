@@ -98,9 +98,9 @@ stream_effects stream_store::work() {
   if (store_.writable) usage_.step();
   if (store_.writable) eraser_.report(packs_.erased(), last.copying);
   if (store_.writable) {
-    const log_index unwanted = compactor_.ledger.is_standby()
-                                   ? log_index{}
-                                   : undo_room_.unwanted(is_blocked_by_removals());
+    const unwanted_removals unwanted = compactor_.ledger.is_standby()
+                                           ? unwanted_removals{}
+                                           : undo_room_.unwanted(is_blocked_by_removals());
     compactor_.report(packs_.round(), last.copying, unwanted);
   }
 

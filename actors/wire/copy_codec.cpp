@@ -32,6 +32,9 @@ envelope_parts encode_copy(const copy_request& request) {
     to.set_begun(report->begun);
     to.set_needs_room(report->needs_room);
     to.set_ends_through(report->ends_through.value());
+    to.set_wanted_bytes(report->space.bytes);
+    to.set_only_routine(report->space.only_routine);
+    to.set_asked_at(report->space.asked_at.value());
   }
   return {peer_kind::copy, peer_lane::control, head_bytes(head), {}};
 }
@@ -62,8 +65,13 @@ result<copy_request> decode_copy_request(const shared_bytes& head, const shared_
   request.portions = std::max(from.portions(), 1U);
   if (const v1::RoundReport& round = from.compaction(); from.has_compaction())
     request.compaction =
-        round_report{round.passed(), clean_text(round.activity()), round.works(),
-                     round.begun(),  round.needs_room(),           log_index(round.ends_through())};
+        round_report{round.passed(),
+                     clean_text(round.activity()),
+                     round.works(),
+                     round.begun(),
+                     round.needs_room(),
+                     log_index(round.ends_through()),
+                     {log_index(round.asked_at()), round.wanted_bytes(), round.only_routine()}};
   if (!from.has_erasure()) return request;
   const v1::ErasureReport& told = from.erasure();
   erasure_report report{record_offset(told.erased_to()),

@@ -22,6 +22,15 @@ struct erasure_report {
   bool operator==(const erasure_report&) const = default;
 };
 
+/// A member asks that removals end. See cairn.v1.WantedSpace.
+struct wanted_space {
+  log_index asked_at{};
+  std::uint64_t bytes = 0;  ///< 0: it does not ask
+  bool only_routine = false;
+
+  bool operator==(const wanted_space&) const = default;
+};
+
 /// See actors/streams/upkeep/round_ledger.hpp.
 struct round_report {
   std::uint64_t passed = 0;  ///< by the sender's files, and by the packs that its readers see
@@ -30,6 +39,7 @@ struct round_report {
   std::uint64_t begun = 0;   ///< the last round in its applied state; older programs send 0
   bool needs_room = false;   ///< its disk is nearly full
   log_index ends_through{};  ///< it cannot keep the removals up to this entry
+  wanted_space space{};
 
   bool operator==(const round_report&) const = default;
 };

@@ -81,10 +81,17 @@ name_set filled_topics(const undo_plan& plan) {
   return filled;
 }
 
-/// A removal that found a topic empty must not hide the one that emptied it. True if one does.
+/// A removal that found a topic empty must not hide the one that emptied it, unless it has deleted
+/// a topic that was in use, such as a drained queue. True if one does.
 bool pass_over_empty(const undo_plan& plan, std::span<const removed_place> places,
                      removal_index& index) {
-  const name_set filled = filled_topics(plan);
+  name_set filled = filled_topics(plan);
+  for (const removed_place& place : places) {
+    const auto s = plan.streams.find(place.stream);
+    if (s != plan.streams.end() && s->second.bounds.next.value() > 0 &&
+        index.row(place.removal).kind() == v1::RemovalRow::DELETE)
+      filled.emplace(first_partition_of(s->second.name));
+  }
   bool found = false;
   for (const removed_place& place : places) {
     const auto s = plan.streams.find(place.stream);

@@ -69,6 +69,17 @@ class Cap(RoomCase):
         self.assert_whole("old/a", 9)
         self.assert_whole("other", 5)
 
+    def test_routine_trims_lose_their_undo_before_a_mistake(self):
+        self.begin("--retention-bytes", "16MiB")
+        fill(self.api, "mistake", 2)
+        self.delete("mistake")
+        for number in range(1, 25):
+            fill(self.api, "queue", 1)
+            self.api.call("POST", path("queue", "/trim"), {"before_offset": 2 * number}, 200)
+        wait_until(lambda: len(self.removals()) < 17, PATIENCE_S, self.removals)
+        self.cairn("undo", "mistake")
+        self.assert_whole("mistake", 2)
+
     def test_only_what_the_cap_counts_must_fit(self):
         self.begin("--retention-bytes", "8MiB")
         fill(self.api, "other", 2)

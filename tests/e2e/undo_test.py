@@ -90,6 +90,18 @@ class OneNode(UndoCase):
         self.cairn("undo", "a", "--position", positions[0], "--as", "all", "--with-later")
         self.assertEqual(self.api.values("all"), list(range(5)) * 3)
 
+    def test_a_drained_queue_comes_back_as_it_was_deleted(self):
+        self.begin()
+        self.api.append_many({"queue": [1, 2, 3]})
+        self.api.call("PUT", path("queue", "/cursors/c"), {"offset": 3})
+        self.cairn("streams", "trim", "queue", "--before", 3)
+        before = self.delete("queue")
+        self.cairn("streams", "create", "queue")
+        self.delete("queue")  # it never had a record
+        self.assertIn("earlier removal", self.said("undo", "queue"))
+        self.assertEqual((self.state("queue"), cursors(self.api, "queue")), (before, {"c": 3}))
+        self.assertEqual(self.api.append("queue", 4)["offset"], 3)
+
     def test_a_stream_that_expired_by_a_new_setting_gets_its_old_one(self):
         self.begin()
         self.api.call("PUT", "/v1/stream/a", [1, 2], 201)
@@ -249,9 +261,13 @@ class MovedRecords(UndoCase):
         self.check_both_ways(before)
         self.assertIn("--with-later", self.said("undo", "--position", self.removals()[0]["position"], "--as", "old/"))
         self.assertEqual(self.state("old/a"), before)
-        self.cairn("settings", "set", "retention_ms", "20d")  # neither of these two finds a record
+        self.cairn("settings", "set", "retention_ms", "20d")  # it finds no record
+        self.cairn("undo", "a", "--as", "b2")
+        self.assertEqual(self.state("b2"), before)
+        position = self.removals()[-1]["position"]
         self.cairn("streams", "delete", "a")
-        self.cairn("undo", "a")
+        self.assertIn("earlier removal", self.said("undo", "a", "--dry-run"))
+        self.cairn("undo", "a", "--position", position)
         self.assertEqual(self.state("a"), before)
 
     def upload(self):

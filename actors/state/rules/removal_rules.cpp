@@ -1,6 +1,7 @@
 #include "actors/state/rules/removal_rules.hpp"
 
 #include "actors/state/rules/kafka_saver.hpp"
+#include "actors/state/upkeep/removal_order.hpp"
 #include "proto/backup_page.hpp"
 #include "proto/settings_codec.hpp"
 
@@ -29,10 +30,14 @@ bool is_tighter_limit(std::uint64_t before, std::uint64_t after) {
 }
 
 // Backups leave out the node's own streams, and an abandoned restore can be repeated.
+bool is_of_users(const stream_row* s) {
+  return !s->importing && !s->name.starts_with('_');
+}
+
 bool is_worth_keeping(const state_tables& state, std::span<const stream_row* const> all) {
   return keeps_removals(state) && std::ranges::any_of(all, [&](const stream_row* s) {
            const storage::run_floor floor = state.streams.floor_of(*s);
-           return !s->importing && !s->name.starts_with('_') && floor.offset < s->next_offset &&
+           return is_of_users(s) && floor.offset < s->next_offset &&
                   std::cmp_less_equal(floor.time_ms, s->last_append_ms) &&
                   std::min(floor.position, state.kept.expired_below().value()) <= s->last_position;
          });
@@ -143,7 +148,11 @@ bool may_hold_or_renew(const state_tables& state, const proto::command& c) {
 
 void keep_deleted(state_tables& state, std::span<const stream_row* const> all,
                   const write_step& at) {
-  const bool is_removal = !at.write[0].is<proto::op::expire>() && is_worth_keeping(state, all);
+  // A stream without live records still has its offsets, settings and cursors.
+  const bool is_removal = !at.write[0].is<proto::op::expire>() &&
+                          (state.rules() >= proto::k_cluster_version_replace
+                               ? keeps_removals(state) && std::ranges::any_of(all, is_of_users)
+                               : is_worth_keeping(state, all));
   const auto has_rows = [&](const stream_row* s) { return state.kept.has_rows_of(s->id); };
   if (!is_removal && std::ranges::none_of(all, has_rows)) return;
   v1::RemovalRow row =
@@ -229,6 +238,13 @@ bool control_removals(state_tables& state, const log_control& control) {
     return false;
   state.kept.end_through(log_index(c.ends_through()));
   if (state.rules() >= proto::k_cluster_version_one_history) state.kept.end_named(c.ends());
+  if (const v1::WantedSpace& wanted = c.frees();
+      c.has_frees() && state.rules() >= proto::k_cluster_version_replace &&
+      wanted.asked_at() >= state.kept.head().freed_at()) {
+    state.kept.end_for_space(
+        choose_removals(state.kept, state.history.end(), wanted.bytes(), wanted.only_routine())
+            .numbers);
+  }
   if (c.has_undo_ms()) state.kept.set_undo_ms(c.undo_ms());
   if (!c.has_retention()) return true;
   if (!state.kept.head().has_retention()) state.kept.set_retention(c.retention());  // no change

@@ -13,12 +13,8 @@ std::uint64_t weight_of_removal(const v1::RemovalRow& row) {
   return 1 + row.ByteSizeLong() / 2048 + static_cast<std::uint64_t>(row.streams_size()) / 4;
 }
 
-// The state knows only the average size of a stream's records.
-std::uint64_t bytes_removed_from(const v1::KeptStream& s) {
-  const std::uint64_t end = s.trimmed_to() != 0 ? s.trimmed_to() : s.next_offset();
-  if (end <= s.floor_offset()) return 0;
-  return std::min(s.total_bytes() / s.next_offset() * (end - s.floor_offset()),
-                  s.total_bytes() - s.floor_bytes());
+bool is_trim(const v1::RemovalRow& row) {
+  return row.kind() == v1::RemovalRow::TRIM && row.streams_size() == 1;
 }
 
 bool is_sound_stream(const v1::KeptStream& s) {
@@ -54,6 +50,14 @@ std::optional<offset_span> next_uncommitted(const v1::KeptStream& s, std::uint64
   const auto& edges = s.uncommitted();
   const int i = static_cast<int>(std::ranges::upper_bound(edges, offset) - edges.begin()) / 2 * 2;
   return i == edges.size() ? std::nullopt : std::optional(offset_span{edges[i], edges[i + 1]});
+}
+
+std::uint64_t bytes_removed_from(const v1::KeptStream& s) {
+  const std::uint64_t end = s.trimmed_to() != 0 ? s.trimmed_to() : s.next_offset();
+  if (end <= s.floor_offset()) return 0;
+  // A restored stream has no bytes for the offsets below its start.
+  const std::uint64_t average = std::max<std::uint64_t>(s.total_bytes() / s.next_offset(), 1);
+  return std::min(average * (end - s.floor_offset()), s.total_bytes() - s.floor_bytes());
 }
 
 unix_ms begun_ms(const v1::RemovalRow& row) {
@@ -111,6 +115,19 @@ bool removal_table::has_any_through(log_index entry) const {
 
 bool removal_table::has_rows_of(std::uint64_t stream_id) const {
   return !rows_of(stream_id).empty();
+}
+
+std::optional<std::uint64_t> removal_table::row_before(std::uint64_t stream_id,
+                                                       std::uint64_t number) const {
+  const auto own = by_stream_.lower_bound({stream_id, number});
+  if (own == by_stream_.begin() || std::prev(own)->first.first != stream_id) return std::nullopt;
+  return std::prev(own)->first.second;
+}
+
+std::uint64_t removal_table::last_position_of(std::uint64_t stream_id) const {
+  if (const stream_row* const s = streams_.find(stream_id)) return s->last_position;
+  const v1::KeptStream* const gone = deleted(stream_id);
+  return gone != nullptr ? gone->last_position() : 0;
 }
 
 const v1::KeptStream* removal_table::deleted(std::uint64_t stream_id) const {
@@ -180,12 +197,28 @@ void removal_table::index_row(std::uint64_t number, const v1::RemovalRow& row, b
   }
   if (row.streams().empty()) relist(of_cluster_, number, adds);
   if (row.kind() == v1::RemovalRow::GONE) recount(gone_count_, 1, adds);
+  if (is_trim(row)) index_trim(row.streams(0).id(), number, adds);
   if (!is_held(number)) queue_row(number, row, adds);
+}
+
+// Only a stream's newest trim decides whether the one before it is routine.
+void removal_table::index_trim(std::uint64_t stream_id, std::uint64_t number, bool adds) {
+  relist(trims_, std::pair(stream_id, number), adds);
+  const auto later = trims_.upper_bound({stream_id, number});
+  if (later != trims_.end() && later->first == stream_id) return;
+  const auto own = trims_.lower_bound({stream_id, number});
+  if (own == trims_.begin()) return;
+  const auto [id, earlier] = *std::prev(own);
+  if (id == stream_id) relist(routine_, earlier, adds && !is_held(earlier));
 }
 
 void removal_table::queue_row(std::uint64_t number, const v1::RemovalRow& row, bool adds) {
   const std::pair place(std::max(row.index(), row.renewed_index()), number);
   relist(ordinary_, place, adds);
+  if (is_trim(row)) {
+    const auto later = trims_.upper_bound({row.streams(0).id(), number});
+    relist(routine_, number, adds && later != trims_.end() && later->first == row.streams(0).id());
+  }
   const std::uint64_t weight = weight_of_removal(row);
   recount(weight_, weight, adds);
   share& own = shares_[row.subject()];
@@ -211,8 +244,11 @@ void removal_table::add(v1::RemovalRow row) {
          ++it)
       extend_hold(it->second, number);
   }
-  while (weight_ > rows_max_)
-    end(shares_.at(by_weight_.rbegin()->second).rows.begin()->second);
+  while (weight_ > rows_max_) {
+    end(!routine_.empty() && streams_.rules() >= proto::k_cluster_version_replace
+            ? *routine_.begin()
+            : shares_.at(by_weight_.rbegin()->second).rows.begin()->second);
+  }
 }
 
 void removal_table::count_hold(std::uint64_t number, bool adds) {
@@ -341,6 +377,14 @@ void removal_table::end_named(const v1::NamedRemovals& named) {
       is_named |= named.numbers(i) <= place.second && place.second <= named.numbers(i + 1);
     if (is_named) end(place.second);
     it = ordinary_.upper_bound(place);
+  }
+}
+
+void removal_table::end_for_space(std::span<const std::uint64_t> numbers) {
+  head_.set_freed_at(streams_.applied().entry.index.value());
+  for (const std::uint64_t number : numbers) {
+    CAIRN_CHECK(!is_held(number), "an undo holds the removal {}", number);
+    if (rows_.contains(number)) end(number);  // an earlier one may have taken it along
   }
 }
 

@@ -16,6 +16,8 @@ namespace cairn::actors {
 /// The first of its uncommitted ranges that ends after `offset`.
 [[nodiscard]] std::optional<offset_span> next_uncommitted(const v1::KeptStream& s,
                                                           std::uint64_t offset);
+/// An estimate: the state knows only the average size of a stream's records.
+[[nodiscard]] std::uint64_t bytes_removed_from(const v1::KeptStream& s);
 /// When its undo_ms began.
 [[nodiscard]] unix_ms begun_ms(const v1::RemovalRow& row);
 /// How long a row may last, even if it is held or renewed. 0: no limit.
@@ -61,12 +63,19 @@ public:
   [[nodiscard]] bool has_any_through(log_index entry) const;
 
   [[nodiscard]] const queue& ordinary() const { return ordinary_; }
+  /// The numbers of the *routine* rows: ordinary trims of a stream that has a later trim.
+  [[nodiscard]] const std::set<std::uint64_t>& routine() const { return routine_; }
   [[nodiscard]] bool has_ordinary_through(log_index entry) const;
   [[nodiscard]] bool is_held(std::uint64_t number) const { return hold_counts_.contains(number); }
   /// By the id of the copy.
   [[nodiscard]] const std::map<std::uint64_t, v1::UndoHold>& holds() const { return holds_.all(); }
 
   [[nodiscard]] bool has_rows_of(std::uint64_t stream_id) const;
+  /// The number of the stream's last row below this one.
+  [[nodiscard]] std::optional<std::uint64_t> row_before(std::uint64_t stream_id,
+                                                        std::uint64_t number) const;
+  /// Of the stream's newest run. 0: it is deleted, and not kept.
+  [[nodiscard]] std::uint64_t last_position_of(std::uint64_t stream_id) const;
   /// Null: the stream exists, or is not kept. Valid until the next change.
   [[nodiscard]] const v1::KeptStream* deleted(std::uint64_t stream_id) const;
   /// From where files hold the stream. Nothing: it is deleted, and not kept.
@@ -79,15 +88,19 @@ public:
   [[nodiscard]] record_offset lowest_position() const;
   /// The cluster's `retention_bytes`, without the changes that can be undone. 0: no limit.
   [[nodiscard]] std::uint64_t unchanged_cap_bytes() const;
-  /// An estimate of the entry through which ordinary rows must end to free so much.
+  /// An estimate of the entry through which ordinary rows must end to free so much. For cluster
+  /// versions without choose_removals().
   [[nodiscard]] log_index entry_that_frees(std::uint64_t bytes) const;
 
   void set_undo_ms(std::uint64_t ms) { head_.set_undo_ms(ms); }
   void set_retention(const v1::ClusterRetention& now) { *head_.mutable_retention() = now; }
-  /// Never refuses. Above the limit, the subject with the most rows loses its oldest.
+  /// Never refuses. Above the limit, the oldest routine row ends, or else the oldest of the subject
+  /// with the most rows.
   void add(v1::RemovalRow row);
   void end_through(log_index entry);
   void end_named(const v1::NamedRemovals& named);
+  /// Ends these ordinary rows, and sets `freed_at`.
+  void end_for_space(std::span<const std::uint64_t> numbers);
   /// Ends the rows that `have_lost` records, and the ordinary ones before those.
   void end_lost(const std::function<bool(const v1::RemovalRow&)>& have_lost);
 
@@ -123,6 +136,7 @@ private:
   [[nodiscard]] by_number::const_iterator first_from(std::uint64_t position) const;
   /// Adds the row to all that is derived, or takes it out.
   void index_row(std::uint64_t number, const v1::RemovalRow& row, bool adds);
+  void index_trim(std::uint64_t stream_id, std::uint64_t number, bool adds);
   /// Likewise, for what is derived from the ordinary rows.
   void queue_row(std::uint64_t number, const v1::RemovalRow& row, bool adds);
   /// Counts one more hold of the row, or one less. The row may have ended.
@@ -142,6 +156,7 @@ private:
 
   // Derived from the rows.
   stream_map by_stream_;
+  std::set<std::pair<std::uint64_t, std::uint64_t>> trims_;  // like the keys of by_stream_
   std::set<std::uint64_t> of_cluster_;
   std::map<std::uint64_t, std::uint64_t> floor_counts_;  // of by_stream_, by floor_position
   std::uint64_t gone_count_ = 0;
@@ -150,6 +165,7 @@ private:
   std::set<std::pair<std::uint64_t, std::uint64_t>> sources_;  // and their copies
   // From the ordinary rows.
   queue ordinary_;
+  std::set<std::uint64_t> routine_;
   std::map<std::string, share> shares_;
   std::set<std::pair<std::uint64_t, std::string>> by_weight_;  // of shares_
   std::uint64_t weight_ = 0;

@@ -170,7 +170,7 @@ status compactor::rewrite(dead_search& search, std::size_t first) {
   return {};
 }
 
-void compactor::report(std::uint64_t in_packs, bool copying, log_index unwanted) {
+void compactor::report(std::uint64_t in_packs, bool copying, const unwanted_removals& unwanted) {
   const std::uint64_t in_files = files_.content().round;
   if (files_.is_committed() || in_files < durable_round_) durable_round_ = in_files;
   round_ledger::own_facts own{{std::min(durable_round_, in_packs)}};
@@ -191,7 +191,8 @@ void compactor::report(std::uint64_t in_packs, bool copying, log_index unwanted)
       });
   // Twice the reserve, so that the round begins before appends are refused.
   own.report.needs_room = may_have_dead && store_.space().room_bytes < 2 * store_.reserve_bytes();
-  own.report.ends_through = unwanted;
+  own.report.ends_through = unwanted.through;
+  own.report.space = unwanted.space;
   own.awaited = store_.streams->rounds.awaited_entry();
   own.has_passed = durable_round_ >= own.round;
   if (own.has_passed) {

@@ -8,6 +8,7 @@
 #pragma once
 
 #include "actors/streams/live/dead_search.hpp"
+#include "actors/streams/round_driver.hpp"
 #include "actors/streams/upkeep/bucket_bypass.hpp"
 #include "actors/streams/upkeep/checkpointer.hpp"
 #include "actors/streams/upkeep/cleaner.hpp"
@@ -42,8 +43,7 @@ public:
   [[nodiscard]] bool needs_past() const;
   [[nodiscard]] bool is_idle() const { return !is_behind() && ledger.rests(); }
   /// Tells the members and the round_driver. `in_packs`: the round of the packs that readers see.
-  /// `unwanted`: see undo_room.
-  void report(std::uint64_t in_packs, bool copying, log_index unwanted);
+  void report(std::uint64_t in_packs, bool copying, const unwanted_removals& unwanted);
 
   round_ledger ledger;
 

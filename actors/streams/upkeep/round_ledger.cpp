@@ -45,7 +45,8 @@ void round_ledger::hear_answer(raft::node_id from, std::uint64_t files_round, lo
 
 round_ledger::messages round_ledger::talk(const own_facts& own, std::uint64_t now_ns) {
   const bool repeats = std::min(own.finished, own.report.passed) < own.round ||
-                       own.report.needs_room || own.report.ends_through != log_index{};
+                       own.report.needs_room || own.report.ends_through != log_index{} ||
+                       own.report.space.bytes != 0;
   const bool tells = members_[self_].report != own.report || (repeats && now_ns >= tell_at_ns_);
   if (tells) tell_at_ns_ = now_ns + k_look_again_ns;
   hear(self_, own.report, now_ns);
@@ -96,6 +97,8 @@ round_ledger::messages round_ledger::update(const own_facts& own, std::uint64_t 
     if (!stands_by && now_ns - last.at_ns <= k_round_silence_ns) {
       progress_.needs_room |= last.report.needs_room;
       progress_.ends_through = std::max(progress_.ends_through, last.report.ends_through);
+      if (last.report.space.asked_at > progress_.space.asked_at)
+        progress_.space = last.report.space;
     }
     if (!stands_by) progress_.passed_by[node] = last.report.passed;
     progress_.passed = std::min(progress_.passed, last.report.passed);

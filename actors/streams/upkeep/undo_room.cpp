@@ -1,7 +1,8 @@
 #include "actors/streams/upkeep/undo_room.hpp"
 
 #include "actors/state/stream_state.hpp"
-#include "actors/state/upkeep/removal_table.hpp"
+#include "actors/state/upkeep/history_table.hpp"
+#include "actors/state/upkeep/removal_order.hpp"
 
 namespace cairn::actors {
 
@@ -37,36 +38,68 @@ void undo_room::warn(std::string_view cause) {
               fmt::format("removals become final before undo_ms has passed, because {}", cause));
 }
 
-log_index undo_room::unwanted(bool is_blocked) {
-  constexpr unsigned k_steps_max = 16;
+unwanted_removals undo_room::ask_for(const stream_state& state, std::uint64_t excess) {
+  // The rows' sizes are estimates, so the steps grow.
+  const auto grown = [excess](unsigned steps) {
+    constexpr unsigned k_doublings_max = 15;
+    return excess << std::min(steps, k_doublings_max);
+  };
+  const removal_table& kept = state.kept();
+  if (state.rules() < proto::k_cluster_version_replace)
+    return {kept.entry_that_frees(grown(steps_++))};
+  const std::uint64_t bucket_end = state.history().end();
+  const std::uint64_t routine = choose_removals(kept, bucket_end, excess, true).bytes;
+  // They get a step of their own even if they seem too small, because their estimate may be low.
+  const bool only_routine = routine >= excess || (routine > 0 && routine_steps_ == 0);
+  if (only_routine) {
+    steps_ = 0;
+  } else if (choose_removals(kept, bucket_end, excess, false).numbers.empty()) {
+    return {};
+  }
+  const std::uint64_t bytes = grown(only_routine ? routine_steps_++ : steps_++);
+  return {.space = {state.applied().entry.index, bytes, only_routine}};
+}
+
+unwanted_removals undo_room::unwanted(bool is_blocked) {
   const streams_summary now = store_.streams->summary();
   if (now.rules < proto::k_cluster_version_undo || now.settings.undo_ms == 0) return {};
   const disk_space space = store_.space();
-  const auto has_rows_through = [this](log_index entry) {
-    return store_.streams->with_state([entry](const stream_state& state, const auto&) {
-      return state.kept().has_ordinary_through(entry);
-    });
-  };
-  const bool has_rows = now.kept_removals > 0 && has_rows_through(now.applied.entry.index);
+  const auto [has_ordinary, has_asked_rows, freed_at] =
+      store_.streams->with_state([this](const stream_state& state, const auto&) {
+        const removal_table& kept = state.kept();
+        return std::tuple(!kept.ordinary().empty(), kept.has_ordinary_through(asked_.through),
+                          kept.head().freed_at());
+      });
+  const bool has_rows = now.kept_removals > 0 && has_ordinary;
   if (space.is_short || is_blocked) {
     if (has_rows)
       warn(space.is_short ? "this node's disk is full"
                           : "they hold up a repair or a copy on this node");
-    return log_index(UINT64_MAX);
+    return {log_index(UINT64_MAX)};
   }
-  if (has_rows_through(asked_)) return asked_;
-  // The meter needs a moment to see what the last step has freed.
-  if (std::exchange(asked_, {}) != log_index{}) next_ns_ = store_.now_ns() + 2 * k_look_again_ns;
+  const bool was_freed = std::exchange(freed_at_, freed_at) != freed_at;
+  // A late answer must not end removals after the need has passed.
+  const bool still_wants = asked_.space.bytes != 0 && freed_at <= asked_.space.asked_at.value() &&
+                           has_rows && excess_bytes(space) != 0;
+  if (has_asked_rows || still_wants) return asked_;
+  // The meter needs a moment to see what the last step has freed, also if another member has asked.
+  if (std::exchange(asked_, {}) != unwanted_removals{} || was_freed)
+    next_ns_ = store_.now_ns() + 2 * k_look_again_ns;
   if (store_.now_ns() < next_ns_) return {};
   const std::uint64_t excess = has_rows ? excess_bytes(space) : 0;
-  // The rows' sizes are estimates, so the steps grow.
-  steps_ = excess == 0 ? 0 : std::min(steps_ + 1, k_steps_max);
-  if (steps_ == 0) return {};
-  warn(excess_bytes({}) == excess ? "the cluster's retention_bytes needs their space"
-                                  : "this node's disk is getting full");
-  return asked_ = store_.streams->with_state([&](const stream_state& state, const auto&) {
-    return state.kept().entry_that_frees(excess << (steps_ - 1));
-  });
+  if (excess == 0) {
+    routine_steps_ = steps_ = 0;
+    return {};
+  }
+  asked_ = store_.streams->with_state(
+      [&](const stream_state& state, const auto&) { return ask_for(state, excess); });
+  if (asked_ == unwanted_removals{}) {
+    next_ns_ = store_.now_ns() + 10 * k_look_again_ns;  // it has looked at all rows
+  } else {
+    warn(excess_bytes({}) == excess ? "the cluster's retention_bytes needs their space"
+                                    : "this node's disk is getting full");
+  }
+  return asked_;
 }
 
 }  // namespace cairn::actors

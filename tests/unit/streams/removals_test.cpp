@@ -5,93 +5,9 @@
 #include "tests/support/keyed_writes.hpp"
 #include "tests/unit/streams/checked_state.hpp"
 #include "tests/unit/streams/modelled_stream.hpp"
+#include "tests/unit/streams/undoing_state.hpp"
 
 namespace cairn::testing::removals_test {
-
-namespace op = proto::op;
-constexpr unix_ms k_hour_ms = 3'600'000;
-
-std::string patch_of(std::string_view setting, std::uint64_t value) {
-  return proto::encode_patch({{setting_number(setting).value_or(0), value}});
-}
-
-std::string ending(log_index through) {
-  v1::RemovalControl c;
-  c.set_ends_through(through.value());
-  return c.SerializeAsString();
-}
-
-raft::entry control_after(const actors::applied_point& at, std::string removals,
-                          record_offset begin = {}, std::uint64_t rules = 0) {
-  return {.index = at.entry.index.next(),
-          .term = term_id(1),
-          .kind = raft::entry_kind::control,
-          .base_offset = at.next_position,
-          .timestamp_ms = at.timestamp_ms,
-          .payload = actors::encode_control({begin, at.timestamp_ms, rules, std::move(removals)})};
-}
-
-struct undoing : checked_state {
-  explicit undoing(std::uint64_t rules = proto::k_cluster_version_undo) {
-    apply(control_after({}, {}, {}, rules));
-    lead(now_ms, 0);
-  }
-  void submit(const proto::command& c) {
-    for (actors::stream_state* state : {&plain, loaded.get(), &sliced})
-      state->kept().set_rows_max(4);
-    REQUIRE(write({c}).code == errc::none);
-  }
-  void lead(unix_ms wall_ms, unix_ms monotonic_ms, log_index unwanted = {}) {
-    driver.watch(plain, settings.values, static_cast<std::uint64_t>(monotonic_ms) * 1'000'000);
-    apply(control_after(plain.applied(),
-                        driver.control(plain, settings, {{wall_ms, wall_ms}, true}, unwanted)));
-  }
-  /// Both clocks move on.
-  void wait(unix_ms ms) {
-    lead(now_ms, waited_ms);
-    now_ms += ms;
-    lead(now_ms, waited_ms += ms);
-  }
-  /// The mark of an undo of the stream's next removal, if that comes at once.
-  [[nodiscard]] proto::undo_mark next_removal_of(std::string_view name) const {
-    return {plain.applied().next_position.value(), plain.find(name)->id};
-  }
-  void restore(proto::restore_step step, const std::string& name, std::uint64_t id,
-               std::vector<cursor_info> cursors) {
-    proto::saved_stream s;
-    s.name = name;
-    s.id = id;
-    s.cursors = std::move(cursors);
-    const std::string page = proto::encode_page({.step = step, .streams = {s}});
-    submit({.what = op::restore{as_byte_span(page), 1}});
-  }
-  void begin_undo(const std::string& copy, const proto::undo_mark& mark) {
-    restore(proto::restore_step::open, copy, 0, {{mark.text(), {}}});
-  }
-  void finish_undo(const std::string& copy) {
-    restore(proto::restore_step::finish, copy, plain.find(copy)->id, {});
-  }
-  /// Deletes a new stream with one record.
-  proto::undo_mark lose(std::string_view name) {
-    submit(append_of("r", name));
-    const proto::undo_mark mark = next_removal_of(name);
-    submit({name, op::remove{}});
-    return mark;
-  }
-  /// For each run of records: L if it is live, k if it is kept, else a dot.
-  [[nodiscard]] std::string fates() const {
-    const actors::liveness live(*loaded);
-    std::string all;
-    for (const storage::run& r : runs) {
-      if (r.stream != storage::k_event_stream) all += live.of(r) ? 'L' : live.kept(r) ? 'k' : '.';
-    }
-    return all;
-  }
-
-  actors::removal_driver driver;
-  settings_report settings;
-  unix_ms waited_ms = 0;
-};
 
 TEST_CASE("removals: each row keeps what it has removed, until both clocks say that it is old") {
   undoing s;
@@ -110,6 +26,16 @@ TEST_CASE("removals: each row keeps what it has removed, until both clocks say t
   CHECK(s.fates() == ".kkL");
   s.lead(s.now_ms + k_hour_ms + 1000, 2 * k_hour_ms);
   CHECK(s.fates() == "...L");
+}
+
+TEST_CASE("removals: the deletion of a stream without live records is one, from its version on") {
+  for (const auto rules :
+       {proto::k_cluster_version_fetch_codecs, proto::k_cluster_version_replace}) {
+    undoing s(rules);
+    s.submit({"empty", op::create{}});
+    s.submit({"empty", op::remove{}});
+    CHECK(s.plain.kept().listed_count() == (rules == proto::k_cluster_version_replace ? 1 : 0));
+  }
 }
 
 TEST_CASE("removals: a round stops at an open record that a trim has passed") {
@@ -214,7 +140,8 @@ TEST_CASE("removals: an undo holds nothing before its cluster version") {
 TEST_CASE("removals: an undo that begins while the end of its row is on the way keeps it") {
   undoing s(proto::k_cluster_version_one_history);
   const proto::undo_mark mark = s.lose("a");
-  const std::string end = s.driver.control(s.plain, s.settings, {{}, true}, log_index(UINT64_MAX));
+  const std::string end =
+      s.driver.control(s.plain, s.settings, {{}, true}, {log_index(UINT64_MAX)});
   s.begin_undo("copy", mark);
   s.apply(control_after(s.plain.applied(), end));
   CHECK(s.fates() == "k");
@@ -277,7 +204,7 @@ TEST_CASE("removals: a full follower foresees that an undo holds a row") {
     return newest == log_index{};
   };
   const auto order = [&s] {
-    return s.driver.control(s.plain, s.settings, {{}, true}, log_index(UINT64_MAX));
+    return s.driver.control(s.plain, s.settings, {{}, true}, {log_index(UINT64_MAX)});
   };
   const std::string early = order();
   CHECK(ends_all(early));

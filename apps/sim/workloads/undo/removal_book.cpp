@@ -60,6 +60,7 @@ void removal_book::apply(const raft::entry& e) {
     new_[one.row->position()] = &one;
   }
   follow_stalled_undo();
+  const bool frees_space = state_.kept().head().freed_at() == e.index.value();
   bool has_older = false;
   for (auto it = all_.lower_bound(oldest_); it != all_.end(); ++it) {
     removal& one = it->second;
@@ -69,7 +70,7 @@ void removal_book::apply(const raft::entry& e) {
       one.may_be_passed |= state_.kept().is_held(it->first) || row->second->renewed_index() != 0;
       has_older |= !one.may_be_passed;
     } else if (!one.has_ended) {
-      if (has_older) fail_("a removal ends before an older one");
+      if (has_older && !frees_space) fail_("a removal ends before an older one");
       end(one);
     }
   }
