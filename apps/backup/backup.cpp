@@ -4,6 +4,7 @@
 #include "apps/backup/backup.hpp"
 
 #include "apps/backup/journal_copy.hpp"
+#include "apps/backup/waste.hpp"
 #include "proto/lost_records.hpp"
 #include "storage/base/topic.hpp"
 
@@ -16,8 +17,6 @@ namespace {
 
 constexpr int k_rounds_max = 10;
 constexpr std::uint64_t k_parcel_bytes = 2 * proto::k_page_bytes;
-/// Dead records cause a full backup only above this size.
-constexpr std::uint64_t k_waste_bytes = 16 * 1024 * 1024;
 
 error other_history() {
   return {errc::invalid_argument,
@@ -114,11 +113,9 @@ private:
     });
     const status same = check_history(last.records, last.log_ms);
     if (!same && same.code() != errc::corruption && same.code() != errc::not_found) return same;
-    // 32 bytes are for the header of a run, which may have only one record.
-    const bool wasteful =
-        use_ == history_use::all &&
-        total_bytes(last.records) > 2 * last.live_bytes + 32 * last.record_count + k_waste_bytes;
-    if (full || wasteful || !known || !same || !check_present(last, *objects)) {
+    const auto wasteful = full || use_ != history_use::all ? false : is_wasteful(cluster_, last);
+    if (!wasteful) return wasteful.error();
+    if (full || *wasteful || !known || !same || !check_present(last, *objects)) {
       start_over();
       book_.start_over();
     } else {

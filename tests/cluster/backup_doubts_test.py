@@ -33,6 +33,8 @@ class Doubts(BackupCase):
         api.call("DELETE", path("gone"), status=204)
         after = points_after(api)
         api.append("kept", 3)
+        api.call("PATCH", "/v1/settings", {"undo_ms": 0}, 200)
+        wait_until(lambda: not api.get("/v1/removals")["removals"], 60, "the deletion is final")
         for _ in range(2):  # the second is a full one
             self.cairn("backup", self.target)
         self.cairn("backup", "prune", self.target, "--keep", 1)

@@ -102,6 +102,18 @@ class OneNode(UndoCase):
         self.assertEqual((self.state("queue"), cursors(self.api, "queue")), (before, {"c": 3}))
         self.assertEqual(self.api.append("queue", 4)["offset"], 3)
 
+    def test_backups_beside_a_trimmed_queue_copy_only_what_is_new(self):
+        self.begin()
+        for number in range(1, 5):
+            fill(self.api, "queue", 20)
+            self.cairn("streams", "trim", "queue", "--before", 40 * number - 2)
+            self.assertIn("copied 19.1 MiB", self.said("backup", self.target))
+        self.cairn("settings", "set", "undo_ms", 0)
+        wait_until(lambda: not self.removals(), PATIENCE_S, "the trims are final")
+        self.cairn("backup", self.target)
+        newest = json.loads(self.cairn("backup", "list", self.target, "-o", "json").stdout)["backups"][-1]
+        self.assertLess(newest["restore_bytes"], 2e6)
+
     def test_a_stream_that_expired_by_a_new_setting_gets_its_old_one(self):
         self.begin()
         self.api.call("PUT", "/v1/stream/a", [1, 2], 201)

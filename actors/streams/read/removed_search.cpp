@@ -154,6 +154,7 @@ private:
           named.set_name(s.name());
           named.set_trimmed_to(s.trimmed_to());
           named.set_next_offset(s.next_offset());
+          found.set_kept_bytes(found.kept_bytes() + bytes_removed_from(s));
         }
         bytes_ += brief.ByteSizeLong();
       }
