@@ -10,13 +10,18 @@ namespace cairn::proto {
 /// Places in the list of consumers. Each answer names the next place.
 inline constexpr std::string_view k_consumers_start = "start";
 inline constexpr std::string_view k_consumers_without_ranges = "names";
+/// Asks for a v1::SavedCluster instead.
+inline constexpr std::string_view k_consumers_cluster = "cluster";
 
 /// One restore command has no more ranges, so that applying it is quick.
 inline constexpr int k_import_ranges_max = 2048;
 
-/// Adds a message to a page without records, as a run. Releases without consumers ignore that.
+/// Adds a message to the only run of a page without records. Releases without consumers ignore
+/// that.
 inline void attach(backup_page& to, const google::protobuf::MessageLite& message) {
-  to.runs.push_back({.bytes = shared_bytes::from(message.SerializeAsString())});
+  std::string bytes(to.runs.empty() ? "" : to.runs[0].bytes.text());
+  message.AppendToString(&bytes);
+  to.runs.assign(1, {.bytes = shared_bytes::from(std::move(bytes))});
 }
 
 [[nodiscard]] inline bool has_attachment(const backup_page& page) {

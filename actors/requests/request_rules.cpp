@@ -3,6 +3,7 @@
 #include "actors/state/kafka/transaction_rules.hpp"
 #include "actors/state/stream_state.hpp"
 #include "actors/streams/applied_streams.hpp"
+#include "proto/access.hpp"
 #include "proto/backup_page.hpp"
 #include "proto/cluster_version.hpp"
 #include "proto/record_codec.hpp"
@@ -177,6 +178,10 @@ status request_rules::check_features(const proto::command& c) {
         return require(proto::k_cluster_version_redelivery, feature);
     }
   }
+  if (const auto* const access = c.as<proto::op::access>();
+      access != nullptr && !has_version(proto::k_cluster_version_replace) &&
+      parse_command<v1::AccessCommand>(access->body).has_restore())
+    return require(proto::k_cluster_version_replace, "restoring rules and tokens");
   // Some fields of an append came with later kinds of commands.
   proto::command_traits needs = c.traits();
   if (!c.acks.empty()) needs = proto::command{.what = proto::op::consumer{}}.traits();

@@ -41,8 +41,12 @@ append_outcome apply_write(state_tables& state, const write_step& at) {
   if (const auto* call = c.as<op::compaction>()) return apply_compaction(state, call->body);
   if (const auto* call = c.as<op::patch_settings>()) return patch_settings(state, call->body, at);
   if (c.is<op::restore>()) return import_page(state, at);
-  if (const auto* call = c.as<op::access>())
-    return state.access.apply(call->body, at.entry.timestamp_ms, at.position);
+  if (const auto* call = c.as<op::access>()) {
+    std::function<bool()> is_used;
+    if (state.rules() >= proto::k_cluster_version_replace)
+      is_used = [&state] { return state.streams.is_used(); };
+    return state.access.apply(call->body, at.entry.timestamp_ms, at.position, is_used);
+  }
   if (c.is<op::remove_topic>()) return remove_topic(state, c, at);
   if (const auto* call = c.as<op::quota>()) return state.quotas.apply(call->body, at.position);
   if (c.is<op::set_defaults>()) return set_defaults(state, c);

@@ -4,6 +4,7 @@
 #include "apps/backup/backup.hpp"
 
 #include "apps/backup/journal_copy.hpp"
+#include "apps/backup/saved_cluster.hpp"
 #include "apps/backup/waste.hpp"
 #include "proto/lost_records.hpp"
 #include "storage/base/topic.hpp"
@@ -460,6 +461,10 @@ private:
   status write_streams() {
     const auto is_ours = [this](std::uint64_t id) { return trails_.contains(id); };
     if (auto kept = made_.prefix.empty() ? status() : journal_.keep(is_ours); !kept) return kept;
+    // Read last, so that it has the latest revocations.
+    const auto around = made_.prefix.empty() ? read_cluster(cluster_) : v1::SavedCluster();
+    if (!around) return around.error();
+    made_.has_cluster = around->has_rows();
     for (const shared_bytes& list : lists_) {
       proto::backup_page page = *proto::decode_page(list);
       std::erase_if(page.streams, [this](const auto& s) { return trails_[s.id].deleted; });
@@ -476,7 +481,10 @@ private:
       made_.has_gaps |= page.is_later();
       if (auto current = journal_.update(page); !current) return current;
       if (auto noted = note_kafka(page); !noted) return noted;
-      if (&list == &lists_.back()) journal_.move_to(page);
+      if (&list == &lists_.back()) {
+        journal_.move_to(page);
+        save_cluster(*around, page);
+      }
       const auto written = write_parcel(to_, made_, page, true);
       if (!written) return written.error();
       made_.streams.push_back(*written);

@@ -75,6 +75,7 @@ struct taken_backup : manifest {
   consumer_names partial;  ///< left out, because they also read streams without the prefix
   kafka_names kafka;
   bool has_old_offsets = false;  ///< no journal has shown the commits during its list
+  bool has_cluster = false;      ///< see saved_cluster.hpp
   std::string warning;           ///< set if it has gone on without the bucket of the history
 };
 

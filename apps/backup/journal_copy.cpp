@@ -57,10 +57,7 @@ status journal_copy::keep(const std::function<bool(std::uint64_t)>& stream) {
 }
 
 void journal_copy::move_to(proto::backup_page& page) {
-  if (!journal_.has_head()) return;
-  std::string bytes(page.runs.empty() ? "" : page.runs[0].bytes.text());
-  std::exchange(journal_, {}).AppendToString(&bytes);
-  page.runs.assign(1, {.bytes = shared_bytes::from(std::move(bytes))});
+  if (journal_.has_head()) proto::attach(page, std::exchange(journal_, {}));
 }
 
 }  // namespace cairn::backup

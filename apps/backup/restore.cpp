@@ -59,6 +59,7 @@ public:
     status done =
         options_.dry_run ? status() : cluster_.write(proto::encode_page({restore_step::cluster}));
     if (done) done = look();
+    if (done && options_.check_cluster) done = options_.check_cluster(mark_, resumes_);
     if (done) done = leave_out_existing();
     if (done) leave_out_partial_topics();
     if (done && !options_.dry_run) done = check_times();
@@ -69,6 +70,7 @@ public:
     if (done && options_.check_room) done = check_room(from);
     if (done && options_.before_writing) done = announce();
     if (done) done = options_.dry_run ? add_consumers() : write(from);
+    if (done && options_.dry_run && options_.before_finishing) done = options_.before_finishing();
     if (!done) return done.error();
     for (const auto& [id, s] : plan_.streams) {
       summary_.streams.insert(s.name);
@@ -105,7 +107,7 @@ private:
     if (is_undo()) return "The same command resumes it. To give up, delete them.";
     if (code != errc::corruption || plan_.read_records) return "The same command resumes it.";
     return "If the backup is damaged, delete them, find a good one with 'cairn backup verify "
-           "--all', and use --backup.";
+           "--all', and use --backup. With --replace, use a new cluster.";
   }
 
   status check_room(const run_source& from) {
@@ -148,6 +150,7 @@ private:
     if (done) done = compare(from, first_position);
     if (done) done = add_consumers();  // while the marks make a repeated restore resume
     if (done) done = add_offsets();    // likewise
+    if (done && options_.before_finishing) done = options_.before_finishing();
     if (done) done = finish();
     if (!done)
       return error{

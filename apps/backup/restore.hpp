@@ -95,6 +95,9 @@ struct restore_options {
   bool clamp_times = false;   ///< times in the future become the time of the restore
   bool no_consumers = false;  ///< restores no subscriptions or cursors on the log
   bool dry_run = false;       ///< changes nothing, and only fills the summary
+  /// The first check, with the name of this restore. `resumes`: it has opened streams before. An
+  /// error ends the restore.
+  std::function<status(const std::string& mark, bool resumes)> check_cluster{};
   /// Called before the first change, with the cluster's consumers that will get the records as new
   /// ones. An error ends the restore.
   std::function<status(const consumer_names&)> before_writing{};
@@ -102,6 +105,8 @@ struct restore_options {
   // records, possibly on another thread.
   std::function<status(copy_size&)> check_room{};
   std::function<status(const copy_size&)> recheck_room{};
+  /// Called when all else is restored, while the same call would still resume.
+  std::function<status()> before_finishing{};
 };
 
 struct consumer_summary {

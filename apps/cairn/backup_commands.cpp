@@ -3,6 +3,7 @@
 #include "apps/cairn/backup_link.hpp"
 #include "apps/cairn/backup_names.hpp"
 #include "apps/cairn/choice.hpp"
+#include "apps/cairn/cluster_restore.hpp"
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/name_advice.hpp"
 #include "apps/cairn/numbers.hpp"
@@ -10,6 +11,7 @@
 #include "apps/cairn/read_start.hpp"
 #include "apps/cairn/removal.hpp"
 #include "apps/cairn/room_check.hpp"
+#include "apps/cairn/visible_text.hpp"
 #include "net/text/rfc3339.hpp"
 #include "storage/base/text.hpp"
 
@@ -30,6 +32,7 @@ struct backup_flags : backup::restore_options {
   bool all = false;
   bool accept_gaps = false;
   bool force = false;
+  bool replaces = false;
   bool confirmed = false;
   backup::keep_rule keep;
   backup::restore_point point;
@@ -100,11 +103,7 @@ public:
       warn(
           "the offsets of groups may be older than their transactions; finish the upgrade, and "
           "take another backup");
-    if (const auto kinds = link_.unsaved_kinds(); !kinds.empty())
-      warn(fmt::format(
-          "the cluster has {}. Backups have no rules, tokens or quotas: save the output of 'cairn "
-          "auth list' and 'cairn quotas', and issue new tokens after a restore",
-          fmt::join(kinds, " and ")));
+    if (!made->has_cluster) warn_of_unsaved_kinds();
     warn_if_ahead(*made);
     if (flags_.target != "-") print_json(json_of_backup(*made));
     return {};
@@ -195,6 +194,14 @@ public:
       if (!names.empty()) warn(repeats_text(names));
       return status();
     };
+    cluster_restore around(
+        link_, cluster_, flags_.history ? nullptr : target_.get(), flags_.replaces,
+        [this](const std::string& line) { say(line); },
+        [this](const std::string& line) {
+          bar_.clear();
+          print_visibly(stderr, fmt::format("warning: {}\n", line));
+        });
+    around.take_part(options);
     room_check room(global_, [this](const std::string& line) { warn(line); });
     room.guard_restore(options, cluster_, flags_.force);
     const auto done = backup::restore(cluster_, *target_, *std::move(plan), options, pace_);
@@ -367,6 +374,14 @@ private:
           last->stream, utc_text(last->time_ms), last->position, utc_text(last->time_ms - 1)));
   }
 
+  void warn_of_unsaved_kinds() {
+    if (const auto kinds = link_.unsaved_kinds(); !kinds.empty())
+      warn(fmt::format("the cluster has {}, but this backup has no rules, tokens or quotas: {}",
+                       fmt::join(kinds, " and "),
+                       flags_.prefix.empty() ? "upgrade all nodes, and take another"
+                                             : "only one without --prefix saves them"));
+  }
+
   void warn_if_unsaved(const backup::restore_plan& plan) {
     if (plan.unsaved_consumers > 0)
       warn(fmt::format(
@@ -496,6 +511,8 @@ void add_restore_flags(CLI::App& command, backup_flags& flags) {
   command.add_option_function<std::string>(
       "--as", [&flags](const std::string& word) { flags.as = word; },
       "Replace the prefix with this in the restored names");
+  command.add_flag("--replace", flags.replaces,
+                   "The old cluster is gone: also restore its rules, tokens, quotas and settings");
   command.add_flag("--skip-existing", flags.skip_existing,
                    "Skip streams that already exist, and restore the others");
   command.add_flag("--no-retention", flags.no_retention,
@@ -562,7 +579,7 @@ void add_backup_commands(CLI::App& app, const global_options& global, int& code)
   restore->footer(
       "The same command resumes an interrupted restore. Set --rate if the cluster is in "
       "use.\n\nExamples:\n"
-      "  cairn restore /var/backups/cairn\n"
+      "  cairn restore /var/backups/cairn --replace\n"
       "  cairn restore --history s3://history/cairn\n"
       "  cairn restore /var/backups/cairn --prefix orders/ --as old/ --time "
       "2026-12-24T18:00:00Z\n");

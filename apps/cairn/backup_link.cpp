@@ -40,6 +40,18 @@ result<net::http_answer> backup_link::ask(net::cluster_call call) {
   return answer;
 }
 
+result<std::string> backup_link::send(std::string_view method, const std::string& target,
+                                      std::string_view body, std::string_view type) {
+  auto answer = ask({{method, target, {}, type, body}, net::node_choice::leader});
+  if (!answer) return answer.error();
+  return std::move(answer->body);
+}
+
+int backup_link::refusal() const {
+  const auto& refused = link_->failure().refused;
+  return refused ? static_cast<int>(refused->status) : 0;
+}
+
 result<shared_bytes> backup_link::read(const read_request& request) {
   std::string url;
   if (const auto* const runs = request.as<saved_runs_query>()) {

@@ -21,9 +21,15 @@ public:
   /// True if the leader's --history-target is this place, which has the history of the cluster
   /// `owner`. @pre connect() has succeeded.
   result<bool> keeps_history_in(const std::string& place, const std::string& owner);
-  /// Which of rules, tokens and quotas the cluster has, as far as it tells. No backup has those.
+  /// Which of rules, tokens and quotas the cluster has, as far as it tells.
   /// @pre connect() has succeeded.
   std::vector<std::string_view> unsaved_kinds();
+  /// Sends a request that may be repeated to the leader, and returns the body of its answer.
+  /// @pre connect() has succeeded.
+  result<std::string> send(std::string_view method, const std::string& target,
+                           std::string_view body, std::string_view type = "application/json");
+  /// The HTTP status with which a node has refused the last request that failed. 0: none has.
+  [[nodiscard]] int refusal() const;
 
 private:
   struct history_view {

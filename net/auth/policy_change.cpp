@@ -1,6 +1,7 @@
 #include "net/auth/policy_change.hpp"
 
 #include "net/auth/issued_token.hpp"
+#include "net/text/scan.hpp"
 #include "storage/base/invalid.hpp"
 
 #include <algorithm>
@@ -82,6 +83,54 @@ result<v1::PolicyPatch> check_policy_patch(const v1::PolicyPatch& asked, const s
     return checked;
   return invalid("{}: this would leave no owner; first give another subject all five actions on **",
                  remove->empty() ? "add" : "remove");
+}
+
+status check_access_restore(const v1::AccessRestore& asked) {
+  if (asked.mark().empty() || !asked.patch().remove().empty() || asked.patch().has_expected())
+    return invalid("the body is not the rules and tokens of a backup");
+  // Like stored rules, these stay valid when later programs refuse more.
+  const auto is_control = [](unsigned char c) { return c < ' ' || c == 0x7f; };
+  for (int i = 0; i < asked.patch().add_size(); ++i) {
+    const std::string& rule = asked.patch().add(i);
+    if (has_secret(rule) || !is_utf8(rule) || std::ranges::any_of(rule, is_control) ||
+        !read_spelled_rule(rule))
+      return invalid("rules[{}]: this is not a rule", i);
+  }
+  for (int i = 0; i < asked.tokens_size(); ++i) {
+    const v1::IssuedToken& token = asked.tokens(i);
+    const std::string texts =
+        fmt::format("{} {} {} {}", token.id(), token.subject(), token.note(), token.created_by());
+    if (!proto::is_whole_token(token) || !is_subject_name(token.subject()) || has_secret(texts) ||
+        !is_utf8(token.subject()) || token.expires_ms() < token.created_ms() ||
+        token.expires_ms() - token.created_ms() > std::int64_t{proto::k_token_lifetime_ms_max})
+      return invalid("tokens[{}]: this is not an issued token", i);
+  }
+  return {};
+}
+
+result<std::set<std::string>> owners_added_by(const v1::AccessRestore& checked, const policy& file,
+                                              const stored_rules& now) {
+  std::set<std::string> lines(now.lines.begin(), now.lines.end());
+  lines.insert(checked.patch().add().begin(), checked.patch().add().end());
+  const rule_lines merged(lines.begin(), lines.end());
+  const auto before = file.with_cluster(now.lines);
+  const auto after = before ? file.with_cluster(merged) : before;
+  if (!after) return after.error();
+  if (!has_owner(file, {file.file_rules(), now.lines}) &&
+      !has_owner(*after, {file.file_rules(), merged}))
+    return invalid("rules: they would leave no owner; first name one in the policy file");
+  std::set<std::string_view> names = after->names();
+  names.emplace();
+  std::set<std::string> owners;
+  for (const std::string_view name : names) {
+    const std::string subject(name);
+    if (after->rights_of(subject).is_owner() && !before->rights_of(subject).is_owner())
+      owners.emplace(name.empty() ? k_every_subject : name);
+  }
+  for (const v1::IssuedToken& token : checked.tokens()) {
+    if (after->rights_of(token.subject()).is_owner()) owners.insert(token.subject());
+  }
+  return owners;
 }
 
 status check_token_issue(const v1::TokenIssue& asked) {

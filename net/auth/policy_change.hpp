@@ -16,6 +16,15 @@ namespace cairn::net {
                                                          const policy& file,
                                                          const stored_rules& now);
 
+/// Checks the rules and tokens of a backup, as far as that needs no policy.
+[[nodiscard]] status check_access_restore(const v1::AccessRestore& asked);
+/// The subjects and groups that `checked` makes owners, and the owners for which it has a token.
+/// k_every_subject stands for those that no rule names. Refuses rules that leave no owner.
+/// @pre check_access_restore() has passed.
+[[nodiscard]] result<std::set<std::string>> owners_added_by(const v1::AccessRestore& checked,
+                                                            const policy& file,
+                                                            const stored_rules& now);
+
 /// Checks the subject, the note and the lifetime.
 [[nodiscard]] status check_token_issue(const v1::TokenIssue& asked);
 

@@ -103,6 +103,7 @@ struct request_parameters {
   std::optional<record_offset> readable_end;
   bool has_prefix = false;  ///< a read of the log names one
   bool lists_segments = true;
+  bool dry_run = false;
   consumer_page consumers;
   content_class content;
   std::optional<proto::append_identity> identity;

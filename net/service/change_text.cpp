@@ -138,10 +138,12 @@ std::string of_access(const v1::AccessCommand& c) {
                        named("subject", token.subject()), c.issue().lifetime_ms(),
                        named("note", token.note()));
   }
-  std::string out = "policy";
-  for (const std::string& rule : c.patch().add())
+  const v1::PolicyPatch& patch = c.has_restore() ? c.restore().patch() : c.patch();
+  std::string out =
+      c.has_restore() ? fmt::format("restore tokens={}", c.restore().tokens_size()) : "policy";
+  for (const std::string& rule : patch.add())
     out += named("add", rule);
-  for (const std::string& rule : c.patch().remove())
+  for (const std::string& rule : patch.remove())
     out += named("remove", rule);
   return out;
 }

@@ -272,7 +272,7 @@ class AllFeatures(Case):
         for node in self.nodes:
             self.assertEqual(node.stop(), 0, node.output())
         with Node(self.dir / "restored").start() as restored:
-            done = cairn("-s", restored.url, "restore", self.backups, env=self.env)
+            done = cairn("-s", restored.url, "restore", self.backups, "--replace", env=self.env)
             self.assertEqual(done.returncode, 0, done.stderr)
             self.assertEqual(self.records_of(restored), sent)
             self.wait_compacted(restored)

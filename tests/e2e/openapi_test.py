@@ -52,6 +52,7 @@ def ask_the_rest(api):
     api.call("DELETE", path("table"), status=204)
     api.call("POST", "/v1/log/history/discard", {"unknown": 0})
     api.http.request("POST", "/v1/restore", {}, EMPTY_RESTORE)
+    api.http.request("POST", "/v1/restore/access?dry_run=true", {}, b"\x0a\x01m")
     api.http.get("/v1/log/records?from=0", NDJSON)
     script = re.search(r'([-\w]+\.js)"', api.http.get("/ui/").body.decode())[1]
     for target in ("/ui", f"/ui/{script}", "/v1/backup/streams", "/v1/backup/records?from=0&to=1", "/v1/backup/removed",

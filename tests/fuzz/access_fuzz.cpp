@@ -1,5 +1,5 @@
 // The same bytes as the body of a change of rules or of a quota, as a request for a token, as an
-// issued token, and as commands for the table.
+// issued token, as the access of a backup, and as commands for the table.
 #include "actors/state/streams/access_table.hpp"
 #include "net/auth/issued_token.hpp"
 #include "net/auth/policy_change.hpp"
@@ -32,6 +32,22 @@ void try_issue(std::string_view text, actors::access_table& table) {
   CAIRN_CHECK(code == errc::none, "applying refuses an accepted token");
 }
 
+void try_restore(std::string_view text) {
+  static const auto file = net::policy::parse("p, ada, **, read\n");
+  v1::AccessCommand c;
+  if (!c.mutable_restore()->ParseFromString(std::string(text)) ||
+      !net::check_access_restore(c.restore()))
+    return;
+  static_cast<void>(net::owners_added_by(c.restore(), *file, {}));
+  actors::table_list tables;
+  actors::access_table table(tables);
+  if (table.apply(c.SerializeAsString(), 1, 0, [] { return false; }).code != errc::none) return;
+  std::vector<std::string> rules;
+  for (const auto& [rule, row] : table.rules())
+    rules.push_back(rule);
+  CAIRN_CHECK(file->with_cluster(rules).ok(), "nodes could not use a restored rule");
+}
+
 void try_secrets(std::string_view text) {
   const std::string secret(64, 'e');
   const std::string token = "cairn_" + std::string(24, '1') + '_' + secret;
@@ -47,7 +63,8 @@ void try_commands(std::string_view text, actors::access_table& table) {
     const std::string_view body = from.text();
     const std::uint64_t epoch = table.epoch();
     static_cast<void>(table.use_of(body, position));
-    const errc code = table.apply(body, static_cast<unix_ms>(position), position).code;
+    const auto is_used = [position] { return position % 2 == 0; };
+    const errc code = table.apply(body, static_cast<unix_ms>(position), position, is_used).code;
     CAIRN_CHECK(code == errc::none || table.epoch() == epoch, "a refused command has an effect");
   }
 }
@@ -64,6 +81,7 @@ extern "C" int access_fuzz(const std::uint8_t* data, std::size_t size) {
   static_cast<void>(cairn::net::parse_group_reset(text));
   try_patch(text);
   try_issue(text, table);
+  try_restore(text);
   try_secrets(text);
   try_commands(text, table);
   return 0;

@@ -82,7 +82,7 @@ ROUTES = {
               "GET /v1/removals", "PATCH /v1/quotas", "GET /v1/usage", f"POST {LOG}/leader"],
     "read append manage observe admin all": ["GET /v1/policy", ("PATCH /v1/policy", {}), "GET /v1/tokens",
                                              ("POST /v1/tokens", {"subject": "nobody"}), "DELETE /v1/tokens/{id}",
-                                             "GET /v1/holdings?subjects=nobody"],
+                                             "GET /v1/holdings?subjects=nobody", "POST /v1/restore/access"],
     "admin all": ["GET /v1/backup/streams", "GET /v1/backup/records", "GET /v1/backup/removed", "POST /v1/restore"],
 }
 

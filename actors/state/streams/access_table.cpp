@@ -11,7 +11,7 @@ constexpr std::uint64_t k_access_streak_bytes_max = std::uint64_t{16} << 10U;
 constexpr std::uint64_t k_access_headers_bytes = 128;
 
 bool is_restriction(std::string_view rule) {
-  return rule.starts_with("r, ") || (rule.starts_with("p, ") && rule.ends_with(", deny"));
+  return proto::is_revocation(rule) || (rule.starts_with("p, ") && rule.ends_with(", deny"));
 }
 
 /// A group may have a deny.
@@ -20,11 +20,7 @@ bool may_restrict(std::string_view rule) {
 }
 
 bool is_valid_issue(const v1::TokenIssue& wanted) {
-  const v1::IssuedToken& t = wanted.token();
-  return !t.id().empty() && !t.subject().empty() && t.hash().size() == proto::k_token_hash_bytes &&
-         std::max({t.id().size(), t.subject().size(), t.note().size(), t.created_by().size()}) <=
-             proto::k_token_text_bytes_max &&
-         t.created_ms() >= 0 && t.created_ms() < INT64_MAX / 2 && wanted.lifetime_ms() > 0 &&
+  return proto::is_whole_token(wanted.token()) && wanted.lifetime_ms() > 0 &&
          wanted.lifetime_ms() <= proto::k_token_lifetime_ms_max;
 }
 
@@ -46,8 +42,8 @@ std::uint64_t access_table::next_row() {
   return head().last_row();
 }
 
-append_outcome access_table::apply(std::string_view body, unix_ms entry_ms,
-                                   std::uint64_t position) {
+append_outcome access_table::apply(std::string_view body, unix_ms entry_ms, std::uint64_t position,
+                                   const std::function<bool()>& is_used) {
   v1::AccessRow& row = head_.edit_or_add(0);
   row.set_streak_bytes(streak_with(body, position));
   row.set_streak_end(position + 1);
@@ -55,6 +51,7 @@ append_outcome access_table::apply(std::string_view body, unix_ms entry_ms,
   c.DiscardUnknownFields();
   if (c.has_patch()) return patch(c.patch());
   if (c.has_issue() && is_valid_issue(c.issue())) return issue(c.issue(), entry_ms);
+  if (c.has_restore() && is_used) return add_saved(c.restore(), is_used);
   if (!c.has_revoke())
     return {.code = errc::invalid_argument, .detail = "malformed change of rules or tokens"};
   if (!drop_token(c.revoke()))
@@ -135,6 +132,35 @@ append_outcome access_table::issue(const v1::TokenIssue& wanted, unix_ms entry_m
   v1::AccessAnswer answer;
   answer.set_expires_ms(made.expires_ms());
   return {.answer = answer.SerializeAsString()};
+}
+
+append_outcome access_table::add_saved(const v1::AccessRestore& wanted,
+                                       const std::function<bool()>& is_used) {
+  if (wanted.mark().empty() || wanted.mark().size() > proto::k_token_text_bytes_max ||
+      !std::ranges::all_of(wanted.tokens(), proto::is_whole_token))
+    return {.code = errc::invalid_argument, .detail = "malformed rules or tokens of a backup"};
+  // Otherwise it would bring back what was revoked since the first attempt.
+  if (wanted.mark() == restore_mark()) return {};
+  if (is_used())
+    return {.code = errc::already_exists,
+            .detail = "the cluster has had a record, a deletion or a restore"};
+  std::map<std::string_view, const v1::IssuedToken*> added;
+  for (const v1::IssuedToken& one : wanted.tokens()) {
+    if (!tokens_.contains(one.id())) added.emplace(one.id(), &one);
+  }
+  if (const std::size_t count = tokens_.size() + added.size(); count > proto::k_issued_tokens_max) {
+    return {.code = errc::limit_reached,
+            .detail = fmt::format("the cluster would have {} tokens; the limit is {}", count,
+                                  proto::k_issued_tokens_max)};
+  }
+  append_outcome patched = patch(wanted.patch());
+  if (patched.code != errc::none) return patched;
+  for (const auto& [id, one] : added) {
+    by_expiry_.emplace(one->expires_ms(), id);
+    tokens_.put(one->id(), {next_row(), *one});
+  }
+  head_.edit(0).set_restore_mark(wanted.mark());
+  return patched;
 }
 
 bool access_table::drop_token(const std::string& id) {

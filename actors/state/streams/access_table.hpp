@@ -6,6 +6,8 @@
 #include "actors/state/rows/row_table.hpp"
 #include "proto/access.hpp"
 
+#include <functional>
+
 namespace cairn::actors {
 
 /// Invariant: it is within the limits of proto/access.hpp. Pure. Owner: one thread at a time.
@@ -26,6 +28,7 @@ public:
   [[nodiscard]] const std::map<std::string, rule>& rules() const { return rules_.all(); }
   /// By id. Expired ones stay until the next token is issued.
   [[nodiscard]] const std::map<std::string, token>& tokens() const { return tokens_.all(); }
+  [[nodiscard]] const std::string& restore_mark() const { return head().restore_mark(); }
   /// Rises with each revocation, and each patch that can take a right away. Never 0.
   [[nodiscard]] std::uint64_t epoch() const { return head().restrictions() + 1; }
   /// Rises when the rules change or a token goes, but not for a new token. Counts from loading.
@@ -33,9 +36,11 @@ public:
 
   /// `body` is a v1::AccessCommand, and the outcome's `answer` a v1::AccessAnswer. No rule or token
   /// changes if it fails: expected_offset_missed (`offset` is the revision), limit_reached,
-  /// not_found, already_exists or invalid_argument.
+  /// not_found, already_exists or invalid_argument. `is_used` is stream_table::is_used(), or empty
+  /// if the cluster's version has no v1::AccessRestore.
   [[nodiscard]] append_outcome apply(std::string_view body, unix_ms entry_ms,
-                                     std::uint64_t position);
+                                     std::uint64_t position,
+                                     const std::function<bool()>& is_used = {});
   /// For a command that would be applied at `position`.
   [[nodiscard]] room_use use_of(std::string_view body, std::uint64_t position) const;
 
@@ -65,6 +70,8 @@ private:
   [[nodiscard]] bool only_restricts(const v1::AccessCommand& c) const;
   [[nodiscard]] append_outcome patch(const v1::PolicyPatch& wanted);
   [[nodiscard]] append_outcome issue(const v1::TokenIssue& wanted, unix_ms entry_ms);
+  [[nodiscard]] append_outcome add_saved(const v1::AccessRestore& wanted,
+                                         const std::function<bool()>& is_used);
   /// False: there is no such token.
   bool drop_token(const std::string& id);
   [[nodiscard]] std::uint64_t next_row();

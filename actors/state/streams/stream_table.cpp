@@ -14,6 +14,14 @@ stream_table::stream_table(table_list& tables)
   add(k_default_stream, k_no_subject);
 }
 
+bool stream_table::is_used() const {
+  if (size() != last_id_) return true;
+  for (const stream_row* const s : index_.ordered()) {
+    if (s->next_offset != 0 && !s->name.starts_with('_')) return true;
+  }
+  return false;
+}
+
 append_outcome stream_table::too_many_streams() const {
   return {
       .code = errc::too_many_streams,

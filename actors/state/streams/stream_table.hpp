@@ -50,6 +50,9 @@ public:
   [[nodiscard]] std::uint64_t name_count() const { return size() + forks_.held_count(); }
   [[nodiscard]] std::uint64_t streams_max() const { return streams_max_; }
   [[nodiscard]] std::uint64_t last_id() const { return last_id_; }
+  /// False: no client's record was ever stored. A deleted stream counts as one that had records.
+  /// Looks at each stream while all are empty.
+  [[nodiscard]] bool is_used() const;
   /// False: no stream has a `max_record_bytes`.
   [[nodiscard]] bool may_limit_records() const { return may_limit_records_; }
   /// False: no stream has a retention of its own.

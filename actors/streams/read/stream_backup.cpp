@@ -10,6 +10,7 @@
 #include "actors/streams/read/chosen_runs.hpp"
 #include "actors/streams/read/run_search.hpp"
 #include "actors/streams/read/stream_list.hpp"
+#include "proto/cairn/v1/cluster_backup.pb.h"
 #include "proto/saved_consumers.hpp"
 #include "storage/base/invalid.hpp"
 
@@ -112,6 +113,32 @@ v1::SavedJournal save_journal(const applied_streams& streams, proto::backup_page
   return saved;
 }
 
+v1::SavedCluster save_cluster_rows(const stream_state& state) {
+  v1::SavedCluster saved;
+  const access_table& access = state.tables().access;
+  saved.set_version(state.rules());
+  saved.set_is_used(state.tables().streams.is_used());
+  saved.set_restore_mark(access.restore_mark());
+  v1::ClusterRows& rows = *saved.mutable_rows();
+  for (const auto& [text, rule] : access.rules())
+    rows.add_rules(text);
+  for (const auto& [id, token] : access.tokens())
+    *rows.add_tokens() = token.saved;
+  for (const quota_info& one : state.quotas().list()) {
+    v1::Quota& quota = *rows.add_quotas();
+    quota.set_prefix(one.prefix);
+    quota.set_bytes_max(one.bytes_max);
+  }
+  for (std::size_t i = 0; i < k_cluster_settings.size(); ++i) {
+    const std::optional<std::uint64_t> value = state.set_settings().at(i);
+    if (!value) continue;
+    v1::ClusterRows::Setting& setting = *rows.add_settings();
+    setting.set_name(std::string(k_cluster_settings.at(i).name));
+    setting.set_value(*value);
+  }
+  return saved;
+}
+
 class page_reader : run_search {
 public:
   page_reader(const read_source& source, read_outcome& out)
@@ -131,6 +158,12 @@ private:
     const std::string_view asked = query.consumers;
     if (asked == proto::k_consumers_journal) {
       proto::attach(page, save_journal(streams_, page));
+      return {};
+    }
+    if (asked == proto::k_consumers_cluster) {
+      proto::attach(page, streams_.with_state([](const stream_state& state, const auto&) {
+        return save_cluster_rows(state);
+      }));
       return {};
     }
     auto place = parse_place(asked);

@@ -7,6 +7,7 @@
 #include "net/http/api/member_wait.hpp"
 #include "net/records/stream_bodies.hpp"
 #include "net/text/scan.hpp"
+#include "proto/backup_page.hpp"
 
 namespace cairn::net {
 namespace {
@@ -105,6 +106,28 @@ void issue_token(exchange& x, const v1::TokenIssue& asked) {
     member(out, "subject", made.subject());
     time_member(out, "expires", std::get<v1::AccessAnswer>(got).expires_ms());
     answer_when_applied(x, 201, std::move(out));
+  });
+}
+
+void restore_access(exchange& x, v1::AccessRestore asked) {
+  std::set<std::string> owners;
+  const bool uses_rules = x.service().config.keeper != nullptr;
+  if (uses_rules) {
+    auto found = owners_added_by(asked, keeper_of(x).file_policy(), keeper_of(x).store().rules());
+    if (!found) return x.fail(found.error());
+    owners = *std::move(found);
+  }
+  std::string out = "{";
+  list_member(out, "owners", owners,
+              [&out](const std::string& name) { append_json_string(out, name); });
+  member(out, "uses_rules", uses_rules);
+  out += "}\n";
+  if (x.parameters.dry_run) return x.answer(200, k_json_type, out);
+  v1::AccessCommand c;
+  *c.mutable_restore() = std::move(asked);
+  write_access(x, c, [&x, out](const outcome<v1::AccessAnswer>& got) {
+    if (const auto* const failed = std::get_if<failure>(&got)) return x.fail(*failed);
+    x.answer(200, k_json_type, out);
   });
 }
 
@@ -241,6 +264,24 @@ std::optional<problem> check_list_holdings(exchange& x, check_input& in) {
 
 void run_list_holdings(exchange& x, const request_head&, std::string_view) {
   describe_access(x, write_holdings);
+}
+
+std::optional<problem> check_restore_access(exchange& x, check_input& in) {
+  if (auto refused = x.who.require_owner()) return refused;
+  const std::string_view dry_run = in.query.take("dry_run").value_or("false");
+  if (dry_run != "true" && dry_run != "false")
+    return bad_argument("dry_run: expected true or false");
+  x.parameters.dry_run = dry_run == "true";
+  x.body_limit_bytes = proto::k_restore_bytes_max;
+  return check_json_only(x, in);
+}
+
+void run_restore_access(exchange& x, const request_head&, std::string_view body) {
+  const auto asked = std::make_shared<v1::AccessRestore>();
+  if (!asked->ParseFromString(std::string(body))) asked->Clear();
+  asked->DiscardUnknownFields();
+  if (auto fits = check_access_restore(*asked); !fits) return x.fail(fits.error());
+  when_current(x, [&x, asked] { restore_access(x, std::move(*asked)); });
 }
 
 void run_whoami(exchange& x, const request_head&, std::string_view) {

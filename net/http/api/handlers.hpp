@@ -124,6 +124,8 @@ void run_usage(exchange& x, const request_head& head, std::string_view body);
 [[nodiscard]] std::optional<problem> check_list_tokens(exchange& x, check_input& in);
 [[nodiscard]] std::optional<problem> check_revoke_token(exchange& x, check_input& in);
 [[nodiscard]] std::optional<problem> check_list_holdings(exchange& x, check_input& in);
+[[nodiscard]] std::optional<problem> check_restore_access(exchange& x, check_input& in);
+void run_restore_access(exchange& x, const request_head& head, std::string_view body);
 void run_list_holdings(exchange& x, const request_head& head, std::string_view body);
 void run_describe_policy(exchange& x, const request_head& head, std::string_view body);
 void run_patch_policy(exchange& x, const request_head& head, std::string_view body);

@@ -31,7 +31,7 @@ v1::AccessCommand revocation(const std::string& id) {
 }
 
 struct access_state : checked_state {
-  access_state() {
+  explicit access_state(std::uint64_t rules = proto::k_cluster_version_access) {
     apply({log_index(1),
            term,
            raft::entry_kind::control,
@@ -39,7 +39,7 @@ struct access_state : checked_state {
            0,
            {},
            now_ms,
-           actors::encode_control({{}, 0, proto::k_cluster_version_access})});
+           actors::encode_control({{}, 0, rules})});
   }
 
   errc send(const v1::AccessCommand& c) {
@@ -157,6 +157,63 @@ TEST_CASE("access: a streak of changes leaves the last reserve to restrictions")
     CHECK(s.use_of(c) == frees);
   s(append_of("a write that has found room"));
   CHECK(s.use_of(grant) == frees);
+}
+
+v1::AccessCommand of_backup(const std::string& mark, const lines& rules, const lines& ids) {
+  v1::AccessCommand c;
+  c.mutable_restore()->set_mark(mark);
+  *c.mutable_restore()->mutable_patch() = patch(rules).patch();
+  for (const std::string& id : ids)
+    (*c.mutable_restore()->add_tokens() = issue(id, 1, 5).issue().token()).set_expires_ms(77);
+  return c;
+}
+
+TEST_CASE("access: a restore adds rules and tokens once, and brings back no revoked one") {
+  access_state s(proto::k_cluster_version_replace);
+  const v1::AccessCommand saved = of_backup("first", {"r, a"}, {"1", "2", "2"});
+  const std::uint64_t epoch = s.table().epoch();
+  REQUIRE(s.send(saved) == errc::none);
+  CHECK(s.table().rules().contains("r, a"));
+  CHECK(s.table().epoch() > epoch);
+  REQUIRE(s.table().tokens().size() == 2);
+  CHECK(s.table().tokens().at("2").saved.expires_ms() == 77);
+  REQUIRE(s.send(revocation("1")) == errc::none);
+  REQUIRE(s.write({append_of("r", "s")}).code == errc::none);
+  CHECK(s.send(saved) == errc::none);
+  CHECK(s.send(of_backup("second", {}, {"1"})) == errc::already_exists);
+  CHECK(s.table().tokens().size() == 1);
+}
+
+TEST_CASE("access: a restore needs a cluster that has never had a record") {
+  access_state s(proto::k_cluster_version_replace);
+  REQUIRE(s.write({{"empty", proto::op::create{}}}).code == errc::none);
+  REQUIRE(s.write({append_of("r", "_trace")}).code == errc::none);
+  CHECK(s.send(of_backup("1", {"r, a"}, {})) == errc::none);
+  REQUIRE(s.write({append_of("r", "s")}).code == errc::none);
+  SUBCASE("trimmed") {
+    REQUIRE(s.write({{"s", proto::op::trim{1}}}).code == errc::none);
+  }
+  SUBCASE("deleted") {
+    REQUIRE(s.write({{"s", proto::op::remove{}}}).code == errc::none);
+  }
+  CHECK(s.send(of_backup("2", {"r, b"}, {})) == errc::already_exists);
+  CHECK(s.table().rules().size() == 1);
+}
+
+TEST_CASE("access: a restore that is refused changes nothing") {
+  access_state s(proto::k_cluster_version_replace);
+  v1::AccessCommand broken = of_backup("m", {"r, a"}, {"1", "2"});
+  broken.mutable_restore()->mutable_tokens(1)->clear_hash();
+  CHECK(s.send(broken) == errc::invalid_argument);
+  CHECK(s.send(of_backup("", {"r, a"}, {"1"})) == errc::invalid_argument);
+  lines many;
+  while (many.size() <= proto::k_issued_tokens_max)
+    many.push_back(std::to_string(many.size()));
+  CHECK(s.send(of_backup("m", {"r, a"}, many)) == errc::limit_reached);
+  CHECK(s.send(of_backup("m", many, {"1"})) == errc::limit_reached);
+  CHECK(s.table().rules().size() + s.table().tokens().size() + s.table().restore_mark().size() ==
+        0);
+  CHECK(access_state().send(of_backup("m", {"r, a"}, {})) == errc::invalid_argument);
 }
 
 }  // namespace

@@ -1,7 +1,6 @@
 #include "apps/sim/workloads/backups/backup_operator.hpp"
 
 #include "apps/sim/faults/bucket_mishaps.hpp"
-#include "apps/sim/model/names.hpp"
 #include "apps/sim/workloads/keys/gaps.hpp"
 
 namespace cairn::sim {
@@ -36,8 +35,6 @@ void backup_operator::back_up() {
   const auto read = [&](const read_request& request) {
     auto page = pages_.read(request);
     lacks_page |= !page;
-    if (page && page->text().find(k_tenant_mark) != std::string_view::npos)
-      report("a page of a backup has a rule or a token");
     return page;
   };
   const std::atomic<bool> never = false;

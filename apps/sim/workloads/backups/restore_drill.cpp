@@ -1,6 +1,8 @@
 #include "apps/sim/workloads/backups/restore_drill.hpp"
 
 #include "apps/backup/history_plan.hpp"
+#include "apps/backup/saved_cluster.hpp"
+#include "apps/sim/cluster/bucket_advice.hpp"
 #include "apps/sim/cluster/direct_reads.hpp"
 #include "apps/sim/cluster/lone_node.hpp"
 
@@ -22,6 +24,7 @@ std::string restore_drill::from_backups(backup::target& from,
                                         std::span<const backup::manifest> taken) {
   const backup::manifest& newest = taken.back();
   if (auto wrong = to_point(from, {}, newest.position, "newest"); !wrong.empty()) return wrong;
+  if (auto wrong = restore_access(from); !wrong.empty()) return "restore --replace: " + wrong;
   const backup::manifest& any = taken[random_.below(taken.size())];
   if (newest.position == 0 || random_.one_in(6))
     return to_point(from, {.backup = any.number}, any.position, "by number");
@@ -44,6 +47,39 @@ std::string restore_drill::to_point(backup::target& from, const backup::restore_
                             .limits_cursors = point.time_ms || point.before_position};
   const std::string wrong = plan ? carry_out(from, *plan, claim, kind) : plan.error().detail;
   return wrong.empty() ? "" : fmt::format("restore{}: {}", flag_of(point), wrong);
+}
+
+std::string restore_drill::restore_access(backup::target& from) {
+  const auto saved = backup::newest_cluster_rows(from);
+  if (!saved) return saved.error().detail;
+  if (saved->backup == 0) return "the backup lacks the rules and tokens";
+  v1::ClusterRows rows = saved->rows;
+  if (rows.rules().empty() && rows.tokens().empty()) return {};
+  rows.clear_quotas();
+  rows.clear_settings();
+  lone_node fresh(random_.next(), past_.end_ms() + 1);
+  const auto send = [&fresh](const v1::AccessCommand& c) {
+    const std::string body = c.SerializeAsString();
+    return fresh.write(item_of({.what = proto::op::access{body}}));
+  };
+  v1::AccessCommand c;
+  c.mutable_restore()->set_mark("drill");
+  *c.mutable_restore()->mutable_patch()->mutable_add() = rows.rules();
+  *c.mutable_restore()->mutable_tokens() = rows.tokens();
+  if (const append_outcome got = send(c); got.code != errc::none) return got.detail;
+  // A repeated command must not bring back what was revoked since.
+  if (!rows.tokens().empty()) {
+    v1::AccessCommand revoke;
+    revoke.set_revoke(rows.tokens().rbegin()->id());
+    rows.mutable_tokens()->RemoveLast();
+    if (send(revoke).code != errc::none || send(c).code != errc::none) return "cannot be repeated";
+  }
+  const auto now = backup::read_cluster({"new", [&fresh](const read_request& request) {
+                                           return read_backup_page(fresh.store(), request);
+                                         }});
+  if (!now) return now.error().detail;
+  counts_.add("restores", "of access");
+  return now->rows().SerializeAsString() == rows.SerializeAsString() ? "" : "other rules or tokens";
 }
 
 std::string restore_drill::from_history(const testing::sim_bucket& bucket) {

@@ -24,6 +24,8 @@ public:
 private:
   [[nodiscard]] std::string to_point(backup::target& from, const backup::restore_point& point,
                                      std::uint64_t position, std::string_view kind);
+  /// Gives a new node the rules and tokens of the newest backup.
+  [[nodiscard]] std::string restore_access(backup::target& from);
   [[nodiscard]] std::string carry_out(backup::target& from, const backup::restore_plan& plan,
                                       restore_claim claim, std::string_view kind);
 

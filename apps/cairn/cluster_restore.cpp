@@ -1,0 +1,196 @@
+#include "apps/cairn/cluster_restore.hpp"
+
+#include "apps/cairn/backup_names.hpp"
+#include "net/client/answers.hpp"
+#include "proto/access.hpp"
+#include "proto/cluster_version.hpp"
+#include "storage/base/text.hpp"
+
+#include <boost/json/serialize.hpp>
+#include <fmt/ranges.h>
+
+namespace cairn::cli {
+namespace {
+
+std::string size_text(int count, const char* what) {
+  return count_of(static_cast<std::uint64_t>(count), what);
+}
+
+/// A wrong one may be what has destroyed the old cluster's records.
+bool is_only_printed(const v1::ClusterRows::Setting& setting) {
+  return setting.name() == "retention_ms" || setting.name() == "retention_bytes";
+}
+
+error with_context(const error& why, std::string_view context) {
+  return {why.code, fmt::format("{}: {}", context, why.detail)};
+}
+
+}  // namespace
+
+void cluster_restore::take_part(backup::restore_options& options) {
+  dry_run_ = options.dry_run;
+  options.check_cluster = [this, skips = options.skip_existing](const auto& mark, bool resumes) {
+    return check(mark, resumes, skips);
+  };
+  options.before_writing = [this, earlier = options.before_writing](const auto& names) {
+    if (status done = earlier ? earlier(names) : status(); !done) return done;
+    return replaces_ ? add_access() : add_revocations();
+  };
+  options.before_finishing = [this] { return replaces_ ? add_limits() : status(); };
+}
+
+status cluster_restore::check(const std::string& mark, bool resumes, bool skips_existing) {
+  mark_ = mark;
+  const auto now = backup::read_cluster(cluster_);
+  if (!now) return now.error();
+  can_replace_ = now->version() >= proto::k_cluster_version_replace;
+  if (replaces_ && !can_replace_) {
+    warn_(
+        fmt::format("--replace has no effect below cluster version {}; see 'cairn cluster version'",
+                    proto::k_cluster_version_replace));
+    replaces_ = false;
+  }
+  // An older node does not tell, and a cluster in use must keep its own rules.
+  const bool is_new = now->has_rows() && !now->is_used();
+  has_access_ = now->restore_mark() == mark;
+  if (!replaces_ && has_access_ && resumes)
+    return error{errc::invalid_argument, "this restore began with --replace; add it to resume"};
+  if (!replaces_) return is_new ? load_rows() : status();
+
+  if (status loaded = load_rows(); !loaded) return loaded;
+  // It also finds the owners, which a repeated request would not.
+  auto answer = send_access(true);
+  if (!answer) return with_context(answer.error(), "nothing was restored");
+  preview_ = *std::move(answer);
+  // With --skip-existing, a restore that has finished would set its quotas once more.
+  if (is_new || (has_access_ && (resumes || !skips_existing))) return {};
+  return error{
+      errc::already_exists,
+      "nothing was restored: --replace needs a new cluster, but this one has had a record, "
+      "a deletion or a restore. Without the flag, a restore leaves out rules, tokens, "
+      "quotas and cluster settings"};
+}
+
+status cluster_restore::load_rows() {
+  auto found = from_ != nullptr ? backup::newest_cluster_rows(*from_) : backup::newest_rows{};
+  if (found) {
+    saved_ = *std::move(found);
+  } else if (replaces_ || interrupted()) {
+    return with_context(found.error(), "nothing was restored");
+  } else {
+    warn_("cannot add revocations: " + found.error().detail);
+  }
+  return {};
+}
+
+result<std::string> cluster_restore::send_access(bool dry_run) {
+  v1::AccessRestore wanted;
+  wanted.set_mark(mark_);
+  *wanted.mutable_patch()->mutable_add() = saved_.rows.rules();
+  *wanted.mutable_tokens() = saved_.rows.tokens();
+  return link_.send("POST", fmt::format("/v1/restore/access?dry_run={}", dry_run),
+                    wanted.SerializeAsString(), "application/octet-stream");
+}
+
+void cluster_restore::warn_of_replacement() const {
+  if (saved_.backup == 0)
+    return warn_(fmt::format(
+        "{} has no rules, tokens, quotas or settings. Set them again, and repeat all revocations",
+        from_ == nullptr ? "a history" : "a backup with a prefix, or of a release before 0.17.0,"));
+  for (const v1::ClusterRows::Setting& setting : saved_.rows.settings()) {
+    if (is_only_printed(setting))
+      warn_(
+          fmt::format("this cluster's own {0} applies, because the old one's may have caused the "
+                      "loss. To use that, run 'cairn settings set {0} {1}'",
+                      setting.name(), setting.value()));
+  }
+  if (saved_.rows.rules().empty() && saved_.rows.tokens().empty()) return;
+  const auto answer = net::answer_object(preview_);
+  backup::name_set owners;
+  for (const boost::json::value& one : net::array_of(answer, "owners")) {
+    if (one.is_string()) owners.emplace(one.get_string());
+  }
+  if (!owners.empty())
+    warn_("the backup is not signed, so check these owners, whom it adds or gives a token: " +
+          some_names(owners, std::ssize(owners)));
+  if (const auto* const uses = answer.if_contains("uses_rules"); uses == nullptr || *uses != true)
+    warn_(
+        "this cluster runs without --auth-policy, and lets everyone in. The backup's rules and "
+        "tokens apply once it has one: then check 'cairn auth list' and 'cairn tokens list'");
+  warn_(fmt::format("rules and tokens are those of backup {}: repeat the revocations since {}",
+                    saved_.backup, utc_text(saved_.taken_ms)));
+}
+
+status cluster_restore::add_access() {
+  warn_of_replacement();
+  if (has_access_) return {};
+  if (const auto sent = dry_run_ ? preview_ : send_access(false); !sent)
+    return with_context(sent.error(), "cannot add the rules and tokens");
+  if (saved_.rows.rules_size() + saved_.rows.tokens_size() > 0)
+    say_(fmt::format("{} {} and {}", dry_run_ ? "would restore" : "restored",
+                     size_text(saved_.rows.rules_size(), "rule"),
+                     size_text(saved_.rows.tokens_size(), "token")));
+  return {};
+}
+
+status cluster_restore::add_revocations() {
+  boost::json::array revocations;
+  for (const std::string& rule : saved_.rows.rules()) {
+    if (proto::is_revocation(rule)) revocations.emplace_back(rule);
+  }
+  const int count = static_cast<int>(revocations.size());
+  std::vector<std::string> left_out;
+  for (const auto& [size, what] : {std::pair(saved_.rows.rules_size() - count, "rule"),
+                                   {saved_.rows.tokens_size(), "token"},
+                                   {saved_.rows.quotas_size(), "quota"},
+                                   {saved_.rows.settings_size(), "cluster setting"}}) {
+    if (size > 0) left_out.push_back(size_text(size, what));
+  }
+  if (!left_out.empty())
+    warn_(fmt::format(
+        "this restore leaves out {}{}", fmt::join(left_out, ", "),
+        can_replace_ ? ". To get them, restore with --replace into a new cluster" : ""));
+  if (count == 0) return {};
+  const auto sent =
+      dry_run_ ? link_.send("GET", "/v1/policy", "", "")
+               : link_.send("PATCH", "/v1/policy",
+                            boost::json::serialize(boost::json::object{{"add", revocations}}));
+  const std::string amount = size_text(count, "revocation");
+  // Released scripts restore without being owners, and into clusters without a policy.
+  const int refusal = sent ? 0 : link_.refusal();
+  if (refusal == 400 || refusal == 403 || refusal == 409 || refusal == 501) {
+    warn_(fmt::format("this restore leaves out {}, so revoked JWTs may work here: {}", amount,
+                      sent.error().detail));
+    return {};
+  }
+  if (!sent) return with_context(sent.error(), "cannot add the revocations");
+  say_(fmt::format("{} {}", dry_run_ ? "would restore" : "restored", amount));
+  return {};
+}
+
+status cluster_restore::add_limits() {
+  const auto patch = [this](const std::string& path, const boost::json::object& change) {
+    return dry_run_ ? result<std::string>("")
+                    : link_.send("PATCH", path, boost::json::serialize(change));
+  };
+  const std::string_view verb = dry_run_ ? "would restore" : "restored";
+  for (const v1::Quota& quota : saved_.rows.quotas()) {
+    const auto sent =
+        patch("/v1/quotas", {{"prefix", quota.prefix()}, {"bytes_max", quota.bytes_max()}});
+    if (!sent)
+      return with_context(sent.error(),
+                          fmt::format("cannot set the quota of '{}'", clean_text(quota.prefix())));
+  }
+  if (!saved_.rows.quotas().empty())
+    say_(fmt::format("{} {}", verb, size_text(saved_.rows.quotas_size(), "quota")));
+  for (const v1::ClusterRows::Setting& setting : saved_.rows.settings()) {
+    if (is_only_printed(setting)) continue;
+    const std::string text = fmt::format("{} {}", clean_text(setting.name()), setting.value());
+    const auto sent = patch("/v1/settings", {{setting.name(), setting.value()}});
+    if (!sent) return with_context(sent.error(), "cannot restore the setting " + text);
+    say_(fmt::format("{} the setting {}", verb, text));
+  }
+  return {};
+}
+
+}  // namespace cairn::cli
