@@ -272,13 +272,27 @@ def write_access(node, name):
         return {lost["token"]: 401, owner.issue(name)["token"]: 200, owner.issue(f"former-{name}")["token"]: 403}
 
 
+def replace_cluster(node):
+    """As write_access(), for `cairn restore --replace`. The node must be new."""
+    with tempfile.TemporaryDirectory() as scratch:
+        old = Node(Path(scratch) / "old")
+        with with_policy(old) as owner:
+            owner.wait_usable().patch("p, replaced, default, read")
+            issued = owner.issue("replaced")["token"]
+            cairn("-s", old.url, "backup", Path(scratch) / "backup", check=True,
+                  env={"CAIRN_TOKEN": owner.headers["Authorization"].split()[1]})
+        cairn("-s", node.url, "restore", Path(scratch) / "backup", "--replace", check=True)
+    return {issued: 200}
+
+
 def write_archive(folder, *release):
     """Each command occurs four times: in packs, compressed, in a checkpoint, and only in the killed node's log."""
     (folder / "bucket").mkdir()
     write_stalled_undos(folder / "stalled")
     with node_in(folder) as node:
         leases, topics = {}, {}
-        requests = write_and_restore(node.start(), "packed", leases, topics)
+        tokens = replace_cluster(node.start())
+        requests = write_and_restore(node, "packed", leases, topics)
         requests += write_gaps(node, "table-packed")
         move_to_bucket(node)
         node.stop()
@@ -293,7 +307,7 @@ def write_archive(folder, *release):
         assert api.get("/v1/log")["segments"][0]["compressed"]
         node.stop()
         node.args = usual
-        tokens = write_access(node, "checkpoint")
+        tokens |= write_access(node, "checkpoint")
         api = Streams(node.start())
         requests += write_and_restore(node, "checkpoint", leases, topics)
         for _ in range(40):
