@@ -129,7 +129,7 @@ void restore_access(exchange& x, v1::AccessRestore asked) {
     if (const auto* const failed = std::get_if<failure>(&got)) return x.fail(*failed);
     x.answer(200, k_json_type, out);
   });
-}
+}  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): std::function frees it
 
 void write_rules(const exchange& x, std::string& out) {
   const stored_rules rules = keeper_of(x).store().rules();
