@@ -60,7 +60,7 @@ class OneNode(Case):
     def start(self, *args):
         return self.enterContext(Node(self.dir / "n1", args=(*SMALL, *args))).start()
 
-    def test_only_requests_that_end_records_are_listed(self):
+    def test_deletions_and_requests_that_end_records_are_listed(self):
         node = self.start()
         api = Streams(node)
         api.call("PUT", path("empty"), {}, 201)
@@ -75,12 +75,12 @@ class OneNode(Case):
         api.call("PUT", "/v1/stream/durable", [1], 201)
         api.call("DELETE", "/v1/stream/durable", status=204)
         self.assertEqual(kinds(node), [("delete", "durable"), ("retention", None), ("retention", "b"),
-                                       ("trim", "a/2"), ("delete", "a/1")])
+                                       ("trim", "a/2"), ("delete", "a/1"), ("delete", "empty")])
         self.assertEqual(kinds(node, "&prefix=a/"), [("retention", None), ("trim", "a/2"), ("delete", "a/1")])
         listed = removals(node)
         self.assertEqual({(one["subject"], seconds_of(one)) for one in listed}, {(None, 3600)})
         first = api.get("/v1/removals?limit=3&after=")
-        self.assertEqual(api.get(f"/v1/removals?limit=2&after={first['next']}"), {"removals": listed[3:]})
+        self.assertEqual(api.get(f"/v1/removals?limit=3&after={first['next']}"), {"removals": listed[3:]})
         for query in ("limit=0", "limit=10001", "after=x", "after=-1", "prefix=%00", "stream=a"):
             api.get("/v1/removals?" + query, 400)
         self.assertEqual(api.values("a/2"), [2])
