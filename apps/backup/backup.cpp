@@ -107,8 +107,9 @@ private:
       }
       // It also does where a gap has grown backwards, over records that had expired.
       for (const proto::compaction_mark& mark : page.marks) {
-        if (const auto has = trails_.find(mark.stream); has != trails_.end())
-          has->second.trimmed_to = has->second.from;
+        if (!trails_.contains(mark.stream)) continue;
+        trails_[mark.stream].trimmed_to = trails_[mark.stream].from;
+        trails_[mark.stream].has_gaps = true;
       }
       return status();
     });
@@ -398,7 +399,7 @@ private:
       for (proto::saved_run& r : page.runs) {
         if (const std::uint64_t has = trails_[r.stream].to; r.count > 0 && r.offset < has) {
           // Gaps overlap each other, and records that another node has not removed yet.
-          if (!r.sparse) return other_history();
+          if (!r.sparse && !trails_[r.stream].has_gaps) return other_history();
           if (r.offset + r.count <= has) continue;
           split_off(r, has - r.offset);
         }
@@ -543,6 +544,7 @@ std::optional<proto::command> event_of(const proto::saved_run& r) {
 
 void stream_trail::follow(const proto::saved_run& r) {
   if (r.count > 0) {
+    has_gaps |= r.sparse;
     if (r.sparse && r.offset + r.count <= to) return;
     if (r.sparse ? r.offset > to : r.offset != to) from = r.offset;
     to = r.offset + r.count;

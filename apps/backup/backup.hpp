@@ -61,6 +61,7 @@ struct stream_trail {
   std::uint64_t trimmed_to = 0;
   unix_ms last_ms = 0;  ///< 0: no records were seen
   bool deleted = false;
+  bool has_gaps = false;  ///< a node no longer tells that once the stream is deleted
 
   void follow(const proto::saved_run& r);
 };

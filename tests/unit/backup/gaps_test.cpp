@@ -4,6 +4,33 @@
 namespace cairn::backup {
 namespace {
 
+TEST_CASE_FIXTURE(gapped_backups, "backup: a deleted stream's gap may cover another node's runs") {
+  gapped_node lagging;
+  const auto write = [&](const proto::command& c) {
+    old.write(c);
+    lagging.write(c);
+  };
+  write({"kept", proto::op::create{testing::naming({.compact = 1})}});
+  const std::uint64_t first = old.position();
+  testing::letter_writer both{write};
+  for (int i = 0; i < 4; ++i)
+    both.put("a");
+  old.compact();
+  while (lagging.position() < old.position())
+    lagging.write({"default", proto::op::create{}});
+  write({"kept", proto::op::remove{}});
+
+  const auto read = [&](read_request request) {
+    auto* const runs = std::get_if<saved_runs_query>(&request.what);
+    if (runs != nullptr && runs->from > first) return lagging.access().read(request);
+    if (runs != nullptr) runs->to = first + 1;
+    return old.access().read(request);
+  };
+  const auto made = take_backup({"gapped", read}, *store, "", false, pace);
+  REQUIRE_MESSAGE(made.ok(), made.error().detail);
+  CHECK(made->position == old.position());
+}
+
 TEST_CASE_FIXTURE(gapped_backups, "gaps of any length are restored, and a chain outlasts rounds") {
   create({.compact = 1});
   writer.put("aa");
