@@ -44,7 +44,9 @@ inline constexpr std::uint32_t k_cluster_version_one_history = 15;
 inline constexpr std::uint32_t k_cluster_version_fetch_codecs = 16;
 /// A restore can add rules and tokens; each deletion is a removal; routine trims end first.
 inline constexpr std::uint32_t k_cluster_version_replace = 17;
+/// Allows breaks and merges; places return with an undo; catalogs show where two logs have forked.
+inline constexpr std::uint32_t k_cluster_version_breaks = 18;
 /// This program supports all versions up to this one.
-inline constexpr std::uint32_t k_cluster_version_max = 17;
+inline constexpr std::uint32_t k_cluster_version_max = 18;
 
 }  // namespace cairn::proto

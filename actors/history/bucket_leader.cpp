@@ -172,7 +172,8 @@ maybe_command bucket_leader::choose_job(const history_facts& now) {
 maybe_command bucket_leader::finish_takeover(const history_facts& now) {
   for (const pack_row& pack : tenure_.found().missing) {
     const bool is_here = pack->begin() >= node_.local_from();
-    if (pack->begin() < adopted_to_ || (!is_here && tenure_.successors_of(*pack).empty())) continue;
+    if (pack->begin() < adopted_to_ || (!is_here && tenure_.successors_of(*pack).packs.empty()))
+      continue;
     if (!uploads_.is_due(now_ns())) return std::nullopt;
     return begin_job(now, is_here ? job_kind::upload : job_kind::adopt, span_of(*pack));
   }
@@ -258,12 +259,14 @@ maybe_command bucket_leader::begin_job(const history_facts& now, job_kind kind,
   c.mutable_begin()->set_last_job(now.head.last_job());
   c.mutable_begin()->set_token(job.row.token());
   if (kind == job_kind::catalog) c.mutable_begin()->set_catalog_job(job.row.job());
+  c.mutable_begin()->set_opens_tenure(!has_begun_ && now.rules >= proto::k_cluster_version_breaks);
   return c;
 }
 
 maybe_command bucket_leader::advance_job(const history_facts& now, own_job& job,
                                          history_effects& out) {
   CAIRN_CHECK(job.row.token() == now.head.open_token(), "job {} is not open", job.row.job());
+  has_begun_ = true;
   if (job.verified) return job.commit;
   if (!job.commit) {
     if (job.kind == job_kind::upload && files_are_behind(now)) return std::nullopt;
@@ -344,11 +347,12 @@ status bucket_leader::add_packs(const history_facts& now, const own_job& job, re
   };
   if (job.kind == job_kind::adopt) {
     pack_rebuilder rebuilt(node_, *own.front(), tenure_.found().missing, to);
-    for (const pack_row& pack : tenure_.successors_of(*own.front())) {
+    const bucket_tenure::successors foreign = tenure_.successors_of(*own.front());
+    for (const pack_row& pack : foreign.packs) {
       if (is_expired(pack)) continue;
       if (status added = rebuilt.add(*pack, k_pack_step_bytes); !added) return added;
     }
-    return rebuilt.finish();
+    return foreign.may_have_forked ? status() : rebuilt.finish();
   }
   for (const pack_row& pack : own) {
     if (is_expired(pack)) continue;

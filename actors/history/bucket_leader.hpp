@@ -123,6 +123,7 @@ private:
 
   std::optional<own_job> job_;
   bool has_more_ = false;
+  bool has_begun_ = false;  // the log has had a job of this leader
   bool asked_for_versions_ = false;
   bool swept_last_ = false;       // the last choice of a job has given the sweep its turn
   std::uint64_t adopted_to_ = 0;  // the running takeover can rebuild no pack below this position

@@ -25,6 +25,17 @@ bool have_same_jobs(const v1::HistoryRow& a, const v1::HistoryRow& b) {
   return a.last_job() == b.last_job() && a.open_token() == b.open_token();
 }
 
+/// 0: none is known.
+std::uint64_t last_common_job(const v1::HistoryRow& own, const v1::Catalog& other) {
+  std::uint64_t job = 0;
+  for (const v1::Tenure& ours : own.tenures()) {
+    for (const v1::Tenure& theirs : other.tenures()) {
+      if (ours.token() == theirs.token()) job = std::min(ours.last_job(), theirs.last_job());
+    }
+  }
+  return job;
+}
+
 /// The name of one whose content could not be read; empty: there is none.
 std::string damaged_one(const std::map<std::string, v1::Catalog>& catalogs) {
   const auto found =
@@ -336,7 +347,7 @@ bool bucket_tenure::has_taken_over() const {
   return is_current_ && takeover_ && takeover_->has_waited;
 }
 
-std::vector<pack_row> bucket_tenure::successors_of(const v1::PackRow& missing) const {
+bucket_tenure::successors bucket_tenure::successors_of(const v1::PackRow& missing) const {
   for (const auto& [name, catalog] : std::views::reverse(foreign_)) {
     // Disks from before the first catalog begin a new lineage, but keep the id.
     const bool is_related = catalog.lineage().token() == head_.lineage().token();
@@ -352,7 +363,9 @@ std::vector<pack_row> bucket_tenure::successors_of(const v1::PackRow& missing) c
       row->set_bytes_shift(pack.bytes_shift() + shift);  // may wrap around
       found.push_back(row);
     }
-    if (!found.empty()) return found;
+    // Below cluster version 18, only the times of their rows can show a fork.
+    if (!found.empty())
+      return {found, !head_.tenures().empty() && last_common_job(head_, catalog) < missing.job()};
   }
   return {};
 }

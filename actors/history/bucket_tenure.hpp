@@ -74,8 +74,12 @@ public:
 
   /// True when nobody has answered a takeover. Rebuild the missing packs, then call end_takeover().
   [[nodiscard]] bool has_taken_over() const;
-  /// The packs of a foreign catalog that have replaced this one, as this member would name them.
-  [[nodiscard]] std::vector<pack_row> successors_of(const v1::PackRow& missing) const;
+  /// The packs of a foreign catalog that have replaced a missing one.
+  struct successors {
+    std::vector<pack_row> packs;  ///< as this member would name them
+    bool may_have_forked = false;  ///< their log may have other records at its positions
+  };
+  [[nodiscard]] successors successors_of(const v1::PackRow& missing) const;
   void end_takeover();
 
 private:

@@ -51,6 +51,7 @@ std::string catalog_writer::build(const v1::HistoryRow& head, v1::CatalogRow& ro
   v1::Catalog catalog;
   catalog.set_cluster_id(node_.bucket.cluster_id());
   *catalog.mutable_lineage() = head.lineage();
+  *catalog.mutable_tenures() = head.tenures();
   tenure_.address(catalog);
   for (const pack_row& pack : node_.packs_in(0, UINT64_MAX))
     *catalog.add_packs() = *pack;

@@ -22,7 +22,7 @@ public:
   /// live_scan, except not_found: the other cluster may have deleted it after its last catalog.
   [[nodiscard]] status add(const v1::PackRow& foreign, std::uint64_t step_bytes);
   /// Adds the gap rows that reach beyond the lost pack. It may read the tables of all later packs.
-  /// Errors of live_scan. unavailable: try again.
+  /// Skip it if the logs may have forked. Errors of live_scan. unavailable: try again.
   [[nodiscard]] status finish();
 
 private:

@@ -13,6 +13,15 @@ namespace {
 constexpr std::uint64_t k_pack_bytes_max = 256 * k_mib_bytes;
 /// Leaves room for the jobs that follow the highest one in a bucket.
 constexpr std::uint64_t k_job_max = std::uint64_t{1} << 48U;
+constexpr int k_tenures_max = 32;
+
+/// Notes the job that has just begun.
+void extend_tenure(v1::HistoryRow& head, bool opens_another) {
+  auto& tenures = *head.mutable_tenures();
+  if (opens_another || tenures.empty()) tenures.Add()->set_token(head.open_token());
+  tenures.rbegin()->set_last_job(head.last_job());
+  if (tenures.size() > k_tenures_max) tenures.erase(tenures.begin());
+}
 
 }  // namespace
 
@@ -178,6 +187,7 @@ bool history_table::begin(const v1::HistoryCommand::Begin& c, const place& at) {
   head_.set_open_token(c.token());
   head_.set_open_is_catalog(c.catalog_job() != 0);
   head_.set_open_bytes(at.first_stream_bytes);
+  if (at.rules >= proto::k_cluster_version_breaks) extend_tenure(head_, c.opens_tenure());
   return true;
 }
 

@@ -545,11 +545,16 @@ TEST_CASE("compactor: a takeover cuts the other cluster's gap at the end of a re
 
 TEST_CASE("compactor: a takeover takes no gap from a log that has forked within the pack") {
   forked t;
+  static_cast<void>(t.copy.env.random_u64());
+  t.copy.start_keeper();
   t.copy.put({"only here"});
   t.copy.put({"only here too"});
   t.copy.run(30);
   t.original.env.advance_ms(60'000);
-  t.original.write(append_of("plain", "other"));
+  SUBCASE("the other cluster has a row from after the fork") {
+    t.original.write(append_of("plain", "other"));
+  }
+  SUBCASE("it has compacted them all") {}
   for (int i = 0; i < 10; ++i)
     t.original.put({"hot"});
   t.take_over();
