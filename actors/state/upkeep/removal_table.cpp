@@ -1,5 +1,7 @@
 #include "actors/state/upkeep/removal_table.hpp"
 
+#include "storage/base/topic.hpp"
+
 #include <ranges>
 
 namespace cairn::actors {
@@ -15,6 +17,10 @@ std::uint64_t weight_of_removal(const v1::RemovalRow& row) {
 
 bool is_trim(const v1::RemovalRow& row) {
   return row.kind() == v1::RemovalRow::TRIM && row.streams_size() == 1;
+}
+
+std::string_view name_of_removal(const v1::RemovalRow& row) {
+  return first_partition_of(row.streams(0).name());
 }
 
 bool is_sound_stream(const v1::KeptStream& s) {
@@ -215,6 +221,7 @@ void removal_table::index_trim(std::uint64_t stream_id, std::uint64_t number, bo
 void removal_table::queue_row(std::uint64_t number, const v1::RemovalRow& row, bool adds) {
   const std::pair place(std::max(row.index(), row.renewed_index()), number);
   relist(ordinary_, place, adds);
+  if (!row.streams().empty()) relist(by_name_, std::pair(name_of_removal(row), number), adds);
   if (is_trim(row)) {
     const auto later = trims_.upper_bound({row.streams(0).id(), number});
     relist(routine_, number, adds && later != trims_.end() && later->first == row.streams(0).id());
@@ -244,11 +251,18 @@ void removal_table::add(v1::RemovalRow row) {
          ++it)
       extend_hold(it->second, number);
   }
-  while (weight_ > rows_max_) {
-    end(!routine_.empty() && streams_.rules() >= proto::k_cluster_version_replace
-            ? *routine_.begin()
-            : shares_.at(by_weight_.rbegin()->second).rows.begin()->second);
-  }
+  while (weight_ > rows_max_)
+    end(next_above_limit());
+}
+
+std::uint64_t removal_table::next_above_limit() const {
+  if (!routine_.empty() && streams_.rules() >= proto::k_cluster_version_replace)
+    return *routine_.begin();
+  const std::uint64_t oldest = shares_.at(by_weight_.rbegin()->second).rows.begin()->second;
+  const v1::RemovalRow& row = *rows_.at(oldest);
+  if (row.streams().empty() || streams_.rules() < proto::k_cluster_version_breaks) return oldest;
+  // An undo takes the newest removal of a name, so an older one must not outlive it.
+  return by_name_.lower_bound({name_of_removal(row), 0})->second;
 }
 
 void removal_table::count_hold(std::uint64_t number, bool adds) {

@@ -95,7 +95,7 @@ public:
   void set_undo_ms(std::uint64_t ms) { head_.set_undo_ms(ms); }
   void set_retention(const v1::ClusterRetention& now) { *head_.mutable_retention() = now; }
   /// Never refuses. Above the limit, the oldest routine row ends, or else the oldest of the subject
-  /// with the most rows.
+  /// with the most rows, after the older ones of its name.
   void add(v1::RemovalRow row);
   void end_through(log_index entry);
   void end_named(const v1::NamedRemovals& named);
@@ -143,6 +143,7 @@ private:
   void count_hold(std::uint64_t number, bool adds);
   /// Adds this row of the source to the hold, if the undo reads it.
   void extend_hold(std::uint64_t copy_id, std::uint64_t number);
+  [[nodiscard]] std::uint64_t next_above_limit() const;
   /// Also ends the rows that are of no use without it.
   void end(std::uint64_t number);
   void report_deaths(const v1::RemovalRow& ended);
@@ -166,6 +167,7 @@ private:
   // From the ordinary rows.
   queue ordinary_;
   std::set<std::uint64_t> routine_;
+  std::set<std::pair<std::string_view, std::uint64_t>> by_name_;  // views into the rows
   std::map<std::string, share> shares_;
   std::set<std::pair<std::uint64_t, std::string>> by_weight_;  // of shares_
   std::uint64_t weight_ = 0;

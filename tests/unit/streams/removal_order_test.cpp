@@ -8,7 +8,7 @@ namespace cairn::testing::removals_test {
 
 /// With the usual limit of rows.
 struct crowded : undoing {
-  crowded() : undoing(proto::k_cluster_version_replace) {}
+  crowded() : undoing(proto::k_cluster_version_breaks) {}
 
   void send(std::string_view subject, proto::command c) {
     c.sender = subject;
@@ -128,6 +128,17 @@ TEST_CASE("removals: no row ends for space before the older ones of its name") {
   CHECK(s.rows() == "oqqqq");
   s.free(20);
   CHECK(s.rows() == "oqq");
+}
+
+TEST_CASE("removals: no row ends above the limit before the older ones of its name") {
+  crowded s;
+  s.remove("ada", "x", 1);
+  for (const char* const name : {"x", "a", "b"})
+    s.remove("bob", name, 1);
+  s.submit(append_of("r", "plain"));  // lowers the limit to 4
+  s.remove("bob", "c", 1);
+  REQUIRE(s.rows() == "xabc");
+  CHECK(s.plain.kept().all().begin()->second->subject() == "bob");
 }
 
 TEST_CASE("removals: routine trims in the bucket make way for those on the disk") {
