@@ -9,6 +9,7 @@ set(state_sources
   state/producers/recent_producers.cpp
   state/rows/row_owners.cpp
   state/rows/state_table.cpp
+  state/rules/break_rules.cpp
   state/rules/consumer_rules.cpp
   state/rules/content_rules.cpp
   state/rules/cursor_rules.cpp
@@ -65,6 +66,7 @@ cairn_library(streams
     streams/read/kafka_lists.cpp
     streams/read/last_search.cpp streams/read/list_search.cpp
     streams/read/log_search.cpp
+    streams/read/named_stream.cpp
     streams/read/pack_search.cpp
     streams/read/prefix_scan.cpp
     streams/read/redrive_search.cpp streams/read/removed_search.cpp
@@ -105,6 +107,7 @@ cairn_library(streams
     state/rules/quota_rules.cpp
     state/rules/run_rules.cpp
     state/stream_state.cpp
+    state/streams/break_table.cpp
     state/streams/stream_index.cpp
     state/subscriptions/subscription.cpp
     state/subscriptions/subscription_leases.cpp

@@ -41,7 +41,7 @@ cairn_protos(proto_generated proto/cairn/v1/access proto/cairn/v1/compaction
   proto/cairn/v1/inspect proto/cairn/v1/kafka proto/cairn/v1/kafka_backup proto/cairn/v1/peer
   proto/cairn/v1/record proto/cairn/v1/removal proto/cairn/v1/state proto/cairn/v1/subscription
   proto/cairn/v1/transaction proto/cairn/v1/undo proto/cairn/v1/quota
-  proto/cairn/v1/cluster_backup proto/log/v1/log)
+  proto/cairn/v1/break proto/cairn/v1/cluster_backup proto/log/v1/log)
 cairn_protos(api_generated proto/cairn/v1/api proto/cairn/v1/consumers_api
   grpc/health/v1/health grpc/reflection/v1/reflection grpc/reflection/v1alpha/reflection)
 target_link_libraries(cairn_api_generated PUBLIC cairn::proto_generated)

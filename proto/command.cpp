@@ -127,6 +127,8 @@ constexpr std::array k_command_kinds{
                                              .is_upkeep = true,
                                              .version = k_cluster_version_access,
                                              .feature = "keeping rules and tokens in the cluster"}),
+    kind_row<op::jump, &op::jump::body, &op::jump::positions>(
+        {.version = k_cluster_version_breaks, .feature = "replacing a cluster"}),
 };
 
 constexpr bool has_each_kind_in_order() {
@@ -297,6 +299,9 @@ bool take_command(varint_reader& from, command& c, bool& more) {
     if (!take_change(header, std::get<settings_change>(given))) return false;
     c.what = k_command_kinds[kind].operation_of(given);
     if (has_extras_as_text(c)) take_extras(std::get<std::string_view>(given), c);
+    if (const auto* const step = c.as<op::jump>();
+        step != nullptr && (step->positions < k_jump_step_min || step->positions > k_jump_step_max))
+      return false;
   }
   return from.ok() && header.ok() && header.empty();
 }

@@ -7,6 +7,7 @@
 #pragma once
 
 #include "storage/base/checksum.hpp"
+#include "storage/base/jumps.hpp"
 #include "storage/base/stream.hpp"
 #include "storage/base/varint.hpp"
 
@@ -135,14 +136,19 @@ struct quota {
 struct access {
   std::string_view body{};  ///< cairn.v1.AccessCommand
 };
+/// One step of a break. From k_cluster_version_breaks.
+struct jump {
+  std::string_view body{};                    ///< cairn.v1.Break
+  std::uint64_t positions = k_jump_step_min;  ///< at most k_jump_step_max
+};
 }  // namespace op
 
 /// The index is the kind's number on disk. Each kind has a row in the table in command.cpp.
-using operation =
-    std::variant<op::append, op::create, op::configure, op::remove, op::expire, op::trim,
-                 op::set_cursor, op::remove_cursor, op::set_defaults, op::set_streams_max,
-                 op::renew, op::restore, op::consumer, op::kafka, op::remove_topic, op::history,
-                 op::patch_settings, op::compaction, op::transaction, op::quota, op::access>;
+using operation = std::variant<op::append, op::create, op::configure, op::remove, op::expire,
+                               op::trim, op::set_cursor, op::remove_cursor, op::set_defaults,
+                               op::set_streams_max, op::renew, op::restore, op::consumer, op::kafka,
+                               op::remove_topic, op::history, op::patch_settings, op::compaction,
+                               op::transaction, op::quota, op::access, op::jump>;
 
 /// How a node treats all commands of one kind.
 struct command_traits {
@@ -258,6 +264,7 @@ struct command {
   [[nodiscard]] bool stripped() const { return body().count > 0 && body().records.empty(); }
   /// How many positions it takes in the log.
   [[nodiscard]] std::uint32_t positions() const {
+    if (const auto* step = as<op::jump>()) return static_cast<std::uint32_t>(step->positions);
     return body().records.empty() ? 1 : body().count;
   }
 };

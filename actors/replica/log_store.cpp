@@ -307,7 +307,7 @@ status log_store::append(const std::vector<raft::entry>& entries, commit_facts& 
                                                         from.index.value(), from.codec)});
     }
     frames[i] = frame_of(from);
-    facts.records += from.record_count;
+    facts.records += positions_in_use(from.record_count);
     facts.payload_bytes += from.payload.size();
   }
   facts.frames = entries.size();

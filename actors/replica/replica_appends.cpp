@@ -76,8 +76,10 @@ void replica::propose_waiting() {
   take_turns();
   const std::vector<waiting_item> group = next_group(checks_quotas);
   for (std::span rest(group); !rest.empty();) {
+    const auto jumps = [&](std::size_t i) { return rest[i].item.record_count >= k_jump_step_min; };
     std::size_t count = 1;
     for (auto bytes = rest[0].item.payload.size(); count < rest.size(); ++count) {
+      if (jumps(0) || jumps(count)) break;
       bytes += rest[count].item.payload.size();
       if (bytes > std::min(k_merged_payload_bytes, config_.core.entry_bytes_max)) break;
     }
@@ -208,7 +210,7 @@ void replica::propose(std::span<const waiting_item> items, unix_ms timestamp_ms)
 
 void replica::count_proposed(proposed_entry& entry, const append_item& item) {
   ++entry.appends;
-  entry.records += item.record_count;
+  entry.records += static_cast<decltype(entry.records)>(positions_in_use(item.record_count));
   const std::uint64_t since_ns = item.received_ns;
   if (since_ns == 0 || since_ns > now_.monotonic_ns) return;
   out_.queue.add(now_.monotonic_ns - since_ns);

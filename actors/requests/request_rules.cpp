@@ -1,6 +1,7 @@
 #include "actors/requests/request_rules.hpp"
 
 #include "actors/state/kafka/transaction_rules.hpp"
+#include "actors/state/rules/break_rules.hpp"
 #include "actors/state/stream_state.hpp"
 #include "actors/streams/applied_streams.hpp"
 #include "proto/access.hpp"
@@ -219,6 +220,10 @@ status request_rules::check_flags(const proto::command& c, const applied_streams
   }
   if (const auto* const transaction = c.as<proto::op::transaction>())
     return check_transaction_timeout(transaction->body, streams);
+  // A step that is refused in the log would still take its positions.
+  if (const auto* const step = c.as<proto::op::jump>())
+    return streams.with_state(
+        [&](const stream_state& state, const auto&) { return check_jump(state.tables(), *step); });
   const auto* const sent = c.as<proto::op::patch_settings>();
   if (sent == nullptr) return {};
   const auto patch = proto::decode_patch(sent->body);

@@ -1,6 +1,7 @@
 #include "actors/state/stream_state.hpp"
 
 #include "actors/state/rules/append_rules.hpp"
+#include "actors/state/rules/break_rules.hpp"
 #include "actors/state/rules/condition_rules.hpp"
 #include "actors/state/rules/consumer_rules.hpp"
 #include "actors/state/rules/durable_rules.hpp"
@@ -49,6 +50,7 @@ append_outcome apply_write(state_tables& state, const write_step& at) {
   }
   if (c.is<op::remove_topic>()) return remove_topic(state, c, at);
   if (const auto* call = c.as<op::quota>()) return state.quotas.apply(call->body, at.position);
+  if (const auto* step = c.as<op::jump>()) return apply_jump(state, *step, at);
   if (c.is<op::set_defaults>()) return set_defaults(state, c);
   return manage_stream(state, c, at);
 }
@@ -90,6 +92,7 @@ status stream_state::apply(const raft::entry& e, applied_entry& out,
     tables_.journal.begin_write(at.position);
     append_outcome& outcome = out.outcomes.emplace_back(apply_write(tables_, at));
     if (outcome.index == log_index{}) outcome.index = e.index;
+    tables_.breaks.show(outcome);
     const bool imported = write_[0].is<proto::op::restore>() && out.runs.size() > runs_before;
     if (!imported && (!appends || outcome.code != errc::none || outcome.replayed))
       out.void_bytes += at.bytes.size();
@@ -120,7 +123,15 @@ bool stream_state::is_futile(std::span<const proto::command> write) const {
 
 std::optional<append_outcome> stream_state::receipt_of(
     std::span<const proto::command> write) const {
-  return receipt_of_retry(tables_, write);
+  auto receipt = receipt_of_retry(tables_, write);
+  if (receipt) breaks().show(*receipt);
+  return receipt;
+}
+
+topic_info stream_state::topic_of(const stream& s) const {
+  topic_info topic = tables_.streams.topic_of(s);
+  topic.id = breaks().shown(topic.id);
+  return topic;
 }
 
 room_use stream_state::use_of(const proto::command& c) const {

@@ -39,6 +39,7 @@ public:
   [[nodiscard]] const compaction_table& compaction() const { return tables_.compaction; }
   [[nodiscard]] const removal_table& kept() const { return tables_.kept; }
   [[nodiscard]] const subscription_table& subscriptions() const { return tables_.subscriptions; }
+  [[nodiscard]] const break_table& breaks() const { return tables_.breaks; }
   [[nodiscard]] const usage_table& usage() const { return tables_.usage; }
   [[nodiscard]] const quota_table& quotas() const { return tables_.quotas; }
   [[nodiscard]] const topic_table& topics() const { return tables_.streams.topics(); }
@@ -76,7 +77,8 @@ public:
     return tables_.cursors.list(of, name);
   }
   [[nodiscard]] status check_plain_cursor(std::string_view of, std::string_view name) const;
-  [[nodiscard]] topic_info topic_of(const stream& s) const { return tables_.streams.topic_of(s); }
+  /// With the shown id.
+  [[nodiscard]] topic_info topic_of(const stream& s) const;
   [[nodiscard]] std::uint64_t stable_offset(const stream& s) const {
     return transactions().stable_offset(s);
   }
@@ -95,8 +97,8 @@ public:
   /// The last entry that may have a worker's error text, of those applied since loading.
   [[nodiscard]] log_index last_error_entry() const { return tables_.last_error_entry; }
   [[nodiscard]] std::uint64_t deaths() const { return tables_.deaths.count(); }
-  /// Increases when defaults change, a stream is closed, a restore opens streams, or a round
-  /// begins.
+  /// Increases when defaults change, a stream is closed, a restore opens streams, a round begins,
+  /// or at a break.
   [[nodiscard]] std::uint64_t revisions() const { return tables_.revisions; }
 
   // --- for the leader ----------------------------------------------------------------------------
@@ -113,7 +115,7 @@ public:
   void note_read(std::string_view name, unix_ms settled_ms) {
     tables_.streams.expiries().note_read(name, settled_ms);
   }
-  /// See append_rules.hpp and room_rules.hpp.
+  /// See append_rules.hpp and room_rules.hpp. Like those of apply(), the outcome has shown ids.
   [[nodiscard]] bool is_futile(std::span<const proto::command> write) const;
   [[nodiscard]] std::optional<append_outcome> receipt_of(
       std::span<const proto::command> write) const;

@@ -272,6 +272,16 @@ std::optional<record_offset> applied_streams::next_offset(std::string_view strea
   return found == nullptr ? std::nullopt : std::optional(record_offset(found->next_offset));
 }
 
+log_jumps applied_streams::jumps() const {
+  const std::lock_guard lock(mutex_);
+  return state_->breaks().jumps();
+}
+
+std::uint64_t applied_streams::shown_id(std::uint64_t stored_id) const {
+  const std::lock_guard lock(mutex_);
+  return state_->breaks().shown(stored_id);
+}
+
 std::tuple<const group_table&, const history_table&, const identity_table&>
 applied_streams::single_tables() const {
   const stream_state& state = *state_;
@@ -286,7 +296,7 @@ std::optional<topic_info> applied_streams::topic_of(std::string_view stream) con
 
 std::optional<topic_info> applied_streams::topic_of(std::uint64_t stream_id) const {
   const std::lock_guard lock(mutex_);
-  const auto* const found = state_->find(stream_id);
+  const auto* const found = state_->find(state_->breaks().stored(stream_id));
   return found == nullptr ? std::nullopt : std::optional(state_->topic_of(*found));
 }
 

@@ -184,7 +184,10 @@ public:
   [[nodiscard]] std::shared_ptr<const run_tables> tables() const;
   [[nodiscard]] streams_summary summary() const;
   [[nodiscard]] std::optional<record_offset> next_offset(std::string_view stream) const;
-  /// The topic whose partition 0 has this name or id. Nothing: there is no such stream.
+  [[nodiscard]] log_jumps jumps() const;
+  /// See break_table.
+  [[nodiscard]] std::uint64_t shown_id(std::uint64_t stored_id) const;
+  /// The topic whose partition 0 has this name or shown id. Nothing: there is no such stream.
   [[nodiscard]] std::optional<topic_info> topic_of(std::string_view stream) const;
   [[nodiscard]] std::optional<topic_info> topic_of(std::uint64_t stream_id) const;
   /// The stream's settings, or those that it would get if it were created now.

@@ -5,11 +5,31 @@
 
 namespace cairn::actors {
 
-std::vector<append_item> end_all_transactions(const stream_state& state) {
+namespace {
+
+/// Returns the position after the jump.
+std::uint64_t add_break(std::string_view mark, std::uint64_t position,
+                        std::vector<append_item>& entries) {
+  v1::Break c;
+  c.set_mark(std::string(mark));
+  const std::string body = c.SerializeAsString();
+  for (const auto target = jump_target(position, checksum64(as_byte_span(mark), 1));
+       position < target; position += entries.back().record_count) {
+    const proto::command step{.what = proto::op::jump{body, jump_step(position, target)}};
+    entries.push_back(proto::encode_write({&step, 1}));
+  }
+  return position;
+}
+
+}  // namespace
+
+std::vector<append_item> recovery_writes(const stream_state& state, std::string_view break_mark) {
   constexpr std::size_t k_entry_bytes = 64 * k_kib_bytes;
   std::vector<append_item> entries;
   std::string payload;
   std::uint64_t position = state.applied().next_position.value();
+  if (!break_mark.empty() && state.rules() >= proto::k_cluster_version_breaks)
+    position = add_break(break_mark, position, entries);
   std::uint64_t entry_begin = position;
   const auto end_entry = [&] {
     entries.push_back({.payload = shared_bytes::from(std::exchange(payload, {})),

@@ -283,7 +283,7 @@ void lease_reader::deliver(reading& job, int number, const std::vector<record_fr
   const v1::Grant& grant = job.granted.leases(number);
   leased_records lease{.lease = {},
                        .stream = grant.stream(),
-                       .stream_id = grant.stream_id(),
+                       .stream_id = grant.shown_id() != 0 ? grant.shown_id() : grant.stream_id(),
                        .attempt = grant.attempt(),
                        .expires_ms = job.granted.expires_ms(),
                        .frames = {}};

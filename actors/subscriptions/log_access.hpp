@@ -66,9 +66,9 @@ public:
                                             std::uint64_t records, std::uint64_t max_bytes,
                                             bool skips_bucket) {
   return {.what = records_query{.stream = grant.stream(),
-                                .stream_id = grant.stream_id(),
                                 .page = {record_offset(offset), static_cast<std::uint32_t>(records),
-                                         max_bytes}},
+                                         max_bytes},
+                                .stored_id = grant.stream_id()},
           .skips_bucket = skips_bucket};
 }
 

@@ -77,8 +77,8 @@ records_query retention_count::query() const {
   CAIRN_CHECK(!is_done(), "stream {} is counted", task_.stream_id);
   const auto records = std::clamp<std::uint64_t>(end_ - next_, 1, k_count_page_records);
   return {.stream = task_.stream,
-          .stream_id = task_.stream_id,
-          .page = {record_offset(next_), static_cast<std::uint32_t>(records), k_count_page_bytes}};
+          .page = {record_offset(next_), static_cast<std::uint32_t>(records), k_count_page_bytes},
+          .stored_id = task_.stream_id};
 }
 
 bool retention_count::take(const read_outcome& got) {

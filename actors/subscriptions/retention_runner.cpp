@@ -64,12 +64,12 @@ void retention_runner::rest(std::uint64_t stream_id, std::chrono::nanoseconds le
 void retention_runner::start_checks() {
   for (; checking_ < k_retention_reads_max && !unchecked_.empty(); unchecked_.pop_front()) {
     const gone_check& check = unchecked_.front();
-    read_request request{stream_query{.stream = check.stream, .stream_id = check.stream_id}};
+    read_request request{stream_query{.stream = check.stream, .stored_id = check.stream_id}};
     if (check.in_gap) {
       request.what = records_query{.stream = check.stream,
-                                   .stream_id = check.stream_id,
                                    .page = {record_offset(check.offset), 1, 1},
-                                   .needs_record = true};
+                                   .needs_record = true,
+                                   .stored_id = check.stream_id};
     }
     ++checking_;
     log_.read(std::move(request), [this, check](const read_outcome& got) {

@@ -4,6 +4,7 @@
 #include "actors/streams/upkeep/loss_acceptor.hpp"
 #include "apps/cairnd/node.hpp"
 #include "apps/cairnd/stopped_node.hpp"
+#include "proto/cluster_version.hpp"
 #include "storage/base/text.hpp"
 #include "storage/files/paths.hpp"
 #include "storage/files/posix_env.hpp"
@@ -55,7 +56,7 @@ std::string describe_loss(const actors::stream_loss& loss) {
 }
 
 void print_loss_preview(const actors::stream_loss& loss, const std::string& path,
-                        const std::string& code) {
+                        const std::string& code, bool replaces) {
   fmt::print(
       "\nIf you accept this:\n- The cleaner and backups work again. Set a new backup target, and "
       "keep\n"
@@ -67,15 +68,20 @@ void print_loss_preview(const actors::stream_loss& loss, const std::string& path
     fmt::print(
         "- New records will reuse the offsets of the dropped writes, in any stream. The cluster\n"
         "  gets a new id.\n");
+    fmt::print(
+        "- Add --replace, from cluster version {}: a reader that has seen dropped writes then "
+        "gets\n"
+        "  the error 'rolled-back'. Without it, readers with saved places may SKIP new records.\n",
+        proto::k_cluster_version_breaks);
   }
   fmt::print(
       "\nNothing has been given up yet. A backup may still have these records.\n"
       "To go on without them, run:\n"
-      "  cairnd accept-loss --data-dir {} --confirm {}\n",
-      path, code);
+      "  cairnd accept-loss --data-dir {} --confirm {}{}\n",
+      path, code, replaces ? " --replace" : "");
 }
 
-status accept_loss_in(const std::string& path, const std::string& confirmation) {
+status accept_loss_in(const std::string& path, const std::string& confirmation, bool replaces) {
   const auto env = storage::make_posix_env();
   auto data = open_stopped_node(*env, path);
   if (!data) return data.error();
@@ -104,7 +110,7 @@ status accept_loss_in(const std::string& path, const std::string& confirmation) 
       fmt::format("{:08x}", checksum32(as_byte_span(data->identity().data_id + text)));
   fmt::print("{}", text);
   if (confirmation.empty()) {
-    print_loss_preview(*loss, path, code);
+    print_loss_preview(*loss, path, code, replaces);
     return {};
   }
   if (confirmation != code) {
@@ -116,9 +122,13 @@ status accept_loss_in(const std::string& path, const std::string& confirmation) 
   // Older programs would serve the placeholders as records.
   status done = data->raise_version(proto::k_cluster_version_safeguards);
   // As after `cairnd recover`, the history has changed: readers and backups must notice.
-  if (done && loss->cut) done = data->begin_recovery();
+  if (done && loss->cut) done = data->begin_recovery(replaces);
   if (done) done = acceptor.accept(*configuration);
   if (!done) return error{done.code(), done.error().detail + ". Run this command again"};
+  if (loss->cut &&
+      (!replaces || data->identity().cluster_version < proto::k_cluster_version_breaks))
+    fmt::print(
+        "WARNING: readers with saved offsets or positions may SKIP new records. Reset them.\n");
   fmt::print("The loss is accepted. Start the node as usual.\n");
   return {};
 }
@@ -135,12 +145,14 @@ int run_accept_loss(int argc, char** argv) {
   app.add_option("--data-dir", path, "the node's data directory")->type_name("DIR")->required();
   app.add_option("--confirm", confirmation, "confirmation code; run without --confirm to get it")
       ->type_name("CODE");
+  bool replaces = false;
+  app.add_flag("--replace", replaces, "if writes are dropped, refuse readers' places in them");
   try {
     app.parse(argc, argv);
   } catch (const CLI::ParseError& e) {
     return app.exit(e) == 0 ? k_exit_ok : k_exit_bad_configuration;
   }
-  return exit_code_of(app.get_name(), accept_loss_in(path, confirmation));
+  return exit_code_of(app.get_name(), accept_loss_in(path, confirmation, replaces));
 }
 
 }  // namespace cairn::apps

@@ -451,7 +451,8 @@ int serve(running_node& node, data_directory& data) {
   storage::recovery_report recovery;
   const node_membership member{
       data.identity().cluster_id, member_of(config, data, *node.hub, http_address(node)),
-      data.identity().fresh, versions_of(node), data.identity().recovering};
+      data.identity().fresh,      versions_of(node),
+      data.identity().recovering, data.identity().replaces()};
   if (auto opened = actors.open_log(member, recovery); !opened)
     return failed("cannot open the log", opened.error());
   node.lifecycle.started(recovery, actors.reader()->end_offset().value());

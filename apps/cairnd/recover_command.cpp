@@ -96,6 +96,7 @@ struct remains {
   std::map<std::string, std::uint64_t> holes{};  // see actors::find_holes
   set_values settings{};
   at_risk risks{};
+  std::uint64_t rules = 0;  // see stream_state
 };
 
 struct recover_options {
@@ -123,7 +124,8 @@ result<remains> read_remains(actors::log_store& store) {
                  .holes = std::move(found->holes),
                  .settings = store.streams()->report_settings().set,
                  .risks = store.streams()->with_state(
-                     [](const auto& state, const auto&) { return find_risks(state); })};
+                     [](const auto& state, const auto&) { return find_risks(state); }),
+                 .rules = store.streams()->summary().rules};
 }
 
 status check_holes(const std::string& path, const remains& found, bool accepted) {
@@ -260,7 +262,24 @@ bool can_replace(const remains& found) {
   return found.context.version >= proto::k_cluster_version_one_history;
 }
 
+void print_fate_of_clients(const remains& found, bool replaces) {
+  if (found.rules < proto::k_cluster_version_breaks) {
+    fmt::print(
+        "- WARNING: readers with saved offsets or positions may SKIP new records. Reset them.\n"
+        "  From cluster version {}, --replace refuses their places instead.\n",
+        proto::k_cluster_version_breaks);
+  } else if (replaces) {
+    fmt::print(
+        "- With --replace, stream ids change and positions jump. A reader that has seen lost\n"
+        "  records gets the error 'rolled-back'. Reset the readers that save only an offset.\n");
+  } else {
+    fmt::print(
+        "- Without --replace, readers with saved offsets or positions may SKIP new records.\n");
+  }
+}
+
 void print_fate_of_old_cluster(const remains& found, bool replaces) {
+  print_fate_of_clients(found, replaces);
   if (!can_replace(found)) {
     fmt::print(
         "- WARNING: --replace has no effect below cluster version {}; this cluster has version "
@@ -349,7 +368,7 @@ status repeat_recovery(storage::env& env, data_directory& data, const recover_op
   if (auto ended = storage::remove_retired_file(env, data.path()); !ended) return ended;
   node_identity old = data.identity();
   old.cluster_id = old.recovered_from;
-  if (old.cluster_id.empty() || std::ranges::count(old.replaced_clusters, old.cluster_id) > 0) {
+  if (old.cluster_id.empty() || old.replaces()) {
     print_next_steps(data.identity());
     return {};
   }
@@ -414,7 +433,8 @@ int run_recover(int argc, char** argv) {
                  "confirmation code; run without --confirm to get it")
       ->type_name("CODE");
   app.add_flag("--replace", asked.replaces,
-               "the old cluster is gone: retire its nodes. Not for a drill");
+               "the old cluster is gone: retire its nodes, and refuse places in lost records. "
+               "Not for a drill");
   app.add_flag("--accept-damage", asked.accepts_damage,
                "print the code even if stored data is damaged");
   app.add_flag("--accept-holes", asked.accepts_holes,

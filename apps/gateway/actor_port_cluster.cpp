@@ -16,7 +16,7 @@ namespace {
 /// The replicas as this node knows them. Only the leader knows the progress of other nodes.
 std::vector<net::replica_info> replicas_of(const actors::raft_report& group,
                                            const actors::cluster_report& cluster,
-                                           const std::string& self) {
+                                           const std::string& self, const log_jumps& jumps) {
   const bool leads = group.lead.as == raft::role::leader;
   std::vector<net::replica_info> replicas;
   const auto add = [&](const std::string& node, raft::node_id number, bool linked, bool standby) {
@@ -41,7 +41,7 @@ std::vector<net::replica_info> replicas_of(const actors::raft_report& group,
       one.lag_ms = peer.lag_ms;
       if (peer.match.value() == 0) continue;  // no response in this term yet
       one.match_offset = std::min(peer.match_offset, group.next_offset);
-      one.lag = group.next_offset.since(*one.match_offset);
+      one.lag = jumps.distance(*one.match_offset, group.next_offset);
     }
   };
   for (const auto& member : cluster.members)
@@ -128,6 +128,25 @@ std::vector<segment_info> with_kept_as_dead(std::vector<segment_info> segments,
   return segments;
 }
 
+/// A jump spans several entries and segments. Clients would be refused at those positions.
+net::log_description outside_of(const log_jumps& jumps, net::log_description log) {
+  const auto move_out = [&](record_offset& position) { position = jumps.before(position); };
+  log.bounds.lowest = jumps.lowest(log.bounds.lowest);
+  move_out(log.erasure.erased_to);
+  for (segment_info& one : log.segments) {
+    move_out(one.base_offset);
+    move_out(one.next_offset);
+  }
+  for (net::replica_info& one : log.replicas) {
+    if (one.match_offset) move_out(*one.match_offset);
+  }
+  if (log.history) {
+    move_out(log.history->next_position);
+    move_out(log.history->local_from);
+  }
+  return log;
+}
+
 /// Handles an actor's response: calls `then` with it, or `done` if there is none.
 template <class Response>
 auto on_response(auto done, auto then) {
@@ -151,20 +170,22 @@ request_id actor_port::describe_log(bool lists_segments,
       unlisted_segments unlisted = log.unlisted;
       if (unlisted.count != 0)
         unlisted.dead_bytes = std::min(unlisted.dead_bytes + counts->undo_bytes, log.size_bytes);
-      done(net::log_description{
-          .streams = log.streams.streams,
-          .streams_max = log.streams.streams_max,
-          .bounds = log.range,
-          .size_bytes = log.size_bytes,
-          .term = group.lead.term,
-          .leader = backend_.leader(),
-          .segments = with_kept_as_dead(log.segments, counts->undo_bytes),
-          .replicas = replicas_of(group, *cluster, backend_.node_id()),
-          .erasure = erasure_of(counts->erasure, *cluster, backend_.node_id(), log.range.next,
-                                log.streams.settings.erase_within_ms),
-          .history = history_of(backend_.actors(), counts->history),
-          .compaction = compaction_of(counts->compaction),
-          .unlisted = unlisted});
+      const log_jumps jumps = backend_.actors().streams()->jumps();
+      done(outside_of(
+          jumps, net::log_description{
+                     .streams = log.streams.streams,
+                     .streams_max = log.streams.streams_max,
+                     .bounds = log.range,
+                     .size_bytes = log.size_bytes,
+                     .term = group.lead.term,
+                     .leader = backend_.leader(),
+                     .segments = with_kept_as_dead(log.segments, counts->undo_bytes),
+                     .replicas = replicas_of(group, *cluster, backend_.node_id(), jumps),
+                     .erasure = erasure_of(counts->erasure, *cluster, backend_.node_id(),
+                                           log.range.next, log.streams.settings.erase_within_ms),
+                     .history = history_of(backend_.actors(), counts->history),
+                     .compaction = compaction_of(counts->compaction),
+                     .unlisted = unlisted}));
     };
     ask(backend_.actors().writer(), caf::make_message(actors::ask_log{lists_segments}), id,
         on_response<actors::log_report>(done, answer));

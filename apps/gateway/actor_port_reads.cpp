@@ -102,6 +102,7 @@ void actor_port::finish_read(request_id id, actors::read_outcome outcome) {
   if (code == errc::offset_not_written || code == errc::offset_trimmed ||
       code == errc::offset_removed || (outcome.lost && outcome.bounds.next != record_offset{}))
     failure.bounds = outcome.bounds;
+  failure.resume = outcome.resume;
   read.mapped()(std::move(failure));
 }
 

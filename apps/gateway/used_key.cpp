@@ -46,7 +46,7 @@ void explain_used_key(const sent_key& key, const append_outcome& outcome,
     failed.key_used = "stored";
     failed.offset = record_offset(use->offset);
     failed.position = record_offset(use->position);
-    if (key.one_stream) failed.stream_id = use->newest_stream_id;
+    if (key.one_stream) failed.stream_id = streams.shown_id(use->newest_stream_id);
     failed.detail =
         fmt::format("this key was used with a different body, stored at offset {}", use->offset);
   } else {

@@ -2,6 +2,7 @@
 
 #include "actors/state/stream_state.hpp"
 #include "actors/state/upkeep/history_table.hpp"
+#include "actors/streams/applied_streams.hpp"
 #include "apps/metrics/node_metrics.hpp"
 
 #include <prometheus/metric_type.h>
@@ -51,8 +52,11 @@ void collect_peers(const node_metric_sources& from, const v1::RaftState& raft,
   const auto placed = [&](peer p) { return flows(p) || p.match_index() > 0; };
   each("cairn_raft_peer_lag_entries", "Log entries that are not on the peer's disk yet", placed,
        [&](peer p) { return raft.last_index() - std::min(raft.last_index(), p.match_index()); });
+  const log_jumps jumps = from.streams->jumps();
   each("cairn_raft_peer_lag_records", "Records that are not on the peer's disk yet", placed,
-       [&](peer p) { return raft.next_offset() - std::min(raft.next_offset(), p.match_offset()); });
+       [&](peer p) {
+         return jumps.distance(record_offset(p.match_offset()), record_offset(raft.next_offset()));
+       });
   each("cairn_raft_peer_in_flight_bytes",
        "Bytes of entries sent to the peer but not acknowledged yet", led,
        &v1::RaftPeer::in_flight_bytes);

@@ -1,5 +1,6 @@
 #include "apps/metrics/node_sampler.hpp"
 
+#include "actors/streams/applied_streams.hpp"
 #include "apps/metrics/process_facts.hpp"
 
 #include <cmath>
@@ -23,14 +24,13 @@ std::uint64_t quantile_us(const actors::time_totals& times, double share) {
   return actors::k_time_bounds_ns.back() / 1'000;
 }
 
-void sample_lags(const actors::raft_report& report, v1::Sample& out) {
+void sample_lags(const actors::raft_report& report, const log_jumps& jumps, v1::Sample& out) {
   if (!report.shown) return;
-  const std::uint64_t end = report.next_offset.value();
   for (const auto& peer : report.shown->peers()) {
     if (peer.match_index() == 0) continue;
     auto& lag = *out.add_lags();
     lag.set_node(peer.node());
-    lag.set_records(end - std::min(peer.match_offset(), end));
+    lag.set_records(jumps.distance(record_offset(peer.match_offset()), report.next_offset));
   }
 }
 
@@ -43,16 +43,17 @@ void node_sampler::take(v1::Sample& out) {
   const auto facts = from->raft->get();
   out.set_leader(facts->leader);
   out.set_term(facts->lead.term.value());
-  sample_lags(*from->raft->report.get(), out);
+  const log_jumps jumps = from->streams->jumps();
+  sample_lags(*from->raft->report.get(), jumps, out);
   if (const auto free = from->env->free_bytes(from->data_dir)) out.set_disk_free_bytes(*free);
 
   const auto now_ns = from->env->monotonic_ns();
   const auto position = from->reader->end_offset();
   out.set_next_position(position.value());
   if (taken_ns_ != 0 && now_ns > taken_ns_ && position > position_) {
-    out.set_records_per_second(
-        static_cast<std::uint64_t>(std::round(static_cast<double>(position.since(position_)) * 1e9 /
-                                              static_cast<double>(now_ns - taken_ns_))));
+    out.set_records_per_second(static_cast<std::uint64_t>(
+        std::round(static_cast<double>(jumps.distance(position_, position)) * 1e9 /
+                   static_cast<double>(now_ns - taken_ns_))));
   }
   taken_ns_ = now_ns;
   position_ = position;

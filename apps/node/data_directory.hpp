@@ -11,6 +11,7 @@
 #include "storage/base/result.hpp"
 #include "storage/files/env.hpp"
 
+#include <algorithm>
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -35,6 +36,11 @@ struct node_identity {
   std::string recovered_from{};
   /// The latest 16 clusters that `recover --replace` has declared gone; the oldest first.
   std::vector<std::string> replaced_clusters{};
+
+  /// Its last recovery had --replace.
+  [[nodiscard]] bool replaces() const {
+    return std::ranges::count(replaced_clusters, recovered_from) > 0;
+  }
 
   [[nodiscard]] bool is_member() const { return number != 0; }
   bool operator==(const node_identity&) const = default;

@@ -214,8 +214,9 @@ status node_actors::continue_alone(actors::log_store& store) const {
   for (const raft::entry& e : streams->unapplied) {
     if (auto applied = store.streams()->apply(e, outcomes); !applied) return applied;
   }
-  std::vector<append_item> first = store.streams()->with_state(
-      [](const auto& state, const auto&) { return actors::end_all_transactions(state); });
+  std::vector<append_item> first = store.streams()->with_state([&](const auto& state, const auto&) {
+    return actors::recovery_writes(state, member_.replaces ? member_.cluster_id : "");
+  });
   if (old->version >= proto::k_cluster_version_restore)
     first.push_back(actors::id_gap_write(member_.cluster_id));
   return store.force_configuration(

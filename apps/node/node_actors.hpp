@@ -53,6 +53,7 @@ struct node_membership {
   bool fresh = true;           ///< see node_identity::fresh; if false, an empty log is refused
   actors::version_settings versions{};
   bool recovering = false;  ///< see node_identity::recovering
+  bool replaces = false;    ///< its recovery is a break
 };
 
 struct node_actors_config {

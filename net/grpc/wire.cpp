@@ -113,6 +113,7 @@ status_code code_of(errc code) {
     case offset_trimmed:
     case offset_removed:
     case stream_deleted:
+    case rolled_back:
       return status_code::out_of_range;
     case expected_offset_missed:
     case lease_lost:

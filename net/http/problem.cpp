@@ -90,6 +90,7 @@ int status_of(errc code) {
     case errc::offset_trimmed:
     case errc::offset_removed:
     case errc::stream_deleted:
+    case errc::rolled_back:
       return 410;
     case errc::expected_offset_missed:
       return 412;

@@ -2,6 +2,7 @@
 // The one error type below the protocols. Each protocol turns it into its own status and format.
 
 #include "storage/base/errc.hpp"
+#include "storage/base/read.hpp"
 #include "storage/base/stream.hpp"
 #include "storage/base/usage.hpp"
 
@@ -51,6 +52,7 @@ struct failure {
   /// What became of the first request with its key: "stored", at `offset` and `position`, or
   /// "refused". Empty: the failure is not caused by a used key.
   std::string_view key_used{};
+  resume_point resume{};  ///< with rolled_back
 
   /// True if a write that fails like this, or an earlier attempt, may be stored. Otherwise nothing
   /// was stored and nothing will be.
@@ -81,6 +83,9 @@ struct failure {
     if (quota) tell("bytes_max", quota->bytes_max);
     if (!stream.empty()) tell("stream", stream);
     if (stream_id != 0) tell("stream_id", stream_id);
+    if (resume.offset) tell("stream_id", resume.stream_id);
+    if (resume.offset) tell("resume_offset", resume.offset->value());
+    if (resume.position) tell("resume_position", resume.position->value());
     if (bounds)
       tell(code == errc::offset_removed ? "resume_offset" : "lowest_offset",
            bounds->lowest.value());

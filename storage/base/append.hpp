@@ -53,7 +53,7 @@ struct append_outcome {
   /// was already in effect.
   bool replayed = false;
   std::uint64_t expected_seq = 0;  ///< with sequence_gap, sequence_too_old: the expected number
-  record_offset position{};        ///< of the first record
+  record_offset position{};        ///< of the first record; with rolled_back, where to resume, or 0
   std::uint32_t part = 0;          ///< index of the failed append in a multi-stream write
   std::vector<record_offset> other_offsets{};  ///< of the appends after the first
   durable_outcome durable{};

@@ -19,6 +19,7 @@ std::string_view to_string(errc code) {
     case errc::content_type_mismatch: return "content-type-mismatch";
     case errc::stream_seq_conflict: return "stream-seq-conflict";
     case errc::stream_deleted: return "stream-deleted";
+    case errc::rolled_back: return "rolled-back";
     case errc::subscription_not_found: return "subscription-not-found";
     case errc::subscription_pushes: return "subscription-pushes";
     case errc::lease_lost: return "lease-lost";

@@ -24,6 +24,7 @@ enum class errc : std::uint8_t {
   content_type_mismatch = 51,   ///< the stream takes another content type
   stream_seq_conflict = 52,     ///< Stream-Seq does not sort after the last one
   stream_deleted = 40,          ///< the stream that a reader was reading is gone: do not resume
+  rolled_back = 44,             ///< the place is from before a break, and its records are lost
   subscription_not_found = 70,  ///< unlike not_found, which an ack may get for a stream
   subscription_pushes = 71,     ///< it has a webhook, so nobody may pull
   lease_lost = 72,              ///< another worker may have the records: drop the results

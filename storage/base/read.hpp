@@ -97,7 +97,8 @@ struct records_query {
   using reply = records_reply;
   std::string stream{};
   /// From an earlier reply. If that stream has been deleted, the read fails with stream_deleted. 0:
-  /// any stream with this name.
+  /// any stream with this name. An id from before the last break is valid up to the stream's
+  /// border; a start beyond it fails with rolled_back.
   std::uint64_t stream_id = 0;
   read_page page{};
   bool may_be_missing = false;    ///< a stream that does not exist counts as empty
@@ -110,6 +111,9 @@ struct records_query {
   /// If the records of the first frame are larger than this on average, the read may fail with
   /// too_large instead of loading them.
   std::uint64_t record_bytes_max = UINT64_MAX;
+  /// For the node's own readers, instead of `stream_id`. All other ids in this file are shown ones,
+  /// except in the pages of backups: see break_table.
+  std::uint64_t stored_id = 0;
   bool operator==(const records_query&) const = default;
 };
 
@@ -208,6 +212,7 @@ struct stream_reply {
   bool uses_bucket = false;      ///< some of its records may be in the bucket
   record_offset indexed_from{};  ///< where its index of producers' times begins
   unix_ms highest_ms = 0;        ///< in that index, also of removed records; 0: it has none
+  std::uint64_t generation = 0;  ///< the query's, or what has taken its place at a break
 };
 
 /// The description of one stream.
@@ -227,6 +232,7 @@ struct stream_query {
   // Both raise the lowest offset, and lower the bytes.
   bool lasting = false;     ///< leave out what the next step of a topic's `retention_bytes` removes
   unix_ms producer_ms = 0;  ///< leave out the runs before the first with this time in the index
+  std::uint64_t stored_id = 0;  ///< as in records_query
   bool operator==(const stream_query&) const = default;
 };
 
@@ -387,6 +393,13 @@ struct read_request {
     return of_log == nullptr ? nullptr : &of_log->page;
   }
   bool operator==(const read_request&) const = default;
+};
+
+/// Where a reader goes on after rolled_back.
+struct resume_point {
+  std::optional<record_offset> offset{};
+  std::uint64_t stream_id = 0;              ///< with `offset`
+  std::optional<record_offset> position{};  ///< not known after a restore
 };
 
 /// The reply to a read_request: the type that its query names.

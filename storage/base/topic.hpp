@@ -56,7 +56,7 @@ inline constexpr char k_partition_mark = '~';
 
 struct topic_info {
   std::string stream{};  ///< of partition 0
-  std::uint64_t id = 0;  ///< of that stream
+  std::uint64_t id = 0;  ///< of that stream; see break_table
   std::uint32_t partitions = 1;
   stream_settings settings{};
   std::shared_ptr<const v1::TopicRow> row{};  ///< null: no Kafka client has created or changed it

@@ -1,5 +1,6 @@
 #include "storage/log/verify.hpp"
 
+#include "storage/base/jumps.hpp"
 #include "storage/files/paths.hpp"
 #include "storage/files/slot_file.hpp"
 #include "storage/log/config_file.hpp"
@@ -131,7 +132,7 @@ private:
     auto scan =
         scan_store(**store, *header, [&](const frame_header& frame, std::uint64_t position) {
           ++report_.frames;
-          report_.records += frame.record_count;
+          report_.records += positions_in_use(frame.record_count);
           if (progress_ && report_.frames % 256 == 0)
             progress_(done_bytes_ + position, total_bytes_);
         });

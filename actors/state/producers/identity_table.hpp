@@ -40,9 +40,11 @@ public:
   [[nodiscard]] std::optional<append_outcome> judge(std::span<const proto::command> write,
                                                     std::uint64_t stream_id) const;
   /// The same for a Kafka producer, whose stream exists. `stream_is_new`: it never had a record.
+  /// `break_end`: see break_table::last_end().
   [[nodiscard]] std::optional<append_outcome> judge_batch(std::span<const proto::command> write,
                                                           std::uint64_t stream_id,
-                                                          bool stream_is_new) const;
+                                                          bool stream_is_new,
+                                                          std::uint64_t break_end) const;
   /// Keeps the outcome of a new write that was stored, or has missed its condition. `stream_id` is
   /// the highest id of its streams; 0: the first does not exist.
   void remember(std::span<const proto::command> write, std::uint64_t stream_id,

@@ -54,6 +54,8 @@ enum class row_subkind : std::uint8_t {
   access_token = 39,
   quota = 40,
   undo_hold = 41,
+  breaks = 42,
+  border = 43,
 };
 inline constexpr unsigned k_row_subkind_bits = 8;
 

@@ -22,7 +22,7 @@ std::optional<append_outcome> judge_identity(const state_tables& state,
   if (write[0].identity->batch) {
     const stream_row* const s = state.streams.find(write[0].stream);
     if (s == nullptr || s->importing) return std::nullopt;  // check_append() refuses it
-    return state.identities.judge_batch(write, s->id, s->next_offset == 0);
+    return state.identities.judge_batch(write, s->id, s->next_offset == 0, state.breaks.last_end());
   }
   std::uint64_t oldest_id = 0;
   for (const proto::command& part : write) {
@@ -86,7 +86,7 @@ append_outcome check_append(const state_tables& state, const write_step& at) {
       return *std::move(refused);
     }
     if (part.expected || part.only_if.any()) {
-      if (auto missed = missed_on_stream(s, part)) {
+      if (auto missed = missed_on_stream(state, s, part)) {
         missed->part = i;
         return *std::move(missed);
       }
@@ -163,8 +163,10 @@ bool is_futile_write(const state_tables& state, std::span<const proto::command> 
   return std::ranges::any_of(write, [&](const proto::command& part) {
     const stream_row* const s =
         part.expected || part.only_if.stream_id ? state.streams.find(part.stream) : nullptr;
-    return s != nullptr && ((part.expected && part.expected->value() < s->next_offset) ||
-                            part.only_if.stream_id.value_or(s->id) < s->id);
+    if (s == nullptr) return false;
+    if (part.expected && part.expected->value() < s->next_offset) return true;
+    const std::uint64_t id = part.only_if.stream_id.value_or(UINT64_MAX);
+    return id < state.breaks.shown(s->id) && (id == 0 || id != state.breaks.previous(s->id));
   });
 }
 

@@ -7,7 +7,8 @@
 namespace cairn::actors {
 
 /// expected_offset_missed, if a condition of an append does not hold. Null: its stream is missing.
-[[nodiscard]] std::optional<append_outcome> missed_on_stream(const stream_row* s,
+[[nodiscard]] std::optional<append_outcome> missed_on_stream(const state_tables& state,
+                                                             const stream_row* s,
                                                              const proto::command& c);
 
 /// The same for any other command. Nothing if it needs a stream that is missing: it gets not_found.

@@ -3,6 +3,15 @@
 #include "actors/state/rules/cursor_rules.hpp"
 
 namespace cairn::actors {
+namespace {
+
+append_outcome rolled_back(const break_table& breaks, std::uint64_t position, error why) {
+  return {.code = why.code,
+          .detail = std::move(why.detail),
+          .position = breaks.jumps().before(record_offset(position))};
+}
+
+}  // namespace
 
 append_outcome apply_consumer(state_tables& state, std::string_view body, const write_step& at) {
   // A command and its answer may have a thousand small parts each.
@@ -12,6 +21,10 @@ append_outcome apply_consumer(state_tables& state, std::string_view body, const 
   const auto has_error = [](const v1::Ack& ack) { return !ack.error().empty(); };
   if (c.has_restore() || std::ranges::any_of(c.acknowledge().acks(), has_error))
     state.last_error_entry = at.entry.index;
+  if (const status valid =
+          state.breaks.check_position(record_offset(c.cursor().change().position()));
+      !valid)
+    return rolled_back(state.breaks, c.cursor().change().position(), valid.error());
   // A redrive and the move of its cursor succeed or fail together.
   const stream_row* const dead =
       c.has_redrive() ? state.streams.find(c.redrive().stream_id()) : nullptr;
@@ -33,6 +46,11 @@ append_outcome apply_consumer(state_tables& state, std::string_view body, const 
     state.journal.watch_cursor(dead->id, mark, [&] {
       state.cursors.put(*dead, mark, record_offset(answer.redrive().next_offset()), at.subject());
     });
+  }
+  if (outcome.code == errc::rolled_back) {
+    const std::uint64_t position =
+        c.has_seek() ? c.seek().from_position() : c.create().settings().from_position();
+    return rolled_back(state.breaks, position, {outcome.code, outcome.detail});
   }
   outcome.answer = answer.SerializeAsString();
   return outcome;

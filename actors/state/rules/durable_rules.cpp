@@ -9,15 +9,25 @@
 namespace cairn::actors {
 namespace {
 
+/// The request has shown ids.
+fork_point stored_fork(const state_tables& state, fork_point fork) {
+  if (fork.source_id == 0) return fork;
+  const std::uint64_t source = state.breaks.stored(fork.source_id);
+  fork.source_id = source != 0 ? source : UINT64_MAX;  // still a fork, of no stream
+  fork.generation = state.breaks.stored(fork.generation);
+  return fork;
+}
+
 /// How the stream differs from what a PUT asks for; empty: it does not.
-std::string difference_from(const stream_row& s, const proto::durable_write& wanted) {
+std::string difference_from(const stream_row& s, const proto::durable_write& wanted,
+                            const fork_point& fork) {
   if (!s.durable) return "without a content type; delete it, then create it at /v1/stream/";
   const durable_info& is = *s.durable;
   if (!has_type(s, wanted.content_type)) return "with Content-Type " + is.content_type;
   if (is.expiry != wanted.expiry) return "with another Stream-TTL or Stream-Expires-At";
   if (is.closed != wanted.closes) return is.closed ? "and is closed" : "and is open";
   const bool same_fork =
-      wanted.forks_at_end ? is.fork.source_id == wanted.fork.source_id : is.fork == wanted.fork;
+      wanted.forks_at_end ? is.fork.source_id == fork.source_id : is.fork == fork;
   return same_fork ? "" : "with another Stream-Forked-From or fork offset";
 }
 
@@ -29,16 +39,17 @@ std::optional<append_outcome> judge_creation(const state_tables& state, const st
     return append_outcome{.code = errc::already_exists,
                           .detail = fmt::format("stream '{}' {}", c.stream, why)};
   };
+  const fork_point fork = stored_fork(state, c.durable->fork);
   if (s != nullptr) {
-    const std::string difference = difference_from(*s, *c.durable);
+    const std::string difference = difference_from(*s, *c.durable, fork);
     return difference.empty() ? append_outcome{.replayed = true}
                               : taken("already exists " + difference);
   }
   if (state.streams.forks().is_held(c.stream))
     return taken("was deleted; delete its forks to use the name again");
   if (auto refused = state.streams.refuse(c.subject, 1, state.streams.name_count())) return refused;
-  if (c.durable->fork.source_id == 0) return std::nullopt;
-  const stream_row* const source = state.streams.find(c.durable->fork.source_id);
+  if (fork.source_id == 0) return std::nullopt;
+  const stream_row* const source = state.streams.find(fork.source_id);
   if (source == nullptr)
     return append_outcome{.code = errc::not_found, .detail = "the source of the fork was deleted"};
   if (!has_type(*source, c.durable->content_type))
@@ -90,13 +101,13 @@ std::optional<append_outcome> judge_durable_append(const state_tables& state, co
 const stream_row& create_durable(state_tables& state, const proto::command& c) {
   const proto::durable_write& wanted = *c.durable;
   stream_row& s = create_stream(state, c.stream, state.defaults.of(c.stream), c.subject);
-  s.durable = std::make_unique<stream_row::protocol>(
-      durable_info{std::string(wanted.content_type), wanted.expiry, wanted.fork});
+  s.durable = std::make_unique<stream_row::protocol>(durable_info{
+      std::string(wanted.content_type), wanted.expiry, stored_fork(state, wanted.fork)});
   if (wanted.expiry != stream_expiry{} || wanted.first_offset != 0) {
     s.ensure_limits().floor.offset = s.next_offset = wanted.first_offset;
     state.streams.expiries().follow(s);
   }
-  state.streams.forks().add(wanted.fork.source_id);
+  state.streams.forks().add(s.durable->fork.source_id);
   return s;
 }
 
@@ -149,7 +160,7 @@ append_outcome missing_durable(const state_tables& state, std::string_view name)
 
 std::optional<append_outcome> judge_durable(const state_tables& state, const stream_row* s,
                                             const proto::command& c) {
-  if (auto missed = c.only_if.any() ? missed_on_stream(s, c) : std::nullopt) return missed;
+  if (auto missed = c.only_if.any() ? missed_on_stream(state, s, c) : std::nullopt) return missed;
   auto known = c.durable->creates ? judge_creation(state, s, c) : judge_durable_append(state, s, c);
   if (!known) return std::nullopt;
   return with_durable_facts(state, s, c, *std::move(known));

@@ -3,6 +3,7 @@
 #include "actors/state/rules/life_rules.hpp"
 #include "actors/state/rules/run_rules.hpp"
 #include "actors/state/streams/stream_ids.hpp"
+#include "proto/cairn/v1/cluster_backup.pb.h"
 #include "proto/cairn/v1/kafka_backup.pb.h"
 #include "proto/saved_consumers.hpp"
 
@@ -115,11 +116,17 @@ append_outcome import_group(state_tables& state, const proto::backup_page& page,
 append_outcome import_cluster(state_tables& state, const proto::backup_page& page,
                               byte_span bytes) {
   stream_table& streams = state.streams;
+  if (state.rules() >= proto::k_cluster_version_breaks && proto::has_attachment(page)) {
+    const auto saved = proto::attached<v1::SavedCluster>(page);
+    if (!saved) return malformed_restore();
+    if (!streams.is_used()) state.breaks.adopt(saved->breaks().added());
+  }
   streams.set_streams_max(std::max(streams.streams_max(), page.streams_max));
   streams.skip_ids(page.last_stream_id);
   if (page.last_stream_id != 0 && state.rules() >= proto::k_cluster_version_safeguards) {
     const auto time_ms = static_cast<std::uint64_t>(streams.applied().timestamp_ms);
-    streams.skip_ids(after_id_gap(streams.last_id(), checksum64(bytes, time_ms)));
+    const std::uint64_t last_shown = state.breaks.shown(streams.last_id());
+    streams.skip_ids(state.breaks.stored(after_id_gap(last_shown, checksum64(bytes, time_ms))));
   }
   for (const auto& [prefix, settings] : page.defaults) {
     const bool is_new = !state.defaults.all().contains(prefix);
@@ -160,6 +167,7 @@ append_outcome open_import(state_tables& state, const proto::saved_stream& saved
     if (saved.id != 0) state.streams.skip_ids(saved.id - 1);
     known = &create_stream(state, saved.name, {}, k_no_subject);
   }
+  if (!state.breaks.awaits_streams()) state.breaks.note_border(*known);  // 'default'
   stream_row* const s = &state.streams.edit(*known);
   if (!saved.durable.content_type.empty() && s->name != k_default_stream) {
     s->durable = std::make_unique<stream_row::protocol>(durable_info{saved.durable.content_type});

@@ -83,6 +83,7 @@ void remove_stream(state_tables& state, const stream_row& s, const write_step& a
   state.subscriptions.removed(s.name, id, s.next_offset, true, at.out.changed);
   for (const cursor_info& cursor : state.cursors.list(s))
     state.groups.cursor_removed(state.cursors.erase(s, cursor.name));
+  state.breaks.remove(id);
   state.times.remove(id);
   state.producers.remove(id);
   state.compaction.remove(id);

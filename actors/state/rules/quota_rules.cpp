@@ -67,7 +67,7 @@ std::optional<append_outcome> judge_guards(const state_tables& state,
   for (std::uint32_t i = 0; i < write.size(); ++i) {
     const stream_row* const s = write[i].expected ? state.streams.find(write[i].stream) : nullptr;
     if (s == nullptr || write[i].expected->value() >= s->next_offset) continue;
-    auto missed = missed_on_stream(s, write[i]);
+    auto missed = missed_on_stream(state, s, write[i]);
     if (missed) missed->part = i;
     return missed;
   }
@@ -116,6 +116,7 @@ std::optional<append_outcome> outcome_despite_quota(const state_tables& state,
   if (!known || known->code == errc::sequence_gap || known->code == errc::overloaded)
     return std::nullopt;
   if (known->index == log_index{}) known->index = state.streams.applied().entry.index;
+  state.breaks.show(*known);
   return known;
 }
 

@@ -72,6 +72,7 @@ void cut_run(state_tables& state, stream_row& s, byte_span records, std::uint64_
 
 void store_records(state_tables& state, stream_row& s, const proto::command& part,
                    std::uint64_t position, const write_step& at) {
+  state.breaks.note_border(s);
   if (part.names_producer && part.identity) {
     const auto sequence = proto::sequence_after(part.identity->seq, part.body().count - 1);
     state.producers.wrote(s.id, {part.producer_id, static_cast<std::int32_t>(part.identity->epoch),

@@ -6,6 +6,7 @@
 #include "actors/state/producers/producer_times.hpp"
 #include "actors/state/producers/recent_producers.hpp"
 #include "actors/state/streams/access_table.hpp"
+#include "actors/state/streams/break_table.hpp"
 #include "actors/state/streams/head_rows.hpp"
 #include "actors/state/streams/log_cursor_table.hpp"
 #include "actors/state/streams/quota_table.hpp"
@@ -39,6 +40,7 @@ struct state_tables {
   stream_table streams{all};
   cursor_table cursors{all, streams};
   head_rows head{all, streams, cursors, defaults};
+  break_table breaks{all, streams};
   log_cursor_table log_cursors{all};
   usage_table usage;
   quota_table quotas{all, streams, usage};
@@ -52,7 +54,7 @@ struct state_tables {
   compaction_table compaction{all, streams, transactions, history};
   quota_relief relief{all, streams, quotas, compaction};
   retention_table retention{all, streams, transactions, compaction};
-  stream_facts view{streams, cursors, transactions, compaction};
+  stream_facts view{streams, cursors, transactions, compaction, breaks};
   removal_table kept{all, streams, deaths};
   subscription_table subscriptions{all, view};  // last, because each slice looks at all of them
 

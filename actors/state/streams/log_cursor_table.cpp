@@ -75,6 +75,11 @@ append_outcome log_cursor_table::set(const std::string& name, const v1::LogCurso
   return {};
 }
 
+void log_cursor_table::rewind_all() {
+  for (const auto& [name, one] : all())
+    cursors_.edit(name).position = 0;
+}
+
 std::string log_cursor_table::format::save(const std::string& name, const cursor& one) {
   v1::LogCursorRow row;
   row.set_name(name);

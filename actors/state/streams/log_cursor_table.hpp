@@ -29,6 +29,9 @@ public:
   [[nodiscard]] append_outcome apply(const v1::ConsumerCommand& c, subject_id who,
                                      std::uint64_t position, v1::ConsumerAnswer& answer);
 
+  /// Moves all to position 0.
+  void rewind_all();
+
   status finish_restore() override;
 
 private:

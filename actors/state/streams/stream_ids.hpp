@@ -14,10 +14,8 @@ namespace cairn::actors {
 /// The last id after a gap. Its size depends on `seed`, so that two clusters that continue the same
 /// log do not meet either. Gaps shrink as ids near k_setting_max, and never reach it.
 [[nodiscard]] inline std::uint64_t after_id_gap(std::uint64_t last_id, std::uint64_t seed) {
-  // Far more streams than a cluster creates between two backups; ids still take only six bytes.
-  constexpr std::uint64_t k_gap_min = std::uint64_t{1} << 35U;
   const std::uint64_t room = k_setting_max - std::min(last_id, k_setting_max);
-  const std::uint64_t least = std::min(k_gap_min, room >> 12U);
+  const std::uint64_t least = std::min(k_break_distance_min, room >> 12U);
   const std::uint64_t gap = least + seed % (least + 1);
   CAIRN_CHECK(gap <= room, "a gap of {} stream ids does not fit after {}", gap, last_id);
   return last_id + gap;

@@ -16,6 +16,8 @@ status start_at(const v1::SeekOptions& start, v1::SubscriptionRow& row, const co
   constexpr unix_ms k_clock_slack_ms = 250;  // a client's "now" may be a little ahead
   const auto now_ms = static_cast<unix_ms>(at.time_ms);
   if (auto good = proto::check_start(start); !good) return good;
+  if (auto valid = at.streams.breaks().check_position(record_offset(start.from_position())); !valid)
+    return valid;
   if (start.from_position() > at.position) {
     return invalid("from_position: {} is beyond the end of the log, which is at {}",
                    start.from_position(), at.position);
@@ -81,7 +83,8 @@ v1::Subscription subscription::describe(std::uint64_t log_end) const {
   about.set_salt(row_.salt());
   if (settings().has_webhook() && row_.owner() != 0) about.set_tenant(std::to_string(row_.owner()));
   about.set_created_ms(row_.created_ms());
-  about.set_position(is_behind() ? position() : log_end);
+  about.set_position(
+      streams_.breaks().jumps().before(record_offset(is_behind() ? position() : log_end)).value());
   if (is_counted()) {
     about.set_lag_records(ranges_.records() +
                           static_cast<std::uint64_t>(std::max<std::int64_t>(unscanned(), 0)));

@@ -32,7 +32,7 @@ struct consumer_step {
 };
 
 /// Sets the position of a row, and all that depends on it. invalid_argument: the start is
-/// malformed, or has not been reached yet; the row is unchanged.
+/// malformed, or has not been reached yet. rolled_back. The row is then unchanged.
 [[nodiscard]] status start_at(const v1::SeekOptions& start, v1::SubscriptionRow& row,
                               const consumer_step& at);
 

@@ -144,7 +144,10 @@ void subscription::grant(range& r, std::uint64_t count, std::uint64_t due_ms,
   r.rank = due_ms;
   given.set_row(r.id);
   given.set_lease(r.lease);
-  given.set_stream(at.streams.find(r.stream)->name);
+  const stream_row& s = *at.streams.find(r.stream);
+  given.set_stream(s.name);
+  if (const std::uint64_t shown = at.streams.breaks().shown_at(s, r.next); shown != s.id)
+    given.set_shown_id(shown);
   given.set_stream_id(r.stream);
   given.set_offset(r.next);
   given.set_count(static_cast<std::uint32_t>(count));
@@ -224,7 +227,10 @@ void subscription::lease(const v1::ConsumerCommand::Lease& wanted, const consume
     // The state knows only the average size. The node that answers gives back what does not fit.
     const std::uint64_t average = std::max<std::uint64_t>(s.total_bytes / s.next_offset, 1);
     const std::uint64_t fitting = (proto::k_pull_bytes_max - record_bytes + average - 1) / average;
-    const std::uint64_t end = std::min(r.end, ranges_.leasable_end(r.stream));
+    std::uint64_t end = std::min(r.end, ranges_.leasable_end(r.stream));
+    // A lease has one stream id.
+    if (const std::uint64_t border = at.streams.breaks().border(s); r.next < border)
+      end = std::min(end, border);
     CAIRN_CHECK(r.next < end, "range {} is offered behind an open transaction", r.id);
     const std::uint64_t count =
         r.next < r.careful_end

@@ -223,7 +223,8 @@ status answer_query(consumer_search& search, const log_cursors_query& query) {
       cursor.set_position(known.position);
       cursor.set_prefix(known.prefix);
       cursor.set_end_position(state.applied().next_position.value());
-      if (const std::uint64_t first = state.applied().first_position.value();
+      if (const std::uint64_t first =
+              state.breaks().jumps().lowest(state.applied().first_position).value();
           known.position < first)
         cursor.set_expired_before(first);
       return true;

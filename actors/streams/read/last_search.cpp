@@ -63,11 +63,13 @@ private:
 
   /// A list that waits comes here after every commit, so the first part needs no other thread.
   status set_position() {
-    const record_offset stable =
-        streams_.with_state([this](const stream_state& state, const auto&) {
-          out_.applied_to = state.applied().next_position;
-          return stable_position(state, query_.prefix);
-        });
+    status valid;
+    const record_offset stable = streams_.with_state([&](const stream_state& state, const auto&) {
+      out_.applied_to = state.applied().next_position;
+      if (query_.position) valid = check_position(state, *query_.position, out_);
+      return stable_position(state, query_.prefix);
+    });
+    if (!valid) return valid;
     reply_.position = query_.position.value_or(stable);
     // The node of the first page may also have seen the end of a transaction that is open here.
     if (reply_.position > stable)

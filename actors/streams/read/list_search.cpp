@@ -11,7 +11,8 @@ std::string_view group_in_list(const list_query& query, std::string_view name) {
   return groups ? name.substr(0, name.find('/', query.prefix.size()) + 1) : std::string_view();
 }
 
-removal_info describe_removal(const v1::RemovalRow& row, const cluster_settings& settings) {
+removal_info describe_removal(const v1::RemovalRow& row, const cluster_settings& settings,
+                              std::uint64_t added_to_ids) {
   constexpr std::array<std::string_view, 3> k_kinds{"delete", "trim", "retention"};
   unix_ms until_ms = begun_ms(row) + static_cast<unix_ms>(undo_window_ms(settings));
   if (const auto most_ms = static_cast<unix_ms>(erasure_window_ms(settings)); most_ms != 0)
@@ -20,7 +21,7 @@ removal_info describe_removal(const v1::RemovalRow& row, const cluster_settings&
                     k_kinds.at(static_cast<std::size_t>(row.kind()))};
   if (row.streams().empty()) return info;
   info.stream = row.streams(0).name();
-  info.stream_id = row.streams(0).id();
+  info.stream_id = row.streams(0).id() + added_to_ids;
   info.partitions = static_cast<std::uint64_t>(row.streams_size());
   return info;
 }
@@ -84,7 +85,9 @@ status answer_query(const read_source& source, const removals_query& query, read
   const cluster_settings settings = source.streams.settings();
   const auto matches = [&](const v1::KeptStream& s) { return s.name().starts_with(query.prefix); };
   for (std::uint64_t below = query.below;;) {
+    std::uint64_t added = 0;
     const auto rows = source.streams.with_state([&](const stream_state& state, const auto&) {
+      added = state.breaks().head().added();
       return state.kept().newest_below(below, k_look_rows);
     });
     if (rows.empty()) return {};
@@ -98,7 +101,7 @@ status answer_query(const read_source& source, const removals_query& query, read
         reply.next = reply.removals.back().position;
         return {};
       }
-      reply.removals.push_back(describe_removal(*row, settings));
+      reply.removals.push_back(describe_removal(*row, settings, added));
       reply.removals.back().is_held = is_held;
     }
     if (rows.size() >= k_look_rows && source.disk == disk_use::nothing)

@@ -14,24 +14,25 @@ public:
 
   status answer() {
     const bool was_ahead = source_.streams.files_are_ahead();
-    source_.streams.with_state([this](const stream_state& state, const auto& now) {
+    status done = source_.streams.with_state([this](const stream_state& state, const auto& now) {
       reply_.bounds = {state.dead_below(), state.applied().next_position};
       reply_.stable = std::max(stable_position(state, query_.prefix), reply_.bounds.lowest);
       reply_.first_position = state.applied().first_position;
       round_ = state.compaction().finished_round();
       is_stale_ = source_.streams.is_stale(state);
       held_ = now;
+      skipped_ = state.breaks().jumps();
+      const auto* const at = std::get_if<record_offset>(&query_.page.start);
+      return at == nullptr ? status() : check_position(state, *at, out_);
     });
     out_.applied_to = reply_.bounds.next;
-    if (auto set = set_start(); !set) return set;
-    // The state would not tell the reader what has expired. Only copied files can lack records.
-    if (const table_view tables(*held_);
-        tables.cleaned(tables.number_of(reply_.searched_to.value())) &&
-        (was_ahead || source_.streams.files_are_ahead()))
-      return files_ahead();
-    const status found = search();
-    const status read = read_chosen();
-    return read ? found : read;
+    if (done) done = set_start();
+    if (done) done = fill_page(was_ahead);
+    reply_.start = skipped_.before(reply_.start);
+    reply_.searched_to = skipped_.after(reply_.searched_to);
+    reply_.bounds.lowest = skipped_.lowest(reply_.bounds.lowest);
+    reply_.first_position = skipped_.lowest(reply_.first_position);
+    return done;
   }
 
 private:
@@ -52,12 +53,23 @@ private:
     record_offset& start = reply_.start = lowest;
     if (const auto* at = std::get_if<record_offset>(&query_.page.start)) start = *at;
     if (const auto* before = std::get_if<start_before_end>(&query_.page.start))
-      start = record_offset(end.value() - std::min(before->records, end.since(lowest)));
+      start = std::max(lowest, skipped_.back_from(end, before->records));
     reply_.searched_to = std::max(start, lowest);
     if (start <= next) return {};
     return error{
         errc::offset_not_written,
         fmt::format("position {} is not written yet; the end is {}", start.value(), next.value())};
+  }
+
+  status fill_page(bool was_ahead) {
+    // The state would not tell the reader what has expired. Only copied files can lack records.
+    if (const table_view tables(*held_);
+        tables.cleaned(tables.number_of(reply_.searched_to.value())) &&
+        (was_ahead || source_.streams.files_are_ahead()))
+      return files_ahead();
+    const status found = search();
+    const status read = read_chosen();
+    return read ? found : read;
   }
 
   status search() {
@@ -208,6 +220,7 @@ private:
   const log_query& query_;
   records_reply& reply_ = out_.reply.emplace<records_reply>();
   std::shared_ptr<const run_tables> held_;
+  log_jumps skipped_;
   // The finished round and the files when it took the tables.
   std::uint64_t round_ = 0;
   bool is_stale_ = false;

@@ -42,7 +42,8 @@ public:
     while (done && found_.to() < end_ && records_ < query_.limit && bytes_ < k_letters_bytes_max) {
       const read_page page{record_offset(found_.to()),
                            query_.limit - static_cast<std::uint32_t>(records_)};
-      done = take_page(letters.read({records_query{query_.dead_letter, found_.stream_id(), page}}));
+      done = take_page(letters.read({records_query{
+          .stream = query_.dead_letter, .page = page, .stored_id = found_.stream_id()}}));
     }
     // A pack that cannot be read must not hide the letters before it.
     if (!done && (records_ == 0 || (done.code() != errc::unavailable && !out_.lost))) return done;

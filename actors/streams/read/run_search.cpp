@@ -90,7 +90,7 @@ stream_view view_of(const stream_state& state, const stream_state::stream& s,
                     s.last_append_ms,
                     s.settings(),
                     s.durable ? durable_info(*s.durable) : durable_info{},
-                    s.id},
+                    state.breaks().shown(s.id)},
                    s.id,
                    s.total_bytes,
                    s.last_position,
@@ -104,7 +104,16 @@ stream_view view_of(const stream_state& state, const stream_state::stream& s,
 
 record_offset stable_position(const stream_state& state, std::string_view prefix) {
   const auto open = state.transactions().first_open_under(prefix);
-  return open ? std::max(record_offset(*open), state.dead_below()) : state.applied().next_position;
+  if (!open) return state.applied().next_position;
+  return state.breaks().jumps().after(std::max(record_offset(*open), state.dead_below()));
+}
+
+status check_position(const stream_state& state, record_offset position, read_outcome& out) {
+  status valid = state.breaks().check_position(position);
+  if (const record_offset old_end = state.breaks().jumps().before(position);
+      !valid && old_end != record_offset{})
+    out.resume.position = old_end;
+  return valid;
 }
 
 error stale_files() {

@@ -12,7 +12,7 @@ namespace cairn::actors {
 /// A copy of a stream's row. Its lowest offset and bytes are not known yet.
 struct stream_view : stream_liveness {
   stream_info info;
-  std::uint64_t id = 0;
+  std::uint64_t id = 0;  ///< the stored one; `info` has the shown one
   std::uint64_t total_bytes = 0;
   std::uint64_t last_position = 0;
   std::shared_ptr<const run_tables> tables;
@@ -55,6 +55,10 @@ struct run_chain {
 
 /// Where a committed read of the log ends for this prefix.
 [[nodiscard]] record_offset stable_position(const stream_state& state, std::string_view prefix);
+
+/// rolled_back, with `out.resume`, if a client's position is inside a jump.
+[[nodiscard]] status check_position(const stream_state& state, record_offset position,
+                                    read_outcome& out);
 
 /// The time at which a page starts; 0: it starts elsewhere.
 [[nodiscard]] inline std::uint64_t wanted_ms(const read_page& page) {

@@ -6,6 +6,7 @@
 #include "actors/state/upkeep/compaction_table.hpp"
 #include "actors/state/upkeep/history_table.hpp"
 #include "actors/streams/read/run_search.hpp"
+#include "proto/cairn/v1/cluster_backup.pb.h"
 #include "proto/cairn/v1/kafka_backup.pb.h"
 #include "proto/saved_consumers.hpp"
 #include "storage/base/checksum.hpp"
@@ -128,6 +129,11 @@ std::string encode_stream_list(const applied_streams& streams) {
     stream_list_part part{{.last_stream_id = last_id}};
     v1::SavedKafka kafka;
     streams.with_state([&](const stream_state& state, const auto&) {
+      if (id == 0 && state.breaks().head().ByteSizeLong() != 0) {
+        v1::SavedCluster around;
+        *around.mutable_breaks() = state.breaks().head();
+        proto::attach(part.page, around);
+      }
       part.page.streams_max = state.streams_max();
       if (id == 0) part.page.defaults.assign(state.defaults().begin(), state.defaults().end());
       for (id = state.first_id_from(id); id <= last_id && part.floors.size() < k_look_rows;

@@ -4,7 +4,7 @@
 #include "actors/state/upkeep/compaction_table.hpp"
 #include "actors/streams/read/consumer_search.hpp"
 #include "actors/streams/read/log_search.hpp"
-#include "actors/streams/read/run_search.hpp"
+#include "actors/streams/read/named_stream.hpp"
 #include "proto/lost_records.hpp"
 #include "proto/record_walk.hpp"
 
@@ -46,73 +46,6 @@ void finish_page(records_reply& reply, bool needs_record, read_outcome& out) {
   reply.frames.clear();
 }
 
-/// The fields of the queries that name one stream.
-struct wanted_stream {
-  std::string_view name;
-  std::uint64_t id = 0;
-  std::uint64_t generation = 0;
-  std::uint64_t generation_record = 0;
-  const std::string* cursor = nullptr;  ///< null: none; empty: all
-  bool durable = false;
-  bool may_be_missing = false;
-};
-
-struct opened_stream : stream_view {
-  std::vector<cursor_info> cursors;  ///< the wanted ones
-  producer_times::index times;
-  std::uint64_t named_bytes = 0;  ///< see floor_steps
-  std::uint64_t compact_to = 0;
-  bool is_stale = false;  ///< see stale_files()
-};
-
-/// Fills `s` if the name exists, even if it then fails.
-status open_stream(const applied_streams& streams, wanted_stream wanted, opened_stream& s,
-                   read_outcome& out) {
-  bool held = false;
-  const bool id_known = streams.with_state([&](const stream_state& state, const auto& tables) {
-    out.applied_to = state.applied().next_position;
-    if (const auto* const found = state.find(wanted.name)) {
-      static_cast<stream_view&>(s) = view_of(state, *found, tables);
-      if (s.may_have_gaps) {
-        s.compact_to = state.compaction().of(s.id).compact_to;
-        s.is_stale = streams.is_stale(state);
-      }
-      if (const auto* const times = state.times().find(s.id)) s.times = *times;
-      if (const auto* const lag = state.steps().find(s.id)) s.named_bytes = lag->named_bytes;
-      if (wanted.cursor != nullptr) s.cursors = state.cursors(*found, *wanted.cursor);
-      if (const auto id = wanted.generation;
-          id != 0 && id < s.id && !state.inherits(*found, id, wanted.generation_record))
-        wanted.id = id;
-    }
-    held = wanted.durable && s.id == 0 && state.is_held(wanted.name);
-    return wanted.id <= state.last_stream_id();
-  });
-  // This node may be behind the one that the reader has used before. If not, the id is that of
-  // another cluster.
-  out.id_unknown = !id_known;
-  if (!id_known && s.id == 0)
-    return error{errc::not_found,
-                 fmt::format("stream '{}' with id {} does not exist", wanted.name, wanted.id)};
-  if (wanted.generation != 0 && wanted.id == wanted.generation) {
-    return error{errc::stream_deleted,
-                 fmt::format("the offset does not belong to stream '{}': it is from a deleted "
-                             "stream, or from this fork's source after the fork point",
-                             wanted.name)};
-  }
-  if (held || (wanted.id != 0 && wanted.id != s.id)) {
-    return error{errc::stream_deleted, fmt::format("stream '{}' was deleted{}", wanted.name,
-                                                   s.id == 0 ? "" : " and created again")};
-  }
-  if (s.id == 0 && wanted.may_be_missing) return {};
-  if (s.id == 0)
-    return error{errc::not_found, fmt::format("stream '{}' does not exist", wanted.name)};
-  if (wanted.cursor != nullptr && !wanted.cursor->empty() && s.cursors.empty()) {
-    return error{errc::not_found,
-                 fmt::format("stream '{}' has no cursor '{}'", wanted.name, *wanted.cursor)};
-  }
-  return {};
-}
-
 /// Reads one page of a stream. Invariant: `searched_to` passes an offset only with a run, a gap row
 /// or an aborted range that has it, also if the read then fails.
 class page_search : run_search {
@@ -122,14 +55,18 @@ public:
 
   status answer(const records_query& query) {
     const auto* const cursor = std::get_if<start_at_cursor>(&query.page.start);
+    const auto* const offset = std::get_if<record_offset>(&query.page.start);
     const wanted_stream named{.name = query.stream,
                               .id = query.stream_id,
+                              .stored_id = query.stored_id,
+                              .offset = offset == nullptr ? 0 : offset->value(),
+                              .needs_record = query.needs_record,
                               .cursor = cursor == nullptr ? nullptr : &cursor->name,
                               .durable = query.durable,
                               .may_be_missing = query.may_be_missing};
     opened_stream s;
     const status opened = open_stream(source_.streams, named, s, out_);
-    reply_.stream_id = s.id;
+    reply_.stream_id = s.info.stream_id;
     reply_.bounds = s.info.bounds;
     reply_.closed = s.info.durable.closed;
     reply_.stable = s.info.stable_offset;
@@ -139,8 +76,7 @@ public:
     record_bytes_max_ = query.record_bytes_max;
     if (!opened) return opened;
     if (s.id == 0) {
-      if (const auto* at = std::get_if<record_offset>(&query.page.start))
-        reply_.start = reply_.searched_to = *at;
+      if (offset != nullptr) reply_.start = reply_.searched_to = *offset;
       return {};
     }
     if (s.is_stale) return stale_files();
@@ -306,8 +242,9 @@ status answer_query(const read_source& source, const stream_query& query, read_o
   opened_stream s;
   const wanted_stream wanted{.name = query.stream,
                              .id = query.stream_id,
+                             .stored_id = query.stored_id,
                              .generation = query.generation,
-                             .generation_record = query.generation_record,
+                             .offset = query.generation_record,
                              .durable = query.durable};
   if (auto found = open_stream(source.streams, wanted, s, out); !found) return found;
   if (query.lasting) s.floor.bytes = std::max(s.floor.bytes, s.named_bytes);
@@ -315,8 +252,9 @@ status answer_query(const read_source& source, const stream_query& query, read_o
   run_search lowest(source.disk, out);
   status described = query.estimate ? lowest.estimate_lowest(s) : lowest.find_lowest(s);
   if (described.code() == errc::unavailable) described = lowest.estimate_lowest(s);
+  s.info.durable.fork = s.shown_fork;
   out.reply = stream_reply{std::move(s.info), table_view(*s.tables).pack_count() > 0,
-                           record_offset(s.times.first_offset), s.times.highest_ms};
+                           record_offset(s.times.first_offset), s.times.highest_ms, s.generation};
   return described;
 }
 
@@ -324,7 +262,7 @@ status answer_query(const read_source& source, const cursors_query& query, read_
   opened_stream s;
   const wanted_stream wanted{.name = query.stream, .id = query.stream_id, .cursor = &query.name};
   if (auto found = open_stream(source.streams, wanted, s, out); !found) return found;
-  out.reply = cursors_reply{std::move(s.cursors), s.info.bounds, s.id};
+  out.reply = cursors_reply{std::move(s.cursors), s.info.bounds, s.info.stream_id};
   return {};
 }
 
@@ -343,7 +281,8 @@ status answer_query(const read_source& source, const set_query& query, read_outc
       log_range& bounds = reply.ends.emplace_back();
       if (s != nullptr)
         bounds = {record_offset(state.floor_of(*s).offset), record_offset(s->next_offset)};
-      const bool replaced = place.stream_id != 0 && (s == nullptr || s->id != place.stream_id);
+      const bool replaced =
+          place.stream_id != 0 && (s == nullptr || state.breaks().shown(s->id) != place.stream_id);
       reply.stable.emplace_back(s == nullptr ? std::uint64_t{0} : state.stable_offset(*s));
       reply.record_bytes.push_back(
           s == nullptr ? 0 : s->total_bytes / std::max<std::uint64_t>(s->next_offset, 1));

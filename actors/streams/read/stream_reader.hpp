@@ -66,6 +66,7 @@ struct read_outcome {
   bool id_unknown = false;
   bool lost = false;       ///< with corruption: the loss was accepted, so no repair can help
   bool held_back = false;  ///< with unavailable: the end of a transaction will help
+  resume_point resume{};   ///< with rolled_back
 
   /// @pre Its query names `Reply`. It has succeeded, or is a stream_reader's read of records.
   template <class Reply>
@@ -88,7 +89,7 @@ public:
 
   /// Answers from this node's state; `wait` and `linearizable` are handled by the caller. May
   /// return fewer records than there are, for example those before damage, or none in a long gap.
-  /// Errors: not_found (stream or cursor), subscription_not_found, stream_deleted,
+  /// Errors: not_found (stream or cursor), subscription_not_found, stream_deleted, rolled_back,
   /// offset_not_written (beyond the end), offset_trimmed, offset_removed, unavailable, corruption,
   /// io_error, overloaded; would_block if `cached_only` and it would need the disk or take long,
   /// and always if it would need the bucket.

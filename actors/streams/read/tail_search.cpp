@@ -25,7 +25,7 @@ public:
       is_stale_ = source_.streams.is_stale(state);
       lowest_ = state.dead_below().value();
       out_.applied_to = state.applied().next_position;
-      reply_.first_position = state.applied().first_position;
+      reply_.first_position = state.breaks().jumps().lowest(state.applied().first_position);
       if (!reply_.searched_from) reply_.start = stable_position(state, query_.prefix);
     });
     if (!reply_.searched_from) reply_.quiet_to = reply_.start.value();

@@ -132,7 +132,7 @@ std::vector<append_outcome> lone_node::commit(const shared_bytes& payload,
 
 void lone_node::abort_transactions() {
   const auto entries = store_->streams()->with_state(
-      [](const auto& state, const auto&) { return actors::end_all_transactions(state); });
+      [](const auto& state, const auto&) { return actors::recovery_writes(state); });
   for (const append_item& entry : entries)
     write(entry);
   store_->streams()->with_state([](const actors::stream_state& state, const auto&) {

@@ -2,6 +2,7 @@
 #include "net/http/api/handlers.hpp"
 #include "net/service/names.hpp"
 #include "net/text/scan.hpp"
+#include "proto/cairn/v1/break.pb.h"
 #include "proto/record_codec.hpp"
 #include "proto/saved_consumers.hpp"
 #include "storage/base/text.hpp"
@@ -146,6 +147,24 @@ void run_restore(exchange& x, const request_head&, std::string_view body) {
   if (auto wrong = check_page(*page)) return x.fail(*wrong);
   proto::command c{.what = proto::op::restore{as_byte_span(body),
                                               static_cast<std::uint32_t>(page->positions())}};
+  x.write({&c, 1}, [&x](const append_receipt&) { x.answer(204, {}, {}); });
+}
+
+std::optional<problem> check_restore_break(exchange& x, check_input&) {
+  x.body_limit_bytes = 1024;
+  return x.who.require_owner();
+}
+
+void run_restore_break(exchange& x, const request_head&, std::string_view body) {
+  v1::Break asked;
+  if (!asked.ParseFromString(std::string(body)) || !asked.has_restore() ||
+      asked.positions() < k_jump_step_min || asked.positions() > k_jump_step_max)
+    return x.fail(bad_argument("the body is not a step of a break; 'cairn restore' sends those"));
+  const std::uint64_t positions = asked.positions();
+  asked.clear_positions();
+  asked.DiscardUnknownFields();
+  const std::string step = asked.SerializeAsString();
+  proto::command c{.what = proto::op::jump{step, positions}};
   x.write({&c, 1}, [&x](const append_receipt&) { x.answer(204, {}, {}); });
 }
 

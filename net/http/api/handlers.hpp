@@ -64,6 +64,8 @@ void run_read_last(exchange& x, const request_head& head, std::string_view body)
 std::optional<problem> check_backup(exchange& x, check_input& in);
 std::optional<problem> check_removed(exchange& x, check_input& in);
 void run_backup(exchange& x, const request_head& head, std::string_view body);
+std::optional<problem> check_restore_break(exchange& x, check_input& in);
+void run_restore_break(exchange& x, const request_head& head, std::string_view body);
 std::optional<problem> check_restore(exchange& x, check_input& in);
 void run_restore(exchange& x, const request_head& head, std::string_view body);
 

@@ -115,7 +115,9 @@ std::optional<problem> take_last_event(exchange& x, const request_head& head) {
   const std::uint64_t id = place->stream_id.value_or(0);
   if (of_stream(x) == nullptr || id == 0) return std::nullopt;
   const std::uint64_t asked = std::exchange(of_stream(x)->stream_id, id);
-  if (asked == 0 || asked == id) return std::nullopt;
+  // After a break, a browser still has the previous id in its URL. The node judges the event's.
+  if (asked == 0 || asked == id || (asked < id && id - asked >= k_break_distance_min))
+    return std::nullopt;
   return x.about({errc::stream_deleted,
                   fmt::format("Last-Event-ID has stream id {}, but the parameter stream_id is {}",
                               id, asked)});

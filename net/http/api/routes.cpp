@@ -95,6 +95,7 @@ constexpr auto k_routes = std::to_array<route>({
     {post, "/v1/tokens", subject, check_change_access, run_issue_token},
     {del, "/v1/tokens/{id}", subject, check_revoke_token, run_revoke_token},
     {post, "/v1/restore/access", subject, check_restore_access, run_restore_access, k_any_body},
+    {post, "/v1/restore/break", subject, check_restore_break, run_restore_break, k_any_body},
     {get, "/v1/holdings", subject, check_list_holdings, run_list_holdings},
 
     // Every client needs the members to find the cluster.

@@ -98,16 +98,17 @@ std::string durable_offset::text() const {
   return fmt::format("{:016}_{:016}", generation, record);
 }
 
-outcome<record_offset> durable_offset::find_in(const stream_info& stream) const {
+outcome<record_offset> durable_offset::find_in(const stream_reply& reply) const {
+  const stream_info& stream = reply.info;
   if (generation == 0) return stream.bounds.lowest;
   const auto refused = [&](errc code, std::string_view why) {
     return failure{code, fmt::format("offset {} {} '{}'", text(), why, stream.name), stream.bounds};
   };
   // An inherited offset may have the generation of any ancestor. The node has refused others.
   const std::uint64_t own = stream.durable.fork.generation_at(record, stream.stream_id);
-  if (generation < stream.stream_id && (own == stream.stream_id || generation > own))
+  if (reply.generation < stream.stream_id && (own == stream.stream_id || reply.generation > own))
     return refused(errc::stream_deleted, "is in the source, after the start of the fork");
-  if (generation > stream.stream_id || record > stream.bounds.next.value())
+  if (reply.generation > stream.stream_id || record > stream.bounds.next.value())
     return refused(errc::invalid_argument, "is beyond the end of stream");
   if (record < stream.bounds.lowest.value())
     return refused(errc::offset_trimmed, "was trimmed from stream");

@@ -23,7 +23,7 @@ struct durable_offset {
   /// Converts it to a record offset, given the reply to query().
   /// stream_deleted: it belongs to an earlier stream. offset_trimmed. invalid_argument: it is
   /// beyond the end.
-  [[nodiscard]] outcome<record_offset> find_in(const stream_info& stream) const;
+  [[nodiscard]] outcome<record_offset> find_in(const stream_reply& reply) const;
 };
 
 /// The headers of a PUT or POST.

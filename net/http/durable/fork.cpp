@@ -43,8 +43,7 @@ std::optional<failure> fork_copy::take(const stream_reply& reply) {
     return failure{errc::unavailable, fmt::format("{}the start of '{}' is unknown; try again",
                                                   k_bucket_read_failed, source.name)};
   }
-  const auto found =
-      fields_.fork_offset ? fields_.fork_offset->find_in(source) : source.bounds.next;
+  const auto found = fields_.fork_offset ? fields_.fork_offset->find_in(reply) : source.bounds.next;
   if (const auto* failed = std::get_if<failure>(&found)) return *failed;
   const std::uint64_t end = std::get<record_offset>(found).value();
   point_ = {source.stream_id, end, sub_left_,

@@ -118,7 +118,7 @@ void durable_reader::start() {
 
 void durable_reader::on_described(const stream_reply& reply) {
   const stream_info& stream = reply.info;
-  const auto found = from_ ? from_->find_in(stream) : stream.stable_offset;
+  const auto found = from_ ? from_->find_in(reply) : stream.stable_offset;
   if (const auto* failed = std::get_if<failure>(&found)) return fail(*failed);
   batch_start_ = batch_end_ = std::get<record_offset>(found);
   pages_.emplace(x_, read_request{records_query{.stream = x_.stream,

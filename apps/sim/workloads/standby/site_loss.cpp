@@ -81,7 +81,7 @@ result<bool> try_recovery(storage::env& disk, raft::node_id survivor,
   raft::configuration alone;
   alone.voters = {survivor};
   const auto aborts = store.streams()->with_state(
-      [](const auto& state, const auto&) { return actors::end_all_transactions(state); });
+      [](const auto& state, const auto&) { return actors::recovery_writes(state); });
   status done = check_survivors_rows(*store.streams(), committed.first(last));
   if (done) done = store.force_configuration(alone, aborts);
   if (done) done = store.close();

@@ -1,0 +1,48 @@
+#include "actors/state/rules/break_rules.hpp"
+
+namespace cairn::actors {
+namespace {
+
+// They may have read records that are lost, and would go on from there. As new members, they start
+// at the committed offsets.
+void drop_group_members(group_table& groups) {
+  for (const auto& [id, group] : groups.all()) {
+    if (group->is_empty()) continue;
+    const v1::Generation& last = group->row.generation();
+    v1::Generation empty;
+    empty.set_number(last.number() + (last.number() < INT32_MAX ? 1 : 0));
+    empty.set_protocol_type(last.protocol_type());
+    groups.set_generation(*group, empty);
+  }
+}
+
+}  // namespace
+
+status check_jump(const state_tables& state, const proto::op::jump& step) {
+  constexpr std::size_t k_mark_bytes_max = 256;
+  if (state.rules() < proto::k_cluster_version_breaks)
+    return error{errc::unavailable, "the cluster version is still rising; try again"};
+  const auto c = parse_command<v1::Break>(step.body);
+  if (c.mark().empty() || c.mark().size() > k_mark_bytes_max ||
+      std::max(c.restore().added(), c.restore().last_id()) > k_setting_max)
+    return error{errc::invalid_argument, "malformed break"};
+  if (c.has_restore() && state.streams.is_used())
+    return error{
+        errc::already_exists,
+        "a restore can only replace a cluster if this one is new, but it has had a record, "
+        "a deletion or a restore"};
+  return {};
+}
+
+append_outcome apply_jump(state_tables& state, const proto::op::jump& step, const write_step& at) {
+  if (const status good = check_jump(state, step); !good)
+    return {.code = good.code(), .detail = good.error().detail};
+  const auto c = parse_command<v1::Break>(step.body);
+  if (state.breaks.step(c, at.position, at.position + step.positions) && !c.has_restore())
+    drop_group_members(state.groups);
+  if (c.has_restore()) state.log_cursors.rewind_all();  // the jump starts at 0
+  ++state.revisions;
+  return {};
+}
+
+}  // namespace cairn::actors
