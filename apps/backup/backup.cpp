@@ -463,8 +463,9 @@ private:
     const auto is_ours = [this](std::uint64_t id) { return trails_.contains(id); };
     if (auto kept = made_.prefix.empty() ? status() : journal_.keep(is_ours); !kept) return kept;
     // Read last, so that it has the latest revocations.
-    const auto around = made_.prefix.empty() ? read_cluster(cluster_) : v1::SavedCluster();
+    auto around = read_cluster(cluster_);
     if (!around) return around.error();
+    if (!made_.prefix.empty()) around->clear_rows();
     made_.has_cluster = around->has_rows();
     for (const shared_bytes& list : lists_) {
       proto::backup_page page = *proto::decode_page(list);

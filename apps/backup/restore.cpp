@@ -3,6 +3,7 @@
 
 #include "apps/backup/consumer_restore.hpp"
 #include "apps/backup/copy_size.hpp"
+#include "apps/backup/opening.hpp"
 #include "apps/backup/page_sender.hpp"
 #include "proto/lost_records.hpp"
 #include "proto/undo_mark.hpp"
@@ -140,7 +141,9 @@ private:
 
   status write(const run_source& from) {
     const std::uint64_t first_position = resumes_ && !is_undo() ? 0 : end_position_;
-    status done = open();
+    status done = open_streams(cluster_, plan_,
+                               {last_id_, [this](std::uint64_t id) { return mark_for(id); },
+                                options_.prefix.empty() && plan_.source.prefix.empty(), sending()});
     if (done) done = look();
     if (done) leave_out_reserved();
     if (done) lower_starts(&log_range::next);
@@ -322,67 +325,6 @@ private:
     if (!needed) return {};
     const status able = try_later_page();
     return able ? able : error{able.code(), able.error().detail + "\n  Nothing was restored."};
-  }
-
-  /// The streams that keep their ids, or the others, in the order in which they are created. Only
-  /// where ids are kept, and the plan fits one command, may other streams come between the
-  /// partitions of a topic.
-  [[nodiscard]] std::vector<std::uint64_t> opening_order(bool keeps_id) const {
-    std::vector<std::uint64_t> order;
-    std::set<std::uint64_t> partitions;
-    for (const auto& [first, ids] : plan_.topics) {
-      partitions.insert(ids.begin(), ids.end());
-      const auto [low, high] = std::ranges::minmax(ids);
-      const bool fits = high - low < ids.size() || plan_.streams.size() <= k_partitions_max;
-      if (keeps_id == (fits && low > last_id_)) order.insert(order.end(), ids.begin(), ids.end());
-    }
-    for (const auto& [id, s] : plan_.streams) {
-      if (!partitions.contains(id) && keeps_id == (id > last_id_)) order.push_back(id);
-    }
-    if (keeps_id) std::ranges::sort(order);
-    return order;
-  }
-
-  // A command never ends inside a topic, so no client sees a topic with too few partitions.
-  status open(const std::vector<std::uint64_t>& order) {
-    std::unordered_map<std::uint64_t, std::uint64_t> first_of;
-    for (const auto& [first, ids] : plan_.topics) {
-      for (const std::uint64_t id : ids)
-        first_of[id] = first;
-    }
-    page_sender to(cluster_, restore_step::open, sending());
-    std::vector<proto::saved_stream> streams;
-    v1::SavedKafka topics;
-    std::set<std::uint64_t> awaited;  // partitions of `topics`
-    for (const std::uint64_t id : order) {
-      streams.push_back({plan_.streams.at(id), id, {}, {{mark_for(id), {}}}});
-      if (const auto first = first_of.find(id); first != first_of.end() && !awaited.contains(id)) {
-        const std::vector<std::uint64_t>& ids = plan_.topics.at(first->second);
-        awaited.insert(ids.begin(), ids.end());
-        v1::SavedKafka::Topic& topic = *topics.add_topics();
-        topic.set_stream_id(first->second);
-        *topic.mutable_row() = plan_.kafka.topics.at(first->second);
-      }
-      awaited.erase(id);
-      if (!awaited.empty()) continue;
-      if (auto sent = to.add(std::exchange(streams, {}), topics); !sent) return sent;
-      topics.Clear();
-    }
-    CAIRN_CHECK(streams.empty(), "{} partitions of a topic are not opened", awaited.size());
-    return to.finish();
-  }
-
-  // Streams that can keep their ids are created first, so that no other stream takes those ids.
-  status open() {
-    proto::backup_page settings = plan_.cluster;
-    settings.step = restore_step::cluster;
-    if (!options_.prefix.empty() || !plan_.source.prefix.empty()) settings.streams_max = 0;
-    for (const bool keeps_id : {true, false}) {
-      settings.last_stream_id = keeps_id ? 0 : plan_.cluster.last_stream_id;
-      if (auto sent = cluster_.write(proto::encode_page(settings)); !sent) return sent;
-      if (auto sent = open(opening_order(keeps_id)); !sent) return sent;
-    }
-    return {};
   }
 
   status fill(const run_source& from) {

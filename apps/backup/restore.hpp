@@ -4,6 +4,7 @@
 
 #include "apps/backup/backup.hpp"
 #include "apps/backup/gap_book.hpp"
+#include "proto/cairn/v1/break.pb.h"
 
 namespace cairn::backup {
 
@@ -18,6 +19,7 @@ struct restore_point {
 struct restore_plan {
   manifest source;             ///< with the point's position, and the parcels up to it
   proto::backup_page cluster;  ///< defaults and limits
+  v1::BreaksRow breaks;        ///< of that cluster
   std::map<std::uint64_t, proto::saved_stream> streams;  ///< by id
   /// Names of streams that may have been different at the point, grouped by reason.
   std::map<std::string_view, name_set> doubtful;

@@ -2,6 +2,7 @@
 // point between two backups.
 #include "apps/backup/plan/evidence.hpp"
 #include "apps/backup/plan/rewind.hpp"
+#include "proto/cairn/v1/cluster_backup.pb.h"
 #include "proto/record_codec.hpp"
 #include "storage/base/text.hpp"
 #include "storage/base/topic.hpp"
@@ -126,6 +127,9 @@ status add_to_plan(proto::backup_page& page, restore_plan& to) {
   auto journal = proto::attached<v1::SavedJournal>(page);
   if (!journal) return journal.error();
   if (journal->has_head()) to.journal = *std::move(journal);
+  const auto around = proto::attached<v1::SavedCluster>(page);
+  if (!around) return around.error();
+  if (around->has_breaks()) to.breaks = around->breaks();
   const auto taken = to.consumers.take(page);
   return taken ? to.kafka.take(page) : taken.error();
 }

@@ -39,10 +39,10 @@ result<v1::SavedCluster> read_cluster(const cluster_access& cluster) {
 }
 
 void save_cluster(const v1::SavedCluster& from, proto::backup_page& to) {
-  if (!from.has_rows()) return;
   v1::SavedCluster stored;
-  *stored.mutable_rows() = from.rows();
-  proto::attach(to, stored);
+  if (from.has_rows()) *stored.mutable_rows() = from.rows();
+  if (from.has_breaks()) *stored.mutable_breaks() = from.breaks();
+  if (stored.has_rows() || stored.has_breaks()) proto::attach(to, stored);
 }
 
 result<newest_rows> newest_cluster_rows(target& from) {

@@ -9,7 +9,8 @@ namespace cairn::backup {
 /// Without `rows` if the node is older than release 0.17.0. Errors of the cluster.
 [[nodiscard]] result<v1::SavedCluster> read_cluster(const cluster_access& cluster);
 
-/// Adds the rows to the messages of a page with streams. Does nothing if there are none.
+/// Adds the rows and the breaks to the messages of a page with streams. Does nothing if there are
+/// none.
 void save_cluster(const v1::SavedCluster& from, proto::backup_page& to);
 
 struct newest_rows {

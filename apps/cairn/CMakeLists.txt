@@ -16,7 +16,7 @@ cairn_library(cli_consumers KIND cold
 cairn_library(cli KIND cold
   SRCS append_advice.cpp append_command.cpp append_target.cpp
     log_reading.cpp reading.cpp stream_reading.cpp
-    backup_commands.cpp backup_link.cpp backup_names.cpp cluster_restore.cpp
+    backup_commands.cpp backup_link.cpp backup_names.cpp cluster_restore.cpp restore_flags.cpp
     bench_command.cpp name_advice.cpp consumers/groups_command.cpp
     cluster_command.cpp completion_command.cpp first_release_commands.cpp json_fields.cpp
     history_command.cpp largest_streams.cpp quotas_command.cpp

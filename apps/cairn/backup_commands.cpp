@@ -1,5 +1,6 @@
 // cairn backup and cairn restore. docs/reference/backup.md.
 #include "apps/backup/history_plan.hpp"
+#include "apps/backup/locate.hpp"
 #include "apps/cairn/backup_link.hpp"
 #include "apps/cairn/backup_names.hpp"
 #include "apps/cairn/choice.hpp"
@@ -8,11 +9,11 @@
 #include "apps/cairn/name_advice.hpp"
 #include "apps/cairn/numbers.hpp"
 #include "apps/cairn/progress_bar.hpp"
-#include "apps/cairn/read_start.hpp"
 #include "apps/cairn/removal.hpp"
+#include "apps/cairn/restore_flags.hpp"
 #include "apps/cairn/room_check.hpp"
 #include "apps/cairn/visible_text.hpp"
-#include "net/text/rfc3339.hpp"
+#include "proto/breaks.hpp"
 #include "storage/base/text.hpp"
 
 #include <boost/json/serialize.hpp>
@@ -21,22 +22,6 @@
 
 namespace cairn::cli {
 namespace {
-
-struct backup_flags : backup::restore_options {
-  std::string target;
-  bool history = false;  // the target is the --history-target of a cluster
-  std::string catalog;
-  std::string output = "text";
-  std::uint64_t rate_bytes = 0;
-  bool full = false;
-  bool all = false;
-  bool accept_gaps = false;
-  bool force = false;
-  bool replaces = false;
-  bool confirmed = false;
-  backup::keep_rule keep;
-  backup::restore_point point;
-};
 
 constexpr std::string_view k_wider_consumers =
     "left out, because they select streams outside --prefix";
@@ -185,6 +170,7 @@ public:
     auto plan = flags_.history ? plan_from_history() : plan_from_backup();
     if (!plan) return plan.error();
     if (auto valid = check_new_names(*plan, flags_); !valid) return valid;
+    if (flags_.locate) return locate(*plan, *flags_.locate);
     const backup::manifest source = plan->source;
     const bool exact = is_exact(*plan);
     const std::optional<std::uint64_t> consumers_from = plan->consumers_from;
@@ -195,7 +181,7 @@ public:
       return status();
     };
     cluster_restore around(
-        link_, cluster_, flags_.history ? nullptr : target_.get(), flags_.replaces,
+        link_, cluster_, flags_.history ? nullptr : target_.get(), flags_, *plan,
         [this](const std::string& line) { say(line); },
         [this](const std::string& line) {
           bar_.clear();
@@ -208,12 +194,35 @@ public:
     if (!done) return done.error();
     const status reported = report(*done);
     report(done->consumers, consumers_from);
+    around.advise_readers();
     if (done->streams.empty() || !flags_.prefix.empty()) warn_if_deleted(source);
     if (!exact) warn("the result may be incomplete; see the warnings above");
     return reported;
   }
 
 private:
+  status locate(const backup::restore_plan& plan, std::uint64_t position) {
+    const auto now = backup::read_cluster(cluster_);
+    if (!now) return now.error();
+    result<backup::located> found = backup::located{position};
+    // So a script may pass the result again.
+    if (const log_jumps jumps = proto::jumps_of(now->breaks());
+        !jumps.all.empty() && jumps.all[0].begin == record_offset{} &&
+        jumps.all[0].end.value() <= position && position <= now->next_position()) {
+      say("that is a position of this cluster already");
+    } else {
+      found = backup::locate(cluster_, backup::runs_in(*target_), plan, flags_, position, pace_);
+    }
+    if (!found) return found.error();
+    if (found->was_ahead)
+      warn("the reader was ahead of the backup, so it may hold effects of records that are lost");
+    warn("it gets no event for the deletion of these streams", found->missed_deletions);
+    bar_.clear();
+    if (flags_.output != "json") fmt::print("{}\n", found->position);
+    print_json({{"position", found->position}, {"was_ahead", found->was_ahead}});
+    return {};
+  }
+
   result<backup::restore_plan> plan_from_backup() {
     auto plan = backup::plan_restore(*target_, flags_.point, flags_.prefix, pace_);
     if (!plan) return plan.error();
@@ -470,65 +479,6 @@ private:
   backup::cluster_access cluster_;
 };
 
-void add_restore_flags(CLI::App& command, backup_flags& flags) {
-  const auto take_time = [&flags](const std::string& word) {
-    // No age such as 1h, because the same command must resume a restore.
-    flags.point.time_ms = net::parse_time(http_time_of(word).value_or(""));
-    if (!flags.point.time_ms)
-      throw CLI::ValidationError(
-          "--time", fmt::format("'{}': expected a time such as 2026-12-24T18:00:00Z", word));
-    constexpr unix_ms k_year_ms = unix_ms{365} * 86'400'000;
-    if (*flags.point.time_ms < k_year_ms) {
-      print_error(fmt::format("warning: --time {} means {}: a number counts milliseconds", word,
-                              utc_text(*flags.point.time_ms)));
-    }
-  };
-  auto* number =
-      command
-          .add_option("--backup", flags.point.backup, "Restore this backup instead of the newest")
-          ->transform(whole_number(1));
-  auto* time = command
-                   .add_option_function<std::string>(
-                       "--time", take_time,
-                       "Restore the streams as of this time: RFC 3339, or epoch milliseconds")
-                   ->excludes(number);
-  auto* position =
-      command
-          .add_option("--before-position", flags.point.before_position,
-                      "Restore the streams as they were just before this position of the log")
-          ->transform(whole_number(0))
-          ->excludes(number, time);
-  const auto take_history = [&flags](const std::string& word) {
-    flags.target = word;
-    flags.history = true;
-  };
-  auto* history = command.add_option_function<std::string>(
-      "--history", take_history, "Instead of a backup, read a lost cluster's --history-target");
-  history->type_name("TARGET")->excludes(number, time, position, command.get_option("TARGET"));
-  command.add_option("--catalog", flags.catalog, "Use this catalog instead of the newest")
-      ->needs(history);
-  command.add_option("--prefix", flags.prefix, "Only streams whose names start with this");
-  command.add_option_function<std::string>(
-      "--as", [&flags](const std::string& word) { flags.as = word; },
-      "Replace the prefix with this in the restored names");
-  command.add_flag("--replace", flags.replaces,
-                   "The old cluster is gone: also restore its rules, tokens, quotas and settings");
-  command.add_flag("--skip-existing", flags.skip_existing,
-                   "Skip streams that already exist, and restore the others");
-  command.add_flag("--no-retention", flags.no_retention,
-                   "Drop the streams' retention and expiry; the cluster's still applies");
-  command.add_flag("--no-consumers", flags.no_consumers,
-                   "Do not restore subscriptions and cursors on the log");
-  command.add_flag("--accept-gaps", flags.accept_gaps,
-                   "Restore a point between backups that may be inexact, or a damaged history");
-  command.add_flag("--clamp-times", flags.clamp_times,
-                   "Replace timestamps in the future with the time of the restore");
-  command.add_flag("--force", flags.force,
-                   "Restore even if the cluster's retention_bytes then removes other records");
-  command.add_flag("--dry-run", flags.dry_run, "Only list what would be restored");
-  add_rate_flag(command, flags.rate_bytes);
-}
-
 }  // namespace
 
 void add_backup_commands(CLI::App& app, const global_options& global, int& code) {
@@ -580,6 +530,7 @@ void add_backup_commands(CLI::App& app, const global_options& global, int& code)
       "The same command resumes an interrupted restore. Set --rate if the cluster is in "
       "use.\n\nExamples:\n"
       "  cairn restore /var/backups/cairn --replace\n"
+      "  cairn restore /var/backups/cairn --locate 18204\n"
       "  cairn restore --history s3://history/cairn\n"
       "  cairn restore /var/backups/cairn --prefix orders/ --as old/ --time "
       "2026-12-24T18:00:00Z\n");

@@ -4,6 +4,8 @@
 #include "net/client/answers.hpp"
 #include "proto/access.hpp"
 #include "proto/cluster_version.hpp"
+#include "storage/base/checksum.hpp"
+#include "storage/base/jumps.hpp"
 #include "storage/base/text.hpp"
 
 #include <boost/json/serialize.hpp>
@@ -27,6 +29,23 @@ error with_context(const error& why, std::string_view context) {
 
 }  // namespace
 
+cluster_restore::cluster_restore(backup_link& link, const backup::cluster_access& cluster,
+                                 backup::target* from, const backup_flags& flags,
+                                 const backup::restore_plan& plan, printer say, printer warn)
+    : link_(link),
+      cluster_(cluster),
+      from_(from),
+      flags_(flags),
+      replaces_(flags.replaces),
+      say_(std::move(say)),
+      warn_(std::move(warn)),
+      old_end_(plan.source.position) {
+  step_.mutable_restore()->set_added(plan.breaks.added());
+  step_.mutable_restore()->set_last_id(plan.cluster.last_stream_id);
+  step_.mutable_restore()->set_keeps_ids(flags.keeps_ids);
+  if (!plan.breaks.jumps().empty()) old_end_ = std::max(old_end_, *plan.breaks.jumps().rbegin());
+}
+
 void cluster_restore::take_part(backup::restore_options& options) {
   dry_run_ = options.dry_run;
   options.check_cluster = [this, skips = options.skip_existing](const auto& mark, bool resumes) {
@@ -34,7 +53,9 @@ void cluster_restore::take_part(backup::restore_options& options) {
   };
   options.before_writing = [this, earlier = options.before_writing](const auto& names) {
     if (status done = earlier ? earlier(names) : status(); !done) return done;
-    return replaces_ ? add_access() : add_revocations();
+    if (!replaces_) return add_revocations();
+    const status broken = add_break();
+    return broken ? add_access() : broken;
   };
   options.before_finishing = [this] { return replaces_ ? add_limits() : status(); };
 }
@@ -43,6 +64,7 @@ status cluster_restore::check(const std::string& mark, bool resumes, bool skips_
   mark_ = mark;
   const auto now = backup::read_cluster(cluster_);
   if (!now) return now.error();
+  found_ = *now;
   can_replace_ = now->version() >= proto::k_cluster_version_replace;
   if (replaces_ && !can_replace_) {
     warn_(
@@ -119,6 +141,53 @@ void cluster_restore::warn_of_replacement() const {
         "tokens apply once it has one: then check 'cairn auth list' and 'cairn tokens list'");
   warn_(fmt::format("rules and tokens are those of backup {}: repeat the revocations since {}",
                     saved_.backup, utc_text(saved_.taken_ms)));
+}
+
+// It comes before the access, whose mark then shows a resumed restore that the jump is complete.
+status cluster_restore::add_break() {
+  // With the cluster's id, so that two restores of one backup get other ids and positions.
+  step_.set_mark(mark_ + ' ' + cluster_.id);
+  const v1::BreaksRow& last = found_.breaks();
+  const bool has_begun = last.mark() == step_.mark();
+  const bool is_same = has_begun && (last.last_id_before() == 0) == flags_.keeps_ids;
+  breaks_ = found_.version() >= proto::k_cluster_version_breaks && (has_begun || !has_access_);
+  if (breaks_ && has_access_ && !is_same)
+    return error{errc::invalid_argument,
+                 fmt::format("this restore began {} --keep-ids; resume it in the same way",
+                             flags_.keeps_ids ? "without" : "with")};
+  if (!breaks_ || has_access_ || dry_run_) return {};
+
+  if (saved_.backup != 0) {  // the point may be an earlier one
+    const auto newest = backup::read_manifest(*from_, saved_.backup);
+    if (!newest) return newest.error();
+    old_end_ = std::max(old_end_, newest->position);
+  }
+  const std::uint64_t target = jump_target(old_end_, checksum64(as_byte_span(step_.mark())));
+  std::uint64_t end = found_.next_position();
+  if (is_same && !last.jumps().empty() && *last.jumps().rbegin() >= target) return {};
+  do {
+    step_.set_positions(end < target ? jump_step(end, target) : k_jump_step_min);
+    const auto sent = link_.send("POST", "/v1/restore/break", step_.SerializeAsString(),
+                                 "application/octet-stream");
+    if (!sent) return with_context(sent.error(), "no record was restored");
+    end += step_.positions();
+  } while (end < target);
+  return {};
+}
+
+void cluster_restore::advise_readers() const {
+  if (flags_.as && *flags_.as != flags_.prefix) return;  // nobody has a place in a copy
+  if (breaks_) {
+    return say_(
+        "positions of the old cluster are refused. For each reader that has saved one, add "
+        "--locate POSITION to this command: it prints where to continue");
+  }
+  const std::string remedy =
+      found_.version() < proto::k_cluster_version_breaks
+          ? fmt::format("From cluster version {}, --replace refuses such places instead",
+                        proto::k_cluster_version_breaks)
+          : "A restore with --replace into a new cluster refuses such places instead";
+  warn_("readers with saved offsets or positions may skip records; reset them. " + remedy);
 }
 
 status cluster_restore::add_access() {

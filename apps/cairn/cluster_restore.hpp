@@ -1,10 +1,11 @@
-// The part of `cairn restore` that is about the cluster: rules, tokens, quotas and settings. See
-// docs/internals/adr/0106-replacing-a-cluster.md.
+// The part of `cairn restore` that is about the cluster: its break, rules, tokens, quotas and
+// settings. See docs/internals/adr/0106-replacing-a-cluster.md.
 #pragma once
 
 #include "apps/backup/restore.hpp"
 #include "apps/backup/saved_cluster.hpp"
 #include "apps/cairn/backup_link.hpp"
+#include "apps/cairn/restore_flags.hpp"
 
 namespace cairn::cli {
 
@@ -13,26 +14,23 @@ class cluster_restore {
 public:
   using printer = std::function<void(const std::string&)>;
 
-  /// `replaces`: the user has said that the old cluster is gone. `from` is null for a history. The
-  /// references and `from` must outlive this.
+  /// `from` is null for a history. It and the references, except `plan`, must outlive this.
   cluster_restore(backup_link& link, const backup::cluster_access& cluster, backup::target* from,
-                  bool replaces, printer say, printer warn)
-      : link_(link),
-        cluster_(cluster),
-        from_(from),
-        replaces_(replaces),
-        say_(std::move(say)),
-        warn_(std::move(warn)) {}
+                  const backup_flags& flags, const backup::restore_plan& plan, printer say,
+                  printer warn);
 
-  /// Adds its steps to those of a restore. `options` then refers to this. With `replaces`, the
+  /// Adds its steps to those of a restore. `options` then refers to this. With --replace, the
   /// restore fails before any change if the user is no owner, or with already_exists if the cluster
   /// is in use.
   void take_part(backup::restore_options& options);
+  /// After the restore: says what has become of the places that readers have saved.
+  void advise_readers() const;
 
 private:
   [[nodiscard]] status check(const std::string& mark, bool resumes, bool skips_existing);
   [[nodiscard]] status load_rows();
   void warn_of_replacement() const;
+  [[nodiscard]] status add_break();
   [[nodiscard]] status add_access();
   [[nodiscard]] status add_revocations();
   [[nodiscard]] status add_limits();
@@ -42,12 +40,17 @@ private:
   backup_link& link_;
   const backup::cluster_access& cluster_;
   backup::target* const from_;
+  const backup_flags& flags_;
   bool replaces_;  // false once the cluster is known to be too old for it
   const printer say_;
   const printer warn_;
   bool dry_run_ = false;
   bool can_replace_ = false;
   bool has_access_ = false;  // an earlier attempt has added it
+  bool breaks_ = false;      // this attempt or an earlier one makes a break
+  v1::Break step_;
+  std::uint64_t old_end_ = 0;  // the highest position that the old cluster is known to have had
+  v1::SavedCluster found_;     // before the first change
   std::string mark_;
   backup::newest_rows saved_;
   std::string preview_;  // the answer to a dry run

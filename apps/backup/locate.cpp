@@ -1,0 +1,122 @@
+#include "apps/backup/locate.hpp"
+
+#include "proto/breaks.hpp"
+
+#include <fmt/format.h>
+
+namespace cairn::backup {
+namespace {
+
+/// By stream id: the first offset that the reader has not seen.
+using first_unseen = std::unordered_map<std::uint64_t, std::uint64_t>;
+
+result<first_unseen> find_unseen(const run_source& from, const restore_plan& plan,
+                                 std::uint64_t position, pacer& pace, name_set& deleted) {
+  first_unseen unseen;
+  for (const auto& [id, s] : plan.streams)
+    unseen[id] = s.bounds.next.value();
+  if (position >= plan.source.position) return unseen;
+  const run_source with_events = [&](const restore_plan& whole, const page_handler& take) {
+    return from(whole, [&](proto::backup_page& page) {
+      for (const proto::saved_run& r : page.runs) {
+        const bool is_between = r.position >= position && r.position < plan.source.position;
+        if (const auto event = is_between ? event_of(r) : std::nullopt;
+            event && !event->is<proto::op::trim>())
+          deleted.emplace(event->stream);
+      }
+      return take(page);
+    });
+  };
+  const status read = read_planned(with_events, plan, pace, [&](proto::saved_run& r) {
+    std::uint64_t& first = unseen.at(r.stream);
+    if (!r.is_gap() && r.position + r.count > position)
+      first = std::min(first, r.offset + position - std::min(position, r.position));
+    return status();
+  });
+  if (!read) return read.error();
+  return unseen;
+}
+
+/// The streams of the cluster at one moment.
+struct restored_streams {
+  first_unseen unseen;  ///< all of a stream that is not from the backup
+  std::uint64_t end = 0;
+};
+
+result<restored_streams> match_streams(const cluster_access& cluster, const restore_plan& plan,
+                                       const restore_options& options, const first_unseen& saved) {
+  std::unordered_map<std::string, const proto::saved_stream*> by_name;
+  for (const auto& [id, s] : plan.streams)
+    by_name[options.as.value_or(options.prefix) + s.name.substr(options.prefix.size())] = &s;
+  restored_streams found;
+  bool has_any = false;
+  const status listed = cluster.list_streams("", [&](proto::backup_page& page) -> status {
+    if (found.end == 0) found.end = page.begin;  // a stream that is not listed has no run before
+    for (const proto::saved_stream& s : page.streams) {
+      found.unseen[s.id] = 0;
+      const auto named = by_name.find(s.name);
+      if (named == by_name.end()) continue;
+      if (!mark_of(s).empty())
+        return error{errc::unavailable,
+                     fmt::format("stream '{}' is still being restored; finish that first", s.name)};
+      const unix_ms created_ms = named->second->created_ms;
+      if (options.clamp_times ? s.created_ms > created_ms : s.created_ms != created_ms) continue;
+      found.unseen[s.id] = saved.at(named->second->id);
+      has_any = true;
+    }
+    return {};
+  });
+  if (!listed) return listed.error();
+  if (has_any) return found;
+  return error{errc::not_found,
+               "this cluster has no stream of that backup. Restore it first, and then use the same "
+               "flags with --locate"};
+}
+
+result<std::uint64_t> first_position_in(const cluster_access& cluster,
+                                        const restored_streams& streams, pacer& pace) {
+  std::optional<std::uint64_t> first;
+  const status read =
+      cluster.read_runs("", 0, streams.end, [&](proto::backup_page& page) -> status {
+        for (const proto::saved_run& r : page.runs) {
+          const auto unseen = streams.unseen.find(r.stream);
+          const bool has_news =
+              unseen != streams.unseen.end() && !r.is_gap() && r.offset + r.count > unseen->second;
+          if (r.count != 0 && !has_news) continue;
+          const std::uint64_t seen =
+              r.count == 0 ? 0 : std::max(unseen->second, r.offset) - r.offset;
+          first = std::min(first.value_or(UINT64_MAX), r.position + seen);
+        }
+        return first ? error{errc::would_block, "found"} : pace.pass(page);
+      });
+  if (!first && !read) return read.error();
+  return first.value_or(streams.end);
+}
+
+}  // namespace
+
+result<located> locate(const cluster_access& cluster, const run_source& from,
+                       const restore_plan& plan, const restore_options& options,
+                       std::uint64_t position, pacer& pace) {
+  located found{.was_ahead = position > plan.source.position};
+  if (const auto jump = proto::jumps_of(plan.breaks).around(record_offset(position))) {
+    if (jump->begin == record_offset{})
+      return error{errc::invalid_argument,
+                   fmt::format("position {} is from before an earlier restore, so this backup "
+                               "cannot place it. Let the reader start again at position 0",
+                               position)};
+    found.was_ahead = true;
+  }
+  const auto saved = find_unseen(from, plan, position, pace, found.missed_deletions);
+  if (!saved) return saved.error();
+  std::erase_if(found.missed_deletions,
+                [&](const std::string& name) { return !name.starts_with(options.prefix); });
+  const auto streams = match_streams(cluster, plan, options, *saved);
+  if (!streams) return streams.error();
+  const auto first = first_position_in(cluster, *streams, pace);
+  if (!first) return first.error();
+  found.position = *first;
+  return found;
+}
+
+}  // namespace cairn::backup

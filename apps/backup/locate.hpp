@@ -1,0 +1,24 @@
+// Finds where a reader of a lost cluster's log goes on in the cluster that was restored from it.
+#pragma once
+
+#include "apps/backup/restore.hpp"
+
+namespace cairn::backup {
+
+struct located {
+  std::uint64_t position = 0;
+  bool was_ahead = false;  ///< the reader may have seen records that were not restored
+  /// Streams that were deleted between its position and the restored point. It gets no event.
+  name_set missed_deletions{};
+};
+
+/// `position` is the reader's next one in the backup's cluster. The result is that of the first
+/// record or event in `cluster` that it has not seen. `plan` and `options` are those of the
+/// restore. Changes nothing, and blocks. not_found: the cluster has none of the plan's streams;
+/// unavailable: their restore is not finished; invalid_argument: the position is older than the
+/// backup's cluster.
+result<located> locate(const cluster_access& cluster, const run_source& from,
+                       const restore_plan& plan, const restore_options& options,
+                       std::uint64_t position, pacer& pace);
+
+}  // namespace cairn::backup
