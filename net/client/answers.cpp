@@ -85,6 +85,9 @@ server_problem to_problem(const http_answer& answer) {
   found.lowest_offset = number_of(document, "lowest_offset");
   if (text_of(document, "key_used") == "stored")
     found.stored_offset = number_of(document, "offset");
+  found.resume_offset = number_of(document, "resume_offset");
+  found.stream_id = number_of(document, "stream_id");
+  found.resume_position = number_of(document, "resume_position");
   found.expected_seq = number_of(document, "expected_seq");
   if (const auto after = number_of(document, "retry_after_ms")) {
     found.retry_after_ms = static_cast<std::uint32_t>(std::min<std::uint64_t>(*after, 60'000));

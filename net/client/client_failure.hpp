@@ -31,6 +31,10 @@ struct server_problem {
   std::string state;   ///< of /readyz: "joining" if the node has never been a member
   /// With "key-reused": where the first call with this key has stored its first record, if it has.
   std::optional<std::uint64_t> stored_offset{};
+  /// With "rolled-back": the first lost offset and the stream's new id, or the first lost position.
+  std::optional<std::uint64_t> resume_offset{};
+  std::optional<std::uint64_t> stream_id{};
+  std::optional<std::uint64_t> resume_position{};
 
   /// A sentence for users with the reason and relevant facts.
   [[nodiscard]] std::string sentence() const;

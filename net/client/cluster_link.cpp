@@ -138,6 +138,7 @@ result<http_answer> cluster_link::attempt(const http_request& request, node_choi
   drop_unanswered();
   std::string tried;
   std::optional<std::pair<node*, http_answer>> retired;  // counts only if no other node answers
+  std::optional<server_problem> foreign;
   for (node* one : candidates(to)) {
     if (is_interrupted(options_)) break;
     reused_ = one->http.is_connected();
@@ -161,10 +162,22 @@ result<http_answer> cluster_link::attempt(const http_request& request, node_choi
     }
     const bool wrong_port =
         answer && answer->status == 400 && to_problem(*answer).code == "wrong-port";
+    if (answer && answer->status != 421 && !wrong_port) foreign_since_.reset();
     if (!answer || (answer->status != 421 && !wrong_port)) return judge(std::move(answer));
+    if (!wrong_port) foreign = to_problem(*answer);
     // Addresses are reused, for example by the pods of another cluster.
     tried += (tried.empty() ? "" : "; ") + latest_server_ + ": " + to_problem(*answer).detail;
     avoid(*one);
+  }
+  // A program that waits for ever would never learn that its cluster has been replaced.
+  constexpr auto k_foreign_max = 30s;
+  if (foreign && !foreign_since_) foreign_since_ = clock::now();
+  if (foreign && clock::now() - foreign_since_.value_or(clock::now()) >= k_foreign_max) {
+    return fail({.refused = foreign},
+                {errc::invalid_argument,
+                 fmt::format("only another cluster has answered for 30 s. If it has replaced the "
+                             "old one, start again ({})",
+                             tried)});
   }
   if (retired) {
     latest_ = retired->first;

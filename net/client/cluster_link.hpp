@@ -115,6 +115,7 @@ private:
   bool has_read_ = false;
   bool has_warned_of_retirement_ = false;
   clock::time_point learn_at_;
+  std::optional<clock::time_point> foreign_since_;  // since then, only other clusters have answered
   std::minstd_rand random_{std::random_device{}()};
   std::uint64_t read_turn_ = std::minstd_rand::max();
   client_failure failure_;

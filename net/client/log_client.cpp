@@ -309,7 +309,7 @@ result<read_summary> log_client::read(const read_call& call, const record_handle
     got.fields_found = got.fields_found || head.fields_found;
     if (got.warning.empty()) got.warning = clean_text(head.warning, 2048);
     if (got.fields_found) got.warning.clear();
-    if (got.next.stream_id == 0) got.next.stream_id = head.stream_id;
+    if (head.stream_id != 0) got.next.stream_id = head.stream_id;  // a break changes it
   };
   page.request.on_line = [&](std::string_view line) {
     if (line.empty()) return true;

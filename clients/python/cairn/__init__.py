@@ -6,7 +6,7 @@ from ._deciding import Decision
 from ._dev import DevNode
 from ._errors import (
     ConditionFailed, Conflict, Error, Forbidden, InvalidRequest, LeaseLost, NotFound, OffsetNotWritten, OffsetTrimmed,
-    OutcomeUnknown, ProducerFailed, QuotaExceeded, StreamDeleted, TooLarge, Unauthenticated, Unavailable,
+    OutcomeUnknown, ProducerFailed, QuotaExceeded, RolledBack, StreamDeleted, TooLarge, Unauthenticated, Unavailable,
 )
 from ._info import (
     LogCursor, OldestRecord, PendingRow, Redriven, Stream, StreamSettings, Subscription, SubscriptionSettings,
@@ -20,6 +20,6 @@ __all__ = [
     "DevNode", "Error", "Forbidden", "GiveUp", "InvalidRequest", "Job", "LastRecords", "Lease", "LeaseLost",
     "LogCursor", "LogRecord", "Message", "NotFound", "OffsetNotWritten", "OffsetTrimmed", "OldestRecord",
     "OutcomeUnknown", "PendingRow", "Producer", "ProducerFailed", "QuotaExceeded", "Receipt", "Record", "Redriven",
-    "Retry", "Stream", "StreamDeleted", "StreamSettings", "Subscription", "SubscriptionSettings", "Tombstone",
-    "TooLarge", "Unauthenticated", "Unavailable",
+    "Retry", "RolledBack", "Stream", "StreamDeleted", "StreamSettings", "Subscription", "SubscriptionSettings",
+    "Tombstone", "TooLarge", "Unauthenticated", "Unavailable",
 ]

@@ -52,6 +52,20 @@ class StreamDeleted(Error):
     """The stream was deleted. Its name may now belong to another."""
 
 
+class RolledBack(Error):
+    """The reader has seen records that a recovery or a restore has lost. Revert their effects first.
+
+    Then go on at `resume_offset` with `stream_id`, or at `resume_position`. After a restore, that is None:
+    `cairn restore --locate` finds it.
+    """
+
+    def __init__(self, detail: str, facts: dict[str, Any] | None = None) -> None:
+        super().__init__(detail, facts)
+        self.resume_offset: int | None = self.facts.get("resume_offset")
+        self.stream_id: int | None = self.facts.get("stream_id")
+        self.resume_position: int | None = self.facts.get("resume_position")
+
+
 class ConditionFailed(Error):
     """An expected offset, stream id or position did not match. For a stream, `next_offset` is the actual one."""
 
@@ -88,7 +102,7 @@ class ProducerFailed(Error):
 
 _BY_CODE: dict[str, type[Error]] = {
     "offset-not-written": OffsetNotWritten, "offset-trimmed": OffsetTrimmed, "stream-deleted": StreamDeleted,
-    "lease-lost": LeaseLost, "quota-exceeded": QuotaExceeded,
+    "lease-lost": LeaseLost, "quota-exceeded": QuotaExceeded, "rolled-back": RolledBack,
 }
 _BY_STATUS: dict[int, type[Error]] = {
     400: InvalidRequest, 401: Unauthenticated, 403: Forbidden, 404: NotFound, 409: Conflict, 412: ConditionFailed,

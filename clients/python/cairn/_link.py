@@ -24,6 +24,8 @@ from ._json import decode, encode, given
 BODY_BYTES_MAX = 16 << 20
 # The nodes may forget an idempotency key after 10 minutes. A later retry could store the append again.
 _DOUBT_S_MAX = 480.0
+# A program that retried for ever would never learn that its cluster has been replaced.
+_FOREIGN_S_MAX = 30.0
 _TOO_OLD = re.compile(r"(?:unknown|duplicate) query parameter '(where|where_syntax|last)'"
                       r"|(?:unknown|the) header Cairn-Retry-Conflicts(?:$| is not supported)", re.IGNORECASE)
 
@@ -103,6 +105,12 @@ class _Unusable(Unavailable):
     """This address will not work by itself: its certificate is refused, it is too old, or it is not in our cluster."""
 
 
+class _Foreign(_Unusable):
+    def __init__(self, for_s: float) -> None:
+        super().__init__("the node belongs to another cluster")
+        self.for_s = for_s  # so long, no node of our cluster has answered
+
+
 def _describe(error: BaseException) -> tuple[str, bool]:
     """The innermost reason, and whether it is a certificate that we refuse."""
     while inner := error.__cause__ or error.__context__:
@@ -127,6 +135,7 @@ class Link:
         self._requests: set[asyncio.Task[httpx.Response]] = set()
         self._closed = False
         self._retired: set[str] = set()  # addresses
+        self._foreign_since: float | None = None  # since then, only other clusters have answered
 
     async def close(self) -> None:
         self._closed = True
@@ -144,7 +153,7 @@ class Link:
             self._fail(call, TooLarge(f"the request has {len(call.body)} bytes; the limit is {BODY_BYTES_MAX}"))
         urls = self._access.urls
         patience = self._retry_for if call.retry_for is None else call.retry_for
-        failing_since, unusable, reasons = None, set(), {}
+        failing_since, unusable, reasons, foreign_s = None, set(), {}, 0.0
         for count in itertools.count(1):
             index = self._current
             try:
@@ -165,6 +174,11 @@ class Link:
             if failing_since is None:
                 failing_since = time.monotonic()
             left = failing_since + (min(patience, _DOUBT_S_MAX) if call.in_doubt else patience) - time.monotonic()
+            foreign_s = error.for_s if isinstance(error, _Foreign) else foreign_s
+            if rounds > 0 and foreign_s >= _FOREIGN_S_MAX:
+                self._fail(call, Unavailable(
+                    f"only another cluster has answered for {_FOREIGN_S_MAX:.0f} s. If it has replaced the old one, "
+                    f"restart this program ({'; '.join(reasons.values())})", {"status": 421, "code": "other-cluster"}))
             if len(unusable) == len(urls) or (rounds > 0 and left <= 0 and not renewed):
                 self._fail(call, Unavailable("; ".join(reasons.values()), error.facts))
             if rest == 0 and rounds % 30 == (2 if self._cluster else 1):
@@ -244,7 +258,8 @@ class Link:
         response = request.result()
         status = response.status_code
         if status == 421:
-            raise _Unusable("the node belongs to another cluster")
+            self._foreign_since = self._foreign_since or time.monotonic()
+            raise _Foreign(time.monotonic() - self._foreign_since)
         if status == 400 and '"wrong-port"' in response.text and "Cairn-Node" not in response.headers:
             with suppress(ValueError, LookupError, TypeError):
                 raise _Unusable(decode(response.content)["detail"])
@@ -255,6 +270,7 @@ class Link:
             raise Unavailable(reason) if status in (408, 429, 502, 503, 504) else _Unusable(reason + hint)
         if "Cairn-Retired" not in response.headers:  # another cluster may have replaced that node's
             self._cluster = self._cluster or response.headers.get("Cairn-Cluster")
+            self._foreign_since = None
         return response
 
     def _start(self, url: str, call: Call, token: str) -> asyncio.Task[httpx.Response]:

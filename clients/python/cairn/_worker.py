@@ -173,6 +173,8 @@ class Worker:
                 leases = await _calls.pull(self._link, self._subscription, self._concurrency - len(self._held),
                                            self._batch, wait_ms, self._name, retry_for=0)
             except Unavailable as error:
+                if error.code == "other-cluster":
+                    raise
                 if not outage:
                     warn("cannot pull from %s; retrying: %s", self._subscription, error)
                 outage = True

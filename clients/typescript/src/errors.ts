@@ -14,6 +14,7 @@ export type ErrorCode =
   | "offset-removed"
   | "offset-trimmed"
   | "quota-exceeded"
+  | "rolled-back"
   | "stream-deleted"
   | "subscription-not-found"
   | "too-large"
@@ -26,6 +27,7 @@ export type ErrorCode =
   | "handler-timeout"
   | "handlers-stuck"
   | "node-too-old"
+  | "other-cluster"
   | "producer-stopped"
   | "unreachable"
   | (string & {});
@@ -38,6 +40,7 @@ export interface Facts {
   lowestOffset?: number;
   nextOffset?: number;
   resumeOffset?: number;
+  resumePosition?: number;
   position?: number;
   /** These three describe the quota of `quota-exceeded`. */
   prefix?: string;

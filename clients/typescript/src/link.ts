@@ -50,6 +50,8 @@ interface Failure {
 
 /** Nodes remember an idempotency key for ten minutes. A later retry could be stored again. */
 const DOUBT_MS_MAX = 9 * 60_000;
+/** A program that retried for ever would never learn that its cluster has been replaced. */
+const FOREIGN_MS_MAX = 30_000;
 const TIMER_MS_MAX = 2 ** 30;
 /** What older nodes say about a feature that they lack. */
 const TOO_OLD: [RegExp, string][] = [
@@ -115,6 +117,8 @@ export class Link {
   readonly #retired = new Set<string>();
   /** Of the first node that answered. Nodes of other clusters then answer 421. */
   #cluster: string | null = null;
+  /** Since then, only other clusters have answered. */
+  #foreignSince: number | undefined;
 
   constructor(options: ClientOptions) {
     const known = ["servers", "token", "tokenFile", "retryForMs", "requestTimeoutMs", "strictValues", "onRetry", "fetch"];
@@ -178,8 +182,9 @@ export class Link {
         doubtSince = undefined;
       if (call.signal?.aborted) throw interrupted(call.signal.reason);
 
-      const error = toError(failure, call.write && (doubtSince === undefined ? "rejected" : "unknown"), call);
       const hasUntried = count < this.#servers.length;
+      if (failure.status === 421) failure = this.#judgeForeign(failure, hasUntried);
+      const error = toError(failure, call.write && (doubtSince === undefined ? "rejected" : "unknown"), call);
       // An address that is wrong must not end the call while another one may only be down.
       if (!failure.mayPass && ["unreachable", "wrong-port", "node-too-old"].includes(failure.code)) {
         if (wrong.add(node).size === this.#servers.length) throw error;
@@ -201,6 +206,13 @@ export class Link {
       await sleep(Math.min(pauseMs, Math.max(leftMs, 0)), call.signal ?? call.stop);
       if (call.stop?.aborted || Date.now() - (doubtSince ?? Infinity) > DOUBT_MS_MAX) throw error;
     }
+  }
+
+  #judgeForeign(failure: Failure, hasUntried: boolean): Failure {
+    this.#foreignSince ??= performance.now();
+    if (hasUntried || performance.now() - this.#foreignSince < FOREIGN_MS_MAX) return failure;
+    const message = "only another cluster has answered for 30 s. If it has replaced the old one, restart this program";
+    return { code: "other-cluster", message: `${message} (${failure.message})`, mayBeStored: false, mayPass: false };
   }
 
   #warnOnce({ code, message }: CairnError): void {
@@ -291,6 +303,7 @@ export class Link {
       const message = `${server}: this node is retired (${cause})`;
       return { code: "unavailable", message, mayBeStored: false, mayPass: true };
     }
+    if (body && cause === null && response.status !== 421) this.#foreignSince = undefined;
     if (!response.ok || !body) {
       const failure = refusal(response.status, body, text);
       return failure.facts ? failure : { ...failure, message: `${server}: ${failure.message}` };
