@@ -19,6 +19,7 @@ set(state_sources
   state/rules/kafka_saver.cpp
   state/rules/life_rules.cpp
   state/rules/manage_rules.cpp
+  state/rules/place_rules.cpp
   state/rules/removal_rules.cpp
   state/rules/room_rules.cpp
   state/rules/topic_rules.cpp
@@ -68,6 +69,7 @@ cairn_library(streams
     streams/read/log_search.cpp
     streams/read/named_stream.cpp
     streams/read/pack_search.cpp
+    streams/read/place_search.cpp
     streams/read/prefix_scan.cpp
     streams/read/redrive_search.cpp streams/read/removed_search.cpp
     streams/read/run_search.cpp

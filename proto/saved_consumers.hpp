@@ -16,6 +16,9 @@ inline constexpr std::string_view k_consumers_cluster = "cluster";
 /// One restore command has no more ranges, so that applying it is quick.
 inline constexpr int k_import_ranges_max = 2048;
 
+/// A subscription passes over so many copies of undos at a time, and gets all records of others.
+inline constexpr std::size_t k_passed_copies_max = 10'000;
+
 /// Adds a message to the only run of a page without records. Releases without consumers ignore
 /// that.
 inline void attach(backup_page& to, const google::protobuf::MessageLite& message) {

@@ -95,7 +95,12 @@ status restore_subscriptions(const cluster_access& cluster, const restore_plan& 
           "all its records again");
     } else {
       row.set_position(filled.positions.translate(saved.position(), filled.end_position));
+      for (const v1::PassedCopy& one : saved.passed()) {
+        if (plan.streams.contains(one.stream_id()))
+          (*c.mutable_restore()->add_passed() = one).set_stream_id(filled.id_of(one.stream_id()));
+      }
     }
+    row.clear_passed();
     if (auto sent = send_subscription(cluster, std::move(c), ranges[saved.id()]); !sent)
       return sent;
   }
@@ -191,13 +196,13 @@ status restore_consumers(const cluster_access& cluster, const restore_plan& plan
 }
 
 result<consumer_names> consumers_of(const cluster_access& cluster, const std::string& prefix,
-                                    const name_set& streams) {
+                                    const name_set& streams, const name_set& unplaced) {
   const auto ignore = [](const proto::backup_page&) { return status(); };
   const auto there = cluster.list_all(prefix, proto::k_consumers_without_ranges, ignore);
   if (!there) return there.error();
   consumer_names found;
   for (const auto& [name, row] : there->subscriptions) {
-    if (selects_any(row.settings(), streams)) found.subscriptions.insert(name);
+    if (selects_any(row.settings(), unplaced)) found.subscriptions.insert(name);
   }
   for (const auto& [name, row] : there->cursors) {
     if (has_name_with(streams, row.prefix())) found.cursors.insert(name);

@@ -59,8 +59,9 @@ status choose_consumers(const cluster_access& cluster, const restore_options& op
 status restore_consumers(const cluster_access& cluster, const restore_plan& plan,
                          const filled_cluster& filled, bool dry_run, consumer_summary& summary);
 
-/// The cluster's consumers that select one of these streams, which all have the prefix.
+/// The cluster's cursors on the log that select one of `streams`, and its subscriptions that select
+/// one of `unplaced`. All have the prefix.
 result<consumer_names> consumers_of(const cluster_access& cluster, const std::string& prefix,
-                                    const name_set& streams);
+                                    const name_set& streams, const name_set& unplaced);
 
 }  // namespace cairn::backup

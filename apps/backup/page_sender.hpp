@@ -2,6 +2,7 @@
 #pragma once
 
 #include "apps/backup/backup.hpp"
+#include "proto/cairn/v1/undo.pb.h"
 
 #include <future>
 
@@ -15,8 +16,14 @@ public:
               bool has_transactions = false)
       : cluster_(cluster), how_(how), page_{step}, has_transactions_(has_transactions) {}
 
-  status add(proto::saved_stream s) {
-    status sent = make_room(proto::saved_bytes(s));
+  /// `places` may be null.
+  status add(proto::saved_stream s, const v1::SavedPlaces::Stream* places = nullptr) {
+    status sent = make_room(proto::saved_bytes(s) + (places ? places->ByteSizeLong() : 0));
+    if (places != nullptr) {
+      v1::SavedPlaces::Stream& given = *places_.add_places();
+      given.set_id(s.id);
+      *given.mutable_ranges() = places->ranges();
+    }
     page_.streams.push_back(std::move(s));
     return sent;
   }
@@ -40,6 +47,7 @@ public:
     bytes_ = 0;
     page_.has_transactions = has_transactions_;
     if (!topics_.topics().empty()) proto::attach(page_, std::exchange(topics_, {}));
+    if (!places_.places().empty()) proto::attach(page_, std::exchange(places_, {}));
     std::string body = proto::encode_page(std::exchange(page_, {page_.step}));
     if (auto sent = await(); !sent) return sent;
     sending_ = std::async(how_, std::cref(cluster_.write), std::move(body));
@@ -66,6 +74,7 @@ private:
   proto::backup_page page_;
   const bool has_transactions_;
   v1::SavedKafka topics_;
+  v1::SavedPlaces places_;
   std::size_t bytes_ = 0;
   std::future<status> sending_;
 };

@@ -129,14 +129,26 @@ private:
   [[nodiscard]] status announce() const {
     if (consumer_count_ == 0) return options_.before_writing({});
     name_set unfilled;
+    name_set unplaced;  // subscriptions get all their records
+    name_set unknown;
     for (const auto& [id, s] : plan_.streams) {
       const auto there = present_.find(id);
-      if (s.bounds.lowest < s.bounds.next &&
-          (there == present_.end() || there->second.bounds.next < s.bounds.next))
-        unfilled.insert(s.name);
+      if (s.bounds.lowest == s.bounds.next ||
+          (there != present_.end() && there->second.bounds.next >= s.bounds.next))
+        continue;
+      unfilled.insert(s.name);
+      const auto places = plan_.places.find(id);
+      if (places == plan_.places.end() || prefix_ != options_.prefix ||
+          plan_.streams.size() > proto::k_passed_copies_max) {
+        unplaced.insert(s.name);
+      } else {
+        unknown.insert(places->second.unknown().begin(), places->second.unknown().end());
+      }
     }
-    const auto found = consumers_of(cluster_, prefix_, unfilled);
-    return found ? options_.before_writing(*found) : found.error();
+    auto found = consumers_of(cluster_, prefix_, unfilled, unplaced);
+    if (!found) return found.error();
+    found->subscriptions.merge(unknown);
+    return options_.before_writing(*found);
   }
 
   status write(const run_source& from) {
@@ -476,7 +488,9 @@ private:
     page_sender to(cluster_, restore_step::finish, sending(), plan_.has_transactions && able.ok());
     for (auto& [id, s] : plan_.streams) {
       s.id = present_[id].id;
-      if (auto sent = to.add(s); !sent) return sent;
+      const auto places = plan_.places.find(id);
+      if (auto sent = to.add(s, places == plan_.places.end() ? nullptr : &places->second); !sent)
+        return sent;
     }
     return to.finish();
   }

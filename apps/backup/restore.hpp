@@ -5,6 +5,7 @@
 #include "apps/backup/backup.hpp"
 #include "apps/backup/gap_book.hpp"
 #include "proto/cairn/v1/break.pb.h"
+#include "proto/cairn/v1/undo.pb.h"
 
 namespace cairn::backup {
 
@@ -52,6 +53,8 @@ struct restore_plan {
   std::function<status(const page_handler&)> read_records;
   /// Only in an undo: the position of each stream's removal.
   std::map<std::uint64_t, std::uint64_t> removals;
+  /// Likewise, of the streams whose places can return.
+  std::map<std::uint64_t, v1::SavedPlaces::Stream> places;
 
   [[nodiscard]] kafka_names topics_and_groups() const;
 };

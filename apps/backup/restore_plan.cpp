@@ -130,6 +130,10 @@ status add_to_plan(proto::backup_page& page, restore_plan& to) {
   const auto around = proto::attached<v1::SavedCluster>(page);
   if (!around) return around.error();
   if (around->has_breaks()) to.breaks = around->breaks();
+  auto places = proto::attached<v1::SavedPlaces>(page);
+  if (!places) return places.error();
+  for (v1::SavedPlaces::Stream& one : *places->mutable_places())
+    to.places[one.id()] = std::move(one);
   const auto taken = to.consumers.take(page);
   return taken ? to.kafka.take(page) : taken.error();
 }

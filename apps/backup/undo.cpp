@@ -131,6 +131,8 @@ status note_removals(const removal_index& index, std::span<const removed_place> 
     plan.of_cluster |= row.streams().empty();
     plan.has_inexact_cursors |= row.lacks_cursors();
     if (row.kind() == v1::RemovalRow::DELETE) deleted.insert(s.id);
+    if (row.kind() != v1::RemovalRow::DELETE) plan.places.erase(s.id);
+    if (plan.places.contains(s.id) && plan.places.at(s.id).had_open()) plan.had_open.insert(s.name);
   }
   // Only a deletion knows the committed offsets of its time.
   auto topics = std::exchange(plan.kafka.topics, {});

@@ -20,6 +20,7 @@ struct undo_plan : restore_plan {
   std::string prefix;       ///< for restore_options
   name_set removed_before;  ///< they have an earlier removal that matches too
   name_set lost_later;      ///< records that were appended after the removal are gone too
+  name_set had_open;        ///< their deletion has dropped the records of open transactions
   std::map<std::uint64_t, std::uint64_t> numbers;  ///< of the `removals`
   unix_ms complete_from_ms = 0;                    ///< some removal before this time has ended
   bool of_cluster = false;  ///< it undoes a change of the cluster's retention

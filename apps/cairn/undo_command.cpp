@@ -113,6 +113,10 @@ private:
          plan.removed_before);
     warn("records that were appended after the removal are gone too (--with-later copies them)",
          plan.lost_later);
+    warn(
+        "records of transactions that were open at the deletion stay gone, even if those have "
+        "committed since",
+        plan.had_open);
     if (plan.has_inexact_cursors)
       tell("warning: some cursors and committed offsets were too many to keep");
     for (const auto& [reason, names] : plan.doubtful)

@@ -298,6 +298,7 @@ struct removals_query {
   std::string prefix{};
   std::uint64_t below = UINT64_MAX;  ///< a position
   std::uint64_t limit = 100;         ///< at least 1
+  std::string subject{};             ///< only those that it has asked for; empty: all
   bool operator==(const removals_query&) const = default;
 };
 

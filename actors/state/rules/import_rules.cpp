@@ -1,6 +1,7 @@
 #include "actors/state/rules/import_rules.hpp"
 
 #include "actors/state/rules/life_rules.hpp"
+#include "actors/state/rules/place_rules.hpp"
 #include "actors/state/rules/run_rules.hpp"
 #include "actors/state/streams/stream_ids.hpp"
 #include "proto/cairn/v1/cluster_backup.pb.h"
@@ -145,6 +146,13 @@ void hold_for_undo(state_tables& state, const stream_row& copy, std::string_view
     state.kept.hold(copy.id, *undo);
 }
 
+/// That of the deleted stream, if an undo brings it back under its name.
+subject_id owner_of_copy(const state_tables& state, std::string_view name, std::string_view mark) {
+  const auto undo = proto::undo_mark::parse(mark);
+  const v1::KeptStream* const was = undo ? state.kept.deleted(undo->source) : nullptr;
+  return was != nullptr && was->name() == name ? was->owner() : k_no_subject;
+}
+
 append_outcome open_import(state_tables& state, const proto::saved_stream& saved) {
   if (saved.cursors.size() != 1 || !saved.cursors[0].name.starts_with(proto::k_restore_mark))
     return cannot_restore(saved.name, "the command has no mark");
@@ -165,7 +173,7 @@ append_outcome open_import(state_tables& state, const proto::saved_stream& saved
       return state.streams.too_many_streams();
     // Readers resume with the id, so keep it if this log has not used it.
     if (saved.id != 0) state.streams.skip_ids(saved.id - 1);
-    known = &create_stream(state, saved.name, {}, k_no_subject);
+    known = &create_stream(state, saved.name, {}, owner_of_copy(state, saved.name, mark));
   }
   if (!state.breaks.awaits_streams()) state.breaks.note_border(*known);  // 'default'
   stream_row* const s = &state.streams.edit(*known);
@@ -190,6 +198,7 @@ append_outcome open_import(state_tables& state, const proto::saved_stream& saved
   state.compaction.follow(s->id);
   state.cursors.put(*s, mark, {});
   hold_for_undo(state, *s, mark);
+  if (const auto undo = proto::undo_mark::parse(mark)) begin_passing(state, *s, *undo);
   return {};
 }
 
@@ -226,14 +235,18 @@ append_outcome import_runs(state_tables& state, const proto::backup_page& page,
     r.time_ms = static_cast<std::uint64_t>(s.last_append_ms);
     if (saved.sparse)
       state.compaction.restored_gaps(s.id, saved.count - proto::spread_of(saved).end);
-    if (!saved.is_gap()) state.subscriptions.stored(s.name, r.position, r.count, at.out.changed);
+    if (!saved.is_gap()) {
+      state.subscriptions.stored(s.name, r.position, r.count, at.out.changed);
+      if (state.kept.holds().contains(s.id)) pass_copied(state, s, r.count);
+    }
     cut_run(state, s, saved.bytes.span(), saved.count, at);
     at.wake(s.name);
   }
   return {};
 }
 
-append_outcome finish_import(state_tables& state, const proto::saved_stream& saved) {
+append_outcome finish_import(state_tables& state, const proto::saved_stream& saved,
+                             const v1::SavedPlaces::Stream* places, const write_step& at) {
   const stream_row* const known = state.streams.find(saved.name);
   if (known == nullptr || known->id != saved.id)
     return cannot_restore(saved.name, "it was deleted meanwhile", errc::not_found);
@@ -244,6 +257,8 @@ append_outcome finish_import(state_tables& state, const proto::saved_stream& sav
   if (saved.cursors.size() > cursor_table::k_stream_cursors_max)
     return cannot_restore(saved.name, "it has too many cursors", errc::limit_reached);
   if (auto refused = refuse_settings(s, saved.settings)) return *std::move(refused);
+  if (const status passed = finish_passing(state, *s, places, at); !passed)
+    return cannot_restore(saved.name, passed.error().detail, passed.code());
   remove_import_mark(state, *s, death_kind::other);
   for (const cursor_info& one : saved.cursors) {
     // A committed offset is there already, and may be beyond the end.
@@ -268,6 +283,25 @@ append_outcome finish_import(state_tables& state, const proto::saved_stream& sav
   return {};
 }
 
+append_outcome finish_imports(state_tables& state, const proto::backup_page& page,
+                              const write_step& at) {
+  const bool has_places =
+      proto::has_attachment(page) && state.rules() >= proto::k_cluster_version_breaks;
+  const auto given = has_places ? proto::attached<v1::SavedPlaces>(page) : v1::SavedPlaces();
+  if (!given) return malformed_restore();
+  std::map<std::uint64_t, const v1::SavedPlaces::Stream*> places;
+  for (const v1::SavedPlaces::Stream& one : given->places())
+    places[one.id()] = &one;
+  for (const proto::saved_stream& saved : page.streams) {
+    append_outcome outcome = finish_import(state, saved, places[saved.id], at);
+    if (outcome.code != errc::none) return outcome;
+    if (page.has_transactions)
+      state.journal.imported(saved.id, {saved.bounds.lowest.value(), saved.bounds.next.value()});
+    at.wake(saved.name);
+  }
+  return {};
+}
+
 }  // namespace
 
 append_outcome import_page(state_tables& state, const write_step& at) {
@@ -280,29 +314,32 @@ append_outcome import_page(state_tables& state, const write_step& at) {
   if (page->step == step::fill) return import_runs(state, *page, at);
   ++state.revisions;
   if (page->step == step::cluster) return import_cluster(state, *page, restore.page);
+  if (page->step == step::finish) return finish_imports(state, *page, at);
+  return open_imports(state, *page, at);
+}
+
+append_outcome open_imports(state_tables& state, const proto::backup_page& page,
+                            const write_step& at) {
   // Earlier releases ignore the topics, and every replica must come to the same state.
-  const bool has_topics = page->step == step::open && proto::has_attachment(*page) &&
-                          state.rules() >= proto::k_cluster_version_kafka;
-  const auto kafka = has_topics ? proto::attached<v1::SavedKafka>(*page) : v1::SavedKafka();
+  const bool has_topics =
+      proto::has_attachment(page) && state.rules() >= proto::k_cluster_version_kafka;
+  const auto kafka = has_topics ? proto::attached<v1::SavedKafka>(page) : v1::SavedKafka();
   if (!kafka) return malformed_restore();
   if (has_topics) {  // a refusal must not leave a part of a topic
     const auto missing =
-        static_cast<std::uint64_t>(std::ranges::count_if(page->streams, [&](const auto& saved) {
+        static_cast<std::uint64_t>(std::ranges::count_if(page.streams, [&](const auto& saved) {
           return state.streams.find(saved.name) == nullptr;
         }));
     if (missing > 0 && state.streams.name_count() + missing > state.streams.streams_max())
       return state.streams.too_many_streams();
   }
-  for (const proto::saved_stream& saved : page->streams) {
+  for (const proto::saved_stream& saved : page.streams) {
     if (has_topics && state.streams.forks().is_held(first_partition_of(saved.name))) continue;
-    append_outcome outcome =
-        page->step == step::open ? open_import(state, saved) : finish_import(state, saved);
+    append_outcome outcome = open_import(state, saved);
     if (outcome.code != errc::none) return outcome;
-    if (page->step == step::finish && page->has_transactions)
-      state.journal.imported(saved.id, {saved.bounds.lowest.value(), saved.bounds.next.value()});
     at.wake(saved.name);
   }
-  return has_topics ? import_topics(state.streams, *page, *kafka) : append_outcome{};
+  return has_topics ? import_topics(state.streams, page, *kafka) : append_outcome{};
 }
 
 }  // namespace cairn::actors

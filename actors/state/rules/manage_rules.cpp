@@ -55,6 +55,11 @@ append_outcome manage_existing(state_tables& state, const stream_row& s, const p
           c.spares_groups ? state.groups.check_plain_cursor(s, c.cursor()) : status();
       !plain)
     return {.code = plain.code(), .detail = plain.error().detail};
+  // The end of the undo sets the cursors, and a reader's offset may be of another stream.
+  if (!c.cursor().empty() && state.rules() >= proto::k_cluster_version_breaks &&
+      state.kept.holds().contains(s.id))
+    return {.code = errc::unavailable,
+            .detail = fmt::format("stream '{}' is being restored", s.name)};
   if (const auto* to = c.as<op::set_cursor>()) return set_cursor(state, s, *to, c.expected, at);
   if (const auto* to = c.as<op::remove_cursor>()) return remove_cursor(state, s, to->name);
   const bool removes =

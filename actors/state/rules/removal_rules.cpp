@@ -1,6 +1,7 @@
 #include "actors/state/rules/removal_rules.hpp"
 
 #include "actors/state/rules/kafka_saver.hpp"
+#include "actors/state/rules/place_rules.hpp"
 #include "actors/state/upkeep/removal_order.hpp"
 #include "proto/backup_page.hpp"
 #include "proto/settings_codec.hpp"
@@ -75,6 +76,9 @@ void describe_kept(const state_tables& state, const stream_row& s, bool deletes,
   // No two overlap, so the pairs stay together.
   std::sort(to.mutable_uncommitted()->begin(), to.mutable_uncommitted()->end());
   to.set_may_have_gaps(state.compaction.may_have_gaps(s.id) || !to.uncommitted().empty());
+  if (!deletes || state.rules() < proto::k_cluster_version_breaks) return;
+  to.set_owner(state.streams.owner_of(s));
+  to.set_had_open(state.transactions.first_open_position(s.id).has_value());
 }
 
 v1::RemovalRow begin_removal(const state_tables& state, v1::RemovalRow::Kind kind,
@@ -175,6 +179,7 @@ void keep_deleted(state_tables& state, std::span<const stream_row* const> all,
     const std::string encoded = proto::encode_page(page);
     (kept++)->set_page(encoded);  // a copy has no spare capacity
   }
+  if (is_removal) keep_places(state, row);
   state.kept.add(std::move(row));
 }
 
@@ -184,6 +189,7 @@ void keep_trimmed(state_tables& state, const stream_row& s, std::uint64_t before
   if (!is_worth_keeping(state, all)) return;
   v1::RemovalRow row = removal_of(state, v1::RemovalRow::TRIM, all, at);
   row.mutable_streams(0)->set_trimmed_to(before_offset);
+  keep_places(state, row);
   state.kept.add(std::move(row));
 }
 
@@ -213,7 +219,9 @@ void retention_change::finish() {
            ((of_cluster.ms() | of_cluster.bytes()) != 0 ||
             state_.streams.floor_of(s).position > kept.floor_position());
   };
-  if (std::ranges::any_of(row_.streams(), keeps_less)) state_.kept.add(std::move(row_));
+  if (std::ranges::none_of(row_.streams(), keeps_less)) return;
+  keep_places(state_, row_);
+  state_.kept.add(std::move(row_));
 }
 
 // After a reset the flags decide, and the leader's next control entry tells what they say.

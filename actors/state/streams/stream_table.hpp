@@ -46,6 +46,7 @@ public:
   [[nodiscard]] const stream_row* find(std::string_view name) const { return index_.find(name); }
   [[nodiscard]] const stream_row* find(std::uint64_t id) const { return index_.find(id); }
   [[nodiscard]] std::uint64_t size() const { return index_.size(); }
+  [[nodiscard]] subject_id owner_of(const stream_row& s) const { return owners_.of(s.id); }
   /// With the names that forks hold.
   [[nodiscard]] std::uint64_t name_count() const { return size() + forks_.held_count(); }
   [[nodiscard]] std::uint64_t streams_max() const { return streams_max_; }

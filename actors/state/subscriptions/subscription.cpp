@@ -32,6 +32,9 @@ status start_at(const v1::SeekOptions& start, v1::SubscriptionRow& row, const co
   const std::uint64_t lowest = at.streams.applied().dead_below.value();
   row.set_position(has_past ? std::max(lowest, start.from_position()) : at.position);
   row.set_match_end(at.position);
+  if (at.streams.rules() >= proto::k_cluster_version_breaks) row.set_started_at(at.position);
+  row.clear_passed();
+  row.clear_passed_until();
   row.set_unscanned(0);
   row.set_counted(row.position() >= at.position);
   row.set_splits_run(!row.counted() && start.from_position() > lowest);
@@ -202,7 +205,9 @@ void subscription::cut_ranges(const v1::SeekPlan& plan) {
 
 bool subscription::is_unfinished(const v1::ConsumerCommand::Redrive::Letter& letter) const {
   const v1::QuotedRecord& record = letter.original();
-  if (is_behind() && letter.position() >= position() && record.time_ms() >= from_ms()) return true;
+  if (is_behind() && letter.position() >= position() && record.time_ms() >= from_ms() &&
+      record.offset() >= passed_end(record.stream_id()))
+    return true;
   const range* const r = ranges_.first_of(record.stream_id(), record.offset());
   return r != nullptr && r->next <= record.offset();
 }
@@ -257,6 +262,8 @@ void subscription::fall_behind(std::uint64_t position) {
 void subscription::move_to(std::uint64_t position, const consumer_step& at) {
   if (position > row_.position()) row_.clear_splits_run();
   row_.set_position(std::clamp(position, row_.position(), std::max(at.position, row_.position())));
+  if (row_.passed_until() != 0 && (!is_behind() || row_.position() >= row_.passed_until()))
+    forget_finished_copies(row_);
   if (is_behind()) return;
   row_.clear_from_ms();
   if (is_counted() && unscanned() > 0)
@@ -379,6 +386,37 @@ void subscription::make_ready(range r, bool is_next) {
   ranges_.put(std::move(r));
 }
 
+void subscription::pass_copy(std::uint64_t stream) {
+  if (!is_behind() && row_.passed_until() != 0) forget_finished_copies(row_);
+  set_passed_end(row_, stream, k_unfinished_copy);
+}
+
+void subscription::pass_copied(std::uint64_t records) {
+  row_.set_unscanned(
+      static_cast<std::int64_t>(static_cast<std::uint64_t>(row_.unscanned()) - records));
+}
+
+void subscription::take_unfinished(const stream_row& copy, std::span<const offset_span> spans,
+                                   std::uint64_t position) {
+  set_passed_end(row_, copy.id, copy.next_offset);
+  row_.set_passed_until(position);
+  const auto add = [&](offset_span rest) {
+    while (rest.first < rest.end) {  // a redrive may have added some of them
+      const range* const held = ranges_.first_of(copy.id, rest.first);
+      const offset_span known =
+          held != nullptr ? offset_span{held->next, held->end} : offset_span{rest.end, rest.end};
+      if (rest.first < known.first)
+        make_ready({.stream = copy.id,
+                    .next = rest.first,
+                    .end = std::min(rest.end, known.first),
+                    .redriven = true});
+      rest.first = known.end;
+    }
+  };
+  if (spans.size() > ranges_.room()) return add({spans.front().first, spans.back().end});
+  std::ranges::for_each(spans, add);
+}
+
 // A lease would find the aborted records gone too, but until then they would count in the lag.
 void subscription::release(std::uint64_t stream) {
   constexpr int k_spans_max = 64;  // applying depends on it
@@ -396,6 +434,7 @@ void subscription::release(std::uint64_t stream) {
 
 // After a trim, a worker may still finish the records that it holds.
 void subscription::forget_records(std::uint64_t stream, std::uint64_t offset, bool deleted) {
+  if (deleted) set_passed_end(row_, stream, 0);
   for (const std::uint64_t number : ranges_.of_stream(stream)) {
     range r = *ranges_.find(number);
     if (r.next >= offset) break;

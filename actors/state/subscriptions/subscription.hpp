@@ -3,12 +3,14 @@
 //
 // Invariant: a selected record before position() is finished unless a range holds it, and no record
 // at or after position() has been delivered since the last seek. Records older than from_ms() count
-// as before it. With `order: stream`, all ranges of a stream but the last are redriven.
+// as before it, and so do those below passed_end(). With `order: stream`, all ranges of a stream
+// but the last are redriven.
 //
 // From k_cluster_version_whole_copies, the position of a prefix passes open transactions. Ranges
 // then have open records, but no lease reaches the first of them in its stream.
 #pragma once
 
+#include "actors/state/subscriptions/passed_copies.hpp"
 #include "actors/state/subscriptions/range_table.hpp"
 #include "proto/subscriptions.hpp"
 
@@ -65,6 +67,10 @@ public:
   [[nodiscard]] std::uint64_t seeks() const { return row_.seeks(); }
   [[nodiscard]] std::uint64_t from_ms() const { return row_.from_ms(); }
   [[nodiscard]] bool splits_run() const { return row_.splits_run(); }
+  [[nodiscard]] std::uint64_t started_at() const { return row_.started_at(); }
+  [[nodiscard]] std::uint64_t passed_end(std::uint64_t stream) const {
+    return actors::passed_end(row_, stream);
+  }
   /// No selected record lies at or after this position.
   [[nodiscard]] std::uint64_t match_end() const { return std::max(row_.match_end(), appends_.end); }
   /// There may be selected records at or after position().
@@ -94,6 +100,14 @@ public:
   void take_count(const v1::ConsumerCommand::Counted& counted, const consumer_step& at);
   /// The stream's records before `offset` no longer exist. With `deleted`, leases on them end too.
   void forget_records(std::uint64_t stream, std::uint64_t offset, bool deleted);
+  /// An undo has opened this stream. See passed_copies.hpp.
+  void pass_copy(std::uint64_t stream);
+  /// So many records that it has just been told of are in such a copy.
+  void pass_copied(std::uint64_t records);
+  /// The copy is finished at `position`, and these records in it are not. With too little room for
+  /// their ranges, one has them all. @pre they rise, and are apart.
+  void take_unfinished(const stream_row& copy, std::span<const offset_span> spans,
+                       std::uint64_t position);
   /// A transaction with records in this stream has ended.
   void release(std::uint64_t stream);
   /// A selected record has died. A last error from before k_cluster_version_settings may quote it.

@@ -34,6 +34,17 @@ v1::SubscriptionRow restored_row(const v1::ConsumerCommand& c, const consumer_st
   row.clear_owner();
   row.clear_unscanned();
   row.clear_seeks();
+  row.clear_started_at();
+  row.clear_passed();
+  row.clear_passed_until();
+  if (at.streams.rules() >= proto::k_cluster_version_breaks) {
+    row.set_started_at(at.position);
+    for (const v1::PassedCopy& one : given.passed()) {
+      if (const stream_row* const s = at.streams.find(one.stream_id()))
+        set_passed_end(row, s->id, std::min(one.end_offset(), s->next_offset));
+    }
+    if (!row.passed().empty()) row.set_passed_until(at.position);
+  }
   row.set_from_ms(std::min(row.from_ms(), at.time_ms));
   row.set_name(c.name());
   *row.mutable_settings() = proto::changed_settings(proto::default_settings(), row.settings());

@@ -68,6 +68,11 @@ subscription* subscription_table::lookup(const subscription_key& key) const {
   return found->second.get();
 }
 
+const subscription* subscription_table::with_id(std::uint64_t id) const {
+  const auto found = by_id_.find(id);
+  return found == by_id_.end() ? nullptr : found->second;
+}
+
 append_outcome subscription_table::apply(const ConsumerCommand& c, subject_id who,
                                          const consumer_step& at, changes& changed) {
   if (c.has_create()) return create(c, who, at);
@@ -296,12 +301,26 @@ void subscription_table::removed(std::string_view stream, std::uint64_t stream_i
     for (const std::uint64_t id : group.members) {
       subscription& s = *by_id_.at(id);
       s.forget_unplaced_error();
-      if (s.ranges().last_of(stream_id) == nullptr) continue;
+      if (s.ranges().last_of(stream_id) == nullptr && s.passed_end(stream_id) == 0) continue;
       s.forget_records(stream_id, before_offset, deleted);
       changed.push_back(proto::change_hash_of(s.name()));
     }
   });
   ledger_.touched.clear();  // a backup learns of trims and deletions from the log
+}
+
+void subscription_table::for_each_reader(std::string_view stream,
+                                         const std::function<void(subscription&)>& visit) {
+  selectors_.for_each(stream, [&](const selector_index::group& group) {
+    for (const std::uint64_t id : group.members)
+      visit(*by_id_.at(id));
+  });
+}
+
+void subscription_table::note_changed(subscription& s, std::uint64_t position, changes& changed) {
+  note_touched(s.id, position);
+  file(s);
+  changed.push_back(proto::change_hash_of(s.name()));
 }
 
 subscription_tasks subscription_table::find_tasks(unix_ms log_ms, const lease_grace& grace) {
@@ -361,6 +380,7 @@ bool subscription_table::restore(row_type type, std::uint64_t number, std::strin
   } else if (type == row_subkind::subscription) {
     v1::SubscriptionRow row;
     if (!parse_row(body, row) || !proto::check_settings(row.settings()) ||
+        !std::ranges::is_sorted(row.passed(), {}, &v1::PassedCopy::stream_id) ||
         by_name_.contains(row.name()) || by_id_.contains(number))
       return false;
     add(number, std::move(row));

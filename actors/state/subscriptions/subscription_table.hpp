@@ -32,6 +32,7 @@ public:
 
   /// Null: there is none. Valid until the next command.
   [[nodiscard]] const subscription* find(const subscription_key& key) const { return lookup(key); }
+  [[nodiscard]] const subscription* with_id(std::uint64_t id) const;
   [[nodiscard]] const by_name& all() const { return by_name_; }
   /// False: no checkpoint can have an error text.
   [[nodiscard]] bool was_used() const { return ledger_.last_id != 0 || !by_id_.empty(); }
@@ -53,6 +54,10 @@ public:
   /// See subscription::forget_records().
   void removed(std::string_view stream, std::uint64_t stream_id, std::uint64_t before_offset,
                bool deleted, changes& changed);
+
+  /// For undos: visits those that select the stream. Call note_changed() for one that gets ranges.
+  void for_each_reader(std::string_view stream, const std::function<void(subscription&)>& visit);
+  void note_changed(subscription& s, std::uint64_t position, changes& changed);
 
   /// For the leader: what is due at this log time. Returns it again until it is done.
   [[nodiscard]] subscription_tasks find_tasks(unix_ms log_ms, const lease_grace& grace);

@@ -142,6 +142,20 @@ const v1::KeptStream* removal_table::deleted(std::uint64_t stream_id) const {
   return rows.empty() ? nullptr : rows.back().second;
 }
 
+const v1::RemovalRow* removal_table::deletion_of(std::uint64_t stream_id) const {
+  if (deleted(stream_id) == nullptr) return nullptr;
+  return rows_.at(rows_of(stream_id).back().first.second).get();
+}
+
+std::vector<removal_table::row_ptr> removal_table::rows_from(std::uint64_t stream_id,
+                                                             std::uint64_t number) const {
+  std::vector<row_ptr> found;
+  for (auto it = by_stream_.lower_bound({stream_id, number});
+       it != by_stream_.end() && it->first.first == stream_id; ++it)
+    found.push_back(rows_.at(it->first.second));
+  return found;
+}
+
 std::optional<storage::run_floor> removal_table::floor_of(std::uint64_t stream_id) const {
   const auto rows = rows_of(stream_id);
   const stream_row* const s = streams_.find(stream_id);

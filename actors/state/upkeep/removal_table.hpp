@@ -78,6 +78,10 @@ public:
   [[nodiscard]] std::uint64_t last_position_of(std::uint64_t stream_id) const;
   /// Null: the stream exists, or is not kept. Valid until the next change.
   [[nodiscard]] const v1::KeptStream* deleted(std::uint64_t stream_id) const;
+  /// Likewise, the row that has it.
+  [[nodiscard]] const v1::RemovalRow* deletion_of(std::uint64_t stream_id) const;
+  /// The rows that have the stream, from this number on.
+  [[nodiscard]] std::vector<row_ptr> rows_from(std::uint64_t stream_id, std::uint64_t number) const;
   /// From where files hold the stream. Nothing: it is deleted, and not kept.
   [[nodiscard]] std::optional<storage::run_floor> floor_of(std::uint64_t stream_id) const;
   /// The offsets at which a trim has taken all its records. Rising.

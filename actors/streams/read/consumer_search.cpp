@@ -47,6 +47,13 @@ later_streams streams_from(const applied_streams& streams,
   return found;
 }
 
+/// Ask it under the same lock as for the records: an undo may begin or finish at any time.
+std::uint64_t passed_end_in(const stream_state& state, const log_stretch& where, std::uint64_t id) {
+  const subscription* const s =
+      where.passer == 0 ? nullptr : state.subscriptions().with_id(where.passer);
+  return s == nullptr ? 0 : s->passed_end(id);
+}
+
 /// A time that the stream's first record from `from` on is not older than, without the bucket. A
 /// lag that is too low would hide that retention is near.
 std::uint64_t earliest_ms(const stream_view& s, const storage::run_floor& from) {
@@ -143,7 +150,9 @@ result<std::uint64_t> consumer_search::scan(const v1::SubscriptionSettings& sele
         if (!live && !(where.with_gaps && live.needs_row() && r.first_position() >= where.from))
           continue;
         rows.count_match();
-        live.first = std::max(live.first, r.offset + from - std::min(from, r.position));
+        const std::uint64_t passed = passed_end_in(state, where, r.stream);
+        if (passed >= r.end_offset()) continue;
+        live.first = std::max({live.first, passed, r.offset + from - std::min(from, r.position)});
         if (visit(state, r, live)) continue;
         next = std::max(from, r.position);
         return true;
@@ -158,14 +167,18 @@ result<std::uint64_t> consumer_search::scan(const v1::SubscriptionSettings& sele
 result<std::uint64_t> consumer_search::look_up(std::string_view stream, log_stretch& where,
                                                const visitor& visit) {
   stream_view view;
+  std::uint64_t passed = 0;
   streams_.with_state([&](const stream_state& state, const auto& tables) {
     where.end = state.applied().next_position.value();
     if (const auto* const s = state.find(stream)) view = view_of(state, *s, tables);
+    passed = passed_end_in(state, where, view.id);
     if (!where.committed || view.id == 0) return;
     where.end = state.transactions().first_open_position(view.id).value_or(where.end);
   });
   if (view.id == 0 || where.end <= where.from) return where.end;
+  if (passed != 0 && passed >= view.info.bounds.next.value()) return where.end;
   storage::run_floor from = view.floor;
+  from.offset = std::max(from.offset, passed);
   std::uint64_t position = where.from;
   if (where.splits_run && position > from.position) {
     const table_view tables(*view.tables);

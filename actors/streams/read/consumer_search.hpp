@@ -19,10 +19,11 @@ struct log_stretch {
   std::uint64_t seeks = 0;    ///< of the subscription that it is for
   bool committed = false;     ///< it ends at the first selected record of an open transaction
   bool with_gaps = false;     ///< removed offsets count too; needs the disk, and no `from_ms`
+  std::uint64_t passer = 0;   ///< without the copies that this subscription passes over
 };
 
 [[nodiscard]] inline log_stretch unscanned_of(const subscription& s) {
-  return {s.position(), s.match_end(), s.from_ms(), s.splits_run(), s.seeks()};
+  return {s.position(), s.match_end(), s.from_ms(), s.splits_run(), s.seeks(), false, false, s.id};
 }
 
 /// A record, or with `stream` 0 a time before which there is none.

@@ -94,6 +94,7 @@ status answer_query(const read_source& source, const removals_query& query, read
     below = rows.back().row->position();
     for (const auto& [row, is_held] : rows) {
       if (row->kind() == v1::RemovalRow::GONE ||
+          (!query.subject.empty() && row->subject() != query.subject) ||
           (!row->streams().empty() && std::ranges::none_of(row->streams(), matches)))
         continue;
       if (reply.removals.size() >= query.limit &&

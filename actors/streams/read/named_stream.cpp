@@ -66,6 +66,11 @@ status open_stream(const applied_streams& streams, wanted_stream wanted, opened_
       static_cast<stream_view&>(s) = view_of(state, *found, tables);
       s.is_stale = s.may_have_gaps && streams.is_stale(state);
       copy_stream(state, *found, wanted, s);
+      // Its cursors come last, and a reader without one would start again.
+      if (wanted.cursor != nullptr && !wanted.cursor->empty() && s.cursors.empty() &&
+          state.kept().holds().contains(s.id))
+        passed =
+            error{errc::unavailable, fmt::format("stream '{}' is being restored", wanted.name)};
       is_earlier = is_of_earlier_stream(state, *found, s.generation, wanted.offset);
     }
     held = wanted.durable && s.id == 0 && state.is_held(wanted.name);

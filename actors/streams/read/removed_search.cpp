@@ -6,7 +6,7 @@
 #include "actors/state/upkeep/history_table.hpp"
 #include "actors/state/upkeep/removal_table.hpp"
 #include "actors/streams/read/chosen_runs.hpp"
-#include "actors/streams/read/run_search.hpp"
+#include "actors/streams/read/place_search.hpp"
 #include "proto/cairn/v1/kafka_backup.pb.h"
 #include "proto/cairn/v1/undo.pb.h"
 #include "proto/saved_consumers.hpp"
@@ -124,7 +124,8 @@ public:
     }
     proto::join_pieces(page_.runs);
     page_.marks = std::move(marks_);
-    if (!kafka_.empty()) page_.runs.push_back({.bytes = shared_bytes::from(std::move(kafka_))});
+    if (!attached_.empty())
+      page_.runs.push_back({.bytes = shared_bytes::from(std::move(attached_))});
     out_.reply = backup_reply{shared_bytes::from(proto::encode_page(page_))};
     return {};
   }
@@ -199,22 +200,27 @@ private:
     if (const auto topic = state.topics().find(place.stream)) {
       kafka.add_topics()->set_stream_id(place.stream);
       *kafka.mutable_topics(0)->mutable_row() = *topic;
-      kafka.AppendToString(&kafka_);
+      kafka.AppendToString(&attached_);
     }
     if (then != nullptr) {
       s.view.floor = floor_before(*then);
       s.saved.settings = settings_before(*then);
-      if (then == &row->second->streams(0)) kafka_ += row->second->kafka();  // the later one counts
+      if (then == &row->second->streams(0))
+        attached_ += row->second->kafka();  // the later one counts
     }
     if (s.removal->streams().empty())
       s.view.floor.position = std::min(s.view.floor.position, s.removal->first_position());
   }
 
   status describe(const removed_place& place, bool with_later) {
-    const std::size_t kafka_bytes = kafka_.size();
+    const std::size_t attached_bytes = attached_.size();
+    std::optional<place_facts> facts;
     auto s = source_.streams.with_state([&](const stream_state& state, const auto& tables) {
       auto seen = last_seen_at(state, place, tables);
       if (seen) rewind(state, place, *seen);
+      if (seen && state.rules() >= proto::k_cluster_version_breaks &&
+          (with_later || seen->removal->kind() == v1::RemovalRow::DELETE))
+        facts = place_facts_of(state, seen->view, place.removal);
       save_open(state, place.stream);
       page_.has_transactions = state.transactions().was_used();
       return seen;
@@ -230,7 +236,14 @@ private:
       saved.cursors.clear();  // they are of a later time
       if (auto cut = with_later ? status() : cut_at_removal(*s); !cut) return cut;
     }
-    bytes_ += proto::saved_bytes(saved) + kafka_.size() - kafka_bytes;
+    if (facts) {
+      auto places = find_places(s->view, *facts, disk_, out_);
+      if (!places) return places.error();
+      v1::SavedPlaces all;
+      *all.add_places() = *std::move(places);
+      all.AppendToString(&attached_);
+    }
+    bytes_ += proto::saved_bytes(saved) + attached_.size() - attached_bytes;
     page_.streams.push_back(std::move(saved));
     return {};
   }
@@ -346,7 +359,7 @@ private:
   const read_source& source_;
   proto::backup_page page_;
   std::vector<proto::compaction_mark> marks_;  // one for each place that was begun
-  std::string kafka_;                          // a v1::SavedKafka
+  std::string attached_;                       // a v1::SavedKafka, and v1::SavedPlaces
   bool had_nothing_ = false;  // the described stream, at the removal; so nothing was replaced
   // Of the stream that is being copied.
   std::uint64_t next_ = 0;

@@ -158,6 +158,7 @@ status answer_query(consumer_search& search, const backlog_query& query) {
   status found = search.with_subscription(query.of, [&](const stream_state& state, const auto& s) {
     settings = s.settings();
     where.from_ms = s.from_ms();
+    where.passer = s.id;
     if (query.end != 0) return status();
     where = unscanned_of(s);
     where.end = state.applied().next_position.value();

@@ -8,6 +8,10 @@ namespace cairn::net {
 std::optional<problem> check_list_removals(exchange& x, check_input& in) {
   if (auto wrong = check_description(x, in)) return wrong;
   auto& list = x.parameters.read.what.emplace<removals_query>();
+  if (!x.who.may(action::admin)) {  // it may ask an admin for the undo of its own
+    list.subject = x.who.subject();
+    if (list.subject.empty()) return x.who.require(action::admin);
+  }
   list.prefix = in.query.take("prefix").value_or("");
   if (!in.query.take("after").value_or("").empty()) {
     if (auto wrong = in.query.take_number("after", 0, INT64_MAX, list.below)) return wrong;

@@ -109,7 +109,7 @@ constexpr auto k_routes = std::to_array<route>({
     {post, "/v1/log/history/discard", admin, check_change_with_body, run_discard},
     {get, "/v1/settings", observe, check_description, run_describe_settings},
     {patch, "/v1/settings", admin, check_change_with_body, run_patch_settings},
-    {get, "/v1/removals", admin, check_list_removals, run_list_removals},
+    {get, "/v1/removals", subject, check_list_removals, run_list_removals},
 
     {get, "/v1/actors", observe, check_inspection, run_list_actors},
     {get, "/v1/actors/{id}", observe, check_actor, run_describe_actor},
