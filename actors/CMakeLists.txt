@@ -19,6 +19,7 @@ set(state_sources
   state/rules/kafka_saver.cpp
   state/rules/life_rules.cpp
   state/rules/manage_rules.cpp
+  state/rules/merge_rules.cpp
   state/rules/place_rules.cpp
   state/rules/removal_rules.cpp
   state/rules/room_rules.cpp

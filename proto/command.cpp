@@ -129,6 +129,8 @@ constexpr std::array k_command_kinds{
                                              .feature = "keeping rules and tokens in the cluster"}),
     kind_row<op::jump, &op::jump::body, &op::jump::positions>(
         {.version = k_cluster_version_breaks, .feature = "replacing a cluster"}),
+    kind_row<op::merge, &op::merge::body, &op::merge::positions>(
+        {.version = k_cluster_version_breaks, .feature = "a merge"}),
 };
 
 constexpr bool has_each_kind_in_order() {
@@ -302,6 +304,9 @@ bool take_command(varint_reader& from, command& c, bool& more) {
     if (const auto* const step = c.as<op::jump>();
         step != nullptr && (step->positions < k_jump_step_min || step->positions > k_jump_step_max))
       return false;
+    if (const auto* const call = c.as<op::merge>();
+        call != nullptr && (call->positions == 0 || call->positions > call->body.size()))
+      return false;
   }
   return from.ok() && header.ok() && header.empty();
 }
@@ -332,7 +337,7 @@ bool command::is_upkeep() const {
 
 bool command::may_remove() const {
   return is<op::remove>() || is<op::remove_topic>() || is<op::trim>() || is<op::configure>() ||
-         is<op::patch_settings>() || (is<op::kafka>() && is_upkeep());
+         is<op::patch_settings>() || is<op::merge>() || (is<op::kafka>() && is_upkeep());
 }
 
 void put_durable_write(std::string& to, const durable_write& write) {

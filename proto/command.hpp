@@ -141,6 +141,13 @@ struct jump {
   std::string_view body{};                    ///< cairn.v1.Break
   std::uint64_t positions = k_jump_step_min;  ///< at most k_jump_step_max
 };
+/// Replaces the topic `command::stream` by the empty copy of an undo. From
+/// k_cluster_version_breaks. A gateway has only the page of a restore as `body`: see
+/// encode_merge().
+struct merge {
+  std::string_view body{};
+  std::uint64_t positions = 1;  ///< at most one for each byte of `body`
+};
 }  // namespace op
 
 /// The index is the kind's number on disk. Each kind has a row in the table in command.cpp.
@@ -148,7 +155,7 @@ using operation = std::variant<op::append, op::create, op::configure, op::remove
                                op::trim, op::set_cursor, op::remove_cursor, op::set_defaults,
                                op::set_streams_max, op::renew, op::restore, op::consumer, op::kafka,
                                op::remove_topic, op::history, op::patch_settings, op::compaction,
-                               op::transaction, op::quota, op::access, op::jump>;
+                               op::transaction, op::quota, op::access, op::jump, op::merge>;
 
 /// How a node treats all commands of one kind.
 struct command_traits {
@@ -265,6 +272,7 @@ struct command {
   /// How many positions it takes in the log.
   [[nodiscard]] std::uint32_t positions() const {
     if (const auto* step = as<op::jump>()) return static_cast<std::uint32_t>(step->positions);
+    if (const auto* call = as<op::merge>()) return static_cast<std::uint32_t>(call->positions);
     return body().records.empty() ? 1 : body().count;
   }
 };

@@ -17,6 +17,15 @@ std::optional<std::int32_t> stored_number_of(const group& g, const table_reader&
   return number;
 }
 
+bool is_expelled(const group& g, const std::string& member, const table_reader& read) {
+  bool found = false;
+  read([&](const actors::group_table& table) {
+    const auto* const stored = table.expelled_count() == 0 ? nullptr : table.find(g.id());
+    found = stored != nullptr && std::ranges::binary_search(stored->row.expelled(), member);
+  });
+  return found;
+}
+
 }  // namespace
 
 coordinator::coordinator(table_reader stored, const limits& limit)
@@ -124,7 +133,14 @@ void coordinator::serve(call_id id, const v1::GroupCall& call) {
     g = &groups_.try_emplace(call.group(), context_, fresh).first->second;
   }
   if (call.has_heartbeat()) g->follow_stored(stored_number_of(*g, stored_).value_or(0));
-  g->call(id, call);
+  const std::string& sender = call.has_join() ? call.join().member().id() : call.member();
+  if (sender.empty() || !is_expelled(*g, sender, stored_)) {
+    g->call(id, call);
+  } else {
+    // The answer to a transaction's commit goes to the producer, so the member does not know yet.
+    if (!call.check_commit().transactional()) g->expel_for_merge(sender);
+    context_.answer(id, v1::GROUP_UNKNOWN_MEMBER);
+  }
   if (call.has_check_commit()) context_.out.answers.back().second.set_term(term_.value());
   settle(*g);
 }

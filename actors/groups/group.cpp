@@ -199,6 +199,13 @@ void group::expire(const std::string& id) {
   rebalance("a member was expelled", id);
 }
 
+void group::expel_for_merge(const std::string& id) {
+  const auto found = members_.find(id);
+  if (found == members_.end()) return;
+  expel(found->second, "a merge has changed the offsets of a topic that its group reads");
+  rebalance("a member was expelled", id);
+}
+
 void group::expire_rebalance() {
   if (state_ == v1::GROUP_EMPTY) {
     wants_store_ = true;

@@ -52,6 +52,9 @@ public:
   /// A deadline has passed: that of a member or pending id, or the group's own if `id` is empty.
   void expire(const std::string& id);
 
+  /// Does nothing if it is no member.
+  void expel_for_merge(const std::string& id);
+
   /// What must be stored now, if anything. Call store_ended() later.
   [[nodiscard]] std::optional<v1::Generation> take_store();
   /// `error` is for the calls that wait; GROUP_REBALANCING means that the number is taken.

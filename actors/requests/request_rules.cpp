@@ -2,6 +2,7 @@
 
 #include "actors/state/kafka/transaction_rules.hpp"
 #include "actors/state/rules/break_rules.hpp"
+#include "actors/state/rules/merge_rules.hpp"
 #include "actors/state/stream_state.hpp"
 #include "actors/streams/applied_streams.hpp"
 #include "proto/access.hpp"
@@ -31,6 +32,9 @@ bool reads_whole_topic(const read_request& request) {
 append_item encode_with_partitions(std::span<const proto::command> parts,
                                    const applied_streams& streams) {
   const proto::command& c = parts[0];
+  if (c.is<proto::op::merge>())
+    return streams.with_state(
+        [&](const stream_state& state, const auto&) { return encode_merge(state.tables(), c); });
   if (!c.is<proto::op::remove>() || c.durable) return proto::encode_write(parts);
   const auto topic = streams.topic_of(c.stream);
   if (!topic || topic->partitions == 1) return proto::encode_write(parts);

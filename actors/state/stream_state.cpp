@@ -8,6 +8,7 @@
 #include "actors/state/rules/group_rules.hpp"
 #include "actors/state/rules/import_rules.hpp"
 #include "actors/state/rules/manage_rules.hpp"
+#include "actors/state/rules/merge_rules.hpp"
 #include "actors/state/rules/removal_rules.hpp"
 #include "actors/state/rules/room_rules.hpp"
 #include "actors/state/rules/run_rules.hpp"
@@ -51,6 +52,7 @@ append_outcome apply_write(state_tables& state, const write_step& at) {
   if (c.is<op::remove_topic>()) return remove_topic(state, c, at);
   if (const auto* call = c.as<op::quota>()) return state.quotas.apply(call->body, at.position);
   if (const auto* step = c.as<op::jump>()) return apply_jump(state, *step, at);
+  if (const auto* call = c.as<op::merge>()) return begin_merge(state, *call, at);
   if (c.is<op::set_defaults>()) return set_defaults(state, c);
   return manage_stream(state, c, at);
 }

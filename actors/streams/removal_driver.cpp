@@ -108,9 +108,11 @@ std::string removal_driver::control(const stream_state& state, const settings_re
     c.mutable_frees()->set_only_routine(space.only_routine);
     c.mutable_frees()->set_asked_at(space.asked_at.value());
   }
-  const auto all = kept.all() | std::views::transform([](const auto& row) {
-                     return std::pair(row.second->index(), row.second->time_ms());
-                   });
+  // The rows of a merge have live records, so erasure waits for them.
+  const auto may_end = [&kept](const auto& row) { return !kept.is_merged(row.first); };
+  auto all = kept.all() | std::views::filter(may_end) | std::views::transform([](const auto& row) {
+               return std::pair(row.second->index(), row.second->time_ms());
+             });
   if (const std::uint64_t most_ms = erasure_window_ms(values); most_ms != 0)
     c.set_ends_through(last_old_entry(all, most_ms, for_erasure_.last_old(), now.time));
   return c.SerializeAsString();

@@ -1,7 +1,9 @@
 #include "apps/backup/archive.hpp"
 
 #include "proto/record_codec.hpp"
+#include "proto/undo_mark.hpp"
 #include "storage/base/checksum.hpp"
+#include "storage/base/topic.hpp"
 #include "storage/base/varint.hpp"
 #include "storage/files/paths.hpp"
 
@@ -291,6 +293,19 @@ result<prune_summary> prune(target& in, const keep_rule& keep, const page_handle
   if (auto whole = check_present(*newest, *unused); !whole) return whole.error();
   const auto numbers = surplus_of(in, *all, keep);
   if (!numbers) return numbers.error();
+  // A restore leaves out a stream that was being merged, so only earlier backups have its records.
+  prune_summary waiting;
+  const auto find_merge = [&](const proto::backup_page& page) {
+    const auto s = std::ranges::find_if(
+        page.streams, [](const auto& one) { return proto::undo_mark::of_merge(one).has_value(); });
+    if (s != page.streams.end()) waiting.merging = first_partition_of(s->name);
+    return status();
+  };
+  if (auto read =
+          numbers->empty() ? status() : read_parcels(in, *newest, newest->streams, find_merge);
+      !read)
+    return read.error();
+  if (!waiting.merging.empty()) return waiting;
   for (const std::uint64_t number : *all) {
     if (std::ranges::binary_search(*numbers, number)) continue;
     const auto kept = number == newest->number ? newest : read_manifest(in, number);

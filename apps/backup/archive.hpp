@@ -90,6 +90,7 @@ status read_parcels(target& from, const manifest& of, std::span<const parcel> pa
 struct prune_summary {
   std::size_t backups = 0;
   std::uint64_t bytes = 0;
+  std::string merging{};  ///< nothing was removed, because the newest backup lacks this stream
 };
 
 struct keep_rule {

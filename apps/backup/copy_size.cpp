@@ -54,10 +54,19 @@ status copy_size::measure() {
   });
 }
 
+std::uint64_t copy_size::capped_bytes() const {
+  std::uint64_t left = capped_bytes_;
+  for (const auto& [id, bytes] : plan_.replaced_bytes)
+    left -= capped_.contains(id) ? std::min(left, bytes) : 0;
+  return left;
+}
+
 std::uint64_t copy_size::bytes_under(std::string_view prefix) const {
   std::uint64_t sum = 0;
   for (const auto& [id, bytes] : record_bytes_)
     sum += prefix_selects(prefix, plan_.streams.at(id).name) ? bytes : 0;
+  for (const auto& [id, bytes] : plan_.replaced_bytes)
+    sum -= prefix_selects(prefix, plan_.streams.at(id).name) ? std::min(sum, bytes) : 0;
   return sum;
 }
 

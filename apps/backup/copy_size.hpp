@@ -22,7 +22,7 @@ public:
   /// On each disk, before compression.
   [[nodiscard]] std::uint64_t disk_bytes() const { return disk_bytes_; }
   /// The part that the cluster's `retention_bytes` counts.
-  [[nodiscard]] std::uint64_t capped_bytes() const { return capped_bytes_; }
+  [[nodiscard]] std::uint64_t capped_bytes() const;
   /// As a quota counts them. @pre nothing is written.
   [[nodiscard]] std::uint64_t bytes_under(std::string_view prefix) const;
   /// True if a stream of the cluster that the plan does not name has records.

@@ -20,8 +20,13 @@ using proto::restore_step;
 
 error marked_by_another(const std::string& name, std::string_view mark) {
   std::string other = "restore with another time, position or prefix; finish that restore";
-  if (const auto undo = proto::undo_mark::parse(mark))
-    other = fmt::format("undo; finish that with --position {}", undo->position);
+  const auto undo = proto::undo_mark::parse(mark);
+  if (undo && undo->holder)
+    return {errc::already_exists,
+            fmt::format("stream '{}' belongs to an unfinished merge; finish that with 'cairn undo "
+                        "{} --merge'",
+                        name, first_partition_of(name))};
+  if (undo) other = fmt::format("undo; finish that with --position {}", undo->position);
   return {
       errc::already_exists,
       fmt::format("stream '{}' belongs to an unfinished {}, or delete the stream", name, other)};
@@ -98,11 +103,11 @@ private:
 
   /// An undo has a mark for each stream, because the next attempt may find other removals.
   [[nodiscard]] std::string mark_for(std::uint64_t id) const {
-    if (!is_undo()) return mark_;
-    return proto::undo_mark{plan_.removals.at(id), id}.text();
+    return is_undo() ? plan_.undo_mark_of(id).text() : mark_;
   }
 
   [[nodiscard]] std::string_view advice_after(errc code) const {
+    if (!plan_.merge_marks.empty()) return "No record is lost, and the same command resumes it.";
     if (is_undo() && (code == errc::not_found || code == errc::corruption))
       return "They have the records that were copied so far; delete them when you have read those.";
     if (is_undo()) return "The same command resumes it. To give up, delete them.";
@@ -231,9 +236,10 @@ private:
       if (!finished && !options_.skip_existing && !unused)
         return error{
             errc::already_exists,
-            fmt::format("stream '{}' already exists; nothing was restored. Use --as for "
+            fmt::format("stream '{}' already exists; nothing was restored. Use {}--as for "
                         "other names, or --skip-existing to restore only the other streams",
-                        s.name)};
+                        s.name,
+                        is_undo() && !options_.as ? "--merge to keep its records too, " : "")};
       if (!unused) summary_.skipped.insert(s.name);
       if (s.bounds.lowest != s.bounds.next &&
           (!same || there.bounds.lowest > s.bounds.lowest || there.bounds.next < s.bounds.next))

@@ -6,6 +6,7 @@
 #include "apps/backup/gap_book.hpp"
 #include "proto/cairn/v1/break.pb.h"
 #include "proto/cairn/v1/undo.pb.h"
+#include "proto/undo_mark.hpp"
 
 namespace cairn::backup {
 
@@ -53,10 +54,16 @@ struct restore_plan {
   std::function<status(const page_handler&)> read_records;
   /// Only in an undo: the position of each stream's removal.
   std::map<std::uint64_t, std::uint64_t> removals;
-  /// Likewise, of the streams whose places can return.
+  /// Only in a merge.
+  std::map<std::uint64_t, proto::undo_mark> merge_marks;
+  /// Likewise: the bytes that each holder has while it exists. The copy takes their place.
+  std::map<std::uint64_t, std::uint64_t> replaced_bytes;
+  /// In an undo or a merge, of the streams whose places can return.
   std::map<std::uint64_t, v1::SavedPlaces::Stream> places;
 
   [[nodiscard]] kafka_names topics_and_groups() const;
+  /// @pre `removals` has the stream.
+  [[nodiscard]] proto::undo_mark undo_mark_of(std::uint64_t id) const;
 };
 
 /// Moves the content of a page with streams into the plan. corruption.

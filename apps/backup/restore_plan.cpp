@@ -106,6 +106,10 @@ std::string_view mark_of(const proto::saved_stream& s) {
   return {};
 }
 
+proto::undo_mark restore_plan::undo_mark_of(std::uint64_t id) const {
+  return merge_marks.empty() ? proto::undo_mark{removals.at(id), id} : merge_marks.at(id);
+}
+
 status add_to_plan(proto::backup_page& page, restore_plan& to) {
   if (!page.streams.empty()) to.listed_from = std::min(to.listed_from, page.begin);
   for (proto::saved_stream& s : page.streams)

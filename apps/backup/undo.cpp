@@ -152,7 +152,19 @@ error nothing_to_undo(const undo_choice& choice) {
                       choice.position ? fmt::format(" at position {}", *choice.position) : "")};
 }
 
-/// `numbers` are those of undo_plan.
+}  // namespace
+
+status describe_places(const cluster_access& cluster, std::span<const removed_place> places,
+                       bool with_later, restore_plan& to) {
+  while (!places.empty()) {
+    auto page = read_places(cluster, places, with_later);
+    if (!page) return page.error();
+    places = places.subspan(page->marks.size());
+    if (auto added = add_to_plan(*page, to); !added) return added;
+  }
+  return {};
+}
+
 status read_removed(const cluster_access& cluster, const restore_plan& plan,
                     const std::map<std::uint64_t, std::uint64_t>& numbers,
                     const page_handler& take) {
@@ -190,8 +202,6 @@ status read_removed(const cluster_access& cluster, const restore_plan& plan,
   return {};
 }
 
-}  // namespace
-
 result<undo_plan> plan_undo(const cluster_access& cluster, const undo_choice& choice) {
   const std::string prefix(choice.is_prefix ? choice.name : first_partition_of(choice.name));
   removal_index index(choice);
@@ -212,12 +222,7 @@ result<undo_plan> plan_undo(const cluster_access& cluster, const undo_choice& ch
   for (bool again = true; done && again; again = pass_over_empty(plan, all, index)) {
     plan = undo_plan();
     all = index.choose(plan);
-    for (std::span places(all); done && !places.empty();) {
-      auto page = read_places(cluster, places, choice.with_later);
-      if (!page) return page.error();
-      places = places.subspan(page->marks.size());
-      done = add_to_plan(*page, plan);
-    }
+    done = describe_places(cluster, all, choice.with_later, plan);
   }
   plan.complete_from_ms = complete_from_ms;
   if (done) done = note_removals(index, all, plan);

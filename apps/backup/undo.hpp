@@ -1,5 +1,5 @@
 // Undoes removals: restores streams from the records that the cluster still keeps. Dead records
-// stay dead, so the result is a copy, with new ids and positions. Both functions block, and may
+// stay dead, so the result is a copy, with new ids and positions. All functions block, and may
 // fail with the errors of the cluster.
 #pragma once
 
@@ -34,5 +34,14 @@ result<undo_plan> plan_undo(const cluster_access& cluster, const undo_choice& ch
 /// not_found: records have gone meanwhile; the streams then stay unfinished.
 result<restore_summary> undo(const cluster_access& cluster, undo_plan plan, restore_options options,
                              pacer& pace);
+
+// Their steps, for a merge.
+/// Adds the streams at these places to the plan.
+status describe_places(const cluster_access& cluster, std::span<const removed_place> places,
+                       bool with_later, restore_plan& to);
+/// A run_source for such a plan. `numbers` are as in undo_plan.
+status read_removed(const cluster_access& cluster, const restore_plan& plan,
+                    const std::map<std::uint64_t, std::uint64_t>& numbers,
+                    const page_handler& take);
 
 }  // namespace cairn::backup

@@ -158,6 +158,10 @@ public:
     const auto freed =
         backup::prune(*target_, flags_.keep, [this](auto& page) { return pace_.pass(page); });
     if (!freed) return freed.error();
+    if (!freed->merging.empty())
+      warn(fmt::format(
+          "the newest backup lacks '{}', which was being merged. Finish that, and take another",
+          freed->merging));
     say(fmt::format("removed {} and freed {}", count_of(freed->backups, "old backup"),
                     bytes_text(freed->bytes)));
     print_json({{"removed", freed->backups}, {"freed_bytes", freed->bytes}});

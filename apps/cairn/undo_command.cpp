@@ -1,5 +1,6 @@
 // cairn undo. docs/runbooks/deletion.md.
-#include "apps/backup/undo.hpp"
+#include "apps/backup/merge.hpp"
+#include "apps/backup/saved_cluster.hpp"
 #include "apps/cairn/backup_link.hpp"
 #include "apps/cairn/backup_names.hpp"
 #include "apps/cairn/choice.hpp"
@@ -18,9 +19,14 @@
 
 #include <boost/json/serialize.hpp>
 #include <fmt/format.h>
+#include <thread>
 
 namespace cairn::cli {
 namespace {
+
+constexpr std::string_view k_open_at_deletion =
+    "records of transactions that were open at the deletion stay gone, even if those have "
+    "committed since";
 
 struct undo_flags {
   backup::undo_choice choice;
@@ -30,6 +36,7 @@ struct undo_flags {
   bool accept_gaps = false;
   bool force = false;
   bool confirmed = false;
+  bool merges = false;
 };
 
 int list_removals(const undo_flags& flags, const global_options& global) {
@@ -77,27 +84,106 @@ private:
   status undo() {
     const auto cluster = link_.connect();
     if (!cluster) return cluster.error();
+    room_.guard_undo(options_, flags_.force);
+    if (flags_.merges) return merge(*cluster);
     auto plan = backup::plan_undo(*cluster, flags_.choice);
     if (!plan) return plan.error();
-    backup::restore_options options = flags_.options;
-    options.prefix = plan->prefix;
-    status fine = check_new_names(*plan, options);
-    if (fine) fine = report_doubts(*plan);
-    if (fine) fine = check_settings(*plan);
-    if (!fine) return fine;
-    room_check room(global_, [this](const std::string& line) { tell("warning: " + line); });
-    room.guard_undo(options, flags_.force);
-    options.before_writing = [this, intent = intent_of(*plan)](const auto& consumers) -> status {
-      if (!consumers.empty()) tell("warning: " + repeats_text(consumers));
-      if (flags_.confirmed || flags_.options.dry_run || user_agrees(intent)) return {};
-      return error{errc::forbidden, "nothing was changed"};
-    };
-    const std::uint64_t bytes = 2 * plan->source.live_bytes;  // write, then compare
-    backup::pacer pace{interrupted(), flags_.rate_bytes, [&](const backup::pacer& now) {
-                         bar_.update({now.records, now.bytes, std::max(bytes, now.bytes)});
-                       }};
-    const auto done = backup::undo(*cluster, *std::move(plan), std::move(options), pace);
+    if (auto fine = check_plan(*plan); !fine) return fine;
+    expected_bytes_ = 2 * plan->source.live_bytes;
+    const auto done = restore_plainly(*cluster, *std::move(plan), true);
     return done ? report(*done) : done.error();
+  }
+
+  status check_plan(const backup::undo_plan& plan) {
+    options_.prefix = plan.prefix;
+    status fine = check_new_names(plan, options_);
+    if (fine) fine = report_doubts(plan);
+    return fine ? check_settings(plan) : fine;
+  }
+
+  status ask(const std::string& intent) const {
+    if (flags_.confirmed || flags_.options.dry_run || user_agrees(intent)) return {};
+    return error{errc::forbidden, "nothing was changed"};
+  }
+
+  result<backup::restore_summary> restore_plainly(const backup::cluster_access& cluster,
+                                                  backup::undo_plan plan, bool asks) {
+    backup::restore_options options = options_;
+    options.before_writing = [this, asks, intent = intent_of(plan)](const auto& consumers) {
+      if (!consumers.empty()) warn(repeats_text(consumers));
+      return asks ? ask(intent) : status();
+    };
+    return backup::undo(cluster, std::move(plan), std::move(options), pace_);
+  }
+
+  // One topic after the other, so that the clients of each wait only for its own copy.
+  status merge(const backup::cluster_access& cluster) {
+    auto plan = backup::plan_merge(cluster, flags_.choice);
+    if (!plan) return plan.error();
+    if (auto fine = check_plan(plan->plain); !fine) return fine;
+    warn("skipped, because an undo or a merge has brought them back already", plan->copies);
+    expected_bytes_ = 2 * (plan->bytes + plan->plain.source.live_bytes);
+    if (auto agreed = plan->items.empty() ? status() : announce(cluster, *plan); !agreed)
+      return agreed;
+    backup::restore_summary all;
+    const auto add = [&all](result<backup::restore_summary> done) -> status {
+      if (!done) return done.error();
+      all.records += done->records;
+      all.streams.merge(done->streams);
+      all.lost.merge(done->lost);
+      all.expiring.merge(done->expiring);
+      all.reserved.merge(done->reserved);
+      return {};
+    };
+    if (!plan->plain.streams.empty()) {
+      if (auto done = add(restore_plainly(cluster, std::move(plan->plain), plan->items.empty()));
+          !done)
+        return done;
+    }
+    options_.before_finishing = [&] { return await_groups(cluster); };
+    for (const backup::merge_item& item :
+         flags_.options.dry_run ? decltype(plan->items){} : plan->items) {
+      if (auto done = add(backup::merge(cluster, item, options_, pace_)); !done) return done;
+    }
+    if (flags_.options.dry_run) {
+      all.records += plan->records;
+      all.streams.merge(plan->streams);
+    }
+    return report(all);
+  }
+
+  status announce(const backup::cluster_access& cluster, const backup::merge_plan& plan) {
+    for (const backup::merge_item& item : plan.items) {
+      if (auto fits = backup::check_merge(cluster, item, options_, pace_); !fits) return fits;
+    }
+    const std::string intent = fmt::format(
+        "The merge copies up to {} into {}: the old records, and then the current ones. Their "
+        "clients wait meanwhile.",
+        bytes_text(plan.bytes), some_names(plan.streams));
+    if (!global_.quiet) tell(intent);
+    if (!plan.repeating.empty()) warn(repeats_text(plan.repeating));
+    warn("the number of partitions has changed, so a key's records may lie in different partitions",
+         plan.regrouped);
+    warn("the places that some cursors had before the removal are not known", plan.lack_cursors);
+    warn(k_open_at_deletion, plan.had_open);
+    warn(
+        "readers with neither a Kafka group nor a stream id must restart afterwards, and an append "
+        "that is retried across the merge may be stored twice");
+    return ask("This aborts their open transactions, and changes their stream ids.");
+  }
+
+  /// Expelled members learn it from their next heartbeat, or else their sessions end.
+  status await_groups(const backup::cluster_access& cluster) {
+    for (int looks = 0; !interrupted(); ++looks) {
+      const auto now = backup::read_cluster(cluster);
+      if (!now || now->expelled() == 0) return now ? status() : now.error();
+      if (looks == 0 && !global_.quiet)
+        tell(fmt::format("waiting for {} of Kafka groups to join again, or to time out",
+                         count_of(now->expelled(), "member")));
+      const std::chrono::milliseconds pause(100);
+      std::this_thread::sleep_for(pause);  // tidy-ok: a blocking call on its caller's thread
+    }
+    return error{errc::unavailable, "interrupted"};
   }
 
   static std::string intent_of(const backup::undo_plan& plan) {
@@ -113,10 +199,7 @@ private:
          plan.removed_before);
     warn("records that were appended after the removal are gone too (--with-later copies them)",
          plan.lost_later);
-    warn(
-        "records of transactions that were open at the deletion stay gone, even if those have "
-        "committed since",
-        plan.had_open);
+    warn(k_open_at_deletion, plan.had_open);
     if (plan.has_inexact_cursors)
       tell("warning: some cursors and committed offsets were too many to keep");
     for (const auto& [reason, names] : plan.doubtful)
@@ -169,7 +252,12 @@ private:
   }
 
   void warn(std::string_view line, const backup::name_set& names) {
-    if (!names.empty()) tell(fmt::format("warning: {}: {}", line, some_names(names)));
+    if (!names.empty()) warn(fmt::format("{}: {}", line, some_names(names)));
+  }
+
+  /// A merge checks some things both before and after it has begun.
+  void warn(const std::string& line) {
+    if (warnings_.insert(line).second) tell("warning: " + line);
   }
 
   void tell(const std::string& line) {
@@ -181,6 +269,13 @@ private:
   const global_options& global_;
   progress_bar bar_;
   backup_link link_{global_, [this](const std::string& line) { tell(line); }};
+  room_check room_{global_, [this](const std::string& line) { warn(line); }};
+  backup::restore_options options_ = flags_.options;
+  std::set<std::string> warnings_;
+  std::uint64_t expected_bytes_ = 0;  // to write, and then to compare
+  backup::pacer pace_{interrupted(), flags_.rate_bytes, [this](const backup::pacer& now) {
+                        bar_.update({now.records, now.bytes, std::max(expected_bytes_, now.bytes)});
+                      }};
 };
 
 unix_ms since_ms_of(const std::string& word) {
@@ -223,6 +318,12 @@ void add_undo_command(CLI::App& app, const global_options& global, int& code) {
                    "Drop the streams' retention, expiry and compaction");
   command.add_flag("--accept-gaps", flags->accept_gaps,
                    "Go on if compaction has changed a stream since the removal");
+  auto* merge =
+      command.add_flag("--merge", flags->merges,
+                       "If the name is in use, put the old records before that stream's own");
+  for (const char* const other :
+       {"--as", "--with-later", "--skip-existing", "--no-retention", "--accept-gaps"})
+    merge->excludes(other);
   command.add_flag("--force", flags->force,
                    "Go on if the copy may not fit the disks or the cluster's retention");
   command.add_flag("--dry-run", flags->options.dry_run, "Only say what would be restored");
@@ -232,10 +333,11 @@ void add_undo_command(CLI::App& app, const global_options& global, int& code) {
   command.footer(
       "Removed records are kept for the cluster setting undo_ms. The same command resumes an\n"
       "interrupted undo. Its records are kept until it finishes, or its streams are deleted.\n"
-      "Needs 'admin', and 'read', 'append' and 'manage' on all streams.\n\n"
+      "An undo needs 'admin', and 'read', 'append' and 'manage' on all streams.\n\n"
       "Examples:\n"
       "  cairn undo\n"
       "  cairn undo orders\n"
+      "  cairn undo orders --merge\n"
       "  cairn undo orders --as old/orders\n"
       "  cairn undo --prefix users/ --since 10m\n");
   command.callback([flags, stream, prefix, since, &global, &code] {
@@ -249,7 +351,7 @@ void add_undo_command(CLI::App& app, const global_options& global, int& code) {
     }
     const bool undoes =
         !stream->empty() || flags->choice.position || (!prefix->empty() && !since->empty());
-    if (!undoes && (flags->options.as || flags->confirmed))
+    if (!undoes && (flags->options.as || flags->confirmed || flags->merges))
       throw CLI::RequiredError("STREAM, --position, or --prefix with --since");
     code = undoes ? undo_job(*flags, global).run() : list_removals(*flags, global);
   });

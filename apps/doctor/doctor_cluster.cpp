@@ -351,6 +351,14 @@ void check_upkeep(net::log_client& client, std::vector<finding>& into) {
 }
 
 finding unfinished_undo(const std::string& stream, const proto::undo_mark& mark) {
+  if (mark.holder) {
+    return {"undo", weight::bad,
+            fmt::format("The merge into '{}' is unfinished. It blocks appends, erasure and the "
+                        "pruning of backups.",
+                        stream),
+            fmt::format("If it is not running, run 'cairn undo {} --merge'.",
+                        first_partition_of(stream))};
+  }
   return {
       "undo", weight::bad,
       fmt::format("The undo into '{}' is unfinished. It blocks appends, and keeps the removal at "

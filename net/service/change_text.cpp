@@ -154,7 +154,7 @@ std::string of_quota(const v1::Quota& quota) {
 }
 
 std::string of_command(const proto::command& c) {
-  static_assert(std::variant_size_v<proto::operation> == 22, "describe the new kind of command");
+  static_assert(std::variant_size_v<proto::operation> == 23, "describe the new kind of command");
   if (c.is<op::create>()) return "create" + values_of(c.settings());
   if (c.is<op::configure>()) return "configure" + values_of(c.settings());
   if (c.is<op::set_defaults>()) return "set defaults" + values_of(c.settings());
@@ -170,6 +170,7 @@ std::string of_command(const proto::command& c) {
     return of_consumer(decoded<v1::ConsumerCommand>(consumer->body));
   if (const auto* access = c.as<op::access>())
     return of_access(decoded<v1::AccessCommand>(access->body));
+  if (c.is<op::merge>()) return "merge";
   if (const auto* step = c.as<op::jump>())
     return fmt::format("break positions={}", step->positions);
   if (const auto* quota = c.as<op::quota>()) return of_quota(decoded<v1::Quota>(quota->body));

@@ -29,12 +29,14 @@ status group_table::check_plain_cursor(const stream_row& of, std::string_view na
 
 void group_table::count_in(const group& g) {
   bytes_ += counted_bytes_of(g);
+  expelled_count_ += static_cast<std::uint64_t>(g.row.expelled_size());
   shares_.add(g.row.owner(), counted_bytes_of(g));
   if (g.is_empty() && g.pending.empty()) idle_.emplace(g.row.used_ms(), g.number);
 }
 
 void group_table::count_out(const group& g) {
   bytes_ -= counted_bytes_of(g);
+  expelled_count_ -= static_cast<std::uint64_t>(g.row.expelled_size());
   shares_.remove(g.row.owner(), counted_bytes_of(g));
   idle_.erase({g.row.used_ms(), g.number});
 }
@@ -83,6 +85,22 @@ void group_table::set_generation(const group& of, const v1::Generation& generati
     // An assignment would keep the memory of former members.
     v1::Generation(generation).Swap(g.row.mutable_generation());
     g.generation_bytes = generation.ByteSizeLong();
+    if (g.row.expelled().empty()) return;
+    google::protobuf::RepeatedPtrField<std::string> left;
+    for (const v1::GroupMember& member : generation.members()) {
+      if (std::ranges::binary_search(g.row.expelled(), member.id())) *left.Add() = member.id();
+    }
+    std::sort(left.begin(), left.end());
+    left.Swap(g.row.mutable_expelled());
+  });
+}
+
+void group_table::expel_members(const group& of) {
+  change(of.number, [](group& g) {
+    g.row.clear_expelled();
+    for (const v1::GroupMember& member : g.row.generation().members())
+      g.row.add_expelled(member.id());
+    std::sort(g.row.mutable_expelled()->begin(), g.row.mutable_expelled()->end());
   });
 }
 

@@ -54,6 +54,10 @@ public:
   /// Notes that the group is used. Creates it, empty, if it is missing.
   const group& use(const std::string& id, subject_id who, std::uint64_t position, unix_ms now_ms);
   void set_generation(const group& of, const v1::Generation& generation);
+  /// Asks the coordinator to expel them all. See GroupRow.
+  void expel_members(const group& of);
+  /// How many of those are still in their group's stored generation.
+  [[nodiscard]] std::uint64_t expelled_count() const { return expelled_count_; }
   /// `negative_offset`: see CommitRow.
   void set_commit(const group& of, std::uint64_t cursor, std::uint64_t stream_id,
                   const std::string& text, std::int64_t negative_offset = 0);
@@ -90,6 +94,7 @@ private:
   row_table<message_format<v1::CommitRow>> commits_;  // by the cursor's row
   by_id by_id_;
   std::uint64_t bytes_ = 0;
+  std::uint64_t expelled_count_ = 0;
   shared_limit shares_{"bytes of consumer groups"};
 
   // Not part of the replicated state.

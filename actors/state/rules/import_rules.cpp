@@ -142,14 +142,17 @@ append_outcome import_cluster(state_tables& state, const proto::backup_page& pag
 
 void hold_for_undo(state_tables& state, const stream_row& copy, std::string_view mark) {
   const auto undo = proto::undo_mark::parse(mark);
-  if (undo && state.rules() >= proto::k_cluster_version_one_history)
+  if (undo && state.rules() >= (undo->holder ? proto::k_cluster_version_breaks
+                                             : proto::k_cluster_version_one_history))
     state.kept.hold(copy.id, *undo);
 }
 
 /// That of the deleted stream, if an undo brings it back under its name.
 subject_id owner_of_copy(const state_tables& state, std::string_view name, std::string_view mark) {
   const auto undo = proto::undo_mark::parse(mark);
-  const v1::KeptStream* const was = undo ? state.kept.deleted(undo->source) : nullptr;
+  if (!undo) return k_no_subject;
+  const v1::KeptStream* const was =
+      state.kept.deleted(undo->source != 0 ? undo->source : undo->holder.value_or(0));
   return was != nullptr && was->name() == name ? was->owner() : k_no_subject;
 }
 
@@ -257,6 +260,9 @@ append_outcome finish_import(state_tables& state, const proto::saved_stream& sav
   if (saved.cursors.size() > cursor_table::k_stream_cursors_max)
     return cannot_restore(saved.name, "it has too many cursors", errc::limit_reached);
   if (auto refused = refuse_settings(s, saved.settings)) return *std::move(refused);
+  if (state.kept.is_merge(s->id) && state.groups.expelled_count() > 0)
+    return cannot_restore(saved.name, "members of Kafka groups have not joined again yet",
+                          errc::unavailable);
   if (const status passed = finish_passing(state, *s, places, at); !passed)
     return cannot_restore(saved.name, passed.error().detail, passed.code());
   remove_import_mark(state, *s, death_kind::other);
@@ -315,6 +321,10 @@ append_outcome import_page(state_tables& state, const write_step& at) {
   ++state.revisions;
   if (page->step == step::cluster) return import_cluster(state, *page, restore.page);
   if (page->step == step::finish) return finish_imports(state, *page, at);
+  if (state.rules() >= proto::k_cluster_version_breaks &&
+      std::ranges::any_of(page->streams,
+                          [](const auto& s) { return proto::undo_mark::of_merge(s).has_value(); }))
+    return malformed_restore();
   return open_imports(state, *page, at);
 }
 

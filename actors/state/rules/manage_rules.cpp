@@ -3,6 +3,7 @@
 #include "actors/state/rules/cursor_rules.hpp"
 #include "actors/state/rules/durable_rules.hpp"
 #include "actors/state/rules/life_rules.hpp"
+#include "actors/state/rules/merge_rules.hpp"
 #include "actors/state/rules/removal_rules.hpp"
 #include "actors/state/rules/topic_rules.hpp"
 
@@ -81,6 +82,7 @@ append_outcome manage_existing(state_tables& state, const stream_row& s, const p
     if (s.durable) state.streams.edit(s).durable->used_ms = at.entry.timestamp_ms;
     return {};
   }
+  if (auto refused = refuse_during_merge(state, s)) return *std::move(refused);
   if (const auto* change = c.as<op::configure>())
     return change_settings(state, s, change->settings, at);
   if (const auto* trim = c.as<op::trim>()) {

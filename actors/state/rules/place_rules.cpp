@@ -80,9 +80,10 @@ void begin_passing(state_tables& state, const stream_row& copy, const proto::und
   const v1::RemovalRow* const row = state.kept.deletion_of(mark.source);
   const bool is_known = row != nullptr && row->position() == mark.position && row->has_places() &&
                         state.kept.deleted(mark.source)->name() == copy.name;
-  if (!is_known) return;
+  const bool merges = state.kept.is_merge(copy.id);
+  if (!is_known && !merges) return;
   state.subscriptions.for_each_reader(copy.name, [&](subscription& reader) {
-    if (reader.started_at() < mark.position) reader.pass_copy(copy.id);
+    if (merges || reader.started_at() < mark.position) reader.pass_copy(copy.id);
   });
 }
 

@@ -125,6 +125,32 @@ proto::saved_stream saved_for_undo(const state_tables& state, const stream_row& 
   return saved;
 }
 
+v1::RemovalRow row_of_deletion(state_tables& state, v1::RemovalRow::Kind kind,
+                               std::span<const stream_row* const> all, std::size_t cursor_bytes_max,
+                               const write_step& at) {
+  v1::RemovalRow row = removal_of(state, kind, all, at);
+  kafka_saver kafka;
+  std::vector<proto::backup_page> pages(all.size());
+  std::size_t bytes = 0;
+  for (std::size_t i = 0; i < all.size(); ++i) {
+    proto::saved_stream& saved = pages[i].streams.emplace_back(saved_for_undo(state, *all[i]));
+    if (bytes <= cursor_bytes_max) bytes += kafka.add(state, *all[i]);
+    for (const cursor_info& cursor : saved.cursors)
+      bytes += cursor.name.size() + sizeof(std::uint64_t);
+  }
+  row.set_lacks_cursors(bytes > cursor_bytes_max);
+  if (!row.lacks_cursors() && !kafka.saved().groups().empty())
+    row.set_kafka(kafka.saved().SerializeAsString());
+  auto kept = row.mutable_streams()->begin();
+  for (proto::backup_page& page : pages) {
+    if (row.lacks_cursors()) page.streams[0].cursors.clear();
+    const std::string encoded = proto::encode_page(page);
+    (kept++)->set_page(encoded);  // a copy has no spare capacity
+  }
+  if (kind == v1::RemovalRow::DELETE) keep_places(state, row);
+  return row;
+}
+
 void change_cluster_retention(state_tables& state, const v1::ClusterRetention& now,
                               std::uint64_t position, std::string_view sender) {
   const v1::ClusterRetention& before = state.kept.head().retention();
@@ -159,28 +185,14 @@ void keep_deleted(state_tables& state, std::span<const stream_row* const> all,
                                : is_worth_keeping(state, all));
   const auto has_rows = [&](const stream_row* s) { return state.kept.has_rows_of(s->id); };
   if (!is_removal && std::ranges::none_of(all, has_rows)) return;
-  v1::RemovalRow row =
-      removal_of(state, is_removal ? v1::RemovalRow::DELETE : v1::RemovalRow::GONE, all, at);
-  kafka_saver kafka;
-  std::vector<proto::backup_page> pages(all.size());
-  std::size_t bytes = 0;
-  for (std::size_t i = 0; i < all.size(); ++i) {
-    proto::saved_stream& saved = pages[i].streams.emplace_back(saved_for_undo(state, *all[i]));
-    if (bytes <= k_kept_cursor_bytes_max) bytes += kafka.add(state, *all[i]);
-    for (const cursor_info& cursor : saved.cursors)
-      bytes += cursor.name.size() + sizeof(std::uint64_t);
-  }
-  row.set_lacks_cursors(bytes > k_kept_cursor_bytes_max);
-  if (!row.lacks_cursors() && !kafka.saved().groups().empty())
-    row.set_kafka(kafka.saved().SerializeAsString());
-  auto kept = row.mutable_streams()->begin();
-  for (proto::backup_page& page : pages) {
-    if (row.lacks_cursors()) page.streams[0].cursors.clear();
-    const std::string encoded = proto::encode_page(page);
-    (kept++)->set_page(encoded);  // a copy has no spare capacity
-  }
-  if (is_removal) keep_places(state, row);
-  state.kept.add(std::move(row));
+  state.kept.add(row_of_deletion(state, is_removal ? v1::RemovalRow::DELETE : v1::RemovalRow::GONE,
+                                 all, k_kept_cursor_bytes_max, at));
+}
+
+// Its cursors are in use, so it keeps more of them.
+v1::RemovalRow row_of_holder(state_tables& state, std::span<const stream_row* const> all,
+                             const write_step& at) {
+  return row_of_deletion(state, v1::RemovalRow::DELETE, all, 16 * k_kept_cursor_bytes_max, at);
 }
 
 void keep_trimmed(state_tables& state, const stream_row& s, std::uint64_t before_offset,
@@ -261,6 +273,7 @@ bool control_removals(state_tables& state, const log_control& control) {
 }
 
 bool foresee_removals(const state_tables& state, const raft::entry& e, log_index& newest) {
+  if (state.kept.has_merges()) return false;  // nothing ends their rows
   const bool keeps = keeps_removals(state);
   if (e.kind == raft::entry_kind::control) {
     const auto c =

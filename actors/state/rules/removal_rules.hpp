@@ -13,6 +13,11 @@ void keep_deleted(state_tables& state, std::span<const stream_row* const> all,
 void keep_trimmed(state_tables& state, const stream_row& s, std::uint64_t before_offset,
                   const write_step& at);
 
+/// The row for the deletion of a merge's holder, whatever undo_ms is. Changes nothing.
+[[nodiscard]] v1::RemovalRow row_of_holder(state_tables& state,
+                                           std::span<const stream_row* const> all,
+                                           const write_step& at);
+
 /// Encloses a change of the settings of a stream or topic, within one write.
 class retention_change {
 public:

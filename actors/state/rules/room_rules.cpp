@@ -90,7 +90,8 @@ room_use room_use_of(const state_tables& state, const proto::command& c) {
     return has_ttl ? room_use::promise : room_use::ordinary;
   }
   if (s == nullptr) return room_use::minor;
-  if (refuse_partition(state, *s, c) || missed_condition(state, c)) return room_use::minor;
+  if (state.kept.is_merge(s->id) || refuse_partition(state, *s, c) || missed_condition(state, c))
+    return room_use::minor;
   bool frees = s->name != k_default_stream;
   if (const auto* const expire = c.as<op::expire>()) {
     const auto due_ms = static_cast<std::uint64_t>(state.streams.expiries().expiry_of(*s));

@@ -1,6 +1,7 @@
 #include "actors/state/rules/topic_rules.hpp"
 
 #include "actors/state/rules/life_rules.hpp"
+#include "actors/state/rules/merge_rules.hpp"
 #include "actors/state/rules/removal_rules.hpp"
 
 #include <charconv>
@@ -132,7 +133,6 @@ append_outcome put_topic(state_tables& state, const v1::KafkaCommand::Topic& to,
   return {};
 }
 
-// Each partition takes a position of its own, so that readers of the log see every deletion.
 append_outcome remove_topic(state_tables& state, const proto::command& c, const write_step& at) {
   const stream_row* const first = state.streams.find(c.stream);
   if (first == nullptr) return missing_stream(c.stream);
@@ -140,10 +140,18 @@ append_outcome remove_topic(state_tables& state, const proto::command& c, const 
     return refused_topic(errc::invalid_argument, c.stream, "cannot be deleted; trim it instead");
   const std::vector<const stream_row*> all = state.streams.partitions_of(*first);
   const auto count = static_cast<std::uint32_t>(all.size());
-  byte_span rest = c.body().records;
-  if (c.positions() != count || as_text(rest) != proto::removals_of(c.stream, count))
+  if (auto refused = refuse_during_merge(state, *first)) return *std::move(refused);
+  if (c.positions() != count || as_text(c.body().records) != proto::removals_of(c.stream, count))
     return refused_topic(errc::unavailable, c.stream, "has just changed; try again");
   keep_deleted(state, all, at);
+  remove_partitions(state, all, c.body().records, at);
+  return {};
+}
+
+// Each partition takes a position of its own, so that readers of the log see every deletion.
+void remove_partitions(state_tables& state, std::span<const stream_row* const> all,
+                       byte_span events, const write_step& at) {
+  byte_span rest = events;
   write_step part = at;
   std::vector<proto::command> removal;
   for (const stream_row* const s : all) {
@@ -154,7 +162,6 @@ append_outcome remove_topic(state_tables& state, const proto::command& c, const 
     remove_stream(state, *s, part);
     ++part.position;
   }
-  return {};
 }
 
 bool may_spare(const state_tables& state, const raft::entry& e) {
@@ -164,7 +171,9 @@ bool may_spare(const state_tables& state, const raft::entry& e) {
   }
   std::vector<proto::command> write;
   for (byte_span rest = e.payload.span(); e.kind == raft::entry_kind::data && !rest.empty();) {
-    if (!proto::next_write(rest, write) || write[0].is<proto::op::restore>()) return true;
+    if (!proto::next_write(rest, write) || write[0].is<proto::op::restore>() ||
+        write[0].is<proto::op::merge>())
+      return true;
     if (changed_by(write[0].settings(), {}).compact != 0) return true;
     for (const proto::command& part : write) {
       if (may_be_created_spared(state, part.stream)) return true;

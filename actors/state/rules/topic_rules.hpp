@@ -16,6 +16,10 @@ namespace cairn::actors {
 /// Removes all partitions, or none.
 [[nodiscard]] append_outcome remove_topic(state_tables& state, const proto::command& c,
                                           const write_step& at);
+/// Its last step. `events` is proto::removals_of() for `all`, in the entry.
+void remove_partitions(state_tables& state, std::span<const stream_row* const> all,
+                       byte_span events, const write_step& at);
+
 /// False: applying this entry makes no stream spared.
 [[nodiscard]] bool may_spare(const state_tables& state, const raft::entry& e);
 

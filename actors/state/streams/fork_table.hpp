@@ -16,6 +16,7 @@ public:
 
   [[nodiscard]] std::size_t held_count() const { return held_.size(); }
   [[nodiscard]] bool is_held(std::string_view name) const { return held_names_.contains(name); }
+  [[nodiscard]] bool has_forks(std::uint64_t id) const { return fork_counts_.contains(id); }
   /// True if `s` has this offset from the stream with this id: it is a fork of it, directly or
   /// through other forks, and none of them has left its source before the offset.
   [[nodiscard]] bool inherits(const stream_row& s, std::uint64_t id, std::uint64_t offset) const;

@@ -119,6 +119,22 @@ bool removal_table::has_any_through(log_index entry) const {
   return !all().empty() && all().begin()->second->index() <= entry.value();
 }
 
+bool removal_table::is_merge(std::uint64_t copy_id) const {
+  const v1::UndoHold* const own = holds_.find(copy_id);
+  return own != nullptr && own->is_merge();
+}
+
+bool removal_table::has_lost_rows(std::uint64_t copy_id) const {
+  const v1::UndoHold* const own = holds_.find(copy_id);
+  return own != nullptr &&
+         !std::ranges::all_of(own->rows(), [this](auto number) { return rows_.contains(number); });
+}
+
+bool removal_table::has_row_at(std::uint64_t position) const {
+  const auto row = first_from(position);
+  return row != all().end() && row->second->position() == position;
+}
+
 bool removal_table::has_rows_of(std::uint64_t stream_id) const {
   return !rows_of(stream_id).empty();
 }
@@ -253,6 +269,12 @@ void removal_table::queue_row(std::uint64_t number, const v1::RemovalRow& row, b
 }
 
 void removal_table::add(v1::RemovalRow row) {
+  add_for_merge(std::move(row));
+  while (weight_ > rows_max_)
+    end(next_above_limit());
+}
+
+void removal_table::add_for_merge(v1::RemovalRow row) {
   CAIRN_CHECK(newest_entry().value() <= row.index(), "the removal at {} is late", row.position());
   // Of several in a row the first counts, because the bucket had the most before it.
   if (row.streams().empty() && of_cluster_.empty()) head_.set_shortened_ms(row.time_ms());
@@ -265,8 +287,6 @@ void removal_table::add(v1::RemovalRow row) {
          ++it)
       extend_hold(it->second, number);
   }
-  while (weight_ > rows_max_)
-    end(next_above_limit());
 }
 
 std::uint64_t removal_table::next_above_limit() const {
@@ -279,11 +299,18 @@ std::uint64_t removal_table::next_above_limit() const {
   return by_name_.lower_bound({name_of_removal(row), 0})->second;
 }
 
-void removal_table::count_hold(std::uint64_t number, bool adds) {
+void removal_table::count_hold(std::uint64_t number, const v1::UndoHold& by, bool adds) {
+  if (by.is_merge() && recount(merged_[number], 1, adds) == 0) merged_.erase(number);
   const std::uint64_t holds = recount(hold_counts_[number], 1, adds);
   if (holds == 0) hold_counts_.erase(number);
   if (const row_ptr* const row = rows_.find(number); row != nullptr && holds == (adds ? 1 : 0))
     queue_row(number, **row, !adds);
+}
+
+void removal_table::add_to_hold(v1::UndoHold& own, std::uint64_t number) {
+  if (std::ranges::count(own.rows(), number) > 0) return;
+  own.add_rows(number);
+  count_hold(number, own, true);
 }
 
 // The first row has the source's floor, and that of its deletion has the rest. Those in between
@@ -292,9 +319,7 @@ void removal_table::extend_hold(std::uint64_t copy_id, std::uint64_t number) {
   if (holds_.at(copy_id).has_source() && !has_deleted_streams(*rows_.at(number))) return;
   v1::UndoHold& own = holds_.edit(copy_id);
   own.set_has_source(true);
-  if (std::ranges::count(own.rows(), number) > 0) return;
-  own.add_rows(number);
-  count_hold(number, true);
+  add_to_hold(own, number);
 }
 
 void removal_table::hold(std::uint64_t copy_id, const proto::undo_mark& mark) {
@@ -307,12 +332,16 @@ void removal_table::hold(std::uint64_t copy_id, const proto::undo_mark& mark) {
   v1::UndoHold& own = holds_.edit_or_add(copy_id);
   own.set_source_id(mark.source);
   own.set_written_ms(streams_.applied().timestamp_ms);
+  own.set_is_merge(mark.holder.has_value());
   sources_.emplace(mark.source, copy_id);
-  for (; is_meant(); ++row) {  // a change of flags shares its position
-    own.add_rows(row->first);
-    count_hold(row->first, true);
-  }
-  const auto later = by_stream_.lower_bound({mark.source, first});
+  for (; is_meant(); ++row)  // a change of flags shares its position
+    add_to_hold(own, row->first);
+  if (const auto of_holder = rows_of(mark.holder.value_or(0)); !of_holder.empty())
+    add_to_hold(own, of_holder.back().first.second);
+  auto later = by_stream_.lower_bound({mark.source, first});
+  // A merge also needs the places in the rows between.
+  for (; own.is_merge() && later != by_stream_.end() && later->first.first == mark.source; ++later)
+    add_to_hold(own, later->first.second);
   if (later == by_stream_.end() || later->first.first != mark.source) return;
   extend_hold(copy_id, later->first.second);
   extend_hold(copy_id, rows_of(mark.source).back().first.second);
@@ -328,7 +357,7 @@ void removal_table::release(std::uint64_t copy_id) {
   if (!gone) return;
   sources_.erase({gone->source_id(), copy_id});
   for (const std::uint64_t number : gone->rows())
-    count_hold(number, false);
+    count_hold(number, *gone, false);
 }
 
 // Also renews what other undos hold: the end of a deletion's row would take the earlier ones along.
@@ -390,8 +419,11 @@ void removal_table::end(std::uint64_t number) {
 }
 
 void removal_table::end_through(log_index entry) {
-  while (has_any_through(entry))
-    end(all().begin()->first);
+  for (auto it = all().begin(); it != all().end() && it->second->index() <= entry.value();) {
+    const std::uint64_t number = it->first;
+    if (!is_merged(number)) end(number);
+    it = all().upper_bound(number);
+  }
 }
 
 void removal_table::end_named(const v1::NamedRemovals& named) {
@@ -468,7 +500,7 @@ status removal_table::finish_restore() {
     if (copy == nullptr || !copy->importing || one.written_ms() < 0) return false;
     sources_.emplace(one.source_id(), copy_id);
     for (const std::uint64_t number : one.rows())
-      count_hold(number, true);
+      count_hold(number, one, true);
     return true;
   });
   return {};

@@ -24,7 +24,7 @@ namespace cairn::actors {
 [[nodiscard]] std::uint64_t erasure_window_ms(cluster_settings settings);
 
 /// A row is *held* while an unfinished undo reads it, and *ordinary* otherwise. Only end_through()
-/// and end_lost() end a held row.
+/// and end_lost() end a held row, and only end_lost() ends one that a merge holds.
 ///
 /// Invariants: positions and entries never fall along the rows. A row's stream exists, or its
 /// newest row is that of its deletion, so its aborted records are known. No floor_of() ever falls.
@@ -67,9 +67,16 @@ public:
   [[nodiscard]] const std::set<std::uint64_t>& routine() const { return routine_; }
   [[nodiscard]] bool has_ordinary_through(log_index entry) const;
   [[nodiscard]] bool is_held(std::uint64_t number) const { return hold_counts_.contains(number); }
+  [[nodiscard]] bool is_merged(std::uint64_t number) const { return merged_.contains(number); }
+  [[nodiscard]] bool has_merges() const { return !merged_.empty(); }
+  /// True if a merge writes this stream.
+  [[nodiscard]] bool is_merge(std::uint64_t copy_id) const;
+  /// True if a row has ended that the undo into this stream holds.
+  [[nodiscard]] bool has_lost_rows(std::uint64_t copy_id) const;
   /// By the id of the copy.
   [[nodiscard]] const std::map<std::uint64_t, v1::UndoHold>& holds() const { return holds_.all(); }
 
+  [[nodiscard]] bool has_row_at(std::uint64_t position) const;
   [[nodiscard]] bool has_rows_of(std::uint64_t stream_id) const;
   /// The number of the stream's last row below this one.
   [[nodiscard]] std::optional<std::uint64_t> row_before(std::uint64_t stream_id,
@@ -101,6 +108,8 @@ public:
   /// Never refuses. Above the limit, the oldest routine row ends, or else the oldest of the subject
   /// with the most rows, after the older ones of its name.
   void add(v1::RemovalRow row);
+  /// Likewise, but no row ends before the merge holds it.
+  void add_for_merge(v1::RemovalRow row);
   void end_through(log_index entry);
   void end_named(const v1::NamedRemovals& named);
   /// Ends these ordinary rows, and sets `freed_at`.
@@ -144,7 +153,8 @@ private:
   /// Likewise, for what is derived from the ordinary rows.
   void queue_row(std::uint64_t number, const v1::RemovalRow& row, bool adds);
   /// Counts one more hold of the row, or one less. The row may have ended.
-  void count_hold(std::uint64_t number, bool adds);
+  void count_hold(std::uint64_t number, const v1::UndoHold& by, bool adds);
+  void add_to_hold(v1::UndoHold& own, std::uint64_t number);
   /// Adds this row of the source to the hold, if the undo reads it.
   void extend_hold(std::uint64_t copy_id, std::uint64_t number);
   [[nodiscard]] std::uint64_t next_above_limit() const;
@@ -167,6 +177,7 @@ private:
   std::uint64_t gone_count_ = 0;
   // From the holds.
   std::map<std::uint64_t, std::uint64_t> hold_counts_;         // by the number of the row
+  std::map<std::uint64_t, std::uint64_t> merged_;              // likewise, only those of merges
   std::set<std::pair<std::uint64_t, std::uint64_t>> sources_;  // and their copies
   // From the ordinary rows.
   queue ordinary_;

@@ -119,6 +119,7 @@ v1::SavedCluster save_cluster_rows(const stream_state& state) {
   saved.set_version(state.rules());
   saved.set_is_used(state.tables().streams.is_used());
   saved.set_restore_mark(access.restore_mark());
+  saved.set_expelled(state.groups().expelled_count());
   saved.set_next_position(state.applied().next_position.value());
   if (state.breaks().head().ByteSizeLong() != 0) *saved.mutable_breaks() = state.breaks().head();
   v1::ClusterRows& rows = *saved.mutable_rows();

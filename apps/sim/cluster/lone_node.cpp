@@ -1,6 +1,7 @@
 #include "apps/sim/cluster/lone_node.hpp"
 
 #include "actors/state/kafka/transaction_table.hpp"
+#include "actors/state/rules/merge_rules.hpp"
 #include "actors/state/stream_state.hpp"
 #include "actors/streams/recovery_writes.hpp"
 #include "apps/sim/base/scheduler.hpp"
@@ -56,6 +57,22 @@ lone_node::lone_node(std::uint64_t seed, unix_ms now_ms)
   commit(actors::encode_control({{}, 0, proto::k_cluster_version_max}), 0);
 }
 
+lone_node::lone_node(const lone_node& from, std::uint64_t seed)
+    : disk_(from.disk_->clone_crashed(seed, testing::crash_keep::all)), last_ms_(from.last_ms_) {
+  disk_->set_now_ms(from.disk_->now_ms());
+  open(from.store_->config());
+  static_cast<void>(surely(store_->publisher().publish(from.store_->publisher().published())));
+  streams_ = std::move(surely(store_->load_streams())->store);
+}
+
+void lone_node::rest(std::uint64_t ms) {
+  disk_->set_now_ms(disk_->now_ms() + static_cast<unix_ms>(ms));
+  disk_->set_monotonic_ns(disk_->monotonic_ns() + ms * k_ns_per_ms);
+  streams_->set_members(raft::node_id(1), {raft::node_id(1)});
+  if (const actors::stream_effects stored = streams_->work(); stored.trim)
+    store_->trim(*stored.trim);
+}
+
 void lone_node::open(const actors::log_store_config& config) {
   storage::recovery_report report;
   store_ = *surely(actors::log_store::open(
@@ -101,7 +118,11 @@ status lone_node::restore(std::string_view bytes) {
                                               static_cast<std::uint32_t>(page->positions())}};
   if (page->step == proto::restore_step::none)
     c.what = proto::op::consumer{page->runs.at(0).bytes.text()};
-  const append_outcome outcome = write(item_of(c));
+  const auto encode = [&](const actors::stream_state& state, const auto&) {
+    if (!proto::begins_merge(*page)) return item_of(c);
+    return actors::encode_merge(state.tables(), {page->streams[0].name, proto::op::merge{bytes}});
+  };
+  const append_outcome outcome = write(store_->streams()->with_state(encode));
   return outcome.code == errc::none ? status() : error{outcome.code, outcome.detail};
 }
 

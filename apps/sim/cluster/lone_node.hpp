@@ -20,9 +20,14 @@ public:
   /// A new node of the newest version, without a bucket.
   lone_node(std::uint64_t seed, unix_ms now_ms);
 
+  /// The same node after a power cut. @pre `from` was new.
+  lone_node(const lone_node& from, std::uint64_t seed);
+
   /// Does the background work that is due, and returns when to call it again. @pre it is a copy.
   [[nodiscard]] std::uint64_t work(std::uint64_t now_ns);
   void set_time(unix_ms now_ms) { disk_->set_now_ms(now_ms); }
+  /// Lets time pass, in which it writes checkpoints and cleans. @pre it was new.
+  void rest(std::uint64_t ms);
   append_outcome write(const append_item& item);
   /// As POST /v1/restore does with a page.
   [[nodiscard]] status restore(std::string_view bytes);

@@ -5,6 +5,7 @@
 #include "proto/cairn/v1/break.pb.h"
 #include "proto/record_codec.hpp"
 #include "proto/saved_consumers.hpp"
+#include "proto/undo_mark.hpp"
 #include "storage/base/text.hpp"
 
 #include <fmt/format.h>
@@ -147,6 +148,7 @@ void run_restore(exchange& x, const request_head&, std::string_view body) {
   if (auto wrong = check_page(*page)) return x.fail(*wrong);
   proto::command c{.what = proto::op::restore{as_byte_span(body),
                                               static_cast<std::uint32_t>(page->positions())}};
+  if (proto::begins_merge(*page)) c = {page->streams[0].name, proto::op::merge{body}};
   x.write({&c, 1}, [&x](const append_receipt&) { x.answer(204, {}, {}); });
 }
 

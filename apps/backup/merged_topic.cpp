@@ -1,0 +1,277 @@
+#include "apps/backup/merged_topic.hpp"
+
+#include "proto/saved_consumers.hpp"
+#include "proto/topics.hpp"
+#include "storage/base/planted_bug.hpp"
+#include "storage/base/text.hpp"
+
+#include <fmt/format.h>
+
+namespace cairn::backup {
+namespace {
+
+/// As many as a stream may have.
+constexpr std::size_t k_merged_cursors_max = 10'000;
+
+error no_merge(const std::string& name, std::string_view why) {
+  return {errc::invalid_argument,
+          fmt::format("cannot merge '{}': {}. Nothing was changed; use --as", name, why)};
+}
+
+/// The rows of one topic's removals.
+struct topic_rows {
+  std::map<std::uint64_t, std::set<std::uint64_t>> of_stream;  // numbers, by stream id
+  std::map<std::uint64_t, std::uint64_t> deletions;            // likewise
+  std::uint64_t number = 0;                                    // of the removal; 0: it has ended
+  v1::RemovalRow removal;
+};
+
+result<topic_rows> list_rows(const cluster_access& cluster, const std::string& name,
+                             std::uint64_t position) {
+  topic_rows found;
+  const status listed = cluster.list_removals(name, [&](proto::backup_page& page) -> status {
+    const auto saved = proto::attached<v1::SavedRemovals>(page);
+    if (!saved) return saved.error();
+    for (const auto& [number, row] : saved->rows()) {
+      if (row.streams().empty() || first_partition_of(row.streams(0).name()) != name) continue;
+      if (row.position() == position) std::tie(found.number, found.removal) = std::tie(number, row);
+      for (const v1::KeptStream& s : row.streams()) {
+        found.of_stream[s.id()].insert(number);
+        if (row.kind() == v1::RemovalRow::DELETE) found.deletions[s.id()] = number;
+      }
+    }
+    return {};
+  });
+  if (!listed) return listed.error();
+  return found;
+}
+
+status check_pair(const std::string& name, const v1::RemovalRow& removal,
+                  const proto::saved_stream& old, const proto::saved_stream& holder) {
+  if (old.durable.fork.source_id != 0 || holder.durable.fork.source_id != 0)
+    return no_merge(name, "it is a fork");
+  if (old.id == holder.id) return {};
+  if (holder.created_ms < removal.time_ms() || holder.created_ms == old.created_ms)
+    return error{errc::already_exists,
+                 fmt::format("cannot merge '{}': an undo, a merge or a restore has brought it back "
+                             "already. Nothing was changed; use --as",
+                             name)};
+  if (removal.kind() != v1::RemovalRow::DELETE)
+    return no_merge(name, "the stream that has lost those records was deleted later");
+  if (!iequals(media_type_of(old.durable.content_type), media_type_of(holder.durable.content_type)))
+    return no_merge(name, "the old and the new stream have different content types");
+  return {};
+}
+
+}  // namespace
+
+result<merged_topic> merged_topic::describe(const cluster_access& cluster, const std::string& name,
+                                            std::span<const proto::undo_mark> marks) {
+  CAIRN_CHECK(!marks.empty() && marks[0].source != 0, "'{}' has no first partition", name);
+  merged_topic topic(cluster);
+  topic.name_ = name;
+  if (auto read = topic.read_sides(marks); !read) return read.error();
+  restore_plan& plan = topic.plan_;
+  for (std::uint32_t i = 0; i < marks.size(); ++i)
+    topic.add_partition(i, marks[i]);
+  topic.add_groups();
+  for (const auto& [of, id] : {std::pair(&topic.holders_, marks[0].holder.value_or(0)),
+                               {&topic.old_, marks[0].source}}) {  // the old settings count
+    if (const auto row = of->plan.kafka.topics.find(id); row != of->plan.kafka.topics.end())
+      (plan.kafka.topics[marks[0].source] = row->second).clear_spared();
+    plan.has_transactions |= of->plan.has_transactions;
+  }
+  name_set strays;
+  plan.topics = join_partitions(plan.streams, plan.kafka, strays);
+  if (marks.size() > 1 && !plan.streams.at(marks[0].source).durable.content_type.empty())
+    return no_merge(name, "a stream with a content type cannot have partitions");
+  return topic;
+}
+
+status merged_topic::read_sides(std::span<const proto::undo_mark> marks) {
+  auto rows = list_rows(*cluster_, name_, marks[0].position);
+  if (!rows) return rows.error();
+  if (rows->number == 0)
+    return error{errc::not_found,
+                 fmt::format("cannot merge '{}': the removed records are no longer kept", name_)};
+  std::vector<removed_place> sources;
+  std::vector<removed_place> holders;
+  for (const proto::undo_mark& mark : marks) {
+    const std::set<std::uint64_t>& own = rows->of_stream[mark.source];
+    const auto first = own.lower_bound(rows->number);
+    if (mark.source != 0)
+      sources.push_back({rows->number, mark.source, first == own.end() ? 0 : *first});
+    // Any removal will do to name a holder that still exists.
+    if (const std::uint64_t holder = mark.holder.value_or(0); holder != 0) {
+      const std::uint64_t deletion = rows->deletions[holder];
+      holders.push_back({deletion != 0 ? deletion : rows->number, holder, deletion});
+    }
+  }
+  for (const auto& [to, places] : {std::pair(&old_, &sources), {&holders_, &holders}}) {
+    if (auto read = describe_places(*cluster_, *places, true, to->plan); !read) return read;
+    for (const removed_place& place : *places) {
+      if (!to->plan.streams.contains(place.stream) || !to->plan.places.contains(place.stream))
+        return error{errc::corruption, "the response lacks a stream; try another node"};
+      to->numbers[place.stream] = place.removal;
+    }
+  }
+  if (holders.empty()) return error{errc::corruption, "the mark of a merge names no stream"};
+  return check_pair(name_, rows->removal, old_.plan.streams.at(sources[0].stream),
+                    holders_.plan.streams.at(holders[0].stream));
+}
+
+void merged_topic::add_partition(std::uint32_t number, const proto::undo_mark& mark) {
+  const std::uint64_t holder_id = mark.holder.value_or(0);
+  const std::uint64_t id = mark.source != 0 ? mark.source : holder_id;
+  const side& first = mark.source != 0 ? old_ : holders_;
+  proto::saved_stream& s = plan_.streams[id] = first.plan.streams.at(id);
+  s.name = partition_stream(name_, number);
+  add_places(first.plan.streams.at(id), first, {id});
+  if (holder_id != 0) {
+    const proto::saved_stream& holder = holders_.plan.streams.at(holder_id);
+    sequel& next = sequels_[holder_id] = {id};
+    if (holder_id != id) {
+      // Members may name different starts in a gap, and a resumed merge must get the same offsets.
+      const bool has_gaps = holders_.plan.places.at(holder_id).may_have_gaps();
+      next.first = has_gaps ? 0 : holder.bounds.lowest.value();
+      next.at = s.bounds.next.value();
+      s.bounds.next = record_offset(next.moved(holder.bounds.next.value()));
+      s.bytes += holder.bytes;
+    }
+    if (mark.source != 0) add_places(holder, holders_, next);
+    s.durable = holder.durable;
+    s.last_seq = std::max(s.last_seq, holder.last_seq);
+    s.last_append_ms = std::max(s.last_append_ms, holder.last_append_ms);
+    plan_.replaced_bytes[id] = holder.bytes;
+  }
+  s.cursors.clear();
+  for (const auto& [name, offset] : cursors_[id]) {
+    plan_.has_inexact_cursors |= s.cursors.size() == k_merged_cursors_max;
+    if (s.cursors.size() < k_merged_cursors_max) s.cursors.push_back({name, record_offset(offset)});
+  }
+  auto& ranges = *plan_.places[id].mutable_ranges();
+  std::stable_sort(ranges.begin(), ranges.end(), [](const auto& a, const auto& b) {
+    return a.subscription() < b.subscription();
+  });
+  plan_.removals[id] = mark.position;
+  plan_.merge_marks[id] = mark;
+  plan_.source.live_bytes += s.bytes;
+}
+
+// A cursor takes its lowest place: a later one may follow a jump over records that were gone.
+void merged_topic::add_places(const proto::saved_stream& from, const side& of, const sequel& to) {
+  const auto lower = [&](const std::string& name, std::uint64_t offset) {
+    offset = to.moved(std::min(offset, from.bounds.next.value()));
+    std::uint64_t& lowest = cursors_[to.stream].emplace(name, offset).first->second;
+    lowest = planted(104) ? offset : std::min(lowest, offset);
+  };
+  for (const cursor_info& cursor : from.cursors)
+    lower(cursor.name, cursor.offset.value());
+  // After a trim, the source's places include those of the holder, which is the same stream.
+  const bool is_known = plan_.places.contains(to.stream) && from.id == to.stream;
+  const v1::SavedPlaces::Stream& given = of.plan.places.at(from.id);
+  v1::SavedPlaces::Stream& all = plan_.places[to.stream];
+  if (is_known) return;
+  for (const v1::KeptPlaces::Cursor& cursor : given.cursors())
+    lower(cursor.name(), cursor.offset());
+  for (const v1::KeptPlaces::Range& r : given.ranges()) {
+    v1::KeptPlaces::Range& moved = *all.add_ranges() = r;
+    moved.set_next(to.moved(r.next()));
+    moved.set_end(to.moved(r.end()));
+  }
+  all.mutable_unknown()->MergeFrom(given.unknown());
+  all.set_had_open(all.had_open() || given.had_open());
+  plan_.has_inexact_cursors |= given.lacks_cursors();
+}
+
+// A committed offset is a cursor, so it has that cursor's place.
+void merged_topic::add_groups() {
+  std::set<std::pair<std::string, std::uint64_t>> added;
+  for (const side* const of : {&old_, &holders_}) {
+    for (const auto& [id, group] : of->plan.kafka.groups) {
+      for (v1::SavedKafka::Offset one : group.offsets()) {
+        const auto next = sequels_.find(one.stream_id());
+        const std::uint64_t stream = next != sequels_.end() ? next->second.stream : one.stream_id();
+        if (!plan_.streams.contains(stream)) continue;
+        const std::vector<cursor_info>& cursors = plan_.streams.at(stream).cursors;
+        const std::string name = proto::cursor_of_group(id);
+        const auto cursor = std::ranges::lower_bound(cursors, name, {}, &cursor_info::name);
+        if (cursor == cursors.end() || cursor->name != name || !added.emplace(id, stream).second)
+          continue;
+        one.set_stream_id(stream);
+        one.set_offset(cursor->offset.value());
+        v1::SavedKafka::Group& merged = plan_.kafka.groups[id];
+        merged.set_id(id);
+        merged.set_protocol_type(group.protocol_type());
+        *merged.add_offsets() = std::move(one);
+      }
+    }
+  }
+}
+
+run_source merged_topic::runs(const std::atomic<bool>& stop) const {
+  return [this, &stop](const restore_plan&, const page_handler& take) {
+    return read_runs(stop, take);
+  };
+}
+
+status merged_topic::read_runs(const std::atomic<bool>& stop, const page_handler& take) const {
+  pacer unlimited{stop};  // the caller counts and limits them
+  const auto pass_on = [&](proto::saved_run r) {
+    proto::backup_page page;
+    page.runs.push_back(std::move(r));
+    return take(page);
+  };
+  const auto read = [&](const side& of, const restore_plan& wanted, const auto& visit) {
+    const run_source kept = [&](const restore_plan& left, const page_handler& handler) {
+      return read_removed(*cluster_, left, of.numbers, handler);
+    };
+    return read_planned(kept, wanted, unlimited, visit);
+  };
+  if (auto done = read(old_, old_.plan, pass_on); !done) return done;
+
+  restore_plan later = holders_.plan;
+  std::erase_if(later.streams,
+                [this](const auto& s) { return old_.plan.streams.contains(s.first); });
+  for (const auto& [id, holder] : later.streams) {
+    const sequel& next = sequels_.at(id);
+    const std::uint64_t gone = holder.bounds.lowest.value() - next.first;
+    if (next.stream == id || gone == 0) continue;
+    const status sent = pass_on({.stream = next.stream,
+                                 .offset = next.at,
+                                 .count = gone,
+                                 .time_ms = holder.created_ms,
+                                 .bytes = {},
+                                 .sparse = true});
+    if (!sent) return sent;
+  }
+  return read(holders_, later, [&](proto::saved_run& r) {
+    const sequel& next = sequels_.at(r.stream);
+    r.stream = next.stream;
+    r.offset = next.moved(r.offset);
+    return pass_on(std::move(r));
+  });
+}
+
+std::string merged_topic::opening(std::uint64_t dropped_copy) const {
+  proto::backup_page page{proto::restore_step::open};
+  const auto is_first = [this](const auto& s) { return s.second.name == name_; };
+  const std::uint64_t first = std::ranges::find_if(plan_.streams, is_first)->first;
+  const auto topic = plan_.topics.find(first);
+  for (const std::uint64_t id : topic != plan_.topics.end() ? topic->second : std::vector{first})
+    page.streams.push_back({plan_.streams.at(id), id, {}, {{plan_.undo_mark_of(id).text(), {}}}});
+  if (topic != plan_.topics.end()) {
+    v1::SavedKafka kafka;
+    kafka.add_topics()->set_stream_id(first);
+    *kafka.mutable_topics(0)->mutable_row() = plan_.kafka.topics.at(first);
+    proto::attach(page, kafka);
+  }
+  if (dropped_copy != 0) {
+    v1::SavedPlaces restart;
+    restart.set_drops_copy(dropped_copy);
+    proto::attach(page, restart);
+  }
+  return proto::encode_page(page);
+}
+
+}  // namespace cairn::backup

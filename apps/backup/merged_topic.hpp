@@ -1,0 +1,60 @@
+// Puts the streams of a removal and the holders of their names together. Private to this folder.
+// See docs/internals/adr/0108-merge.md.
+#pragma once
+
+#include "apps/backup/undo.hpp"
+
+namespace cairn::backup {
+
+/// One topic or plain stream. It works before the merge has begun, and afterwards. Only then has it
+/// the holders' places, and stays the same from one attempt to the next. Every call blocks.
+class merged_topic {
+public:
+  /// `marks` are those of the partitions, in order. not_found: the removal has ended.
+  /// invalid_argument: a merge is not possible. Errors of the cluster, which must outlive it.
+  [[nodiscard]] static result<merged_topic> describe(const cluster_access& cluster,
+                                                     const std::string& name,
+                                                     std::span<const proto::undo_mark> marks);
+
+  /// Each stream has the id of its source, or else of its holder.
+  [[nodiscard]] const restore_plan& plan() const { return plan_; }
+  /// Refers to this.
+  [[nodiscard]] run_source runs(const std::atomic<bool>& stop) const;
+  /// The command that begins the merge. It first drops the unfinished copy with this id, if any.
+  [[nodiscard]] std::string opening(std::uint64_t dropped_copy = 0) const;
+
+private:
+  /// Streams as their rows have them.
+  struct side {
+    restore_plan plan;
+    std::map<std::uint64_t, std::uint64_t> numbers;  // as in undo_plan
+  };
+  /// Where the records of a holder go.
+  struct sequel {
+    std::uint64_t stream = 0;  // in plan_
+    std::uint64_t first = 0;   // this offset of the holder...
+    std::uint64_t at = 0;      // ...becomes this one
+
+    [[nodiscard]] std::uint64_t moved(std::uint64_t offset) const {
+      return std::max(offset, first) - first + at;
+    }
+  };
+
+  explicit merged_topic(const cluster_access& cluster) : cluster_(&cluster) {}
+  [[nodiscard]] status read_sides(std::span<const proto::undo_mark> marks);
+  void add_partition(std::uint32_t number, const proto::undo_mark& mark);
+  void add_places(const proto::saved_stream& from, const side& of, const sequel& to);
+  void add_groups();
+  [[nodiscard]] status read_runs(const std::atomic<bool>& stop, const page_handler& take) const;
+
+  const cluster_access* cluster_;
+  std::string name_;
+  side old_;
+  side holders_;
+  std::map<std::uint64_t, sequel> sequels_;  // by the id of the holder
+  // By the id in plan_, and then by name.
+  std::map<std::uint64_t, std::map<std::string, std::uint64_t>> cursors_;
+  restore_plan plan_;
+};
+
+}  // namespace cairn::backup
