@@ -50,6 +50,9 @@ cairn_library(sim
     parts.cpp
     run.cpp
     scenario.cpp
+    workloads/application/application.cpp
+    workloads/application/programs.cpp
+    workloads/application/site.cpp
     workloads/backups/backup_operator.cpp
     workloads/backups/cluster_past.cpp
     workloads/backups/restore_checker.cpp

@@ -10,6 +10,7 @@
 #include "apps/sim/faults/process_faults.hpp"
 #include "apps/sim/faults/rot.hpp"
 #include "apps/sim/faults/small_disks.hpp"
+#include "apps/sim/workloads/application/application.hpp"
 #include "apps/sim/workloads/backups/backup_operator.hpp"
 #include "apps/sim/workloads/kafka/group_members.hpp"
 #include "apps/sim/workloads/keys/keyed_clients.hpp"
@@ -68,6 +69,7 @@ constexpr std::array k_part_kinds{
     kind<access_operator>("access"),
     kind<quota_operator>("quotas"),
     kind<standby_site>("standbys"),
+    kind<application>("application"),
 };
 
 }  // namespace

@@ -130,6 +130,16 @@ TEST_CASE("cluster: every kind of restore gives a past state, while all members 
                {"cluster", "removed"}});
 }
 
+TEST_CASE("cluster: an application goes on after each way back") {
+  check_seeds(seed_count() / 2, [](std::uint64_t) { return "calm fault_ms=100 incidents=5"; },
+              {{"application", "undos"},
+               {"application", "merges"},
+               {"application", "recoveries"},
+               {"application", "restores"},
+               {"application", "killed"},
+               {"application", "rolled back"}});
+}
+
 TEST_CASE("cluster: every kind of removal is undone") {
   const auto changes_of = [](std::uint64_t seed) {
     return fmt::format(

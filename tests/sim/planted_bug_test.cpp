@@ -293,4 +293,12 @@ TEST_CASE("planted bug 102: a missing pack is dropped although an undo needs it"
   must_be_found(102, k_bucket + "packs_given_up=1 undo_ms=3600000");
 }
 
+TEST_CASE("planted bug 103: a stream's border is one offset too high") {
+  must_be_found(103, "calm fault_ms=100 incidents=6");
+}
+
+TEST_CASE("planted bug 104: a merge gives a cursor its last place instead of its lowest") {
+  must_be_found(104, "calm fault_ms=100 incidents=6");
+}
+
 }  // namespace cairn::testing
