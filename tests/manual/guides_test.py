@@ -16,7 +16,7 @@ from two_sites import TwoSites
 
 # These need other tools or machines.
 ELSEWHERE = {"start/install": "tests/package", "start/tutorial": "tests/clients",
-             "build/payment": "tests/clients", "build/testing": "tests/clients",
+             "build/payment": "tests/clients", "build/testing": "tests/clients", "build/disasters": "tests/kafka",
              "operate/kubernetes": "tests/kubernetes", "operate/proxies": "tests/ui"}
 
 
@@ -215,10 +215,13 @@ class Operate(Operator):
         self.assertEqual(self.follow("runbooks/bucket", 1), "null\n" * 3)
         self.follow("runbooks/bucket")  # the takeover writes a catalog
         self.sh("cairn backup old-backups")
-        for _ in commands_of("runbooks/site_lost"):
-            self.lose_the_site()
-            self.follow("runbooks/site_lost", 1)
-            self.wait_values("orders", "seq 100")
+        self.lose_the_site()
+        self.follow("runbooks/site_lost", 1)
+        self.wait_values("orders", "seq 100")
+        self.assertGreater(int(self.follow("runbooks/site_lost", 1)), 2**35)
+        self.lose_the_site()
+        self.follow("runbooks/site_lost")
+        self.wait_values("orders", "seq 100")
 
 
 class SecondSite(TwoSites):

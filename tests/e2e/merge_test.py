@@ -1,0 +1,216 @@
+#!/usr/bin/env python3
+"""Places return with an undo, and `cairn undo --merge` takes a name that is in use."""
+
+import time
+
+from harness.backups import BackupCase, cursors, fill
+from harness.case import main, wait_until
+from harness.cluster import Cluster
+from harness.streams import Streams, path
+from harness.subscriptions import Subscription
+
+
+class MergeCase(BackupCase):
+    def setUp(self):
+        super().setUp()
+        self.api = self.cluster()
+
+    def said(self, *words, code=0):
+        return self.cairn(*words, code=code).stderr.decode()
+
+    def delete(self, name):
+        time.sleep(0.002)  # a copy is known by a time before the removal
+        self.api.call("DELETE", path(name), status=204)
+
+    def set_cursor(self, stream, name, offset, status=200):
+        self.api.call("PUT", path(stream, f"/cursors/{name}"), {"offset": offset}, status)
+
+    def finish(self, work, count):
+        for _ in range(count):
+            work.ack(work.one())
+
+
+class Places(MergeCase):
+    def test_a_worker_gets_only_what_was_unfinished(self):
+        self.api.append_many({"jobs/a": list(range(10))})
+        ordered = Subscription(self.node, "ordered").create(stream="jobs/a")
+        loose = Subscription(self.node, "loose").create(prefix="jobs/", order="none")
+        unstarted = Subscription(self.node, "unstarted").create(prefix="jobs/", from_position=3)
+        self.finish(ordered, 7)
+        leases = loose.pull(leases=10)
+        loose.ack(*(one for one in leases if one["records"][0]["value"] not in (2, 5)))
+        self.api.append_many({"jobs/a": [10, 11], "jobs/b": ["b"]})
+        start = [one["value"] for one in self.api.log() if one["position"] == 3][0]
+        self.delete("jobs/a")
+        self.assertNotIn("again", self.said("undo", "jobs/a"))
+        self.api.append("jobs/a", 12)
+        self.assertEqual(ordered.describe()["lag_records"], 6)
+        self.node.stop()
+        self.start()
+        ordered, loose, unstarted = (Subscription(self.node, name) for name in ("ordered", "loose", "unstarted"))
+        self.assertEqual(ordered.drain(), {"jobs/a": [7, 8, 9, 10, 11, 12]})
+        self.assertEqual({name: sorted(values) for name, values in loose.drain().items()},
+                         {"jobs/a": [2, 5, 10, 11, 12], "jobs/b": ["b"]})
+        self.assertEqual(unstarted.drain(), {"jobs/a": list(range(start, 13)), "jobs/b": ["b"]})
+        self.assertEqual(ordered.describe()["lag_records"], 0)
+
+    def test_a_backup_keeps_the_passing_over(self):
+        self.api.append_many({"s": [0, 1, 2]})
+        work = Subscription(self.node).create(stream="s")
+        self.finish(work, 2)
+        self.delete("s")
+        self.cairn("undo", "s")
+        self.cairn("backup", self.target)
+        self.restored()
+        self.assertEqual(Subscription(self.node).drain(), {"s": [2]})
+
+    def test_an_unknown_place_gets_everything_with_a_warning(self):
+        self.api.append_many({"s": [0, 1]})
+        moved = Subscription(self.node, "moved").create(stream="s")
+        kept = Subscription(self.node, "kept").create(stream="s")
+        self.assertEqual((moved.drain(), kept.drain()), ({"s": [0, 1]},) * 2)
+        self.delete("s")
+        moved.call("POST", "/seek", {"from": "latest"})
+        said = self.said("undo", "s")
+        self.assertIn("moved", said)
+        self.assertNotIn("kept", said)
+        self.assertEqual((moved.drain(), kept.drain()), ({"s": [0, 1]}, {}))
+
+
+class Merges(MergeCase):
+    def test_the_new_records_follow_the_old_ones(self):
+        self.cairn("streams", "create", "s", "--retention-bytes", "1GB")
+        self.api.append_many({"s": [0, 1, 2, 3]})
+        work = Subscription(self.node).create(stream="s")
+        self.finish(work, 3)
+        self.set_cursor("s", "both", 2)
+        self.delete("s")
+        self.api.append_many({"s": ["trimmed", 4, 5, 6]})
+        self.finish(work, 2)
+        self.set_cursor("s", "both", 3)
+        self.set_cursor("s", "new", 2)
+        self.api.call("POST", path("s", "/trim"), {"before_offset": 1}, 200)
+        position = self.api.get("/v1/removals")["removals"][1]["position"]
+        self.assertRegex(self.said("undo", "s", "--position", position, code=1), "--merge.*--as")
+        self.cairn("undo", "s", "--position", position, "--merge", "--dry-run")
+        self.assertEqual(self.api.values("s"), [4, 5, 6])
+        self.assertIn("stored twice", self.said("undo", "s", "--position", position, "--merge"))
+        self.assertEqual(self.api.append("s", 7)["offset"], 7)
+        self.assertEqual(self.api.values("s"), list(range(8)))
+        self.assertEqual(cursors(self.api, "s"), {"both": 2, "new": 5})
+        self.assertEqual(self.api.get(path("s"))["settings"]["retention_bytes"], 10**9)
+        self.assertEqual(work.drain(), {"s": [3, 5, 6, 7]})
+        for flags in ((), ("--position", position)):
+            self.assertIn("already", self.said("undo", "s", "--merge", *flags, code=1))
+        self.assertEqual(self.api.values("s"), list(range(8)))
+
+    def test_after_a_trim_or_a_retention_no_offset_changes(self):
+        for name, mistake in (("trim", ("POST", "/trim", {"before_offset": 4})),
+                              ("retention", ("PATCH", "", {"retention_records": 2}))):
+            self.api.append_many({name: list(range(6))})
+            work = Subscription(self.node, name).create(stream=name)
+            self.finish(work, 2)
+            self.set_cursor(name, "passed", 1)
+            self.set_cursor(name, "ahead", 5)
+            self.api.call(mistake[0], path(name, mistake[1]), mistake[2], 200)
+            self.assertEqual(work.drain(), {name: [4, 5]})
+            self.set_cursor(name, "passed", 6)
+            self.set_cursor(name, "ahead", 6)
+            self.cairn("undo", name, "--merge")
+            self.api.append(name, 6)
+            self.assertEqual(self.api.values(name), list(range(7)))
+            self.assertEqual(cursors(self.api, name), {"passed": 1, "ahead": 6})
+            self.assertEqual(work.drain(), {name: [2, 3, 6]})
+
+    def test_a_prefix_with_free_and_taken_names(self):
+        self.api.append_many({"u/free": [0], "u/taken": [0], "u/back": [0], "u/other": [0]})
+        for name in ("u/free", "u/taken", "u/back"):
+            self.delete(name)
+        self.cairn("undo", "u/back")
+        self.api.append("u/taken", 1)
+        self.assertRegex(self.said("undo", "--prefix", "u/", "--since", "10m", "--merge"), "skipped.*u/back")
+        self.cairn("undo", "--prefix", "u/", "--since", "10m", "--merge", code=1)
+        self.assertEqual([self.api.values("u/" + name) for name in ("free", "taken", "back", "other")],
+                         [[0], [0, 1], [0], [0]])
+
+    def test_refusals_change_nothing(self):
+        self.api.call("PUT", "/v1/stream/typed", [0])
+        self.api.call("PUT", "/v1/stream/forked", [0])
+        self.api.append_many({"default": [0, 1], "twice": [0, 1]})
+        for name in ("default", "twice"):
+            self.api.call("POST", path(name, "/trim"), {"before_offset": 1}, 200)
+        position = self.api.get("/v1/removals")["removals"][0]["position"]
+        for name in ("typed", "forked", "twice"):
+            self.delete(name)
+        self.api.append_many({"typed": [1], "twice": [2]})
+        self.api.call("PUT", "/v1/stream/forked", [1])
+        self.api.call("PUT", "/v1/stream/fork", Stream_Forked_From="/v1/stream/forked")
+        before = self.api.log()
+        for words, why in ((["typed"], "content types"), (["forked"], "fork"), (["default"], "cannot be deleted"),
+                           (["twice", "--position", position], "deleted later"), (["none"], "no removal")):
+            self.assertIn(why, self.said("undo", *words, "--merge", code=1))
+        for flag in (["--as", "x"], ["--with-later"], ["--skip-existing"], ["--no-retention"], ["--accept-gaps"]):
+            self.cairn("undo", "twice", "--merge", *flag, code=2)
+        self.assertEqual(self.api.log(), before)
+
+        self.api = self.cluster("--max-cluster-version", "17")
+        self.api.append("s", 0)
+        self.delete("s")
+        self.api.append("s", 1)
+        self.assertIn("cluster version 18", self.said("undo", "s", "--merge", code=1))
+
+    def interrupt(self):
+        """Returns the values that the merge must end with."""
+        fill(self.api, "s", 12)
+        values = [*self.api.values("s"), "live"]
+        self.delete("s")
+        self.api.append("s", "live")
+        self.set_cursor("s", "c", 1)
+        process = self.spawn("undo", "s", "--merge", "--rate", "4MB")
+        wait_until(lambda: self.api.get(path("s", "/records/1"), None).status == 200, 60, "old records are back")
+        process.kill()
+        return values
+
+    def test_an_unfinished_merge_loses_nothing(self):
+        self.cairn("backup", self.target)
+        values = self.interrupt()
+        self.api.append("s", "early", 503)
+        self.set_cursor("s", "c", 0, 503)
+        self.api.get(path("s", "/cursors/c"), 503)
+        for method, rest, body in (("DELETE", "", None), ("POST", "/trim", {"before_offset": 1}),
+                                   ("PATCH", "", {"retention_ms": 1000})):
+            self.assertIn("cairn undo s --merge", self.api.call(method, path("s", rest), body, 400)["detail"])
+        self.assertIn("cairn undo s --merge", self.said("undo", "s", code=1))
+        self.assertIn("cairn undo s --merge", self.cairn("doctor", code=1).stdout.decode())
+        self.cairn("backup", self.target)
+        self.assertIn("being merged", self.said("backup", "prune", self.target, "--keep", 1))
+        self.assertEqual(len(self.backups()), 2)
+
+        self.api.append("other", 1)
+        self.delete("other")
+        self.api.call("PATCH", "/v1/settings", {"undo_ms": 0, "erase_within_ms": 1000}, 200)
+        wait_until(lambda: len(self.api.get("/v1/removals")["removals"]) == 2, 60, "the other removal ends")
+        end = self.api.get("/v1/log")["next_position"]
+        time.sleep(3)
+        self.node.kill()
+        self.api = self.start()
+        self.assertLess(self.api.get("/v1/log")["erased_to"], end)
+        self.cairn("undo", "s", "--merge")
+        self.assertEqual(self.api.values("s"), values)
+        self.assertEqual(cursors(self.api, "s"), {"c": len(values)})
+        wait_until(lambda: self.api.get("/v1/log")["erased_to"] >= end, 60, "erasure goes on")
+
+    def test_another_leader_resumes_it(self):
+        with Cluster(self.dir / "three") as cluster:
+            cluster.start()
+            self.env["CAIRN_SERVER"] = ",".join("%s:%d" % node.http_address for node in cluster)
+            self.api = Streams(cluster.followers()[0])
+            values = self.interrupt()
+            cluster.wait_leader().kill()
+            self.cairn("--retry", 60, "undo", "s", "--merge")
+            for node in cluster.live():
+                self.assertEqual(Streams(node).values("s"), values)
+
+
+if __name__ == "__main__":
+    main()
