@@ -188,7 +188,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "An undo has written nothing for 15 minutes. Its streams refuse appends, and it keeps removed records on the disks"
-          what_to_do: "`cairn doctor` names it. Run the same command again. To give up an undo that is no merge, delete its streams (docs/runbooks/deletion.md)."
+          what_to_do: "`cairn doctor` names it. Run the same command again. To give up an undo without `--merge`, delete its streams (docs/runbooks/deletion.md)."
       - alert: CairnLogCursorExpired
         expr: max without (instance, pod) (cairn_log_cursors_expired and on (job, instance) cairn_raft_leads == 1) > 0
         for: 5m

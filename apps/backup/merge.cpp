@@ -76,7 +76,7 @@ status find_taken(const taken_names& names, merge_plan& to) {
     if (!holders[0]->mark.empty()) continue;
     if (plan.of_cluster)
       return error{errc::invalid_argument,
-                   "a merge cannot undo a change of the cluster's retention; use --as"};
+                   "a merge cannot undo a change of the cluster's retention; use --as instead"};
     const auto topic = plan.topics.find(id);
     const std::vector sources = topic != plan.topics.end() ? topic->second : std::vector{id};
     merge_item& item = to.items.emplace_back(merge_item{s.name});

@@ -15,7 +15,7 @@ constexpr std::size_t k_merged_cursors_max = 10'000;
 
 error no_merge(const std::string& name, std::string_view why) {
   return {errc::invalid_argument,
-          fmt::format("cannot merge '{}': {}. Nothing was changed; use --as", name, why)};
+          fmt::format("cannot merge '{}': {}. Nothing was changed; use --as instead", name, why)};
 }
 
 /// The rows of one topic's removals.
@@ -54,10 +54,10 @@ status check_pair(const std::string& name, const v1::RemovalRow& removal,
   if (holder.created_ms < removal.time_ms() || holder.created_ms == old.created_ms)
     return error{errc::already_exists,
                  fmt::format("cannot merge '{}': an undo, a merge or a restore has brought it back "
-                             "already. Nothing was changed; use --as",
+                             "already. Nothing was changed; use --as instead",
                              name)};
   if (removal.kind() != v1::RemovalRow::DELETE)
-    return no_merge(name, "the stream that has lost those records was deleted later");
+    return no_merge(name, "it was deleted later, after that removal");
   if (!iequals(media_type_of(old.durable.content_type), media_type_of(holder.durable.content_type)))
     return no_merge(name, "the old and the new stream have different content types");
   return {};

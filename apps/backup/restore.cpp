@@ -107,6 +107,8 @@ private:
   }
 
   [[nodiscard]] std::string_view advice_after(errc code) const {
+    if (!plan_.merge_marks.empty() && (code == errc::not_found || code == errc::corruption))
+      return "Run the same command again. If a pack is lost, the merge cannot finish: delete them.";
     if (!plan_.merge_marks.empty()) return "No record is lost, and the same command resumes it.";
     if (is_undo() && (code == errc::not_found || code == errc::corruption))
       return "They have the records that were copied so far; delete them when you have read those.";

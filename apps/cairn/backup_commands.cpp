@@ -160,7 +160,8 @@ public:
     if (!freed) return freed.error();
     if (!freed->merging.empty())
       warn(fmt::format(
-          "the newest backup lacks '{}', which was being merged. Finish that, and take another",
+          "nothing was pruned, because the newest backup lacks '{0}', which was being merged. "
+          "Run 'cairn undo {0} --merge', back up, and prune again",
           freed->merging));
     say(fmt::format("removed {} and freed {}", count_of(freed->backups, "old backup"),
                     bytes_text(freed->bytes)));
@@ -220,7 +221,7 @@ private:
     if (!found) return found.error();
     if (found->was_ahead)
       warn("the reader was ahead of the backup, so it may hold effects of records that are lost");
-    warn("it gets no event for the deletion of these streams", found->missed_deletions);
+    warn("the reader will not see the deletion of these streams", found->missed_deletions);
     bar_.clear();
     if (flags_.output != "json") fmt::print("{}\n", found->position);
     print_json({{"position", found->position}, {"was_ahead", found->was_ahead}});

@@ -30,7 +30,13 @@ std::string consumers_text(const backup::consumer_names& names, std::ptrdiff_t m
 }
 
 std::string repeats_text(const backup::consumer_names& names) {
-  return consumers_text(names, PTRDIFF_MAX) + " will get the restored records again";
+  std::string text = consumers_text(names, PTRDIFF_MAX) + " will get the restored records again";
+  if (!names.subscriptions.empty())
+    text +=
+        ". To keep finished work from being repeated, first run 'cairn subscriptions pause', and "
+        "afterwards 'cairn subscriptions seek NAME --from latest', which also skips its unfinished "
+        "records";
+  return text;
 }
 
 result<std::string> full_target_name(const std::string& target, bool creates) {

@@ -53,11 +53,13 @@ void add_restore_flags(CLI::App& command, backup_flags& flags) {
   auto* replace = command.add_flag("--replace", flags.replaces,
                                    "The old cluster is gone: restore its access and settings, and "
                                    "refuse places in lost records");
-  command.add_flag("--keep-ids", flags.keeps_ids, "Keep the stream ids, if no record was lost")
+  command
+      .add_flag("--keep-ids", flags.keeps_ids,
+                "Keep the stream ids. Only for a move that has lost no record")
       ->needs(replace);
   command
       .add_option("--locate", flags.locate,
-                  "Only print where a reader continues that had this position in the old cluster")
+                  "Restore nothing; print the new position for this one of the old cluster")
       ->type_name("POSITION")
       ->transform(whole_number(0));
   command.add_flag("--skip-existing", flags.skip_existing,

@@ -167,9 +167,9 @@ private:
     warn("the places that some cursors had before the removal are not known", plan.lack_cursors);
     warn(k_open_at_deletion, plan.had_open);
     warn(
-        "readers with neither a Kafka group nor a stream id must restart afterwards, and an append "
-        "that is retried across the merge may be stored twice");
-    return ask("This aborts their open transactions, and changes their stream ids.");
+        "readers that keep their own offset must restart; without a stream id, they get no error. "
+        "An append that is retried across the merge may be stored twice");
+    return ask("This aborts open transactions in these streams, and gives the streams new ids.");
   }
 
   /// Expelled members learn it from their next heartbeat, or else their sessions end.
@@ -332,7 +332,8 @@ void add_undo_command(CLI::App& app, const global_options& global, int& code) {
   add_output_option(command, flags->output);
   command.footer(
       "Removed records are kept for the cluster setting undo_ms. The same command resumes an\n"
-      "interrupted undo. Its records are kept until it finishes, or its streams are deleted.\n"
+      "interrupted undo. Its records are kept until it finishes. To give up, delete its streams;\n"
+      "a merge cannot be given up.\n"
       "An undo needs 'admin', and 'read', 'append' and 'manage' on all streams.\n\n"
       "Examples:\n"
       "  cairn undo\n"

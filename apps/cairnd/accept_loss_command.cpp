@@ -69,9 +69,8 @@ void print_loss_preview(const actors::stream_loss& loss, const std::string& path
         "- New records will reuse the offsets of the dropped writes, in any stream. The cluster\n"
         "  gets a new id.\n");
     fmt::print(
-        "- Add --replace, from cluster version {}: a reader that has seen dropped writes then "
-        "gets\n"
-        "  the error 'rolled-back'. Without it, readers with saved places may SKIP new records.\n",
+        "- With --replace, a reader that has seen dropped writes gets the error 'rolled-back'.\n"
+        "  That needs cluster version {}. Without it, such readers may SKIP new records.\n",
         proto::k_cluster_version_breaks);
   }
   fmt::print(

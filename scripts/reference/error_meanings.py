@@ -47,8 +47,9 @@ MEANINGS = {
     "quota-exceeded": "The streams of `prefix` have used up their quota. Delete records there, or raise the quota.",
     "request-timeout": "The request did not arrive in time. Send it again.",
     "sequence-gap": "An earlier append of this [producer](appends.md#producers) is missing. Send `expected_seq` first.",
-    "rolled-back": "A recovery or a restore has lost records that you may have read. Revert their effects, and "
-                   "[go on](../build/disasters.md) at `resume_offset` or `resume_position`.",
+    "rolled-back": "A recovery or a restore may have lost records that you have read. Revert those, and "
+                   "[go on](../build/disasters.md) at `resume_offset` or `resume_position`, or where "
+                   "`cairn restore --locate` says.",
     "sequence-too-old": "This append was probably stored, but its receipt is forgotten. Continue at `expected_seq`.",
     "stream-closed": "The stream was closed, and takes no more records.",
     "stream-deleted": "The stream that you were reading was deleted. Your offset means nothing in a "

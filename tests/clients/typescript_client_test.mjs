@@ -212,6 +212,21 @@ test("a server that is silent, no node, or of another cluster is passed over", a
   other.kill();
 });
 
+test("a reader that would wait for ever fails once only another cluster has answered for 30 s", async () => {
+  const other = await startNode("replacement");
+  await new Cairn(other.url).stream("default").append("ready");
+  let [target, ahead] = [node.url, 0];
+  const now = performance.now.bind(performance);
+  performance.now = () => now() + ahead;
+  const moving = (url, init) => fetch(String(url).replace(node.url, target), init);
+  const stream = through(moving, { retryForMs: Infinity, onRetry: () => (ahead += 10_000) }).stream("default");
+  await stream.describe();
+  target = other.url;
+  await assert.rejects(all(stream.follow()), { code: "other-cluster" }).finally(() => (performance.now = now));
+  assert.ok(ahead >= 30_000);
+  other.kill();
+});
+
 test("a producer batches in order, bounds its queue, and stops at a failure", async () => {
   let requests = 0;
   const stream = through(lossy(() => ++requests === 2)).stream("produced");

@@ -252,7 +252,9 @@ class AllFeatures(Case):
         self.nodes[-1].wait_ready()
         self.assert_table(self.nodes[-1])
         Streams(first).call("DELETE", "/v1/streams/batch", status=204)
-        undone = cairn("-s", first.url, "--retry", PATIENCE_S, "undo", "batch")
+        batch.append(value(BATCH))
+        Streams(first).append("batch", batch[-1])
+        undone = cairn("-s", first.url, "--retry", PATIENCE_S, "undo", "batch", "--merge")
         self.assertEqual(undone.returncode, 0, undone.stderr)
         last = Streams(first).append("default", 0)["position"]  # the backup must have the copy
         work = Subscription(first, "work")
@@ -275,6 +277,7 @@ class AllFeatures(Case):
             done = cairn("-s", restored.url, "restore", self.backups, "--replace", env=self.env)
             self.assertEqual(done.returncode, 0, done.stderr)
             self.assertEqual(self.records_of(restored), sent)
+            Streams(restored).get("/v1/log/records?from=1", 410)
             self.wait_compacted(restored)
             self.assert_table(restored)
             table = Subscription(restored, "table").create(stream="table", order="none", span_gaps=True)

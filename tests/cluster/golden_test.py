@@ -165,6 +165,19 @@ def write_count(node, name):
     return [("GET", target, None, {}) for target in (path(name, "/records?from=earliest"), work.path)]
 
 
+def write_merge(node, name):
+    """As write_all_commands(), for a merge that a subscription passes over, and for the border of a break."""
+    api, work = Streams(node), Subscription(node, name).create(stream=name)
+    api.append_many({name: [0, 1], "default": [name]})
+    work.ack(work.one())
+    api.call("DELETE", path(name), status=204)
+    api.append(name, 2)
+    cairn("-s", "%s:%d" % node.http_address, "undo", name, "--merge", check=True)
+    work.wait_for(lag_records=2)
+    return [("GET", target, None, {}) for target in (path(name, "/records?from=0"), f"{work.path}/pending",
+                                                     path("default", "/records?from=1&stream_id=1"))]
+
+
 def write_pieces(node, name):
     """As write_all_commands(), for an append of several runs. Retention by size ends inside it."""
     api = Streams(node)
@@ -209,7 +222,7 @@ def write_and_restore(node, prefix, leases, topics):
     more, leases[prefix] = write_consumers(node, prefix)
     requests += more + restore_consumers(node, f"restored-{prefix}") + write_webhook(node, f"hook-{prefix}")
     requests += write_schedule(node, f"schedule-{prefix}") + write_transactions(node, f"paid-{prefix}")
-    requests += write_count(node, f"counted-{prefix}")
+    requests += write_count(node, f"counted-{prefix}") + write_merge(node, f"merged-{prefix}")
     Streams(node).call("PATCH", "/v1/quotas", {"prefix": f"limited-{prefix}/", "bytes_max": 0}, 200)
     requests.append(("POST", path(f"limited-{prefix}/a", "/records"), 1, {}))
     with tempfile.TemporaryDirectory() as target:

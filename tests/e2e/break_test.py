@@ -21,7 +21,8 @@ def recover(node, *flags):
     """Returns what the confirmed command prints."""
     command = [bin_dir() / "cairnd", "recover", "--data-dir", node.directory]
     preview = subprocess.check_output(command, text=True, stderr=subprocess.STDOUT)
-    return subprocess.check_output([*command, "--confirm", re.search(r"--confirm (\w+)", preview)[1], *flags], text=True)
+    code = re.search(r"--confirm (\w+)", preview)[1]
+    return subprocess.check_output([*command, "--confirm", code, *flags], text=True)
 
 
 class BreakCase(BackupCase):
@@ -63,8 +64,8 @@ class Recovery(BreakCase):
         new = self.id_of("s")
         self.assertGreater(new - old, FAR)
         self.assertEqual(self.id_of("idle") - idle, new - old)
-        self.assertEqual(self.api.append("s", 3, Cairn_Expected_Stream_Id=str(old), Cairn_Expected_Offset="3")["stream_id"],
-                         new)
+        stored = self.api.append("s", 3, Cairn_Expected_Stream_Id=str(old), Cairn_Expected_Offset="3")
+        self.assertEqual(stored["stream_id"], new)
         missed = self.api.append("s", 4, 412, Cairn_Expected_Stream_Id=str(old), Cairn_Expected_Offset="4")
         self.assertEqual(missed["stream_id"], new)
         self.api.append_many({"s": [4, 5, 6]})
@@ -277,7 +278,8 @@ class Restore(BreakCase):
             cluster.wait_leader().kill()
             for node in cluster.live():
                 self.api = Streams(node)
-                wait_until(lambda: self.api.get("/v1/streams?consistency=linearizable", None).status == 200, 60, "a leader")
+                wait_until(lambda: self.api.get("/v1/streams?consistency=linearizable", None).status == 200, 60,
+                           "a leader")
                 self.assertEqual(self.log_from(0), list(range(21)))
                 self.assert_rolled_back(self.read("a", 11, self.ids["a"], 410), resume_offset=10)
 

@@ -79,10 +79,12 @@ std::optional<append_outcome> refuse_merge(const state_tables& state,
                                            const partition_list& holders, bool restarts) {
   const std::string& name = page.streams[0].name;
   if (name == k_default_stream)
-    return cannot_merge(name, "this stream cannot be deleted; use --as");
+    return cannot_merge(
+        name,
+        "a merge deletes the current stream, and this one cannot be deleted; use --as instead");
   if (state.streams.forks().has_forks(holders[0]->id) ||
       (holders[0]->durable && holders[0]->durable->fork.source_id != 0))
-    return cannot_merge(name, "it is a fork, or has forks; use --as");
+    return cannot_merge(name, "it is a fork, or has forks; use --as instead");
   const auto changed = [&] {
     return cannot_merge(name, "it has changed meanwhile; run the command again",
                         errc::already_exists);

@@ -53,7 +53,7 @@ class StreamDeleted(Error):
 
 
 class RolledBack(Error):
-    """The reader has seen records that a recovery or a restore has lost. Revert their effects first.
+    """The reader may have seen records that a recovery or a restore has lost. Revert their effects first.
 
     Then go on at `resume_offset` with `stream_id`, or at `resume_position`. After a restore, that is None:
     `cairn restore --locate` finds it.
