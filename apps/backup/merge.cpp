@@ -120,11 +120,14 @@ status preview(const cluster_access& cluster, const merge_item& item, merge_plan
   return {};
 }
 
-result<restore_summary> copy_topic(const cluster_access& cluster, const merged_topic& topic,
+/// Reads the places anew: the last opening has made all subscriptions pass over the copy.
+result<restore_summary> copy_topic(const cluster_access& cluster, const merge_item& item,
                                    const restore_options& options, pacer& pace) {
-  restore_plan plan = topic.plan();
+  const auto topic = merged_topic::describe(cluster, item.name, item.marks);
+  if (!topic) return topic.error();
+  restore_plan plan = topic->plan();
   plan.replaced_bytes.clear();  // the holders are gone already
-  return restore(cluster, topic.runs(pace.stop), std::move(plan), options, pace);
+  return restore(cluster, topic->runs(pace.stop), std::move(plan), options, pace);
 }
 
 }  // namespace
@@ -184,11 +187,15 @@ result<restore_summary> merge(const cluster_access& cluster, const merge_item& i
   if (!item.has_begun) {
     const auto before = merged_topic::describe(cluster, item.name, item.marks);
     if (!before) return before.error();
+    // There is no way back afterwards, so a missing pack or a lack of room must show now.
+    const run_source runs = before->runs(pace.stop);
+    copy_size size(before->plan(), runs, pace, {});
+    status fits = size.measure();
+    if (fits && options.check_room) fits = options.check_room(size);
+    if (!fits) return fits.error();
     if (auto begun = cluster.write(before->opening()); !begun) return begun.error();
   }
-  const auto topic = merged_topic::describe(cluster, item.name, item.marks);
-  if (!topic) return topic.error();
-  auto done = copy_topic(cluster, *topic, options, pace);
+  auto done = copy_topic(cluster, item, options, pace);
   if (done.code() != errc::not_found && done.code() != errc::corruption &&
       done.code() != errc::invalid_argument)
     return done;
@@ -198,8 +205,10 @@ result<restore_summary> merge(const cluster_access& cluster, const merge_item& i
   if (!names) return names.error();
   const auto copy = names->find(item.name);
   if (copy == names->end() || copy->second.mark != item.marks[0].text()) return done;
+  const auto topic = merged_topic::describe(cluster, item.name, item.marks);
+  if (!topic) return topic.error();
   if (auto again = cluster.write(topic->opening(copy->second.id)); !again) return again.error();
-  return copy_topic(cluster, *topic, options, pace);
+  return copy_topic(cluster, item, options, pace);
 }
 
 }  // namespace cairn::backup

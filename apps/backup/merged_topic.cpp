@@ -94,6 +94,7 @@ status merged_topic::read_sides(std::span<const proto::undo_mark> marks) {
   if (rows->number == 0)
     return error{errc::not_found,
                  fmt::format("cannot merge '{}': the removed records are no longer kept", name_)};
+  lacks_old_cursors_ = rows->removal.lacks_cursors();
   std::vector<removed_place> sources;
   std::vector<removed_place> holders;
   for (const proto::undo_mark& mark : marks) {
@@ -114,6 +115,10 @@ status merged_topic::read_sides(std::span<const proto::undo_mark> marks) {
         return error{errc::corruption, "the response lacks a stream; try another node"};
       to->numbers[place.stream] = place.removal;
     }
+  }
+  for (const auto& [id, s] : old_.plan.streams) {
+    for (const cursor_info& cursor : s.cursors)
+      old_cursors_.insert(cursor.name);
   }
   if (holders.empty()) return error{errc::corruption, "the mark of a merge names no stream"};
   return check_pair(name_, rows->removal, old_.plan.streams.at(sources[0].stream),
@@ -137,6 +142,12 @@ void merged_topic::add_partition(std::uint32_t number, const proto::undo_mark& m
       next.at = s.bounds.next.value();
       s.bounds.next = record_offset(next.moved(holder.bounds.next.value()));
       s.bytes += holder.bytes;
+    }
+    if (mark.source != 0 && holder_id != id) {
+      for (const cursor_info& cursor : holder.cursors) {
+        if (may_have_read_old(cursor.name))
+          cursors_[id].emplace(cursor.name, s.bounds.lowest.value());
+      }
     }
     if (mark.source != 0) add_places(holder, holders_, next);
     s.durable = holder.durable;
@@ -181,7 +192,12 @@ void merged_topic::add_places(const proto::saved_stream& from, const side& of, c
   }
   all.mutable_unknown()->MergeFrom(given.unknown());
   all.set_had_open(all.had_open() || given.had_open());
-  plan_.has_inexact_cursors |= given.lacks_cursors();
+  plan_.has_inexact_cursors |= given.lacks_cursors() || lacks_old_cursors_;
+}
+
+// Without a place in an old partition, such a reader has all of that yet to read.
+bool merged_topic::may_have_read_old(const std::string& cursor) const {
+  return lacks_old_cursors_ || old_cursors_.contains(cursor);
 }
 
 // A committed offset is a cursor, so it has that cursor's place.

@@ -45,12 +45,15 @@ private:
   void add_partition(std::uint32_t number, const proto::undo_mark& mark);
   void add_places(const proto::saved_stream& from, const side& of, const sequel& to);
   void add_groups();
+  [[nodiscard]] bool may_have_read_old(const std::string& cursor) const;
   [[nodiscard]] status read_runs(const std::atomic<bool>& stop, const page_handler& take) const;
 
   const cluster_access* cluster_;
   std::string name_;
   side old_;
   side holders_;
+  std::set<std::string> old_cursors_;        // of any partition
+  bool lacks_old_cursors_ = false;           // the deletion had too many to keep
   std::map<std::uint64_t, sequel> sequels_;  // by the id of the holder
   // By the id in plan_, and then by name.
   std::map<std::uint64_t, std::map<std::string, std::uint64_t>> cursors_;

@@ -42,6 +42,9 @@ public:
     page_.runs.push_back(std::move(r));
     return sent;
   }
+  /// From now on, all rows go into one command.
+  void keep_together() { splits_ = false; }
+
   status send() {
     if (bytes_ == 0) return {};
     bytes_ = 0;
@@ -61,7 +64,7 @@ public:
 private:
   status await() { return sending_.valid() ? sending_.get() : status(); }
   status make_room(std::size_t bytes) {
-    status sent = bytes_ + bytes > k_command_bytes ? send() : status();
+    status sent = splits_ && bytes_ + bytes > k_command_bytes ? send() : status();
     bytes_ += bytes;
     return sent;
   }
@@ -76,6 +79,7 @@ private:
   v1::SavedKafka topics_;
   v1::SavedPlaces places_;
   std::size_t bytes_ = 0;
+  bool splits_ = true;
   std::future<status> sending_;
 };
 

@@ -108,7 +108,7 @@ private:
 
   [[nodiscard]] std::string_view advice_after(errc code) const {
     if (!plan_.merge_marks.empty() && (code == errc::not_found || code == errc::corruption))
-      return "Run the same command again. If a pack is lost, the merge cannot finish: delete them.";
+      return "Run the same command again. If a pack of the bucket is missing, put it back first.";
     if (!plan_.merge_marks.empty()) return "No record is lost, and the same command resumes it.";
     if (is_undo() && (code == errc::not_found || code == errc::corruption))
       return "They have the records that were copied so far; delete them when you have read those.";
@@ -494,6 +494,7 @@ private:
     const status able = plan_.has_transactions ? try_later_page() : status();
     if (!able && able.code() != errc::unsupported) return able;
     page_sender to(cluster_, restore_step::finish, sending(), plan_.has_transactions && able.ok());
+    if (!plan_.merge_marks.empty()) to.keep_together();
     for (auto& [id, s] : plan_.streams) {
       s.id = present_[id].id;
       const auto places = plan_.places.find(id);

@@ -145,9 +145,15 @@ class Merges(MergeCase):
         self.api.append_many({"typed": [1], "twice": [2]})
         self.api.call("PUT", "/v1/stream/forked", [1])
         self.api.call("PUT", "/v1/stream/fork", Stream_Forked_From="/v1/stream/forked")
+        self.api.call("PUT", "/v1/stream/held", [0])
+        self.api.call("PUT", "/v1/stream/child", Stream_Forked_From="/v1/stream/held")
+        self.api.call("DELETE", "/v1/stream/held", status=204)
+        self.api.append_many({"held": [0, 1]})
+        self.api.call("POST", path("held", "/trim"), {"before_offset": 1}, 200)
         before = self.api.log()
         for words, why in ((["typed"], "content types"), (["forked"], "fork"), (["default"], "cannot be deleted"),
-                           (["twice", "--position", position], "deleted later"), (["none"], "no removal")):
+                           (["twice", "--position", position], "deleted later"), (["none"], "no removal"),
+                           (["held"], "fork")):
             self.assertIn(why, self.said("undo", *words, "--merge", code=1))
         for flag in (["--as", "x"], ["--with-later"], ["--skip-existing"], ["--no-retention"], ["--accept-gaps"]):
             self.cairn("undo", "twice", "--merge", *flag, code=2)

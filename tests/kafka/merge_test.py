@@ -47,7 +47,8 @@ class Topics(BackupCase):
                              [["old", "new"], ["old", "new"], ["old" if old == 3 else "new"]])
             facts = self.api.get(path("t"))
             self.assertEqual((facts["partitions"], facts["settings"]["max_record_bytes"]), (3, 70000))
-            self.assertEqual([cursors(self.api, "t"), cursors(self.api, "t~1")], [{"g": 2}, {"g": 1}])
+            # The group has never committed the old record of partition 0.
+            self.assertEqual([cursors(self.api, "t"), cursors(self.api, "t~1")], [{"g": 0}, {"g": 1}])
             self.delete()
 
     def test_open_transactions_are_aborted_or_named(self):

@@ -248,13 +248,13 @@ append_outcome import_runs(state_tables& state, const proto::backup_page& page,
   return {};
 }
 
-append_outcome finish_import(state_tables& state, const proto::saved_stream& saved,
-                             const v1::SavedPlaces::Stream* places, const write_step& at) {
+/// No error if the stream may be finished, or is.
+append_outcome check_finish(state_tables& state, const proto::saved_stream& saved) {
   const stream_row* const known = state.streams.find(saved.name);
   if (known == nullptr || known->id != saved.id)
     return cannot_restore(saved.name, "it was deleted meanwhile", errc::not_found);
   if (!known->importing) return {};
-  stream_row* const s = &state.streams.edit(*known);
+  const stream_row* const s = &state.streams.edit(*known);
   if (s->next_offset != saved.bounds.next.value())
     return cannot_restore(saved.name, "records are missing");
   if (saved.cursors.size() > cursor_table::k_stream_cursors_max)
@@ -263,6 +263,15 @@ append_outcome finish_import(state_tables& state, const proto::saved_stream& sav
   if (state.kept.is_merge(s->id) && state.groups.expelled_count() > 0)
     return cannot_restore(saved.name, "members of Kafka groups have not joined again yet",
                           errc::unavailable);
+  return {};
+}
+
+append_outcome finish_import(state_tables& state, const proto::saved_stream& saved,
+                             const v1::SavedPlaces::Stream* places, const write_step& at) {
+  if (auto checked = check_finish(state, saved); checked.code != errc::none) return checked;
+  const stream_row* const known = state.streams.find(saved.name);
+  if (!known->importing) return {};
+  stream_row* const s = &state.streams.edit(*known);
   if (const status passed = finish_passing(state, *s, places, at); !passed)
     return cannot_restore(saved.name, passed.error().detail, passed.code());
   remove_import_mark(state, *s, death_kind::other);
@@ -298,6 +307,11 @@ append_outcome finish_imports(state_tables& state, const proto::backup_page& pag
   std::map<std::uint64_t, const v1::SavedPlaces::Stream*> places;
   for (const v1::SavedPlaces::Stream& one : given->places())
     places[one.id()] = &one;
+  // No command could resume a merge that has finished only some partitions.
+  for (const proto::saved_stream& saved : page.streams) {
+    if (!state.kept.is_merge(saved.id)) continue;
+    if (auto checked = check_finish(state, saved); checked.code != errc::none) return checked;
+  }
   for (const proto::saved_stream& saved : page.streams) {
     append_outcome outcome = finish_import(state, saved, places[saved.id], at);
     if (outcome.code != errc::none) return outcome;

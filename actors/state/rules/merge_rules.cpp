@@ -40,15 +40,6 @@ std::vector<std::string> transactions_in(const state_tables& state, const partit
   return found;
 }
 
-std::optional<proto::undo_mark> merge_mark_of(const state_tables& state, const stream_row& s) {
-  const auto first =
-      state.cursors.all().lower_bound({s.id, std::string(proto::undo_mark::k_merge_prefix)});
-  if (!s.importing || first == state.cursors.all().end() || first->first.first != s.id)
-    return std::nullopt;
-  const auto mark = proto::undo_mark::parse(first->first.second);
-  return mark && mark->holder ? mark : std::nullopt;
-}
-
 /// The page must be one that open_imports() cannot refuse once the holder is gone.
 bool is_whole_topic(const proto::backup_page& page, std::string_view name) {
   const auto count = static_cast<std::uint32_t>(page.streams.size());
@@ -82,7 +73,7 @@ std::optional<append_outcome> refuse_merge(const state_tables& state,
     return cannot_merge(
         name,
         "a merge deletes the current stream, and this one cannot be deleted; use --as instead");
-  if (state.streams.forks().has_forks(holders[0]->id) ||
+  if (state.streams.forks().has_forks(holders[0]->id) || state.streams.forks().is_held(name) ||
       (holders[0]->durable && holders[0]->durable->fork.source_id != 0))
     return cannot_merge(name, "it is a fork, or has forks; use --as instead");
   const auto changed = [&] {
@@ -201,13 +192,12 @@ append_outcome begin_merge(state_tables& state, const proto::op::merge& call,
   return open_imports(state, *page, at);
 }
 
-// Once a row is gone with a lost pack, the merge cannot finish, and a deletion gives it up.
+// Once a row is gone with a takeover, the merge cannot finish, and a deletion gives it up.
 std::optional<append_outcome> refuse_during_merge(const state_tables& state, const stream_row& s) {
-  const auto mark = state.kept.is_merge(s.id) ? merge_mark_of(state, s) : std::nullopt;
+  if (!state.kept.is_merge(s.id)) return std::nullopt;
   const stream_row* const first = state.streams.find(first_partition_of(s.name));
   const auto lacks_rows = [&](const stream_row* one) { return state.kept.has_lost_rows(one->id); };
-  if (!mark || first == nullptr ||
-      std::ranges::any_of(state.streams.partitions_of(*first), lacks_rows))
+  if (first == nullptr || std::ranges::any_of(state.streams.partitions_of(*first), lacks_rows))
     return std::nullopt;
   return append_outcome{
       .code = errc::invalid_argument,

@@ -104,16 +104,9 @@ status finish_passing(state_tables& state, const stream_row& copy,
   auto spans = places != nullptr ? spans_in(*places, copy) : unfinished_spans{};
   if (!spans) return spans.error();
   const offset_span whole{state.streams.floor_of(copy).offset, copy.next_offset};
-  for (const subscription* const reader : readers) {
-    if (places == nullptr && whole.first < whole.end) (*spans)[reader->id] = {whole};
-    if (spans->contains(reader->id) && reader->ranges().room() == 0) {
-      return error{errc::limit_reached,
-                   fmt::format("subscription '{}' has no room for more rows; let its workers "
-                               "finish some",
-                               reader->name())};
-    }
-  }
+  // A subscription without room gets one range too many: it must not keep the stream offline.
   for (subscription* const reader : readers) {
+    if (places == nullptr && whole.first < whole.end) (*spans)[reader->id] = {whole};
     reader->take_unfinished(copy, (*spans)[reader->id], at.position);
     state.subscriptions.note_changed(*reader, at.position, at.out.changed);
   }

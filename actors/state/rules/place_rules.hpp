@@ -16,8 +16,8 @@ void keep_places(state_tables& state, v1::RemovalRow& row);
 void begin_passing(state_tables& state, const stream_row& copy, const proto::undo_mark& mark);
 /// Call it after subscription_table::stored() for records that an undo has copied.
 void pass_copied(state_tables& state, const stream_row& copy, std::uint64_t records);
-/// Gives those subscriptions their unfinished records. Null: they get all. invalid_argument,
-/// limit_reached: nothing has changed.
+/// Gives those subscriptions their unfinished records. Null: they get all. invalid_argument:
+/// nothing has changed.
 [[nodiscard]] status finish_passing(state_tables& state, const stream_row& copy,
                                     const v1::SavedPlaces::Stream* places, const write_step& at);
 

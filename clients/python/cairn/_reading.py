@@ -159,6 +159,9 @@ class _Reader(Paged[R]):
     def _cursor_fields(self) -> dict[str, object] | None:
         """None if the cursor cannot exist yet."""
 
+    def _cursor_headers(self) -> dict[str, str]:
+        return {}
+
     async def fetch(self) -> bool:
         assert not self.ready, "the cursor would pass records that the caller has not seen"
         if self._cursor_path and self._next is None:
@@ -226,6 +229,7 @@ class _Reader(Paged[R]):
         # The condition exposes a second reader, and a stream that was deleted and created again.
         if self._saving is None or self._saved is None:  # else a cancelled attempt is in doubt, and goes on
             self._saving = change("PUT", path, expected=self._saved, **{self._unit: place}, **fields)
+            self._saving.headers.update(self._cursor_headers())
         if self._follows:
             self._saving.retry_for = math.inf
         await move_cursor(self._link, self._saving, self._unit, place)
@@ -260,6 +264,10 @@ class StreamReader(_Reader[Record]):
 
     def _cursor_fields(self) -> dict[str, object] | None:
         return {} if self._stream_id else None
+
+    def _cursor_headers(self) -> dict[str, str]:
+        # After a merge, the cursor may have the expected offset in other records.
+        return {"Cairn-Expected-Stream-Id": str(self._stream_id)}
 
 
 class LogReader(_Reader[LogRecord]):

@@ -88,7 +88,9 @@ function cursorSaver({ cursor, saved, follows }: Source, { saveCursor, signal }:
   return async (page: Page, next: number, hasNews: boolean): Promise<void> => {
     if (page.stream_id === 0 || next === saved) return;
     if (saved !== undefined && !hasNews && next <= saved + UNSAVED_POSITIONS_MAX) return;
-    await cursor.setWith(next, { expected: saved, signal }, follows ? { retryForMs: Infinity } : {});
+    // After a merge, the cursor may have the expected offset in other records.
+    const headers = page.stream_id ? { "Cairn-Expected-Stream-Id": String(page.stream_id) } : {};
+    await cursor.setWith(next, { expected: saved, signal }, { headers, ...(follows && { retryForMs: Infinity }) });
     saved = next;
   };
 }
