@@ -39,7 +39,8 @@ result<first_unseen> find_unseen(const run_source& from, const restore_plan& pla
 
 /// The streams of the cluster at one moment.
 struct restored_streams {
-  first_unseen unseen;  ///< all of a stream that is not from the backup
+  first_unseen unseen;            ///< all of a stream that is not from the backup
+  std::set<std::uint64_t> begun;  ///< those that still have records that the reader has seen
   std::uint64_t end = 0;
 };
 
@@ -62,6 +63,7 @@ result<restored_streams> match_streams(const cluster_access& cluster, const rest
       const unix_ms created_ms = named->second->created_ms;
       if (options.clamp_times ? s.created_ms > created_ms : s.created_ms != created_ms) continue;
       found.unseen[s.id] = saved.at(named->second->id);
+      if (s.bounds.lowest.value() < found.unseen[s.id]) found.begun.insert(s.id);
       has_any = true;
     }
     return {};
@@ -73,8 +75,9 @@ result<restored_streams> match_streams(const cluster_access& cluster, const rest
                "flags with --locate"};
 }
 
-result<std::uint64_t> first_position_in(const cluster_access& cluster,
-                                        const restored_streams& streams, pacer& pace) {
+/// Leaves those streams in `begun` that have seen records after the result.
+result<std::uint64_t> first_position_in(const cluster_access& cluster, restored_streams& streams,
+                                        pacer& pace) {
   std::optional<std::uint64_t> first;
   const status read =
       cluster.read_runs("", 0, streams.end, [&](proto::backup_page& page) -> status {
@@ -82,6 +85,9 @@ result<std::uint64_t> first_position_in(const cluster_access& cluster,
           const auto unseen = streams.unseen.find(r.stream);
           const bool has_news =
               unseen != streams.unseen.end() && !r.is_gap() && r.offset + r.count > unseen->second;
+          const bool ends_seen = r.count != 0 && unseen != streams.unseen.end() &&
+                                 r.offset + r.count >= unseen->second;
+          if (ends_seen && (!first || r.is_gap())) streams.begun.erase(r.stream);
           if (r.count != 0 && !has_news) continue;
           const std::uint64_t seen =
               r.count == 0 ? 0 : std::max(unseen->second, r.offset) - r.offset;
@@ -111,11 +117,12 @@ result<located> locate(const cluster_access& cluster, const run_source& from,
   if (!saved) return saved.error();
   std::erase_if(found.missed_deletions,
                 [&](const std::string& name) { return !name.starts_with(options.prefix); });
-  const auto streams = match_streams(cluster, plan, options, *saved);
+  auto streams = match_streams(cluster, plan, options, *saved);
   if (!streams) return streams.error();
   const auto first = first_position_in(cluster, *streams, pace);
   if (!first) return first.error();
   found.position = *first;
+  found.may_repeat = !streams->begun.empty();
   return found;
 }
 

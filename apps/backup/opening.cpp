@@ -69,7 +69,7 @@ status open_streams(const cluster_access& cluster, const restore_plan& plan, con
   proto::backup_page settings = plan.cluster;
   settings.step = proto::restore_step::cluster;
   if (!how.takes_limit) settings.streams_max = 0;
-  if (plan.breaks.added() != 0) {
+  if (plan.breaks.added() != 0 && how.last_id <= 1) {  // else the ids of other streams would change
     v1::SavedCluster around;
     around.mutable_breaks()->set_added(plan.breaks.added());
     proto::attach(settings, around);

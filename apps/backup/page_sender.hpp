@@ -22,6 +22,7 @@ public:
     if (places != nullptr) {
       v1::SavedPlaces::Stream& given = *places_.add_places();
       given.set_id(s.id);
+      given.set_after_first_open(places->after_first_open());
       *given.mutable_ranges() = places->ranges();
     }
     page_.streams.push_back(std::move(s));

@@ -5,6 +5,7 @@
 #include "apps/backup/copy_size.hpp"
 #include "apps/backup/opening.hpp"
 #include "apps/backup/page_sender.hpp"
+#include "apps/backup/saved_cluster.hpp"
 #include "proto/lost_records.hpp"
 #include "proto/undo_mark.hpp"
 #include "storage/base/checksum.hpp"
@@ -489,7 +490,20 @@ private:
     return {};
   }
 
+  /// The old cluster may have committed the records that this restore aborts.
+  status find_borders() {
+    if (is_undo() || plan_.open.size() == 0) return {};
+    const auto now = read_cluster(cluster_);
+    if (!now || now->breaks().count() == 0) return now ? status() : now.error();
+    for (const auto& [id, s] : plan_.streams) {
+      if (const auto open = plan_.open.first_in({id, 0, s.bounds.next.value(), 0, 0, {}}))
+        plan_.places[id].set_after_first_open(open->first + 1);
+    }
+    return {};
+  }
+
   status finish() {
+    if (auto found = find_borders(); !found) return found;
     // For the cluster's journal. A version that refuses the flag has none.
     const status able = plan_.has_transactions ? try_later_page() : status();
     if (!able && able.code() != errc::unsupported) return able;

@@ -221,6 +221,9 @@ private:
     if (!found) return found.error();
     if (found->was_ahead)
       warn("the reader was ahead of the backup, so it may hold effects of records that are lost");
+    if (found->may_repeat)
+      warn(
+          "the reader may get some records again, because clients have written during the restore");
     warn("the reader will not see the deletion of these streams", found->missed_deletions);
     bar_.clear();
     if (flags_.output != "json") fmt::print("{}\n", found->position);

@@ -1,28 +1,18 @@
 #!/usr/bin/env python3
 """After `cairnd recover --replace` and `cairn restore --replace`, a saved place means what it meant, or is refused."""
 
-import re
 import shutil
-import subprocess
 
 from harness.backups import BackupCase, fill, wait_cleaned
-from harness.case import bin_dir, main, wait_until
+from harness.case import main, wait_until
 from harness.cluster import Cluster
 from harness.http import EventStream
-from harness.node import cairn
+from harness.node import cairn, recover
 from harness.streams import Streams, path
 from harness.subscriptions import Subscription
 from harness.uploads import SMALL, DirectoryTarget, store, wait_moved
 
 FAR = 1 << 35
-
-
-def recover(node, *flags):
-    """Returns what the confirmed command prints."""
-    command = [bin_dir() / "cairnd", "recover", "--data-dir", node.directory]
-    preview = subprocess.check_output(command, text=True, stderr=subprocess.STDOUT)
-    code = re.search(r"--confirm (\w+)", preview)[1]
-    return subprocess.check_output([*command, "--confirm", code, *flags], text=True)
 
 
 class BreakCase(BackupCase):

@@ -253,5 +253,13 @@ def cairn(*arguments, timeout_s=120, env=None, **options):
                           env={**clean_environment(), **(env or {})}, **options)
 
 
+def recover(node, *flags):
+    """Returns what the confirmed command prints."""
+    command = [bin_dir() / "cairnd", "recover", "--data-dir", node.directory]
+    preview = subprocess.check_output(command, text=True, stderr=subprocess.STDOUT)
+    code = re.search(r"--confirm (\w+)", preview)[1]
+    return subprocess.check_output([*command, "--confirm", code, *flags], text=True)
+
+
 def have(*programs):
     return all(shutil.which(program) for program in programs)

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""`cairn undo --merge` for topics, transactions and compaction."""
+"""`cairn undo --merge` for topics and transactions, and breaks while a transaction is open."""
 
 import time
 
@@ -9,7 +9,7 @@ from harness.kafka.batch import Record
 from harness.kafka.brokers import ANY_PORT
 from harness.kafka.transactions import Transactor
 from harness.kafka.wire import Connection, Error
-from harness.node import address_of
+from harness.node import address_of, recover
 from harness.streams import path
 
 
@@ -64,6 +64,21 @@ class Topics(BackupCase):
         self.cairn("backup", self.target)
         self.api = self.restored()
         self.assertEqual([self.keys("t"), self.keys("other")], [{0: "old", 2: "new"}, {}])
+
+    def test_a_reader_of_a_transaction_whose_commit_is_lost_is_refused(self):
+        ada = Transactor(self.kafka, "ada")
+        self.ok(self.kafka.create("t"), ada.init())
+        first = self.api.append("t", 0)
+        self.ok(ada.write("t", Record(b"1")))
+        self.cairn("backup", self.target)
+        self.node.stop()
+        recover(self.node, "--replace")
+        read = path("t", f"/records?from=2&stream_id={first['stream_id']}")
+        self.api = self.start()
+        self.assertEqual(self.api.get(read, 410)["resume_offset"], 1)
+        lost = self.api.get(f"/v1/log/records?from={first['position'] + 100}", 410)
+        self.assertEqual(lost["resume_position"], first["position"] + 1)
+        self.assertEqual(self.restored("--replace").get(read, 410)["resume_offset"], 1)
 
 
 if __name__ == "__main__":

@@ -38,8 +38,14 @@ append_outcome apply_jump(state_tables& state, const proto::op::jump& step, cons
   if (const status good = check_jump(state, step); !good)
     return {.code = good.code(), .detail = good.error().detail};
   const auto c = parse_command<v1::Break>(step.body);
-  if (state.breaks.step(c, at.position, at.position + step.positions) && !c.has_restore())
+  const std::uint64_t stable = state.transactions.first_open_under("").value_or(at.position);
+  if (state.breaks.step(c, stable, at.position, at.position + step.positions) && !c.has_restore()) {
     drop_group_members(state.groups);
+    for (const auto& [start, range] : state.transactions.open_ranges().all()) {
+      const stream_row& s = *state.streams.find(start.first);
+      state.breaks.end_border_at(s, state.transactions.stable_offset(s));
+    }
+  }
   if (c.has_restore()) state.log_cursors.rewind_all();  // the jump starts at 0
   ++state.revisions;
   return {};

@@ -8,7 +8,7 @@ namespace {
 append_outcome rolled_back(const break_table& breaks, std::uint64_t position, error why) {
   return {.code = why.code,
           .detail = std::move(why.detail),
-          .position = breaks.jumps().before(record_offset(position))};
+          .position = breaks.resume_position(record_offset(position))};
 }
 
 }  // namespace

@@ -274,6 +274,8 @@ append_outcome finish_import(state_tables& state, const proto::saved_stream& sav
   stream_row* const s = &state.streams.edit(*known);
   if (const status passed = finish_passing(state, *s, places, at); !passed)
     return cannot_restore(saved.name, passed.error().detail, passed.code());
+  if (places != nullptr && places->after_first_open() != 0)
+    state.breaks.end_border_at(*s, places->after_first_open() - 1);
   remove_import_mark(state, *s, death_kind::other);
   for (const cursor_info& one : saved.cursors) {
     // A committed offset is there already, and may be beyond the end.

@@ -14,13 +14,21 @@ status break_table::check_position(record_offset position) const {
   if (jump->begin == record_offset{}) {
     return error{errc::rolled_back,
                  fmt::format("position {0} is from the cluster that this one has replaced; 'cairn "
-                             "restore TARGET --locate {0}' prints where to continue",
+                             "restore TARGET --locate {0}' prints where to continue. A reader "
+                             "that has read only from this cluster starts again at 0",
                              position.value())};
   }
   return error{errc::rolled_back,
                fmt::format("position {0} was lost in a recovery, with all records from position "
                            "{1} on; revert their effects, and continue at position {1}",
-                           position.value(), jump->begin.value())};
+                           position.value(), resume_position(position).value())};
+}
+
+record_offset break_table::resume_position(record_offset position) const {
+  for (int i = 0; i < head_.stable_size(); ++i) {
+    if (position.value() < head_.jumps(2 * i + 1)) return record_offset(head_.stable(i));
+  }
+  return position;
 }
 
 void break_table::show(append_outcome& outcome) const {
@@ -43,6 +51,10 @@ void break_table::store_border(const stream_row& s) {
     borders_.edit_or_add(s.id) = {s.next_offset + (planted(103) ? 1 : 0), head_.count()};
 }
 
+void break_table::end_border_at(const stream_row& s, std::uint64_t offset) {
+  if (offset < border(s)) borders_.edit_or_add(s.id) = {offset, head_.count()};
+}
+
 // The lost cluster may have shown later ids, so the lowest new one is far above the highest old.
 void break_table::change_ids(std::uint64_t added, std::uint64_t last_id) {
   const std::uint64_t last_shown = std::min(added + last_id, k_setting_max);
@@ -52,15 +64,20 @@ void break_table::change_ids(std::uint64_t added, std::uint64_t last_id) {
   head_.set_added(std::min(beyond, added + (k_setting_max - last_shown) / 2));
 }
 
-bool break_table::step(const v1::Break& c, std::uint64_t from, std::uint64_t to) {
+bool break_table::step(const v1::Break& c, std::uint64_t stable, std::uint64_t from,
+                       std::uint64_t to) {
   CAIRN_CHECK(last_end() <= from && from < to, "a jump from {} to {} goes back", from, to);
   const bool begins = c.has_restore() || jumps_.all.empty() || c.mark() != head_.mark();
-  if (c.has_restore()) head_.clear_jumps();
+  if (c.has_restore()) {
+    head_.clear_jumps();
+    head_.clear_stable();
+  }
   if (begins) {
     head_.set_mark(c.mark());
     head_.set_count(head_.count() + 1);
     head_.add_jumps(c.has_restore() ? 0 : from);
     head_.add_jumps(to);
+    head_.add_stable(c.has_restore() ? 0 : stable);
   }
   *head_.mutable_jumps()->rbegin() = to;
   jumps_ = proto::jumps_of(head_);
@@ -88,7 +105,7 @@ void break_table::put_head(state_rows& to) const {
 bool break_table::restore(row_type /*type*/, std::uint64_t /*number*/, std::string_view body) {
   if (!parse_row(body, head_)) return false;
   jumps_ = proto::jumps_of(head_);
-  return head_.jumps_size() % 2 == 0 && std::ranges::is_sorted(head_.jumps()) &&
+  return head_.jumps_size() == 2 * head_.stable_size() && std::ranges::is_sorted(head_.jumps()) &&
          head_.added_before() <= head_.added() && head_.added() <= k_setting_max &&
          head_.last_id_before() <= k_setting_max;
 }

@@ -10,7 +10,7 @@ namespace cairn::actors {
 
 /// Rows, runs and backups have *stored* ids. Clients get and send *shown* ids, which are higher by
 /// one number. A stream that existed at the last break also has a *previous* id, which is valid up
-/// to its *border*: its next offset at that time.
+/// to its *border*: its next offset at that time, or its first open one.
 ///
 /// Invariant: each shown id is above all that were shown before the last break. Pure. Owner: one
 /// thread at a time.
@@ -30,6 +30,8 @@ public:
   }
   /// rolled_back, if a client's position is inside a jump.
   [[nodiscard]] status check_position(record_offset position) const;
+  /// From where a reader at such a position must revert and read again. 0: only a backup knows.
+  [[nodiscard]] record_offset resume_position(record_offset position) const;
 
   // In these, the id 0 stands for none.
   [[nodiscard]] std::uint64_t shown(std::uint64_t id) const {
@@ -61,9 +63,12 @@ public:
   void note_border(const stream_row& s) {
     if (s.id <= head_.last_id_before()) store_border(s);
   }
+  /// The break aborts the records from `offset` on, and the lost cluster may have committed them.
+  void end_border_at(const stream_row& s, std::uint64_t offset);
   void remove(std::uint64_t id) { borders_.erase(id); }
-  /// Skips the positions [from, to). Returns false if that only continues the last break.
-  bool step(const v1::Break& c, std::uint64_t from, std::uint64_t to);
+  /// Skips the positions [from, to). Returns false if that only continues the last break. No record
+  /// before the position `stable` is open.
+  bool step(const v1::Break& c, std::uint64_t stable, std::uint64_t from, std::uint64_t to);
   /// For a restore without a break: shows the ids that the backup's cluster has shown. Does nothing
   /// if this cluster has a number of its own.
   void adopt(std::uint64_t added);

@@ -110,9 +110,8 @@ record_offset stable_position(const stream_state& state, std::string_view prefix
 
 status check_position(const stream_state& state, record_offset position, read_outcome& out) {
   status valid = state.breaks().check_position(position);
-  if (const record_offset old_end = state.breaks().jumps().before(position);
-      !valid && old_end != record_offset{})
-    out.resume.position = old_end;
+  if (!valid && state.breaks().jumps().before(position) != record_offset{})
+    out.resume.position = state.breaks().resume_position(position);
   return valid;
 }
 

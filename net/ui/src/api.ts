@@ -5,7 +5,7 @@ import type { Cluster } from "./types";
 
 export type Call = { path: string; method?: string; headers?: Record<string, string>; body?: string };
 /** What every function here throws. Status 0: there was no answer. */
-export type Problem = { status: number; detail: string; code?: string; outcome?: string };
+export type Problem = { status: number; detail: string; code?: string; outcome?: string; resume_position?: number };
 
 const PROBE_MS = 2000;
 const REQUEST_MS = 20_000;

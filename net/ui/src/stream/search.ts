@@ -1,4 +1,5 @@
 // What the text in the search field means, and how records are read backwards.
+import type { Problem } from "../api";
 import { bare, fields, partsOf } from "./json";
 
 const START = String.raw`(?:key|header|value)(?:[.[][^=]*)?[!^*]?=`;
@@ -57,9 +58,17 @@ export class Backwards {
   ) {}
 
   /** The rows of [from, end), with `from` not below `lowest`. Undefined: the node does not have them yet. */
-  async step<R extends { place: number }>(lowest: number, end: number, pageRecords: number, read: Read<R>) {
-    const byNode = this.search.where.length > 0 || (this.isPrefix && !this.search.needle);
+  step<R extends { place: number }>(lowest: number, end: number, pageRecords: number, read: Read<R>) {
     const from = Math.max(lowest, end - this.stride * pageRecords);
+    return this.range(from, end, pageRecords, read).catch((problem: Problem) => {
+      if (problem.code !== "rolled-back") throw problem;
+      // A recovery or a restore has skipped these positions.
+      return this.range(problem.resume_position ?? 0, end, pageRecords, read);
+    });
+  }
+
+  private async range<R extends { place: number }>(from: number, end: number, pageRecords: number, read: Read<R>) {
+    const byNode = this.search.where.length > 0 || (this.isPrefix && !this.search.needle);
     const rows: R[] = [];
     for (let at = from, reads = 1; at < end; reads++) {
       const page = await read(at, Math.min(end - at, pageRecords));
