@@ -32,8 +32,9 @@ std::vector<append_item> recovery_writes(const stream_state& state, std::string_
     position = add_break(break_mark, position, entries);
   std::uint64_t entry_begin = position;
   const auto end_entry = [&] {
-    entries.push_back({.payload = shared_bytes::from(std::exchange(payload, {})),
+    entries.push_back({.payload = shared_bytes::from(std::string(payload)),
                        .record_count = static_cast<std::uint32_t>(position - entry_begin)});
+    payload.clear();
     entry_begin = position;
   };
   const auto write = [&](const v1::TransactionCommand& c) {

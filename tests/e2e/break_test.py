@@ -29,7 +29,7 @@ class BreakCase(BackupCase):
         self.assertEqual({name: problem.get(name) for name in ("code", *facts)}, {"code": "rolled-back", **facts})
 
     def log_from(self, position):
-        return [one["value"] for one in self.api.pages("/v1/log/records?limit=100", "position", position)]
+        return [one.get("value") for one in self.api.pages("/v1/log/records?limit=100", "position", position)]
 
 
 class Recovery(BreakCase):
@@ -261,7 +261,7 @@ class Restore(BreakCase):
         self.assertLess(self.end(), 100)
 
     def test_three_nodes(self):
-        with Cluster(self.dir / "new") as cluster:
+        with Cluster(self.dir) as cluster:
             cluster.start()
             done = cairn("--server", "%s:%d" % cluster.followers()[0].http_address, "restore", self.target, "--replace")
             self.assertEqual(done.returncode, 0, done.stderr)

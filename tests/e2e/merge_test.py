@@ -44,7 +44,7 @@ class Places(MergeCase):
         self.delete("jobs/a")
         self.assertNotIn("again", self.said("undo", "jobs/a"))
         self.api.append("jobs/a", 12)
-        self.assertEqual(ordered.describe()["lag_records"], 6)
+        ordered.wait_for(lag_records=6)
         self.node.stop()
         self.start()
         ordered, loose, unstarted = (Subscription(self.node, name) for name in ("ordered", "loose", "unstarted"))
@@ -207,7 +207,7 @@ class Merges(MergeCase):
         wait_until(lambda: self.api.get("/v1/log")["erased_to"] >= end, 60, "erasure goes on")
 
     def test_another_leader_resumes_it(self):
-        with Cluster(self.dir / "three") as cluster:
+        with Cluster(self.dir) as cluster:
             cluster.start()
             self.env["CAIRN_SERVER"] = ",".join("%s:%d" % node.http_address for node in cluster)
             self.api = Streams(cluster.followers()[0])

@@ -20,7 +20,7 @@ void check_offset(std::string_view text) {
   stream.stream_id = 7;
   stream.bounds = {record_offset(2), record_offset(9)};
   stream.durable.fork = {.source_id = 3, .offset = 5, .generation = 3};
-  const auto found = offset->find_in(stream);
+  const auto found = offset->find_in({.info = stream, .generation = offset->generation});
   const auto* const record = std::get_if<record_offset>(&found);
   if (record == nullptr) return;
   CAIRN_CHECK(*record >= stream.bounds.lowest && *record <= stream.bounds.next &&

@@ -14,11 +14,11 @@ from harness.case import REPOSITORY, bin_dir, main, wait_until
 from harness.cluster import free_ports
 from harness.http import NotSent, Unknown
 from harness.kafka.brokers import SecureBroker
-from harness.kafka.clients import LIMIT_S, Rdkafka, confluent_kafka
+from harness.kafka.clients import LIMIT_S, GroupMember, Rdkafka, confluent_kafka
 from harness.node import cairn as run_cairn
 from harness.pages import blocks
 from harness.receiver import Receiver
-from harness.secure import SecureCase
+from harness.secure import Https, SecureCase
 from harness.streams import Streams, path
 
 sys.path.insert(0, str(REPOSITORY / "clients/python"))
@@ -75,9 +75,10 @@ class Projection(Program):
     def work(self):
         with self.client() as client:
             try:
-                for record in client.follow_log("orders", self.position, events=True):
-                    self.applied.append(record)
-                    self.position = record.position + 1
+                while not self.stopping.wait(0.05):
+                    for record in client.read_log("orders", self.position, events=True):
+                        self.applied.append(record)
+                        self.position = record.position + 1
             except cairn.RolledBack as error:
                 self.needs_place = error.resume_position is None
                 if not self.needs_place:
@@ -102,7 +103,7 @@ class Browser(Program):
         super().__init__(case)
 
     def work(self):
-        with self.case.node.client() as http:
+        with Https(self.case.http_address, self.case.certs.context("admin"), LIMIT_S) as http:
             headers = {"Accept": "text/event-stream", **({"Last-Event-ID": self.last_id} if self.last_id else {})}
             status, head = http.stream(path("orders", "/records?from=earliest"), headers)
             if status == 410:
@@ -124,6 +125,7 @@ class Application(SecureCase):
         self.receiver = self.enterContext(Receiver().start())
         self.address, self.kafka = (f"127.0.0.1:{port}" for port in free_ports("127.0.0.1", 2))
         self.start_node()
+        self.http_address = self.node.http_address
         files = self.certs.dir
         rd = Rdkafka(self, self.kafka, security_protocol="SSL", ssl_ca_location=str(files / "ca.crt"), log_level=0,
                      ssl_certificate_location=str(files / "admin.crt"), ssl_key_location=str(files / "admin.key"),
@@ -132,8 +134,10 @@ class Application(SecureCase):
         self.api.call("PUT", "/v1/subscriptions/hook", {"stream": "orders", "webhook": {"url": self.receiver.url}}, 201)
         self.producer, self.sent = confluent_kafka.Producer(rd.config(enable_idempotence=True)), 0
         self.expected = self.produce(10)
-        self.member = rd.member("billing", ["orders"], auto_commit_interval_ms=100, heartbeat_interval_ms=200,
-                                topic_metadata_refresh_interval_ms=500)
+        self.member = GroupMember(rd.config(group_id="billing", auto_offset_reset="earliest", heartbeat_interval_ms=200,
+                                            auto_commit_interval_ms=100, topic_metadata_refresh_interval_ms=500),
+                                  ["orders"])
+        self.addCleanup(self.member.abandon)
         self.worker, self.projection, self.browser = Worker(self), Projection(self), Browser(self)
         self.wait_for_all()
 
@@ -149,16 +153,16 @@ class Application(SecureCase):
         return done.stdout.decode()
 
     def produce(self, count):
-        values, errors = list(range(self.sent, self.sent + count)), []
+        values, errors = [str(number) for number in range(self.sent, self.sent + count)], []
         self.sent += count
         for value in values:
-            self.producer.produce("orders", str(value), on_delivery=lambda error, _: errors.append(error))
+            self.producer.produce("orders", value, on_delivery=lambda error, _: errors.append(error))
         self.assertEqual((self.producer.flush(LIMIT_S), errors), (0, [None] * count))
         return values
 
     def got(self):
         """With repeats."""
-        return {"worker": [value for _, value in self.worker.jobs], "consumer": list(map(int, self.member.values())),
+        return {"worker": [value for _, value in self.worker.jobs], "consumer": [str(int(value)) for value in self.member.values()],
                 "webhook": [one.json["value"] for one in self.receiver.requests]}
 
     def wait_for_all(self):
@@ -203,8 +207,8 @@ class Application(SecureCase):
         self.wait_for_all()
         self.assertEqual(self.count_in_the_manuals_projection(), 30)
         got = self.got()
-        self.assertEqual(got["consumer"].count(0), 1)
-        self.assertEqual([got[name].count(value) for name in ("worker", "webhook") for value in range(10)], [1] * 20)
+        self.assertEqual(got["consumer"].count("0"), 1)
+        self.assertEqual([got[name].count(str(n)) for name in ("worker", "webhook") for n in range(10)], [1] * 20)
 
     def test_a_lost_site(self):
         self.node.stop()

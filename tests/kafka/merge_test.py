@@ -70,6 +70,7 @@ class Topics(BackupCase):
         self.ok(self.kafka.create("t"), ada.init())
         first = self.api.append("t", 0)
         self.ok(ada.write("t", Record(b"1")))
+        open_at = self.api.get("/v1/log")["next_position"] - 1
         self.cairn("backup", self.target)
         self.node.stop()
         recover(self.node, "--replace")
@@ -77,7 +78,7 @@ class Topics(BackupCase):
         self.api = self.start()
         self.assertEqual(self.api.get(read, 410)["resume_offset"], 1)
         lost = self.api.get(f"/v1/log/records?from={first['position'] + 100}", 410)
-        self.assertEqual(lost["resume_position"], first["position"] + 1)
+        self.assertEqual(lost["resume_position"], open_at)
         self.assertEqual(self.restored("--replace").get(read, 410)["resume_offset"], 1)
 
 

@@ -317,7 +317,7 @@ append_outcome finish_imports(state_tables& state, const proto::backup_page& pag
   for (const proto::saved_stream& saved : page.streams) {
     append_outcome outcome = finish_import(state, saved, places[saved.id], at);
     if (outcome.code != errc::none) return outcome;
-    if (page.has_transactions)
+    if (page.step == proto::restore_step::finish && page.has_transactions)
       state.journal.imported(saved.id, {saved.bounds.lowest.value(), saved.bounds.next.value()});
     at.wake(saved.name);
   }
@@ -336,7 +336,7 @@ append_outcome import_page(state_tables& state, const write_step& at) {
   if (page->step == step::fill) return import_runs(state, *page, at);
   ++state.revisions;
   if (page->step == step::cluster) return import_cluster(state, *page, restore.page);
-  if (page->step == step::finish) return finish_imports(state, *page, at);
+  if (page->step != step::open) return finish_imports(state, *page, at);
   if (state.rules() >= proto::k_cluster_version_breaks &&
       std::ranges::any_of(page->streams,
                           [](const auto& s) { return proto::undo_mark::of_merge(s).has_value(); }))

@@ -98,7 +98,8 @@ status finish_passing(state_tables& state, const stream_row& copy,
                       const v1::SavedPlaces::Stream* places, const write_step& at) {
   std::vector<subscription*> readers;
   state.subscriptions.for_each_reader(copy.name, [&](subscription& reader) {
-    if (reader.passed_end(copy.id) != 0) readers.push_back(&reader);
+    // A restore also finishes streams, and its subscriptions may pass over an earlier copy in them.
+    if (reader.passed_end(copy.id) == k_unfinished_copy) readers.push_back(&reader);
   });
   if (readers.empty()) return {};
   auto spans = places != nullptr ? spans_in(*places, copy) : unfinished_spans{};

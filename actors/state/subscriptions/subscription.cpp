@@ -400,6 +400,8 @@ void subscription::take_unfinished(const stream_row& copy, std::span<const offse
                                    std::uint64_t position) {
   set_passed_end(row_, copy.id, copy.next_offset);
   row_.set_passed_until(position);
+  // The removed records that it had not reached would count twice.
+  if (is_behind() && unscanned() > 0) row_.set_counted(false);
   const auto add = [&](offset_span rest) {
     while (rest.first < rest.end) {  // a redrive may have added some of them
       const range* const held = ranges_.first_of(copy.id, rest.first);

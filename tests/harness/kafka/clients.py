@@ -150,6 +150,10 @@ class GroupMember(threading.Thread):
                 self.messages.append(message)
         self.consumer.close()
 
+    def abandon(self):
+        """As close(), but does not wait: librdkafka 2.0 can hang in its cleanup once a topic was created again."""
+        self._closing.set()
+
     def close(self):
         """Commits, and leaves the group unless the member is static."""
         self._closing.set()

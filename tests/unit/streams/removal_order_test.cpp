@@ -135,8 +135,10 @@ TEST_CASE("removals: no row ends above the limit before the older ones of its na
   s.remove("ada", "x", 1);
   for (const char* const name : {"x", "a", "b"})
     s.remove("bob", name, 1);
-  s.submit(append_of("r", "plain"));  // lowers the limit to 4
-  s.remove("bob", "c", 1);
+  s.send({}, append_of("r", "c"));
+  proto::command last{"c", op::remove{}};
+  last.sender = "bob";
+  s.submit(last);  // with a limit of 4
   REQUIRE(s.rows() == "xabc");
   CHECK(s.plain.kept().all().begin()->second->subject() == "bob");
 }

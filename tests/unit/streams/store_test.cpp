@@ -29,16 +29,16 @@ TEST_CASE("store: a row of an unknown subkind is refused by its number, and is n
   REQUIRE(env.make_directories("/streams").ok());
   const actors::stream_files files(env, "/streams");
   actors::state_rows rows;
-  rows.add(actors::row_subkind{42}, 1, "");
-  rows.add(actors::row_subkind{43}, 0, std::nullopt);
-  CHECK(rows.blocks.at(0) == std::string_view("\xd7\x12\x01\x00\xdf\x02\x00", 7));
+  rows.add(actors::row_subkind{250}, 1, "");
+  rows.add(actors::row_subkind{251}, 0, std::nullopt);
+  CHECK(rows.blocks.at(0) == std::string_view("\xd7\x1f\x01\x00\xdf\x0f\x00", 7));
   std::string block;
   storage::put_block(block, rows.blocks.at(0));
   const actors::state_file_info info{1, block.size(), log_index(1)};
   env.put_file(files.path(info.name()), as_byte_span(block));
   const auto state = files.read_state({&info, 1});
   REQUIRE(state.code() == errc::unsupported);
-  CHECK(state.error().detail.find("subkind 42") != std::string::npos);
+  CHECK(state.error().detail.find("subkind 250") != std::string::npos);
 }
 
 TEST_CASE("store: space comes back from behind and between live records") {
