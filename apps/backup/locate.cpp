@@ -37,6 +37,20 @@ result<first_unseen> find_unseen(const run_source& from, const restore_plan& pla
   return unseen;
 }
 
+/// The restore has aborted the open records, but the lost cluster may have committed them.
+result<std::uint64_t> first_open_before(const run_source& from, const restore_plan& plan,
+                                        std::uint64_t position, pacer& pace) {
+  if (plan.open.size() == 0) return position;
+  const status read = from(plan, [&](proto::backup_page& page) {
+    for (const proto::saved_run& r : page.runs) {
+      if (!r.is_gap() && plan.open.first_in(r)) position = std::min(position, r.position);
+    }
+    return pace.pass(page);
+  });
+  if (!read) return read.error();
+  return position;
+}
+
 /// The streams of the cluster at one moment.
 struct restored_streams {
   first_unseen unseen;            ///< all of a stream that is not from the backup
@@ -105,6 +119,7 @@ result<located> locate(const cluster_access& cluster, const run_source& from,
                        const restore_plan& plan, const restore_options& options,
                        std::uint64_t position, pacer& pace) {
   located found{.was_ahead = position > plan.source.position};
+  found.revert_from = plan.source.position;
   if (const auto jump = proto::jumps_of(plan.breaks).around(record_offset(position))) {
     if (jump->begin == record_offset{})
       return error{errc::invalid_argument,
@@ -112,6 +127,16 @@ result<located> locate(const cluster_access& cluster, const run_source& from,
                                "cannot place it. Let the reader start again at position 0",
                                position)};
     found.was_ahead = true;
+    found.revert_from = jump->begin.value();
+    for (const std::uint64_t stable :
+         plan.breaks.stable()) {  // the jump's own is the last of these
+      if (stable <= jump->begin.value()) found.revert_from = stable;
+    }
+  }
+  if (found.was_ahead) {
+    const auto first = first_open_before(from, plan, found.revert_from, pace);
+    if (!first) return first.error();
+    position = found.revert_from = *first;
   }
   const auto saved = find_unseen(from, plan, position, pace, found.missed_deletions);
   if (!saved) return saved.error();

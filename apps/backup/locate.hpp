@@ -7,7 +7,8 @@ namespace cairn::backup {
 
 struct located {
   std::uint64_t position = 0;
-  bool was_ahead = false;  ///< the reader may have seen records that were not restored
+  bool was_ahead = false;         ///< the reader may have seen records that were not restored
+  std::uint64_t revert_from = 0;  ///< then: the old position from which it gets everything again
   bool may_repeat =
       false;  ///< others have written during the restore, before records that it has seen
   /// Streams that were deleted between its position and the restored point. It gets no event.

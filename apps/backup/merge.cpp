@@ -105,6 +105,14 @@ status find_taken(const taken_names& names, merge_plan& to) {
 status preview(const cluster_access& cluster, const merge_item& item, merge_plan& to) {
   const auto topic = merged_topic::describe(cluster, item.name, item.marks);
   if (!topic) return topic.error();
+  if (topic->warnings().revives_keys && !item.has_begun)
+    return error{
+        errc::invalid_argument,
+        fmt::format("cannot merge '{}': the current stream has purged tombstones, so deleted "
+                    "keys could come back. Nothing was changed; use --as instead",
+                    item.name)};
+  to.rewound.insert(topic->warnings().rewound.begin(), topic->warnings().rewound.end());
+  if (topic->warnings().keeps_less) to.keep_less.insert(item.name);
   const restore_plan& plan = topic->plan();
   to.bytes += plan.source.live_bytes;
   for (const auto& [id, s] : plan.streams) {
@@ -127,7 +135,10 @@ result<restore_summary> copy_topic(const cluster_access& cluster, const merge_it
   if (!topic) return topic.error();
   restore_plan plan = topic->plan();
   plan.replaced_bytes.clear();  // the holders are gone already
-  return restore(cluster, topic->runs(pace.stop), std::move(plan), options, pace);
+  auto done = restore(cluster, topic->runs(pace.stop), std::move(plan), options, pace);
+  if (done) return done;
+  return error{done.code(),
+               done.error().detail + "\n  The merge has begun. The same command resumes it."};
 }
 
 }  // namespace

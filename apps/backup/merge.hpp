@@ -23,6 +23,8 @@ struct merge_plan {
   std::uint64_t records = 0;
   std::uint64_t bytes = 0;
   consumer_names repeating;  ///< they get finished records again
+  name_set rewound;          ///< cursors and groups that go back
+  name_set keep_less;        ///< their old settings may remove current records
   name_set regrouped;        ///< their numbers of partitions differ, and so may that of a key
   name_set lack_cursors;     ///< some earlier places are not known
   name_set had_open;         ///< as in undo_plan

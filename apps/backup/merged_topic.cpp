@@ -46,6 +46,17 @@ result<topic_rows> list_rows(const cluster_access& cluster, const std::string& n
   return found;
 }
 
+bool keeps_less(const stream_settings& a, const stream_settings& b) {
+  const auto is_shorter = [&](std::uint64_t stream_settings::*limit) {
+    return a.*limit != 0 && (b.*limit == 0 || a.*limit < b.*limit);
+  };
+  return a.compact > b.compact ||
+         std::ranges::any_of(
+             std::array{&stream_settings::retention_ms, &stream_settings::retention_bytes,
+                        &stream_settings::retention_records, &stream_settings::expire_ms},
+             is_shorter);
+}
+
 status check_pair(const std::string& name, const v1::RemovalRow& removal,
                   const proto::saved_stream& old, const proto::saved_stream& holder) {
   if (old.durable.fork.source_id != 0 || holder.durable.fork.source_id != 0)
@@ -53,8 +64,8 @@ status check_pair(const std::string& name, const v1::RemovalRow& removal,
   if (old.id == holder.id) return {};
   if (holder.created_ms < removal.time_ms() || holder.created_ms == old.created_ms)
     return error{errc::already_exists,
-                 fmt::format("cannot merge '{}': an undo, a merge or a restore has brought it back "
-                             "already. Nothing was changed; use --as instead",
+                 fmt::format("cannot merge '{}': it is already a copy, made by an undo, a merge "
+                             "or a restore. Nothing was changed; use --as instead",
                              name)};
   if (removal.kind() != v1::RemovalRow::DELETE)
     return no_merge(name, "it was deleted later, after that removal");
@@ -75,8 +86,10 @@ result<merged_topic> merged_topic::describe(const cluster_access& cluster, const
   for (std::uint32_t i = 0; i < marks.size(); ++i)
     topic.add_partition(i, marks[i]);
   topic.add_groups();
-  for (const auto& [of, id] : {std::pair(&topic.holders_, marks[0].holder.value_or(0)),
-                               {&topic.old_, marks[0].source}}) {  // the old settings count
+  std::array sides{std::pair(&topic.holders_, marks[0].holder.value_or(0)),
+                   std::pair(&topic.old_, marks[0].source)};
+  if (topic.is_trim_) std::ranges::reverse(sides);
+  for (const auto& [of, id] : sides) {  // the last settings count
     if (const auto row = of->plan.kafka.topics.find(id); row != of->plan.kafka.topics.end())
       (plan.kafka.topics[marks[0].source] = row->second).clear_spared();
     plan.has_transactions |= of->plan.has_transactions;
@@ -94,6 +107,7 @@ status merged_topic::read_sides(std::span<const proto::undo_mark> marks) {
   if (rows->number == 0)
     return error{errc::not_found,
                  fmt::format("cannot merge '{}': the removed records are no longer kept", name_)};
+  is_trim_ = rows->removal.kind() == v1::RemovalRow::TRIM;
   lacks_old_cursors_ = rows->removal.lacks_cursors();
   std::vector<removed_place> sources;
   std::vector<removed_place> holders;
@@ -132,6 +146,9 @@ void merged_topic::add_partition(std::uint32_t number, const proto::undo_mark& m
   proto::saved_stream& s = plan_.streams[id] = first.plan.streams.at(id);
   s.name = partition_stream(name_, number);
   add_places(first.plan.streams.at(id), first, {id});
+  for (const auto& [name, offset] : cursors_[id]) {
+    if (mark.source != 0 && offset < s.bounds.next.value()) warnings_.rewound.insert(name);
+  }
   if (holder_id != 0) {
     const proto::saved_stream& holder = holders_.plan.streams.at(holder_id);
     sequel& next = sequels_[holder_id] = {id};
@@ -150,6 +167,9 @@ void merged_topic::add_partition(std::uint32_t number, const proto::undo_mark& m
       }
     }
     if (mark.source != 0) add_places(holder, holders_, next);
+    if (is_trim_) s.settings = holder.settings;  // a later change of them was no mistake
+    warnings_.keeps_less |= keeps_less(s.settings, holder.settings);
+    warnings_.revives_keys |= holder_id != id && holders_.plan.purged_offset[holder_id] != 0;
     s.durable = holder.durable;
     s.last_seq = std::max(s.last_seq, holder.last_seq);
     s.last_append_ms = std::max(s.last_append_ms, holder.last_append_ms);

@@ -18,6 +18,12 @@ public:
 
   /// Each stream has the id of its source, or else of its holder.
   [[nodiscard]] const restore_plan& plan() const { return plan_; }
+  struct cautions {
+    name_set rewound;           ///< cursors that have removed records yet to read
+    bool keeps_less = false;    ///< the old settings may remove records of a holder
+    bool revives_keys = false;  ///< a holder has purged tombstones that may delete old keys
+  };
+  [[nodiscard]] const cautions& warnings() const { return warnings_; }
   /// Refers to this.
   [[nodiscard]] run_source runs(const std::atomic<bool>& stop) const;
   /// The command that begins the merge. It first drops the unfinished copy with this id, if any.
@@ -52,12 +58,14 @@ private:
   std::string name_;
   side old_;
   side holders_;
+  bool is_trim_ = false;
   std::set<std::string> old_cursors_;        // of any partition
   bool lacks_old_cursors_ = false;           // the deletion had too many to keep
   std::map<std::uint64_t, sequel> sequels_;  // by the id of the holder
   // By the id in plan_, and then by name.
   std::map<std::uint64_t, std::map<std::string, std::uint64_t>> cursors_;
   restore_plan plan_;
+  cautions warnings_;
 };
 
 }  // namespace cairn::backup

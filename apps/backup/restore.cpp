@@ -108,9 +108,7 @@ private:
   }
 
   [[nodiscard]] std::string_view advice_after(errc code) const {
-    if (!plan_.merge_marks.empty() && (code == errc::not_found || code == errc::corruption))
-      return "Run the same command again. If a pack of the bucket is missing, put it back first.";
-    if (!plan_.merge_marks.empty()) return "No record is lost, and the same command resumes it.";
+    if (!plan_.merge_marks.empty()) return "The cluster keeps their records.";
     if (is_undo() && (code == errc::not_found || code == errc::corruption))
       return "They have the records that were copied so far; delete them when you have read those.";
     if (is_undo()) return "The same command resumes it. To give up, delete them.";

@@ -195,12 +195,16 @@ public:
     around.take_part(options);
     room_check room(global_, [this](const std::string& line) { warn(line); });
     room.guard_restore(options, cluster_, flags_.force);
+    std::map<std::string, unix_ms> created_ms;
+    for (const auto& [id, s] : plan->streams) {
+      if (!flags_.prefix.empty()) created_ms[s.name] = s.created_ms;
+    }
     const auto done = backup::restore(cluster_, *target_, *std::move(plan), options, pace_);
     if (!done) return done.error();
     const status reported = report(*done);
     report(done->consumers, consumers_from);
     around.advise_readers();
-    if (done->streams.empty() || !flags_.prefix.empty()) warn_if_deleted(source);
+    if (done->streams.empty() || !flags_.prefix.empty()) warn_if_deleted(source, created_ms);
     if (!exact) warn("the result may be incomplete; see the warnings above");
     return reported;
   }
@@ -220,14 +224,19 @@ private:
     }
     if (!found) return found.error();
     if (found->was_ahead)
-      warn("the reader was ahead of the backup, so it may hold effects of records that are lost");
+      warn(
+          fmt::format("the reader was ahead of the backup; first revert what it has applied from "
+                      "the old position {} on",
+                      found->revert_from));
     if (found->may_repeat)
       warn(
           "the reader may get some records again, because clients have written during the restore");
     warn("the reader will not see the deletion of these streams", found->missed_deletions);
     bar_.clear();
     if (flags_.output != "json") fmt::print("{}\n", found->position);
-    print_json({{"position", found->position}, {"was_ahead", found->was_ahead}});
+    print_json({{"position", found->position},
+                {"was_ahead", found->was_ahead},
+                {"revert_from", found->was_ahead ? found->revert_from : position}});
     return {};
   }
 
@@ -235,7 +244,7 @@ private:
     auto plan = backup::plan_restore(*target_, flags_.point, flags_.prefix, pace_);
     if (!plan) return plan.error();
     if (auto sure = report_doubts(*plan); !sure) return sure.error();
-    if (plan->streams.empty()) warn_if_deleted(plan->source);
+    if (plan->streams.empty()) warn_if_deleted(plan->source, {});
     if (plan->streams.empty())
       return error{
           errc::not_found,
@@ -316,7 +325,10 @@ private:
           fmt::format("nothing was restored, because the streams may have been different at that "
                       "point. Add --accept-gaps, or {}",
                       flags_.history ? "restore a backup" : "use --backup")};
-    warn("skipped streams whose restore was still running at that point", plan.unfinished);
+    warn(
+        "skipped streams whose restore was still running at that point, or their undo or merge (an "
+        "earlier point may have them)",
+        plan.unfinished);
     warn("skipped streams that were empty at that point, or did not exist yet", plan.maybe_empty);
     if (!flags_.prefix.empty() && !flags_.prefix.starts_with(plan.source.prefix))
       warn(fmt::format("the backup has only the streams that start with '{}'", plan.source.prefix));
@@ -381,11 +393,16 @@ private:
   }
 
   /// For a restore that may be meant to bring a deleted stream back.
-  void warn_if_deleted(const backup::manifest& source) {
+  void warn_if_deleted(const backup::manifest& source,
+                       const std::map<std::string, unix_ms>& created_ms) {
     if (flags_.history || flags_.point.time_ms || flags_.point.before_position) return;
     const auto found = backup::last_deletion(*target_, source, flags_.prefix);
     if (!found) return warn(found.error().detail);
-    if (const auto& last = *found)
+    const auto& last = *found;
+    if (!last) return;
+    // An undo or a merge brings a stream back with its time of creation.
+    if (const auto now = created_ms.find(last->stream);
+        now == created_ms.end() || now->second >= last->time_ms)
       warn(fmt::format(
           "'{}' was deleted at {}; to get it back, add --before-position {} or --time {}",
           last->stream, utc_text(last->time_ms), last->position, utc_text(last->time_ms - 1)));

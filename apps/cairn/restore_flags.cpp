@@ -52,7 +52,7 @@ void add_restore_flags(CLI::App& command, backup_flags& flags) {
       "Replace the prefix with this in the restored names");
   auto* replace = command.add_flag("--replace", flags.replaces,
                                    "The old cluster is gone: restore its access and settings, and "
-                                   "refuse places in lost records");
+                                   "give readers of lost records an error");
   command
       .add_flag("--keep-ids", flags.keeps_ids,
                 "Keep the stream ids. Only for a move that has lost no record")

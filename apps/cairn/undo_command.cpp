@@ -162,12 +162,20 @@ private:
         bytes_text(plan.bytes), some_names(plan.streams));
     if (!global_.quiet) tell(intent);
     if (!plan.repeating.empty()) warn(repeats_text(plan.repeating));
+    warn("these cursors and Kafka groups go back, and get the later records again", plan.rewound);
+    warn("these get their old retention or expiry back, which may remove current records",
+         plan.keep_less);
+    warn(
+        "afterwards, only --as can undo the earlier removals of these. To merge several trims, "
+        "give "
+        "the --position of the first",
+        plan.plain.removed_before);
     warn("the number of partitions has changed, so a key's records may lie in different partitions",
          plan.regrouped);
     warn("the places that some cursors had before the removal are not known", plan.lack_cursors);
     warn(k_open_at_deletion, plan.had_open);
     warn(
-        "readers that keep their own offset must restart; without a stream id, they get no error. "
+        "readers that keep their own offset must be reset; without a stream id, they get no error. "
         "An append that is retried across the merge may be stored twice");
     return ask("This aborts open transactions in these streams, and gives the streams new ids.");
   }

@@ -177,6 +177,44 @@ class Merges(MergeCase):
         process.kill()
         return values
 
+    def test_a_point_inside_a_merge_is_not_restored_as_whole(self):
+        self.api.append_many({"s": [0, 1]})
+        self.delete("s")
+        self.api.append("s", "live")
+        time.sleep(0.002)  # a copy is known by its older times
+        self.cairn("undo", "s", "--merge")
+        self.cairn("backup", self.target)
+        inside = self.api.log()[-1]["position"]
+        self.cluster()
+        self.assertIn("only a part", self.said("restore", self.target, "--before-position", inside, code=1))
+
+    def test_it_says_first_who_repeats_work_and_which_settings_return(self):
+        for name in ("deleted", "trimmed"):
+            self.api.call("PUT", path(name), {"retention_records": 3}, 201)
+            self.api.append_many({name: [0, 1]})
+        self.set_cursor("deleted", "billing", 1)
+        self.delete("deleted")
+        self.api.append("deleted", 2)
+        self.set_cursor("deleted", "billing", 1)
+        self.assertRegex(self.said("undo", "deleted", "--merge", "--dry-run"), "go back.*billing.*\n.*old retention")
+        self.api.call("POST", path("trimmed", "/trim"), {"before_offset": 1}, 200)
+        self.api.call("PATCH", path("trimmed"), {"retention_records": 100}, 200)
+        self.cairn("undo", "trimmed", "--merge")
+        self.assertEqual(self.api.get(path("trimmed"))["settings"]["retention_records"], 100)
+
+    def test_purged_tombstones_refuse_it(self):
+        def write(**record):
+            self.api.call("PUT", path("s"), {"compact": True, "compact_within_ms": 1000, "tombstone_ms": 0}, 201)
+            records = [{"key": "gone", **record}, {"key": "other", "value": 1}]
+            self.api.call("POST", "/v1/append", {"appends": [{"stream": "s", "records": records}]}, 201)
+
+        write(value=0)
+        self.delete("s")
+        write(tombstone=True)
+        wait_until(lambda: self.api.append("s", 2, Cairn_Key="other") and self.api.get(path("s"))["purged_offset"], 60,
+                   "a purge")
+        self.assertIn("purged tombstones", self.said("undo", "s", "--merge", code=1))
+
     def test_an_unfinished_merge_loses_nothing(self):
         self.cairn("backup", self.target)
         values = self.interrupt()

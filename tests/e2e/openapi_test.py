@@ -79,6 +79,8 @@ class Answers(Case):
             list(access_facts(self.dir))
             with node_with_rare_streams(self.dir) as node:
                 ask_the_rest(Streams(node))
+            with Node(self.dir / "new").start() as node, node.client() as http:
+                http.request("POST", "/v1/restore/break", {}, b"\x0a\x01m\x12\x00\x18\x80\x80\x80\x80\x01")
         faults.update(f"{route}: no request has succeeded; add one to harness/interfaces.py" for route in unseen)
         if faults:
             self.fail("\n" + "\n".join(sorted(faults)))

@@ -156,9 +156,9 @@ class OneNode(UndoCase):
         self.begin()
         self.api.append("jobs/a", 1)
         self.cairn("backup", self.target)
-        Subscription(self.node, "mailer").create(prefix="jobs/")
         Subscription(self.node, "bystander").create(prefix="other/")
         self.delete("jobs/a")
+        Subscription(self.node, "mailer").create(prefix="jobs/")  # so the removal does not have its place
         for answer, code, status in (("n", 1, 404), ("y", 0, 200)):
             with Terminal([bin_dir() / "cairn", "undo", "jobs/a"], clean_environment() | self.env) as terminal:
                 self.assertIn("('mailer')", terminal.expect("[y/N]"))

@@ -182,11 +182,12 @@ class Application(SecureCase):
         for pairs in (self.worker.jobs, [(one.id, one.json["value"]) for one in self.receiver.requests]):
             self.assertEqual(len(set(pairs)), len(dict(pairs)))
 
-    def lose_five(self):
+    def lose_five(self, before=lambda: None):
         """All programs see them."""
         kept = self.expected
         self.expected = kept + self.produce(5)
         self.wait_for_all()
+        before()
         self.expected = kept
         self.node.kill()
         shutil.rmtree(self.node.directory)
@@ -214,7 +215,7 @@ class Application(SecureCase):
         self.node.stop()
         shutil.copytree(self.node.directory, self.dir / "standby")
         self.api = Streams(self.node.start())
-        self.lose_five()
+        self.lose_five(lambda: self.assertEqual(self.count_in_the_manuals_projection(), 15))
         os.rename(self.dir / "standby", self.node.directory)
 
         def cairnd(start, code=""):
@@ -228,9 +229,10 @@ class Application(SecureCase):
         self.wait_for_all()
         self.assertEqual(self.browser.refusals, ["rolled-back"])
         self.assert_keys_tell_records_apart()
+        self.assertEqual(self.count_in_the_manuals_projection(), 20)
 
     def test_the_loss_of_all_nodes(self):
-        end = json.loads(self.cairn("backup", "old-backups", "-o", "json"))["position"]
+        self.cairn("backup", "old-backups")
         self.lose_five()
         self.start_node()
         self.cairn(*printed("site_lost", "cairn restore old-backups --replace"))
@@ -238,7 +240,8 @@ class Application(SecureCase):
         self.expected = self.expected + self.produce(10)
         wait_until(lambda: self.projection.needs_place, LIMIT_S, "the projection is refused")
         locate = printed("site_lost", "cairn restore old-backups --locate")[:-1]
-        self.projection.move(end, int(self.cairn(*locate, self.projection.position)))
+        found = json.loads(self.cairn(*locate, self.projection.position, "-o", "json"))
+        self.projection.move(found["revert_from"], found["position"])
         self.wait_for_all()
         self.assertEqual(self.browser.refusals, ["rolled-back"])
         self.assert_keys_tell_records_apart()

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """`cairn undo --merge` for topics and transactions, and breaks while a transaction is open."""
 
+import json
 import time
 
 from harness.backups import BackupCase, cursors
@@ -80,6 +81,8 @@ class Topics(BackupCase):
         lost = self.api.get(f"/v1/log/records?from={first['position'] + 100}", 410)
         self.assertEqual(lost["resume_position"], open_at)
         self.assertEqual(self.restored("--replace").get(read, 410)["resume_offset"], 1)
+        found = self.cairn("restore", self.target, "--locate", open_at + 100, "-o", "json").stdout
+        self.assertEqual(json.loads(found)["revert_from"], open_at)
 
 
 if __name__ == "__main__":

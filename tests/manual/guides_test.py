@@ -98,6 +98,7 @@ class Operate(Operator):
         self.assertRegex(self.follow("runbooks/disk_full"), r"(?ms)^orders .*^default ")
         self.wait("cairn backup verify machines/10.0.0.1/var/backups/cairn")  # the scheduled one
         self.wait("cairn backup machines/10.0.0.1/var/backups/cairn")
+        self.assertEqual(self.sh("cairn work mailer --until-empty -- cat"), self.sh("seq 100"))
         self.sh("cairn streams delete orders")
         self.follow("runbooks/deletion")
         self.wait_values("orders", "seq 100")

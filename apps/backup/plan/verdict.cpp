@@ -17,6 +17,8 @@ constexpr std::string_view k_unlisted =
     "a backup with --prefix lacks the records of streams that were deleted before it ran";
 constexpr std::string_view k_undated =
     "an earlier restore may have run before or after that time (--before-position is exact)";
+constexpr std::string_view k_half_copied =
+    "a restore, an undo or a merge had copied only a part of these streams at that point";
 constexpr std::string_view k_trim_lost =
     "records may have been trimmed before that point, but the backups do not show when";
 
@@ -171,6 +173,12 @@ verdict stream_judge::judge(const proto::saved_stream& s) {
   if (found.is != verdict::finding::doubtful && known_.of(s.id).restored_at == known_.reached) {
     found.is = verdict::finding::doubtful;
     found.reason = k_undated;
+  }
+  // With a mark, it is left out as unfinished.
+  if (found.is == verdict::finding::exact && known_.of(s.id).is_restored_later &&
+      mark_of(s).empty()) {
+    found.is = verdict::finding::doubtful;
+    found.reason = k_half_copied;
   }
   return found;
 }

@@ -201,7 +201,7 @@ private:
       on_.fail(fmt::format("the old position {} is not refused", saved));
     const auto found = backup::locate(cluster, backup::runs_in(*target), *plan, {}, saved, pace_);
     if (!found) on_.fail(found.error().detail);
-    if (found) projection_.move(plan->source.position, found->position, found->missed_deletions);
+    if (found) projection_.move(found->revert_from, found->position, found->missed_deletions);
     on_.counts.add("application", "restores");
     return "a restore";
   }
