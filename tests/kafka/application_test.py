@@ -162,7 +162,8 @@ class Application(SecureCase):
 
     def got(self):
         """With repeats."""
-        return {"worker": [value for _, value in self.worker.jobs], "consumer": [str(int(value)) for value in self.member.values()],
+        return {"worker": [value for _, value in self.worker.jobs],
+                "consumer": [str(int(value)) for value in self.member.values()],
                 "webhook": [one.json["value"] for one in self.receiver.requests]}
 
     def wait_for_all(self):

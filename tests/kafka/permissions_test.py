@@ -45,7 +45,7 @@ ROUTES = {
     OPEN: ["GET /livez", "GET /readyz", "GET /openapi.json", "GET /ui", "GET /ui/", "GET /ui/{file}",
            "GET /healthz"],
     ANY: ["GET /v1/streams", "GET /v1/subscriptions", "GET /v1/log/cursors", "GET /v1/cursors", "GET /v1/groups",
-          "GET /v1/cluster", "GET /v1/whoami"],
+          "GET /v1/cluster", "GET /v1/whoami", "GET /v1/removals"],
     "read": [f"GET {S}", f"GET {S}/records", f"GET {S}/records/{{offset=0}}", f"GET {S}/cursors",
              f"GET {S}/cursors/{{name={GROUP}}}", (f"PUT {S}/cursors/{{name}}", {"offset": 0}),
              f"DELETE {S}/cursors/{{name}}", ("GET /", {"offset": 0}), "GET /v1/stream/{path}",
@@ -79,10 +79,11 @@ ROUTES = {
     "admin": ["PUT /v1/limits", "POST /v1/cluster/members", "DELETE /v1/cluster/members/{id}", "POST /v1/log/leader",
               "POST /v1/log/history/takeover", "POST /v1/log/history/discard", "PATCH /v1/settings",
               "PUT /v1/log-levels/{component}", "POST /v1/trace", "POST /v1/transactions/{id}/abort",
-              "GET /v1/removals", "PATCH /v1/quotas", "GET /v1/usage", f"POST {LOG}/leader"],
+              "PATCH /v1/quotas", "GET /v1/usage", f"POST {LOG}/leader"],
     "read append manage observe admin all": ["GET /v1/policy", ("PATCH /v1/policy", {}), "GET /v1/tokens",
                                              ("POST /v1/tokens", {"subject": "nobody"}), "DELETE /v1/tokens/{id}",
-                                             "GET /v1/holdings?subjects=nobody", "POST /v1/restore/access"],
+                                             "GET /v1/holdings?subjects=nobody", "POST /v1/restore/access",
+                                             "POST /v1/restore/break"],
     "admin all": ["GET /v1/backup/streams", "GET /v1/backup/records", "GET /v1/backup/removed", "POST /v1/restore"],
 }
 
