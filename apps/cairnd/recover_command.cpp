@@ -433,7 +433,7 @@ int run_recover(int argc, char** argv) {
                  "confirmation code; run without --confirm to get it")
       ->type_name("CODE");
   app.add_flag("--replace", asked.replaces,
-               "the old cluster is gone: retire its nodes, tell readers. Not for a drill");
+               "the old cluster is gone: retire it, tell its readers. Not for a drill");
   app.add_flag("--accept-damage", asked.accepts_damage,
                "print the code even if stored data is damaged");
   app.add_flag("--accept-holes", asked.accepts_holes,

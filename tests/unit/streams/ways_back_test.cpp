@@ -1,0 +1,86 @@
+// The commands of breaks and merges. Each step also goes through a checkpoint.
+#include "proto/cairn/v1/break.pb.h"
+#include "storage/base/jumps.hpp"
+#include "tests/unit/streams/undoing_state.hpp"
+
+namespace cairn::testing::removals_test {
+
+struct going_back : undoing {
+  going_back() : undoing(proto::k_cluster_version_breaks) {}
+
+  errc jump(const std::string& mark, bool restores = false) {
+    v1::Break step;
+    step.set_mark(mark);
+    if (restores) step.mutable_restore()->set_last_id(5);
+    const std::string body = step.SerializeAsString();
+    return write({{.what = op::jump{body, k_jump_step_min}}}).code;
+  }
+  errc append_if(std::uint64_t stream_id, std::uint64_t offset) {
+    proto::command c = append_of("r", "s");
+    c.expected = record_offset(offset);
+    c.only_if.stream_id = stream_id;
+    return write({c}).code;
+  }
+  /// The command as the leader sends it, for a holder of one partition.
+  append_outcome merge(const proto::undo_mark& mark) {
+    proto::saved_stream s;
+    s.name = "s";
+    s.id = mark.source;
+    s.cursors = {{mark.text(), {}}};
+    std::string body;
+    put_text(body, proto::encode_page({.step = proto::restore_step::open, .streams = {s}}));
+    put_text(body, proto::removals_of("s", 1));
+    return write({{"s", op::merge{body, 1}}});
+  }
+};
+
+TEST_CASE("breaks: the previous id holds up to the border, and for one break") {
+  going_back s;
+  s.submit(append_of("r", "s"));
+  const std::uint64_t first_id = s.plain.find("s")->id;
+  const record_offset old_end = s.plain.applied().next_position;
+  REQUIRE(s.jump("a") == errc::none);
+  REQUIRE(s.jump("a") == errc::none);
+  CHECK(s.loaded->breaks().jumps().all.size() == 1);
+  CHECK(s.loaded->breaks().check_position(old_end).ok());
+  CHECK(s.loaded->breaks().check_position(old_end.next()).code() == errc::rolled_back);
+  CHECK(s.loaded->breaks().resume_position(old_end.next()) == old_end);
+
+  const std::uint64_t second_id = s.plain.breaks().shown(first_id);
+  CHECK(s.append_if(first_id, 1) == errc::none);
+  CHECK(s.append_if(first_id, 2) == errc::expected_offset_missed);
+  CHECK(s.append_if(second_id, 2) == errc::none);
+  REQUIRE(s.jump("b") == errc::none);
+  CHECK(s.append_if(first_id, 3) == errc::expected_offset_missed);
+  CHECK(s.append_if(second_id, 3) == errc::none);
+}
+
+TEST_CASE("breaks: a restore jumps from 0, and only in a new cluster") {
+  going_back s;
+  CHECK(s.jump("") == errc::invalid_argument);
+  REQUIRE(s.jump("a", true) == errc::none);
+  CHECK(s.loaded->breaks().jumps().all.at(0).begin == record_offset{});
+  s.submit(append_of("r", "s"));
+  CHECK(s.jump("a", true) == errc::already_exists);
+}
+
+TEST_CASE("merges: one command replaces the holder, and no time or deletion ends its rows") {
+  going_back s;
+  proto::undo_mark mark = s.lose("s");
+  s.submit(append_of("r", "s"));
+  mark.holder = s.plain.find("s")->id + 1;
+  CHECK(s.merge(mark).code == errc::already_exists);
+  CHECK(s.fates() == "kL");
+
+  mark.holder = s.plain.find("s")->id;
+  REQUIRE(s.merge(mark).code == errc::none);
+  CHECK(s.merge(mark).replayed);
+  CHECK(s.write({{"s", op::remove{}}}).code == errc::invalid_argument);
+  s.wait(2 * k_hour_ms);
+  CHECK(s.fates() == "kk");
+  s.finish_undo("s");
+  s.wait(2 * k_hour_ms);
+  CHECK(s.fates() == "..");
+}
+
+}  // namespace cairn::testing::removals_test
