@@ -89,7 +89,8 @@ function cursorSaver({ cursor, saved, follows }: Source, { saveCursor, signal }:
     if (page.stream_id === 0 || next === saved) return;
     if (saved !== undefined && !hasNews && next <= saved + UNSAVED_POSITIONS_MAX) return;
     // After a merge, the cursor may have the expected offset in other records.
-    const headers = page.stream_id ? { "Cairn-Expected-Stream-Id": String(page.stream_id) } : {};
+    const headers: Record<string, string> = {};
+    if (page.stream_id) headers["Cairn-Expected-Stream-Id"] = String(page.stream_id);
     await cursor.setWith(next, { expected: saved, signal }, { headers, ...(follows && { retryForMs: Infinity }) });
     saved = next;
   };
