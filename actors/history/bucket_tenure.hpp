@@ -76,7 +76,7 @@ public:
   [[nodiscard]] bool has_taken_over() const;
   /// The packs of a foreign catalog that have replaced a missing one.
   struct successors {
-    std::vector<pack_row> packs;  ///< as this member would name them
+    std::vector<pack_row> packs;   ///< as this member would name them
     bool may_have_forked = false;  ///< their log may have other records at its positions
   };
   [[nodiscard]] successors successors_of(const v1::PackRow& missing) const;
