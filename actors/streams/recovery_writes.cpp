@@ -7,15 +7,35 @@ namespace cairn::actors {
 
 namespace {
 
+/// As v1::Break has them.
+std::vector<std::uint64_t> lowered_borders(const stream_state& state, const stable_ends& sure) {
+  std::vector<std::uint64_t> pairs;
+  for (const auto* const s : state.streams()) {
+    const auto found = sure.offsets.find(s->id);
+    const std::uint64_t border = found == sure.offsets.end() ? 0 : found->second;
+    if (border < s->next_offset) pairs.insert(pairs.end(), {s->id, border});
+  }
+  return pairs;
+}
+
 /// Returns the position after the jump.
-std::uint64_t add_break(std::string_view mark, std::uint64_t position,
-                        std::vector<append_item>& entries) {
+std::uint64_t add_break(const stream_state& state, std::string_view mark,
+                        const std::optional<stable_ends>& sure, std::vector<append_item>& entries) {
+  constexpr std::size_t k_step_borders_max = 500'000;  // an entry must fit a frame between nodes
   v1::Break c;
   c.set_mark(std::string(mark));
-  const std::string body = c.SerializeAsString();
+  if (sure) c.set_stable(sure->position);
+  const auto borders = sure ? lowered_borders(state, *sure) : std::vector<std::uint64_t>();
+  std::span rest(borders);
+  std::uint64_t position = state.applied().next_position.value();
   for (const auto target = jump_target(position, checksum64(as_byte_span(mark), 1));
-       position < target; position += entries.back().record_count) {
-    const proto::command step{.what = proto::op::jump{body, jump_step(position, target)}};
+       position < target || !rest.empty(); position += entries.back().record_count) {
+    const auto part = rest.first(std::min(rest.size(), 2 * k_step_borders_max));
+    rest = rest.subspan(part.size());
+    c.mutable_borders()->Assign(part.begin(), part.end());
+    const std::string body = c.SerializeAsString();
+    const std::uint64_t size = position < target ? jump_step(position, target) : k_jump_step_min;
+    const proto::command step{.what = proto::op::jump{body, size}};
     entries.push_back(proto::encode_write({&step, 1}));
   }
   return position;
@@ -23,13 +43,23 @@ std::uint64_t add_break(std::string_view mark, std::uint64_t position,
 
 }  // namespace
 
-std::vector<append_item> recovery_writes(const stream_state& state, std::string_view break_mark) {
+stable_ends stable_ends_of(const stream_state& state) {
+  const transaction_table& transactions = state.transactions();
+  stable_ends ends{
+      transactions.first_open_under("").value_or(state.applied().next_position.value())};
+  for (const auto* const s : state.streams())
+    ends.offsets.emplace(s->id, transactions.stable_offset(*s));
+  return ends;
+}
+
+std::vector<append_item> recovery_writes(const stream_state& state, std::string_view break_mark,
+                                         const std::optional<stable_ends>& sure) {
   constexpr std::size_t k_entry_bytes = 64 * k_kib_bytes;
   std::vector<append_item> entries;
   std::string payload;
   std::uint64_t position = state.applied().next_position.value();
   if (!break_mark.empty() && state.rules() >= proto::k_cluster_version_breaks)
-    position = add_break(break_mark, position, entries);
+    position = add_break(state, break_mark, sure, entries);
   std::uint64_t entry_begin = position;
   const auto end_entry = [&] {
     entries.push_back({.payload = shared_bytes::from(std::string(payload)),

@@ -97,6 +97,8 @@ struct remains {
   set_values settings{};
   at_risk risks{};
   std::uint64_t rules = 0;  // see stream_state
+  actors::tail_trust trust = actors::tail_trust::sure;
+  record_offset committed_position{};
 };
 
 struct recover_options {
@@ -107,25 +109,28 @@ struct recover_options {
   bool accepts_holes = false;
 };
 
-result<remains> read_remains(actors::log_store& store) {
+result<remains> read_remains(actors::log_store& store, raft::node_id self) {
   auto found = actors::examine_survivor(store);
   if (!found) return found.error();
   const auto members = store.last_configuration();
   if (!members) return members.error();
   const auto context = actors::context_of(*members);
   if (!context) return context.error();
-  return remains{.members = *members,
-                 .context = *context,
-                 .last = {found->boot.last, store.log().last_term()},
-                 .next_position = found->boot.next_offset,
-                 .last_ms = found->boot.last_timestamp_ms,
-                 .unconfirmed_count = found->unconfirmed_count,
-                 .half_filled = found->half_filled,
-                 .holes = std::move(found->holes),
-                 .settings = store.streams()->report_settings().set,
-                 .risks = store.streams()->with_state(
-                     [](const auto& state, const auto&) { return find_risks(state); }),
-                 .rules = store.streams()->summary().rules};
+  return remains{
+      .members = *members,
+      .context = *context,
+      .last = {found->boot.last, store.log().last_term()},
+      .next_position = found->boot.next_offset,
+      .last_ms = found->boot.last_timestamp_ms,
+      .unconfirmed_count = found->unconfirmed_count,
+      .half_filled = found->half_filled,
+      .holes = std::move(found->holes),
+      .settings = store.streams()->report_settings().set,
+      .risks = store.streams()->with_state(
+          [](const auto& state, const auto&) { return find_risks(state); }),
+      .rules = store.streams()->summary().rules,
+      .trust = actors::trust_in_tail(found->boot, self),
+      .committed_position = std::max(found->boot.committed_offset, found->boot.start_offset)};
 }
 
 status check_holes(const std::string& path, const remains& found, bool accepted) {
@@ -161,7 +166,7 @@ result<remains> find_remains(storage::env& env, const data_directory& data,
       env, config, std::make_shared<actors::admission_control>(actors::log_limits{}),
       std::make_shared<actors::log_observer>(), report);
   if (!store) return store.error();
-  auto found = read_remains(**store);
+  auto found = read_remains(**store, raft::node_id(data.identity().number));
   if (found && ends_gaps) {
     if (auto ended = end_gaps_with_log(env, **store); !ended) found = ended.error();
   }
@@ -262,6 +267,25 @@ bool can_replace(const remains& found) {
   return found.context.version >= proto::k_cluster_version_one_history;
 }
 
+// The tail keeps its positions, which new readers get too. So no node can refuse them.
+void print_doubted_places(const remains& found) {
+  if (found.trust == actors::tail_trust::sure || found.committed_position == found.next_position)
+    return;
+  fmt::print(
+      "- If the old cluster has elected a leader that did not reach this node, it may have had\n"
+      "  other records from position {} on. ",
+      found.committed_position.value());
+  if (found.trust == actors::tail_trust::assumed) {
+    fmt::print("Then move ALL readers back to that point.\n");
+  } else {
+    fmt::print(
+        "With --replace, their readers are refused, EXCEPT\n"
+        "  those with a saved position from {} to {}: revert these to position {} yourself.\n",
+        found.committed_position.next().value(), found.next_position.value(),
+        found.committed_position.value());
+  }
+}
+
 void print_fate_of_clients(const remains& found, bool replaces) {
   if (found.rules < proto::k_cluster_version_breaks) {
     fmt::print(
@@ -276,6 +300,7 @@ void print_fate_of_clients(const remains& found, bool replaces) {
     fmt::print(
         "- Without --replace, readers with saved offsets or positions may SKIP new records.\n");
   }
+  if (found.rules >= proto::k_cluster_version_breaks) print_doubted_places(found);
 }
 
 void print_fate_of_old_cluster(const remains& found, bool replaces) {

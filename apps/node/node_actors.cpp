@@ -13,6 +13,7 @@
 #include "actors/log/reader_actor.hpp"
 #include "actors/log/streams_actor.hpp"
 #include "actors/node/node_actor.hpp"
+#include "actors/replica/survivor.hpp"
 #include "actors/state/streams/stream_ids.hpp"
 #include "actors/streams/recovery_writes.hpp"
 #include "actors/streams/stream_store.hpp"
@@ -210,12 +211,20 @@ status node_actors::continue_alone(actors::log_store& store) const {
           old->cluster_id);
   const auto streams = store.load_streams();
   if (!streams) return streams.error();
+  const auto boot = store.boot_state();
+  if (!boot) return boot.error();
+  const auto trust = actors::trust_in_tail(*boot, raft::node_id(member_.self.number));
+  std::optional<actors::stable_ends> sure;
+  if (member_.replaces && trust == actors::tail_trust::doubted) {
+    sure = store.streams()->with_state(
+        [](const auto& state, const auto&) { return actors::stable_ends_of(state); });
+  }
   std::vector<append_outcome> outcomes;
   for (const raft::entry& e : streams->unapplied) {
     if (auto applied = store.streams()->apply(e, outcomes); !applied) return applied;
   }
   std::vector<append_item> first = store.streams()->with_state([&](const auto& state, const auto&) {
-    return actors::recovery_writes(state, member_.replaces ? member_.cluster_id : "");
+    return actors::recovery_writes(state, member_.replaces ? member_.cluster_id : "", sure);
   });
   if (old->version >= proto::k_cluster_version_restore)
     first.push_back(actors::id_gap_write(member_.cluster_id));

@@ -155,6 +155,27 @@ class Recovery(BreakCase):
         self.assertEqual(restored, before[:len(restored)])
         self.assertEqual(self.read("s", 0, new)["stream_id"], self.id_of("s"))
 
+    def test_the_uncommitted_records_of_a_leader_are_kept_beyond_the_border(self):
+        with Cluster(self.dir) as cluster:
+            cluster.start()
+            survivor, others = cluster.wait_leader(), cluster.followers()
+            self.api = Streams(survivor)
+            self.api.append_many({"s": [0, 1], "idle": [0]})
+            old, idle, committed = self.id_of("s"), self.id_of("idle"), self.end()
+            for node in others:
+                node.pause()
+            self.assertGreaterEqual(self.api.call("POST", path("s", "/records"), 2).status, 500)
+            for node in (survivor, *others):
+                node.kill()
+            self.assertIn(f"revert these to position {committed}", recover(survivor, "--replace"))
+            self.api = Streams(survivor.start())
+            self.assertEqual(self.api.values("s"), [0, 1, 2])
+            self.assert_rolled_back(self.read("s", 3, old, 410), resume_offset=2)
+            self.read("idle", 1, idle)
+            self.assert_rolled_back(self.api.get(f"/v1/log/records?from={committed + 50}", 410),
+                                    resume_position=committed)
+            self.assertEqual(self.log_from(committed), [2])
+
     def test_a_new_member_gets_the_break(self):
         with Cluster(self.dir, 2) as cluster:
             cluster.start()

@@ -38,13 +38,19 @@ append_outcome apply_jump(state_tables& state, const proto::op::jump& step, cons
   if (const status good = check_jump(state, step); !good)
     return {.code = good.code(), .detail = good.error().detail};
   const auto c = parse_command<v1::Break>(step.body);
-  const std::uint64_t stable = state.transactions.first_open_under("").value_or(at.position);
+  std::uint64_t stable = state.transactions.first_open_under("").value_or(at.position);
+  if (c.has_stable() && c.stable() < stable)
+    stable = state.breaks.jumps().before(record_offset(c.stable())).value();
   if (state.breaks.step(c, stable, at.position, at.position + step.positions) && !c.has_restore()) {
     drop_group_members(state.groups);
     for (const auto& [start, range] : state.transactions.open_ranges().all()) {
       const stream_row& s = *state.streams.find(start.first);
       state.breaks.end_border_at(s, state.transactions.stable_offset(s));
     }
+  }
+  for (int i = 0; !c.has_restore() && i + 1 < c.borders_size(); i += 2) {
+    if (const stream_row* const s = state.streams.find(c.borders(i)))
+      state.breaks.end_border_at(*s, c.borders(i + 1));
   }
   if (c.has_restore()) state.log_cursors.rewind_all();  // the jump starts at 0
   ++state.revisions;

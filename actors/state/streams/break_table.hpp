@@ -10,7 +10,7 @@ namespace cairn::actors {
 
 /// Rows, runs and backups have *stored* ids. Clients get and send *shown* ids, which are higher by
 /// one number. A stream that existed at the last break also has a *previous* id, which is valid up
-/// to its *border*: its next offset at that time, or its first open one.
+/// to its *border*: its next offset at that time, or its first one that is open or in doubt.
 ///
 /// Invariant: each shown id is above all that were shown before the last break. Pure. Owner: one
 /// thread at a time.
@@ -63,7 +63,7 @@ public:
   void note_border(const stream_row& s) {
     if (s.id <= head_.last_id_before()) store_border(s);
   }
-  /// The break aborts the records from `offset` on, and the lost cluster may have committed them.
+  /// From `offset` on, the lost cluster may have shown other records than this one does.
   void end_border_at(const stream_row& s, std::uint64_t offset);
   void remove(std::uint64_t id) { borders_.erase(id); }
   /// Skips the positions [from, to). Returns false if that only continues the last break. No record

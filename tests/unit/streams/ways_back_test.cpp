@@ -1,5 +1,8 @@
 // The commands of breaks and merges. Each step also goes through a checkpoint.
+#include "actors/replica/survivor.hpp"
+#include "actors/streams/recovery_writes.hpp"
 #include "proto/cairn/v1/break.pb.h"
+#include "proto/cluster_context.hpp"
 #include "storage/base/jumps.hpp"
 #include "tests/unit/streams/undoing_state.hpp"
 
@@ -53,6 +56,77 @@ TEST_CASE("breaks: the previous id holds up to the border, and for one break") {
   REQUIRE(s.jump("b") == errc::none);
   CHECK(s.append_if(first_id, 3) == errc::expected_offset_missed);
   CHECK(s.append_if(second_id, 3) == errc::none);
+}
+
+TEST_CASE("breaks: borders and the position to resume at end before a doubted tail") {
+  going_back s;
+  s.submit(append_of("r", "s"));
+  s.submit(append_of("r", "idle"));
+  const actors::stable_ends sure = actors::stable_ends_of(s.plain);
+  s.submit(append_of("r", "s"));
+  s.submit(append_of("r", "new"));
+  std::vector<proto::command> write;
+  for (const append_item& item : actors::recovery_writes(s.plain, "a", sure)) {
+    for (byte_span rest = item.payload.span(); proto::next_write(rest, write);)
+      s.submit(write[0]);
+  }
+  s.submit(append_of("r", "s"));
+  const actors::break_table& breaks = s.loaded->breaks();
+  CHECK(breaks.border(*s.loaded->find("s")) == 1);
+  CHECK(breaks.border(*s.loaded->find("idle")) == 1);
+  CHECK(breaks.border(*s.loaded->find("new")) == 0);
+  CHECK(breaks.resume_position(record_offset(100)) == record_offset(2));
+  CHECK(s.fates() == "LLLLL");
+}
+
+TEST_CASE("breaks: a tail is doubted if a leader could be elected without it") {
+  using enum actors::tail_trust;
+  const raft::node_id self(1);
+  const auto voters = [](std::uint64_t first, std::uint64_t last) {
+    raft::configuration members;
+    for (std::uint64_t i = first; i <= last; ++i)
+      members.voters.emplace_back(i);
+    return members;
+  };
+  raft::configuration with_standby = voters(2, 4);
+  with_standby.learners = {self};
+  const proto::cluster_member standby{1, "n1", "d1", "127.0.0.1:7080", "", "", "", {}, {}, true};
+  with_standby.context = proto::encode(proto::cluster_context{"c", 5, {standby}});
+
+  raft::boot_state boot;
+  boot.state = {term_id(2), raft::node_id(2)};
+  boot.terms = {{log_index(1), term_id(2)}};
+  boot.committed = log_index(5);
+  boot.last = log_index(7);
+  std::vector expected{sure, doubted, doubted, doubted};
+  SUBCASE("it has followed") {
+    expected = {sure, sure, doubted, assumed};
+  }
+  SUBCASE("it has led") {
+    boot.state.vote = self;
+  }
+  SUBCASE("it has seen a later term") {
+    boot.state.term = term_id(3);
+  }
+  SUBCASE("the tail removes the other voters") {
+    boot.state.vote = self;
+    boot.configs = {{log_index(6), voters(1, 1)}};
+  }
+  SUBCASE("it is the only voter") {
+    boot.state.vote = self;
+    boot.configs = {{log_index(5), voters(1, 1)}};
+    expected.assign(4, sure);
+  }
+  SUBCASE("all is committed") {
+    boot.committed = boot.last;
+    expected.assign(4, sure);
+  }
+  std::vector<actors::tail_trust> found;
+  for (const auto& members : {voters(1, 2), voters(1, 3), voters(1, 5), with_standby}) {
+    boot.start_config = members;
+    found.push_back(actors::trust_in_tail(boot, self));
+  }
+  CHECK(found == expected);
 }
 
 TEST_CASE("breaks: a restore jumps from 0, and only in a new cluster") {
