@@ -188,6 +188,29 @@ class Merges(MergeCase):
         self.cluster()
         self.assertIn("only a part", self.said("restore", self.target, "--before-position", inside, code=1))
 
+    def test_a_point_before_the_first_copied_record_is_a_doubt_only_in_a_merge(self):
+        points = {}
+        for name in ("undone", "deleted", "trimmed"):
+            self.api.append_many({name: [0, 1]})
+            if name == "trimmed":
+                self.api.call("POST", path(name, "/trim"), {"before_offset": 1}, 200)
+            else:
+                self.delete(name)
+            if name == "deleted":
+                self.api.append(name, "live")
+            time.sleep(0.002)  # a copy is known by its older times
+            self.cairn("undo", name, "--merge")
+            points[name] = self.api.log()[-len(self.api.values(name))]["position"]
+        self.delete("deleted")
+        after = self.api.append("other", 0)["position"]
+        self.cairn("backup", self.target)
+        self.cluster()
+        for name in ("deleted", "trimmed"):
+            self.assertRegex(self.said("restore", self.target, "--before-position", points[name], code=1),
+                             f"a merge had begun.*{name}")
+        for point in (points["undone"], after):
+            self.cairn("restore", self.target, "--before-position", point, "--dry-run")
+
     def test_it_says_first_who_repeats_work_and_which_settings_return(self):
         for name in ("deleted", "trimmed"):
             self.api.call("PUT", path(name), {"retention_records": 3}, 201)

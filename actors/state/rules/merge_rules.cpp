@@ -6,6 +6,7 @@
 #include "actors/state/rules/topic_rules.hpp"
 #include "proto/cairn/v1/kafka_backup.pb.h"
 #include "proto/cairn/v1/undo.pb.h"
+#include "proto/merge_event.hpp"
 #include "proto/saved_consumers.hpp"
 
 namespace cairn::actors {
@@ -123,6 +124,18 @@ void expel_readers(group_table& groups, const partition_list& holders) {
   }
 }
 
+/// As proto::removals_of(), but a restore can tell these from deletions that were meant.
+std::string marked_removals_of(std::string_view stream, std::size_t partitions) {
+  std::string all;
+  for (std::uint32_t i = 0; i < partitions; ++i) {
+    const std::string name = partition_stream(stream, i);
+    const proto::command removal{
+        .stream = name, .what = proto::op::remove{}, .only_if = proto::k_merge_event_mark};
+    all += proto::encode_write({&removal, 1}).payload.text();
+  }
+  return all;
+}
+
 /// Each takes a position, from that of `at` on.
 void abort_all(state_tables& state, std::span<const std::string> ids, write_step at) {
   for (const std::string& id : ids) {
@@ -147,6 +160,7 @@ append_item encode_merge(const state_tables& state, const proto::command& reques
   std::string body;
   put_text(body, std::get<proto::op::merge>(request.what).body);
   put_text(body, proto::removals_of(request.stream, static_cast<std::uint32_t>(holders.size())));
+  put_text(body, marked_removals_of(request.stream, holders.size()));
   body.resize(std::max<std::size_t>(body.size(), positions));
   proto::command c = request;
   c.what = proto::op::merge{body, positions};
@@ -187,7 +201,9 @@ append_outcome begin_merge(state_tables& state, const proto::op::merge& call,
     expel_readers(state.groups, holders);
     state.kept.add_for_merge(row_of_holder(state, holders, deletion));
   }
-  remove_partitions(state, holders, as_byte_span(events), deletion);
+  const std::string_view marked = from.text();  // older commands lack it
+  const bool is_marked = marked == marked_removals_of(name, holders.size());
+  remove_partitions(state, holders, as_byte_span(is_marked ? marked : events), deletion);
   ++state.revisions;
   return open_imports(state, *page, at);
 }

@@ -1,5 +1,6 @@
 #include "apps/backup/plan/evidence.hpp"
 
+#include "proto/merge_event.hpp"
 #include "proto/record_codec.hpp"
 
 namespace cairn::backup {
@@ -80,7 +81,13 @@ void evidence::follow(proto::saved_run r) {
     if (r.position < end || !event->is<proto::op::trim>()) without_id.emplace(event->stream);
     return;
   }
-  one.is_deleted |= event && !event->is<proto::op::trim>();
+  if (event && !event->is<proto::op::trim>()) {
+    one.is_deleted = true;
+    if (r.position < end) {
+      merged.erase(std::string(event->stream));
+      if (event->only_if == proto::k_merge_event_mark) merged.emplace(event->stream);
+    }
+  }
   if (r.position < end) return follow_before(std::move(r), is_restored);
   one.is_restored_later |= is_restored;
   if (!end_ms) end_ms = log_ms_ - 1;

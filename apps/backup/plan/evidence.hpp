@@ -59,6 +59,7 @@ public:
   std::uint64_t runs_end = 0;     ///< of that run
   range_set later_gaps;           ///< they end after the point
   name_set without_id;            ///< release 0.1.0 has deleted or trimmed these
+  name_set merged;                ///< a merge has made their last deletion before the point
   std::vector<lost_events> lost;  ///< of each parcel
   bool is_cleaned = false;        ///< dead records may be missing between the backups
   unix_ms lost_until_ms = -1;     ///< and so may events up to this time

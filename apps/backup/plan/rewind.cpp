@@ -6,6 +6,8 @@ namespace cairn::backup {
 namespace {
 
 constexpr std::string_view k_no_id = "a deletion or trim by release 0.1.0 cannot be replayed";
+constexpr std::string_view k_not_copied =
+    "a merge had begun at that point, but had not copied these streams yet";
 
 /// True if the stream gets its cursors from the earlier backup, and not by the journal.
 bool keeps_cursors(const evidence& known, std::uint64_t id) {
@@ -57,6 +59,9 @@ void rewind_streams(evidence& known) {
     plan.has_inexact_cursors |= !rewind_cursors(known, s);
     chosen.erase(std::exchange(ids[s.name], id));  // deleted, but the event was cleaned
     chosen.emplace(id, std::move(s));
+  }
+  for (const std::string& name : known.merged) {
+    if (!ids.contains(name)) plan.doubtful[k_not_copied].insert(name);
   }
   plan.streams = std::move(chosen);
 }
