@@ -346,8 +346,8 @@ status bucket_leader::add_packs(const history_facts& now, const own_job& job, re
     return pack->end() <= now.applied.kept_below.value();
   };
   if (job.kind == job_kind::adopt) {
-    pack_rebuilder rebuilt(node_, *own.front(), tenure_.found().missing, to);
     const bucket_tenure::successors foreign = tenure_.successors_of(*own.front());
+    pack_rebuilder rebuilt(node_, *own.front(), tenure_.found().missing, foreign.trusted_end, to);
     for (const pack_row& pack : foreign.packs) {
       if (is_expired(pack)) continue;
       if (status added = rebuilt.add(*pack, k_pack_step_bytes); !added) return added;

@@ -36,6 +36,25 @@ std::uint64_t last_common_job(const v1::HistoryRow& own, const v1::Catalog& othe
   return job;
 }
 
+/// False if the job may be older than the tenures of this history row or catalog.
+bool tenures_reach(const auto& of, std::uint64_t job) {
+  return !of.tenures().empty() &&
+         (of.tenures(0).last_job() <= job || of.tenures(0).token() == of.lineage().token());
+}
+
+/// Two logs that have a job are equal up to the end of its pack.
+std::uint64_t end_of_common_packs(std::span<const pack_row> own, const v1::Catalog& other,
+                                  std::uint64_t common_job) {
+  std::uint64_t end = 0;
+  for (const pack_row& pack : own) {
+    if (pack->job() <= common_job) end = std::max(end, pack->end());
+  }
+  for (const v1::PackRow& pack : other.packs()) {
+    if (pack.job() <= common_job) end = std::max(end, pack.end());
+  }
+  return end;
+}
+
 /// The name of one whose content could not be read; empty: there is none.
 std::string damaged_one(const std::map<std::string, v1::Catalog>& catalogs) {
   const auto found =
@@ -363,9 +382,14 @@ bucket_tenure::successors bucket_tenure::successors_of(const v1::PackRow& missin
       row->set_bytes_shift(pack.bytes_shift() + shift);  // may wrap around
       found.push_back(row);
     }
-    // Below cluster version 18, only the times of their rows can show a fork.
-    if (!found.empty())
-      return {found, !head_.tenures().empty() && last_common_job(head_, catalog) < missing.job()};
+    if (found.empty()) continue;
+    const std::uint64_t common = last_common_job(head_, catalog);
+    // Where the tenures prove nothing, only the times of their rows can show a fork.
+    if (head_.tenures().empty() || common >= missing.job()) return {found};
+    if (common == 0 &&
+        !(tenures_reach(head_, missing.job()) && tenures_reach(catalog, missing.job())))
+      return {found, true};
+    return {found, true, end_of_common_packs(node_.packs_in(0, UINT64_MAX), catalog, common)};
   }
   return {};
 }

@@ -76,8 +76,9 @@ public:
   [[nodiscard]] bool has_taken_over() const;
   /// The packs of a foreign catalog that have replaced a missing one.
   struct successors {
-    std::vector<pack_row> packs;   ///< as this member would name them
-    bool may_have_forked = false;  ///< their log may have other records at its positions
+    std::vector<pack_row> packs;             ///< as this member would name them
+    bool may_have_forked = false;            ///< their log may have other records at its positions
+    std::uint64_t trusted_end = UINT64_MAX;  ///< their rows from this position on must not be taken
   };
   [[nodiscard]] successors successors_of(const v1::PackRow& missing) const;
   void end_takeover();

@@ -6,7 +6,7 @@
 
 namespace cairn::actors {
 
-// A log that has gone another way has other records at these positions, but at other times.
+// A log that has gone another way has other records at these positions, mostly at other times.
 bool pack_rebuilder::is_in_time(const storage::run& r) const {
   return r.time_ms >= lost_.first_ms() && r.time_ms <= lost_.last_ms();
 }
@@ -14,7 +14,7 @@ bool pack_rebuilder::is_in_time(const storage::run& r) const {
 bool pack_rebuilder::takes(const storage::run& r) {
   if (r.is_gap() && r.first_position() < lost_.end() && r.position >= lost_.end())
     long_gaps_.push_back(r);
-  if (r.position < next_ || r.end_position() > lost_.end() || !is_in_time(r)) return false;
+  if (r.position < next_ || r.end_position() > end_ || !is_in_time(r)) return false;
   if (!r.is_gap()) next_ = r.end_position();
   positions_.push_back(r.position);
   std::uint64_t& taken = taken_[r.stream];

@@ -13,10 +13,15 @@ namespace cairn::actors {
 /// Owner: one thread, which waits for the network. Its arguments must outlive it.
 class pack_rebuilder {
 public:
-  /// `missing`: all packs that the bucket lacks.
+  /// `missing`: all packs that the bucket lacks. It takes no row that passes `trusted_end`.
   pack_rebuilder(const history_context& node, const v1::PackRow& lost,
-                 std::span<const pack_row> missing, rewriter& to)
-      : node_(node), lost_(lost), missing_(missing), to_(to), next_(lost.begin()) {}
+                 std::span<const pack_row> missing, std::uint64_t trusted_end, rewriter& to)
+      : node_(node),
+        lost_(lost),
+        missing_(missing),
+        to_(to),
+        end_(std::min(lost.end(), trusted_end)),
+        next_(lost.begin()) {}
 
   /// Takes the runs that the lost pack can have had. Call it in the order of positions. Errors of
   /// live_scan, except not_found: the other cluster may have deleted it after its last catalog.
@@ -37,6 +42,7 @@ private:
   const v1::PackRow& lost_;
   std::span<const pack_row> missing_;
   rewriter& to_;
+  std::uint64_t end_;                             // add() takes no row that passes this position
   std::uint64_t next_;                            // no later run starts below this position
   bool has_forked_ = false;                       // the logs differ within the lost pack
   std::map<std::uint64_t, std::uint64_t> taken_;  // end offsets, by stream id

@@ -561,4 +561,16 @@ TEST_CASE("compactor: a takeover takes no gap from a log that has forked within 
   CHECK(t.copy.status.trouble.find("'kept' before offset 4") != std::string::npos);
 }
 
+TEST_CASE("compactor: a takeover takes no record that the other cluster wrote after a fork") {
+  forked t;
+  t.both([](with_bucket& s) { s.run(30); });
+  static_cast<void>(t.copy.env.random_u64());
+  t.copy.start_keeper();
+  t.copy.put({"ours"});
+  t.original.put({"alien"});  // at the same position and time
+  t.copy.run(30);
+  t.take_over();
+  CHECK(t.copy.status.trouble.find("'kept' before offset 3") != std::string::npos);
+}
+
 }  // namespace cairn::testing::compactor_test
