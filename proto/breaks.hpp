@@ -4,6 +4,8 @@
 #include "proto/cairn/v1/break.pb.h"
 #include "storage/base/jumps.hpp"
 
+#include <fmt/format.h>
+
 namespace cairn::proto {
 
 [[nodiscard]] inline log_jumps jumps_of(const v1::BreaksRow& row) {
@@ -11,6 +13,24 @@ namespace cairn::proto {
   for (int i = 0; i + 1 < row.jumps_size(); i += 2)
     jumps.all.push_back({record_offset(row.jumps(i)), record_offset(row.jumps(i + 1))});
   return jumps;
+}
+
+/// False if workers get all records from this position on under the shown ids.
+[[nodiscard]] inline bool may_show_previous_id(const v1::BreaksRow& row, std::uint64_t position) {
+  if (row.last_id_before() == 0 || row.jumps_size() < 2) return false;
+  const std::uint64_t old_end = row.jumps(row.jumps_size() - 2);
+  return old_end == 0 || position < old_end;  // a restore writes its records after its jump
+}
+
+/// The warning before another break or a move, which forgets the previous ids.
+[[nodiscard]] inline std::string changed_keys_text(const v1::BreaksRow& row,
+                                                   std::string_view subscriptions) {
+  return fmt::format(
+      "these subscriptions may have unfinished records from before an earlier --replace: {}. "
+      "Those get other idempotency keys, so a worker may apply them twice. If the old cluster "
+      "still runs, let it finish them first. Otherwise, let the workers also look up each key "
+      "with a stream id that is lower by {}",
+      subscriptions, row.added() - row.added_before());
 }
 
 }  // namespace cairn::proto

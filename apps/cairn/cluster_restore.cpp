@@ -3,6 +3,7 @@
 #include "apps/cairn/backup_names.hpp"
 #include "net/client/answers.hpp"
 #include "proto/access.hpp"
+#include "proto/breaks.hpp"
 #include "proto/cluster_version.hpp"
 #include "storage/base/checksum.hpp"
 #include "storage/base/jumps.hpp"
@@ -27,6 +28,24 @@ error with_context(const error& why, std::string_view context) {
   return {why.code, fmt::format("{}: {}", context, why.detail)};
 }
 
+/// A backup has no borders, so this may name too many.
+backup::name_set with_previous_ids(const backup::restore_plan& plan) {
+  std::set<std::uint64_t> with_ranges;
+  for (const auto& [id, r] : plan.consumers.ranges) {
+    if (r.stream_id() <= plan.breaks.last_id_before() &&
+        proto::may_show_previous_id(plan.breaks, r.position()))
+      with_ranges.insert(r.subscription());
+  }
+  backup::name_set names;
+  for (const auto& [name, row] : plan.consumers.subscriptions) {
+    const bool is_behind = row.position() < row.match_end();
+    if (with_ranges.contains(row.id()) ||
+        (is_behind && proto::may_show_previous_id(plan.breaks, row.position())))
+      names.insert(name);
+  }
+  return names;
+}
+
 }  // namespace
 
 cluster_restore::cluster_restore(backup_link& link, const backup::cluster_access& cluster,
@@ -44,6 +63,8 @@ cluster_restore::cluster_restore(backup_link& link, const backup::cluster_access
   step_.mutable_restore()->set_last_id(plan.cluster.last_stream_id);
   step_.mutable_restore()->set_keeps_ids(flags.keeps_ids);
   if (!plan.breaks.jumps().empty()) old_end_ = std::max(old_end_, *plan.breaks.jumps().rbegin());
+  if (const backup::name_set names = with_previous_ids(plan); !names.empty())
+    keys_warning_ = proto::changed_keys_text(plan.breaks, some_names(names, std::ssize(names)));
 }
 
 void cluster_restore::take_part(backup::restore_options& options) {
@@ -54,6 +75,7 @@ void cluster_restore::take_part(backup::restore_options& options) {
   options.before_writing = [this, earlier = options.before_writing](const auto& names) {
     if (status done = earlier ? earlier(names) : status(); !done) return done;
     if (!replaces_) return add_revocations();
+    if (!keys_warning_.empty()) warn_(keys_warning_);
     const status broken = add_break();
     return broken ? add_access() : broken;
   };

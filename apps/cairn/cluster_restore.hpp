@@ -52,6 +52,7 @@ private:
   std::uint64_t old_end_ = 0;  // the highest position that the old cluster is known to have had
   v1::SavedCluster found_;     // before the first change
   std::string mark_;
+  std::string keys_warning_;  // empty: no idempotency key changes
   backup::newest_rows saved_;
   std::string preview_;  // the answer to a dry run
 };

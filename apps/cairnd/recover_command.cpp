@@ -17,6 +17,7 @@
 #include "apps/cairnd/node.hpp"
 #include "apps/cairnd/stopped_node.hpp"
 #include "net/explain/settings_text.hpp"
+#include "proto/breaks.hpp"
 #include "storage/base/checksum.hpp"
 #include "storage/base/text.hpp"
 #include "storage/files/posix_env.hpp"
@@ -37,7 +38,19 @@ struct at_risk {
   bool has_packs = false;
   std::vector<std::string> compacted_streams;
   std::vector<std::string> webhooks;  // each with its URL
+  v1::BreaksRow breaks;
+  std::vector<std::string> with_previous_ids;  // subscriptions
 };
+
+bool may_repeat_previous_id(const actors::stream_state& state, const actors::subscription& one) {
+  if (one.is_behind() && proto::may_show_previous_id(state.breaks().head(), one.position()))
+    return true;
+  return std::ranges::any_of(one.ranges().by_time(), [&](const auto& item) {
+    const actors::range& r = *one.ranges().find(item.second);
+    const actors::stream_row* const s = state.find(r.stream);
+    return s != nullptr && r.next < state.breaks().border(*s);
+  });
+}
 
 at_risk find_risks(const actors::stream_state& state) {
   at_risk found;
@@ -48,7 +61,9 @@ at_risk find_risks(const actors::stream_state& state) {
   for (const auto* const s : state.streams()) {
     if (s->settings().compact != 0) found.compacted_streams.push_back(s->name);
   }
+  found.breaks = state.breaks().head();
   for (const auto& [name, one] : state.subscriptions().all()) {
+    if (may_repeat_previous_id(state, *one)) found.with_previous_ids.emplace_back(name);
     if (!one->settings().has_webhook() || one->settings().paused()) continue;
     found.webhooks.push_back(
         fmt::format("{} ({})", name, clean_text(one->settings().webhook().url())));
@@ -301,6 +316,10 @@ void print_fate_of_clients(const remains& found, bool replaces) {
         "- Without --replace, readers with saved offsets or positions may SKIP new records.\n");
   }
   if (found.rules >= proto::k_cluster_version_breaks) print_doubted_places(found);
+  if (found.risks.with_previous_ids.empty()) return;
+  fmt::print(
+      "- WARNING: with --replace, {}.\n",
+      proto::changed_keys_text(found.risks.breaks, first_names(found.risks.with_previous_ids)));
 }
 
 void print_fate_of_old_cluster(const remains& found, bool replaces) {

@@ -111,6 +111,24 @@ class Recovery(BreakCase):
         self.api = self.start()
         self.assertEqual(self.log_from(0)[:4], [0, 1, 2, 3])
 
+    def test_a_second_break_or_a_move_names_the_subscriptions_whose_keys_change(self):
+        self.api = self.cluster()
+        self.api.append("s", 0)
+        old = self.id_of("s")
+        for name in ("finished", "leased", "unread"):
+            Subscription(self.node, name).create(stream="s")
+        self.assertNotIn("idempotency", self.lose(lambda: None, "--replace"))
+        Subscription(self.node, "finished").drain()
+        Subscription(self.node, "leased").one()
+        self.api.append("s", 1)
+        warning = rf": '?leased'?, '?unread'?\. .*idempotency.* lower by {self.id_of('s') - old}"
+        self.cairn("backup", self.target)
+        self.assertRegex(self.lose(lambda: None, "--replace"), warning)
+        self.cluster()
+        for flags in ((), ("--keep-ids",)):
+            said = self.cairn("restore", self.target, "--replace", "--dry-run", *flags).stderr.decode()
+            self.assertRegex(said, warning)
+
     def test_offsets_of_durable_streams(self):
         self.api = self.cluster()
         self.api.call("PUT", "/v1/stream/d", [0])
