@@ -267,6 +267,13 @@ void undo_hint::say(const global_options& global, bool has_removed) const {
     }
     for (const std::string& word : connection_words(global))
       text += ' ' + quoted_for_shell(word);
+    // A merge cannot undo the cluster's retention, or replace the stream 'default'.
+    if (!stream_.empty() && first_partition_of(stream_) != k_default_stream) {
+      text +=
+          text_in(one, "kind") == "delete"
+              ? "\nIf a writer has created the stream again, add --merge."
+              : "\nTo put the records back into the stream itself, use --merge instead of --as.";
+    }
     text += "\nThat time ends sooner if a disk is short of space.";
     return false;
   };

@@ -122,6 +122,12 @@ class Merges(MergeCase):
             self.assertEqual(cursors(self.api, name), {"passed": 1, "ahead": 6})
             self.assertEqual(work.drain(), {name: [2, 3, 6]})
 
+    def test_the_hint_after_a_removal_names_it_where_it_works(self):
+        self.api.append_many({"s": [0, 1], "default": [0, 1]})
+        self.assertIn("--merge", self.said("streams", "trim", "s", "--before", 1))
+        self.assertIn("--merge", self.said("streams", "delete", "s"))
+        self.assertNotIn("--merge", self.said("streams", "trim", "default", "--before", 1))
+
     def test_a_prefix_with_free_and_taken_names(self):
         self.api.append_many({"u/free": [0], "u/taken": [0], "u/back": [0], "u/other": [0]})
         for name in ("u/free", "u/taken", "u/back"):
