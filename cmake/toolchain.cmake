@@ -22,6 +22,15 @@ if(CAIRN_CCACHE)
       CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} CCACHE_NOHASHDIR=1
       CCACHE_SLOPPINESS=pch_defines,time_macros,include_file_mtime,include_file_ctime
       ${CAIRN_CCACHE})
+  if(CMAKE_CXX_COMPILER_ID MATCHES "Clang" AND CMAKE_UNITY_BUILD AND CAIRN_SANITIZE)
+    # clang's precompiled header and its option have the path of the checkout, so ccache must hash neither.
+    # It still sees a change in any of those headers, because the option includes them as text.
+    set(CMAKE_CXX_COMPILE_OPTIONS_USE_PCH
+      -Xclang -include-pch -Xclang <PCH_FILE> -Xclang=-include<PCH_HEADER>)
+    file(CONFIGURE OUTPUT CMakeFiles/cairn_hot_headers.dir/cmake_pch.hxx.pch.sum CONTENT "any")
+    list(INSERT CMAKE_CXX_COMPILER_LAUNCHER 3
+      CCACHE_PCH_EXTSUM=1 CCACHE_IGNOREOPTIONS=-Xclang=-include*)
+  endif()
   set(CMAKE_C_COMPILER_LAUNCHER ${CMAKE_CXX_COMPILER_LAUNCHER})
   add_compile_options(-ffile-prefix-map=${PROJECT_SOURCE_DIR}=.)
   if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
