@@ -84,4 +84,21 @@ private:
   std::future<status> sending_;
 };
 
+/// Commits offsets in unfinished streams. Blocks. Errors of the cluster.
+inline status send_group(const cluster_access& cluster, const v1::SavedKafka::Group& group) {
+  constexpr int k_command_offsets = 500;  // with their texts, about 2 MiB at most
+  for (auto next = group.offsets().begin(); next != group.offsets().end();) {
+    v1::SavedKafka saved;
+    v1::SavedKafka::Group& part = *saved.add_groups();
+    part.set_id(group.id());
+    part.set_protocol_type(group.protocol_type());
+    for (; next != group.offsets().end() && part.offsets_size() < k_command_offsets; ++next)
+      *part.add_offsets() = *next;
+    proto::backup_page page{proto::restore_step::fill};
+    proto::attach(page, saved);
+    if (auto sent = cluster.write(proto::encode_page(page)); !sent) return sent;
+  }
+  return {};
+}
+
 }  // namespace cairn::backup

@@ -314,15 +314,11 @@ private:
     }
   }
 
-  status send_kafka(const v1::SavedKafka& saved) const {
-    proto::backup_page page{restore_step::fill};
-    proto::attach(page, saved);
-    return cluster_.write(proto::encode_page(page));
-  }
-
   /// Sends a command that changes nothing, and that an earlier cluster version refuses.
   status require_kafka(std::string_view why) {
-    const status able = send_kafka({});
+    proto::backup_page page{restore_step::fill};
+    proto::attach(page, v1::SavedKafka());
+    const status able = cluster_.write(proto::encode_page(page));
     takes_kafka_ = able.ok();
     if (able) return {};
     return error{able.code(),
@@ -471,19 +467,15 @@ private:
   }
 
   status add_offsets() {
-    constexpr int k_command_offsets = 500;  // with their texts, about 2 MiB at most
     for (const auto& [id, group] : plan_.kafka.groups) {
-      for (auto next = group.offsets().begin(); next != group.offsets().end();) {
-        v1::SavedKafka saved;
-        v1::SavedKafka::Group& part = *saved.add_groups();
-        part.set_id(id);
-        part.set_protocol_type(group.protocol_type());
-        for (; next != group.offsets().end() && part.offsets_size() < k_command_offsets; ++next) {
-          if (plan_.streams.contains(next->stream_id()))
-            (*part.add_offsets() = *next).set_stream_id(present_[next->stream_id()].id);
-        }
-        if (auto sent = send_kafka(saved); !sent) return sent;
+      v1::SavedKafka::Group own;
+      own.set_id(id);
+      own.set_protocol_type(group.protocol_type());
+      for (const v1::SavedKafka::Offset& one : group.offsets()) {
+        if (plan_.streams.contains(one.stream_id()))
+          (*own.add_offsets() = one).set_stream_id(present_[one.stream_id()].id);
       }
+      if (auto sent = send_group(cluster_, own); !sent) return sent;
     }
     return {};
   }

@@ -65,15 +65,6 @@ std::optional<byte_span> take_nullable(varint_reader& from) {
   return as_byte_span(from.bytes(bits_of(size)));
 }
 
-/// `readable_end`: the end of the memory that `value` lies in.
-proto::value_kind kind_of_value(std::string_view value, const char* readable_end) {
-  const bool may_be = (value.starts_with('{') || value.starts_with('[')) && may_be_json(value);
-  if (may_be &&
-      thread_json_checker().check(value, static_cast<std::size_t>(readable_end - value.data())))
-    return proto::value_kind::json;
-  return is_utf8(value) ? proto::value_kind::text : proto::value_kind::bytes;
-}
-
 refusal check_header(const batch_header& header, std::string_view bytes) {
   const auto bad = [](std::string_view why) {
     return refusal{error_code::invalid_record, std::string(why)};
@@ -217,6 +208,14 @@ void seal_batch(batch_header header, std::string& to, std::size_t start) {
 }
 
 }  // namespace
+
+proto::value_kind kind_of_value(std::string_view value, const char* readable_end) {
+  const bool may_be = (value.starts_with('{') || value.starts_with('[')) && may_be_json(value);
+  if (may_be &&
+      thread_json_checker().check(value, static_cast<std::size_t>(readable_end - value.data())))
+    return proto::value_kind::json;
+  return is_utf8(value) ? proto::value_kind::text : proto::value_kind::bytes;
+}
 
 produced_batch skip_batch(std::string_view bytes) {
   batch_header header;

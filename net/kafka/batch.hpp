@@ -38,6 +38,9 @@ struct produced_batch {
 /// Checks everything. Thread-safe. Memory is bounded by k_batch_bytes_max, whatever the input says.
 [[nodiscard]] produced_batch decode_batch(std::string_view bytes, const batch_rules& rules);
 
+/// JSON, text or bytes. `readable_end` is the end of the memory that `value` lies in. Thread-safe.
+[[nodiscard]] proto::value_kind kind_of_value(std::string_view value, const char* readable_end);
+
 /// Reads only its producer.
 [[nodiscard]] produced_batch skip_batch(std::string_view bytes);
 
