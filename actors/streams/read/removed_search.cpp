@@ -27,6 +27,13 @@ const v1::KeptStream* stream_in(const v1::RemovalRow& row, std::uint64_t id) {
   return found == row.streams().end() ? nullptr : &*found;
 }
 
+/// Null: it has ended. The number 0 stands for one that took nothing, to read a stream as it is.
+removal_table::row_ptr removal_at(const stream_state& state, const removed_place& place) {
+  if (place.removal == 0 && place.end != 0) return std::make_shared<v1::RemovalRow>();
+  const auto row = state.kept().all().find(place.removal);
+  return row == state.kept().all().end() ? nullptr : row->second;
+}
+
 /// A stream as it is now, or was at its deletion.
 struct last_seen {
   stream_view view;
@@ -36,16 +43,17 @@ struct last_seen {
 
 result<last_seen> last_seen_at(const stream_state& state, const removed_place& place,
                                const std::shared_ptr<const run_tables>& tables) {
-  const auto row = state.kept().all().find(place.removal);
-  if (row == state.kept().all().end()) return removal_has_ended();
+  const auto removal = removal_at(state, place);
+  if (!removal) return removal_has_ended();
   if (place.row != 0 && !state.kept().all().contains(place.row)) return removal_has_ended();
   last_seen seen;
-  seen.removal = row->second;
+  seen.removal = removal;
   if (const auto* const s = state.find(place.stream)) {
     seen.view = view_of(state, *s, tables);
     seen.saved = {seen.view.info, s->id, s->durable ? s->durable->last_seq : "", {}};
     return seen;
   }
+  if (place.removal == 0) return error{errc::not_found, "a stream was deleted while it was read"};
   const v1::KeptStream* const last = state.kept().deleted(place.stream);
   if (last == nullptr) return removal_has_ended();
   auto page = proto::decode_page({nullptr, as_byte_span(last->page())});
@@ -112,9 +120,9 @@ public:
       status done = place.end == 0 ? describe(place, query.with_later) : copy(place);
       // Only while the row exists, a search that finds nothing means that there was nothing.
       const bool is_kept = source_.streams.with_state([&](const stream_state& state, const auto&) {
-        const auto row = state.kept().all().find(place.removal);
-        if (row == state.kept().all().end()) return false;
-        marks_.push_back(mark_since(state, *row->second, place.stream));
+        const auto removal = removal_at(state, place);
+        if (!removal) return false;
+        marks_.push_back(mark_since(state, *removal, place.stream));
         if (had_nothing_) marks_.back().compact_to = 0;
         return true;
       });
@@ -288,7 +296,7 @@ private:
     out_.lost = true;  // no file is damaged
     return {errc::corruption,
             fmt::format("offset {} of stream '{}' is no longer stored. If its own retention has "
-                        "just taken it, start again, or undo one partition at a time",
+                        "just taken it, start again, or copy fewer partitions at a time",
                         offset, s.info.name)};
   }
 
