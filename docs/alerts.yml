@@ -171,7 +171,7 @@ groups:
           summary: "The Kafka group {{ $labels.group }} is {{ $value | humanizeDuration }} behind"
           what_to_do: "Start or add consumers, or delete the group if it is unused."
       - alert: CairnCursorLags
-        expr: max without (instance, pod) (cairn_cursor_lag_seconds and on (job, instance) cairn_raft_leads == 1) > 900
+        expr: max without (instance, pod) (cairn_cursor_lag_seconds{cursor!~"kafka:import/.*"} and on (job, instance) cairn_raft_leads == 1) > 900
         for: 15m
         labels: {severity: warning}
         annotations:

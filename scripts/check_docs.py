@@ -16,7 +16,7 @@ from check_tidy import files_of
 
 GUIDE_WORDS_MAX = 1_000
 GUIDES_WORDS_MAX = 23_000
-REFERENCE_WORDS_MAX = 15_000
+REFERENCE_WORDS_MAX = 15_500
 GENERATED = "<!-- Generated"
 NAMED_PAGE = re.compile(r"(?:(?<![\w/])docs|/doc/cairn)/([a-z][\w/-]*\.md)(?:#([\w-]+))?")
 CHECKERS = ("check_docs.py", "check_tidy.py")  # their self-tests name pages that do not exist

@@ -55,7 +55,7 @@ ROOMS = [
     "apps/sim/base/", "apps/sim/model/", "apps/sim/cluster/", "apps/sim/faults/",
     "apps/sim/workloads/streams/", "apps/sim/workloads/subscriptions/", "apps/sim/workloads/kafka/",
     "apps/sim/workloads/keys/", "apps/sim/workloads/", "apps/sim/",
-    "apps/cairn/", "apps/console/", "apps/doctor/",
+    "apps/cairn/", "apps/console/", "apps/doctor/", "apps/move/",
 ]
 
 # The node's interface and net/auth return the service's error type, so it stands with the files in net/.
@@ -85,6 +85,7 @@ LIBRARIES = {
     "spdlog": ["spdlog/"],
     "toml": ["toml++/"],
     "cli11": ["CLI/"],
+    "rdkafka": ["librdkafka/"],
     "libedit": ["histedit.h"],
     "xxhash": ["xxhash.h", "xxh3.h", "xxh_x86dispatch.h"],
     "prometheus": ["prometheus/"],
@@ -95,7 +96,7 @@ LIBRARIES = {
     "posix": ["sys/", "linux/", "netinet/", "arpa/", "net/if", "asm/", "unistd.h", "fcntl.h", "poll.h", "pthread.h",
               "signal.h", "dirent.h", "endian.h", "byteswap.h", "netdb.h", "termios.h", "spawn.h", "dlfcn.h",
               "sched.h", "ftw.h", "glob.h", "pwd.h", "mntent.h", "execinfo.h", "malloc.h", "limits.h", "ifaddrs.h",
-              "langinfo.h",
+              "langinfo.h", "fnmatch.h",
               "stdlib.h", "string.h", "time.h", "errno.h", "stdio.h", "stdint.h", "immintrin.h", "getopt.h"],
 }
 EVERYTHING = list(LIBRARIES)
@@ -124,7 +125,8 @@ ALLOWED = {
     "net/outbound/": ["fmt", "curl", "posix"],
     "net/": ["boost", "openssl", "simdjson", "fmt", "protobuf", "nghttp2", "prometheus", "posix"],
     "apps/sim/": ["fmt"],
-    "apps/": [x for x in EVERYTHING if x not in ("doctest", "rapidcheck", "benchmark")],
+    "apps/move/": ["fmt", "posix", "rdkafka"],
+    "apps/": [x for x in EVERYTHING if x not in ("doctest", "rapidcheck", "benchmark", "rdkafka")],
     "tests/": EVERYTHING,
     "bench/": EVERYTHING,
 }

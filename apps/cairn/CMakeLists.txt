@@ -29,7 +29,7 @@ cairn_library(cli KIND cold
     cairn::history_plan cairn::proto cairn::recorder cairn::sim simdjson::simdjson CLI11::CLI11
   PCH <fmt/format.h> <memory> <string> <vector>)
 
-# apps/console and apps/doctor depend on the library, and add their commands to the program.
+# apps/console, apps/doctor and apps/move depend on the library, and add their commands to the program.
 cairn_executable(cairn KIND cold
   SRCS holdings_report.cpp main.cpp rule_commands.cpp security_commands.cpp token_commands.cpp
   DEPS cairn::cli_base cairn::net_client cairn::net_records cairn::json cairn::sim cairn::replica

@@ -22,6 +22,7 @@ void add_work_command(CLI::App& app, const global_options& global, int& code,
                       std::vector<std::string> words);
 void add_backup_commands(CLI::App& app, const global_options& global, int& code);
 void add_undo_command(CLI::App& app, const global_options& global, int& code);
+void add_kafka_command(CLI::App& app, const global_options& global, int& code);
 void add_log_level_command(CLI::App& app, const global_options& global, int& code);
 void add_doctor_command(CLI::App& app, const global_options& global, int& code);
 void add_ready_command(CLI::App& app, const global_options& global, int& code);

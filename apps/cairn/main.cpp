@@ -231,6 +231,7 @@ void add_all_commands(CLI::App& app, const global_options& global, int& code,
   add_backup_commands(app, global, code);
   add_undo_command(app, global, code);
   add_history_command(app, global, code);
+  add_kafka_command(app, global, code);
   group_as("Back up and recover");
   add_cluster_command(app, global, code);
   add_settings_command(app, global, code);

@@ -25,7 +25,8 @@ struct known_setting {
 /// By name.
 [[nodiscard]] std::span<const known_setting> known_settings();
 
-/// The settings that a topic has of its own, by name. Invariant: all are known and valid.
+/// The settings that a topic has of its own, by name. Invariant: all are known and valid, except
+/// for the progress of an import, which is only carried along.
 class topic_settings {
 public:
   topic_settings() = default;

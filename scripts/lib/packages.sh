@@ -7,7 +7,7 @@ readonly packages_build=(
   libssl-dev libcurl4-openssl-dev libpugixml-dev libzstd-dev zlib1g-dev liblz4-dev libsnappy-dev
   libprotobuf-dev protobuf-compiler libnghttp2-dev
   libfmt-dev libspdlog-dev libcli11-dev libtomlplusplus-dev libsimdjson-dev
-  libxxhash-dev prometheus-cpp-dev libedit-dev
+  libxxhash-dev prometheus-cpp-dev libedit-dev librdkafka-dev
   doctest-dev librapidcheck-dev libbenchmark-dev
 )
 # To run the tests: clients, the loop mount of the full-disk test, network and clock faults.
@@ -18,9 +18,9 @@ readonly packages_test=(
   python3-httpx kcat python3-confluent-kafka python3-kafka python3-lz4 python3-snappy python3-zstandard
   python3-pip python3-pytest python3-setuptools python3-venv python3-wheel
 )
-# For scripts/test --long: the types of the Python client, and the frameworks that it must fit into.
+# For scripts/test --long: the types of the Python client, the frameworks that it must fit into, and bench/move.py.
 readonly packages_long=(
-  mypy python3-django python3-gevent python3-gunicorn python3-pydantic
+  mypy python3-django python3-gevent python3-gunicorn python3-pydantic time
 )
 # For scripts/lint. The other linters come from fetch_linters (linters.sh). mypy needs the types of httpx and pytest.
 readonly packages_lint=(

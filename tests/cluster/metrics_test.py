@@ -247,6 +247,7 @@ class Metrics(Case):
         inputs = {'cairn_raft_leads{instance="n1"}': "1x20", 'cairn_raft_leads{instance="n2"}': "0x20",
                   'cairn_cursor_lag_seconds{instance="n1",cursor="slow",kind="log"}': "901x20",
                   'cairn_cursor_lag_seconds{instance="n1",cursor="burst",kind="log"}': "0x10 901x9",
+                  'cairn_cursor_lag_seconds{instance="n1",cursor="kafka:import/x",kind="stream"}': "901x20",
                   'cairn_cursor_lag_seconds{instance="n2",cursor="fine",kind="stream"}': "901x20"}
         self.check_rules(inputs, 'count by (cursor) (ALERTS{alertname="CairnCursorLags",alertstate="firing"})',
                          "20m", ['{cursor="slow"}'])

@@ -17,7 +17,8 @@ from two_sites import TwoSites
 # These need other tools or machines.
 ELSEWHERE = {"start/install": "tests/package", "start/tutorial": "tests/clients",
              "build/payment": "tests/clients", "build/testing": "tests/clients", "build/disasters": "tests/kafka",
-             "operate/kubernetes": "tests/kubernetes", "operate/proxies": "tests/ui"}
+             "operate/kubernetes": "tests/kubernetes", "operate/proxies": "tests/ui",
+             "runbooks/kafka_move": "tests/kafka"}
 
 
 def code_in(preview):

@@ -5,3 +5,5 @@ cairn_test(cli_tests
   DEPS cairn::backup cairn::cli cairn::net_client cairn::recorder LABELS unit)
 # command_test.cpp runs the program.
 add_dependencies(cli_tests cairn)
+
+cairn_test(move_tests SRCS move_test.cpp DEPS cairn::move LABELS unit)

@@ -1,0 +1,37 @@
+// Finds what an import has to do, and refuses what it must not do. It changes neither cluster.
+#pragma once
+
+#include "apps/move/cairn_topics.hpp"
+#include "apps/move/job.hpp"
+#include "apps/move/kafka/topics.hpp"
+
+namespace cairn::moving {
+
+struct import_plan {
+  kafka_topics source;  ///< those that are new or unfinished
+  cairn_topics copies;
+  backup::name_set finished;  ///< by an earlier import, and not written to in Kafka since
+};
+
+result<kafka_topics> selected_topics(const move_job& job);
+
+/// already_exists: a name is taken; not_found: no topic matches; limit_reached.
+result<import_plan> plan_import(const move_job& job);
+
+/// invalid_argument: a topic is no longer the one that an earlier pass has copied.
+status check_same_source(const move_job& job, const import_plan& plan,
+                         const by_partition<partition_bounds>& source);
+
+/// Warns of skipped settings, retention, hidden groups, and consumers that will get the records.
+status announce_import(const move_job& job, const import_plan& plan);
+
+/// No quota stops an import, but it would stop the producers afterwards.
+void warn_of_full_quotas(const move_job& job, const cairn_topics& copies);
+
+/// Empty: the group is imported.
+[[nodiscard]] std::string_view why_left_out(const std::string& id, const group_state& group);
+
+/// The error for a copy that cannot go on.
+[[nodiscard]] error start_again(const std::string& topic, std::string_view why);
+
+}  // namespace cairn::moving

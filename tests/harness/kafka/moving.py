@@ -1,0 +1,134 @@
+"""The base of the tests of `cairn kafka`. A second Cairn stands in for Kafka."""
+
+import time
+
+from .clients import LIMIT_S, Rdkafka, results
+
+from confluent_kafka import OFFSET_BEGINNING, KafkaError, Producer, TopicPartition
+from confluent_kafka.admin import ConfigResource
+
+from ..case import Case, wait_until
+from ..node import cairn
+from . import wire
+from .batch import Record, batch
+from .brokers import Broker
+from .wire import Connection, Error, one, only
+
+COMPACT = {"cleanup.policy": "compact", "max.compaction.lag.ms": "1000", "min.cleanable.dirty.ratio": "0.0"}
+
+
+def now_ms():
+    return int(time.time() * 1000)
+
+
+class Side:
+    """One of the two clusters, seen only through Kafka's protocol."""
+
+    def __init__(self, case, node):
+        self.case, self.node = case, node
+        self.rd = Rdkafka(case, node.bootstrap, log_level=0)
+        self.wire = case.enterContext(Connection(node.kafka_address))
+
+    def create(self, topic, partitions=1, settings=None):
+        self.case.assertEqual(self.wire.create(topic, partitions, settings), Error.NONE)
+        wait_until(lambda: all(self.wire.offset_at(topic, wire.LATEST, each) == (0, 0) for each in range(partitions)),
+                   LIMIT_S, topic)
+
+    def delete(self, topic):
+        self.wire.call(wire.DELETE_TOPICS, names=[topic])
+        wait_until(lambda: self.wire.describe(topic).error, LIMIT_S, topic)
+
+    def put(self, topic, *records, partition=0, **options):
+        """A record may be a number, which is its value, or a key and a value."""
+        def whole(record):
+            if isinstance(record, Record):
+                return record
+            key, value = record if isinstance(record, tuple) else (None, b"%d" % record)
+            return Record(value, key, time=now_ms())
+        self.case.assertEqual(self.wire.produce(topic, batch(*map(whole, records), **options), partition)[0], 0)
+
+    def begin(self, topic, *numbers):
+        """Returns the producer of an open transaction."""
+        producer = Producer(self.rd.config(transactional_id="test", transaction_timeout_ms=600_000))
+        producer.init_transactions(LIMIT_S)
+        producer.list_topics(topic, timeout=LIMIT_S)
+        producer.begin_transaction()
+        for number in numbers:
+            producer.produce(topic, b"%d" % number, partition=0)
+        self.case.assertEqual(producer.flush(LIMIT_S), 0)
+        return producer
+
+    def trim(self, topic, offset, partition=0):
+        answer = self.wire.call(wire.DELETE_RECORDS, topics=one(topic, partition, offset=offset))
+        self.case.assertEqual(only(answer).error, Error.NONE)
+
+    def commit(self, group, topic, offset, partition=0, text=""):
+        self.wire.call(wire.FIND_COORDINATOR, key=group)
+        wait_until(lambda: self.wire.commit(topic, offset, partition, text, group=group) == Error.NONE, LIMIT_S, group)
+
+    def committed(self, group, topic, partition=0):
+        topics = [{"name": topic, "partitions": [partition]}]
+        found = only(self.wire.call(wire.OFFSET_FETCH, group=group, topics=topics))
+        return found.offset, found.text
+
+    def bounds(self, topic, partition=0):
+        return [self.wire.offset_at(topic, which, partition)[1] for which in (wire.EARLIEST, wire.LATEST)]
+
+    def records(self, topic, partition=0, offset=OFFSET_BEGINNING):
+        consumer = self.rd.consumer(enable_auto_commit=False, enable_partition_eof=True, fetch_wait_max_ms=10,
+                                    auto_offset_reset="error")
+        consumer.assign([TopicPartition(topic, partition, self.bounds(topic, partition)[0] if offset < 0 else offset)])
+        found = []
+        while not (got := consumer.poll(LIMIT_S)).error():
+            found.append(Record(got.value(), got.key(), got.headers(), got.timestamp(), got.offset()))
+        self.case.assertEqual(got.error().code(), KafkaError._PARTITION_EOF)
+        consumer.close()
+        return found
+
+    def numbers(self, topic, partition=0, group=None):
+        """The values, or those that the group has not read."""
+        offset = self.committed(group, topic, partition)[0] if group else OFFSET_BEGINNING
+        self.case.assertNotEqual(offset, -1)
+        return [int(record.value) for record in self.records(topic, partition, offset)]
+
+    def settings(self, topic):
+        (found,) = results(self.rd.admin.describe_configs([ConfigResource("topic", topic)]))
+        return {name: entry.value for name, entry in found.items()}
+
+    def configure(self, topic, settings):
+        results(self.rd.admin.alter_configs([ConfigResource("topic", topic, settings)]))
+        wait_until(lambda: settings.items() <= self.settings(topic).items(), LIMIT_S, "the new settings")
+
+    def wait_gone(self, topic, offset):
+        """Until compaction has removed that record."""
+        wait_until(lambda: offset not in [record.offset for record in self.records(topic)], LIMIT_S, "compaction")
+
+
+class MoveCase(Case):
+    def start_kafka(self):
+        return self.enterContext(Broker(self.dir / "kafka")).start()
+
+    def setUp(self):
+        super().setUp()
+        self.node = self.enterContext(Broker(self.dir / "cairn")).start()
+        self.kafka, self.cairn = Side(self, self.start_kafka()), Side(self, self.node)
+
+    def command(self, *words, code=0):
+        """Returns all that it prints."""
+        done = cairn("-s", self.node.url, *words)
+        printed = (done.stdout + done.stderr).decode()
+        self.assertEqual(done.returncode, code, printed)
+        return printed
+
+    def move_in(self, *flags, code=0):
+        return self.command("kafka", "import", "--from", self.kafka.node.bootstrap, *flags, code=code)
+
+    def move_out(self, *flags, code=0):
+        return self.command("kafka", "export", "--to", self.kafka.node.bootstrap, *flags, code=code)
+
+
+def odd_records():
+    now = now_ms()
+    return [Record(b'{\r\n "a": 1}\n', b"k", ((b"h", b"1"), (b"h", None), (b"", b""), (b"b", b"\xff")), now - 5000),
+            Record(None, b"gone", time=now - 90_000), Record(b"", b"", time=now), Record(None, time=now),
+            Record(b"\0\xff", b"\xfe", time=now + 600_000), Record("grüß".encode(), time=now)]

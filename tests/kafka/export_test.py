@@ -1,0 +1,145 @@
+"""`cairn kafka export`."""
+
+from harness.kafka.moving import COMPACT, MoveCase, odd_records
+
+from harness.case import main
+from harness.kafka.clients import wait_consumed
+from harness.streams import Streams
+
+
+class Export(MoveCase):
+    def begin(self, settings=None):
+        self.kafka.create("t", 1, settings)
+        self.kafka.put("t", (b"a", b"0"), (b"b", b"1"), (b"c", b"2"))
+        self.move_in("--finish")
+
+    def test_a_new_topic_gets_exact_records_and_an_explicit_retention(self):
+        self.cairn.create("t", 3)
+        self.cairn.put("t", *odd_records())
+        self.cairn.put("t", *range(6), partition=1)
+        self.cairn.trim("t", 2, 1)
+        self.cairn.commit("g", "t", 4, 1, "a text")
+        self.cairn.commit("g", "t", 0, 2)
+        for stream in ("plain", "users/ada"):
+            Streams(self.node).append(stream, {"a": 1})
+        self.assertIn("Would copy up to 11 records", self.move_out("--dry-run"))
+        self.assertEqual(self.kafka.wire.describe("t").error, 3)
+        printed = self.move_out("--finish")
+        for line in ("forbids their names: 'users/ada'", "differ in partition 1\n", "retention.ms=-1"):
+            self.assertIn(line, printed)
+        for topic in ("t", "plain"):
+            self.assertEqual(self.kafka.records(topic), self.cairn.records(topic))
+            self.assertEqual(self.kafka.settings(topic)["retention.ms"], "-1")
+        self.assertEqual([self.kafka.committed("g", "t", each) for each in (1, 2)], [(2, "a text"), (0, "")])
+
+    def test_only_new_records_go_back_and_each_group_goes_on_at_its_next_one(self):
+        self.begin()
+        for first in (3, 5):
+            self.cairn.put("t", first)
+            self.cairn.begin("t", 99, 99).abort_transaction()
+            self.cairn.put("t", first + 1)
+            self.assertIn("Copied 2 records", self.move_out())
+            self.kafka.begin("t", 99).abort_transaction()  # as a killed export leaves it
+        groups = {f"at{offset}": offset for offset in range(1, 12)}
+        for group, offset in groups.items():
+            self.cairn.commit(group, "t", offset)
+        self.move_out("--finish")
+        self.assertEqual(self.kafka.numbers("t"), list(range(7)))
+        for group in groups:
+            self.assertEqual(self.kafka.numbers("t", group=group), self.cairn.numbers("t", group=group), group)
+
+        self.kafka.commit("at1", "t", 3)
+        self.cairn.commit("at2", "t", 11)
+        self.assertIn("Copied 0 records", self.move_out("--finish"))
+        self.assertEqual(self.kafka.committed("at1", "t")[0], 3)
+        self.assertEqual(self.kafka.numbers("t", group="at2"), [])
+
+    def test_a_group_keeps_its_place_when_only_cairn_has_compacted(self):
+        self.kafka.create("t")
+        self.cairn.create("t")
+        self.cairn.put("t", *[(key.encode(), b"%d" % i) for i, key in enumerate("xabcccd")])
+        self.cairn.trim("t", 1)
+        self.cairn.commit("g", "t", 2)
+        self.move_out()
+        self.cairn.configure("t", COMPACT)
+        self.cairn.wait_gone("t", 4)
+        self.move_out("--finish")
+        self.assertEqual(self.kafka.numbers("t", group="g"), [2, 3, 4, 5, 6])
+
+    def test_it_refuses_after_others_have_written_until_the_topic_is_deleted(self):
+        self.begin()
+        self.cairn.put("t", 3)
+        self.kafka.put("t", 77)
+        self.assertIn("others have written to it in Kafka, at offset 3", self.move_out(code=1))
+        self.assertEqual(self.kafka.numbers("t"), [0, 1, 2, 77])
+        self.kafka.delete("t")
+        self.move_out()
+        self.kafka.put("t", 77)
+        self.cairn.put("t", 4)
+        self.assertIn("others have written", self.move_out(code=1))
+        self.assertEqual(self.kafka.numbers("t"), [0, 1, 2, 3, 77])
+
+    def test_it_refuses_a_topic_that_has_as_many_other_records(self):
+        self.begin()
+        self.kafka.delete("t")
+        self.kafka.create("t")
+        self.kafka.put("t", 7, 8, 9)
+        self.assertIn("another record at offset 2", self.move_out(code=1))
+
+    def test_it_names_an_undo_as_the_cause_of_its_refusal(self):
+        self.begin()
+        self.cairn.put("t", 3)
+        self.move_out()
+        self.cairn.delete("t")
+        self.command("undo", "t")
+        self.assertIn("restored since the last export", self.move_out(code=1))
+
+    def test_the_finish_waits_for_transactions_and_members(self):
+        self.begin()
+        producer = self.cairn.begin("t", 3)
+        self.cairn.put("t", 4)
+        self.assertIn("Copied 0 records", self.move_out())
+        self.assertIn("open transaction at offset 3", self.move_out("--finish", code=1))
+        producer.commit_transaction()
+        for side in (self.cairn, self.kafka):
+            member = side.rd.member("billing", ["t"])
+            wait_consumed([member], 3)
+            self.assertRegex(self.move_out("--finish", code=1), "group 'billing'.* has members")
+            member.close()
+        self.move_out("--finish")
+        self.assertEqual(self.kafka.numbers("t"), list(range(5)))
+
+    def test_a_purged_tombstone_refuses(self):
+        self.begin({**COMPACT, "delete.retention.ms": "1"})
+        self.cairn.put("t", (b"a", None), (b"d", b"4"))
+        self.cairn.wait_gone("t", 3)
+        self.assertIn("deleted keys would come back", self.move_out(code=1))
+        self.kafka.delete("t")
+        self.move_out()
+        self.assertEqual(self.kafka.numbers("t"), [1, 2, 4])
+
+    def test_a_group_reads_what_only_kafka_still_has(self):
+        self.begin()
+        self.cairn.commit("g", "t", 1)
+        self.cairn.trim("t", 3)
+        self.move_out("--finish")
+        self.assertEqual(self.kafka.numbers("t", group="g"), [1, 2])
+
+    def test_no_group_skips_what_kafka_has_deleted(self):
+        self.begin()
+        self.cairn.commit("g", "t", 1)
+        self.kafka.trim("t", 2)
+        self.assertIn("that a group has not read", self.move_out("--finish", code=1))
+
+    def test_a_refused_record_is_named_and_a_repeat_doubles_nothing(self):
+        self.kafka.create("t", 1, {"max.message.bytes": "2000"})
+        self.cairn.create("t")
+        self.cairn.put("t", 0, (b"k" * 5000, b"1"), 2)
+        self.assertRegex(self.move_out(code=1), "partition 0 from offset 1: raise the topic's max.message.bytes")
+        self.kafka.configure("t", {"max.message.bytes": "9000"})
+        self.move_out()
+        self.assertEqual(self.kafka.numbers("t"), [0, 1, 2])
+
+
+if __name__ == "__main__":
+    main()

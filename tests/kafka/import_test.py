@@ -1,0 +1,248 @@
+"""`cairn kafka import`."""
+
+import threading
+
+from harness.kafka.moving import COMPACT, MoveCase, now_ms, odd_records
+
+from harness.case import main, wait_until
+from harness.cluster import free_ports
+from harness.kafka import wire
+from harness.kafka.batch import GZIP, Record, batch
+from harness.kafka.brokers import Broker, SecureBroker
+from harness.kafka.clients import LIMIT_S, run_kcat, wait_consumed
+from harness.secure import Certs
+from harness.streams import Streams, path
+
+DAY_MS = 86_400_000
+
+
+class ImportCase(MoveCase):
+    def assert_same(self, topic, partitions=1):
+        for each in range(partitions):
+            self.assertEqual(self.cairn.bounds(topic, each), self.kafka.bounds(topic, each))
+            self.assertEqual(self.cairn.records(topic, each), self.kafka.records(topic, each))
+
+    def assert_unfinished(self, topic):
+        self.assertEqual(self.cairn.wire.produce(topic, batch(Record(b"x", b"k")))[0], 6)
+
+    def streams(self):
+        return [each["stream"] for each in Streams(self.node).get("/v1/streams")["streams"]]
+
+    def begin(self, settings=None):
+        self.kafka.create("t", 1, settings)
+        self.kafka.put("t", (b"a", b"0"), (b"b", b"1"), (b"c", b"2"))
+        self.move_in()
+
+
+class Copies(ImportCase):
+    def test_records_offsets_settings_and_groups_arrive_over_two_passes(self):
+        self.kafka.create("t", 4, {"retention.ms": str(30 * DAY_MS), "segment.jitter.ms": "7"})
+        self.kafka.create("_schemas", 1, {"cleanup.policy": "compact"})
+        self.kafka.create("__hidden")
+        self.kafka.create("stamped", 1, {"message.timestamp.type": "LogAppendTime"})
+        self.kafka.put("t", *odd_records())
+        self.kafka.put("_schemas", (b"k", b"v"))
+        for partition, first in ((1, 4), (2, 10)):
+            self.kafka.put("t", *range(10), partition=partition)
+            self.kafka.trim("t", first, partition)
+            self.kafka.put("stamped", partition)
+        self.kafka.commit("my group", "t", 5, 1, "a text")
+        self.kafka.commit("my group", "t", 99, 3)
+        self.kafka.commit("elsewhere", "__hidden", 0)
+
+        plan = self.move_in("--dry-run")
+        for line in ("'t': 4 partitions, up to 12 new", "'my group': 2 offsets", "'elsewhere' is left out", "ACLs"):
+            self.assertIn(line, plan)
+        self.assertEqual(self.streams(), ["default"])
+        self.assertIn("Copied 15 records", self.move_in())
+        self.assert_unfinished("t")
+        self.kafka.put("t", 10, partition=1)
+        self.kafka.trim("t", 5, 1)
+        self.assertIn("Copied 1 record ", self.move_in("--finish"))
+
+        self.assertEqual(self.streams(), ["default", "kafka:_schemas", "stamped", "t", "t~1", "t~2", "t~3"])
+        for topic, partitions in (("t", 4), ("_schemas", 1), ("stamped", 1)):
+            self.assert_same(topic, partitions)
+            old, new = self.kafka.settings(topic), self.cairn.settings(topic)
+            for name in ("retention.ms", "cleanup.policy", "max.message.bytes", "segment.jitter.ms"):
+                self.assertEqual(new[name], old[name])
+        api = Streams(self.node)
+        self.assertEqual(api.get(path("t~3"))["settings"]["retention_ms"], 30 * DAY_MS)
+        self.assertTrue(api.get(path("kafka:_schemas"))["settings"]["compact"])
+        self.assertEqual(len(api.get(path("t", "/records?where=value.a=1"))["records"]), 1)
+        self.assertEqual([self.cairn.committed("my group", "t", each) for each in (1, 3)], [(5, "a text"), (99, "")])
+        self.assertEqual(self.cairn.wire.produce("t", batch(b"new"), 2), (0, 10))
+
+        self.assertIn("'t': already finished", self.move_in("--finish"))
+        self.kafka.commit("my group", "t", 6, 1)
+        self.assertIn("'my group' has committed new offsets", self.move_in("--finish", code=1))
+        self.kafka.put("t", 11, partition=1)
+        self.assertIn("partition 1 has grown by offsets 11 to 11", self.move_in("--finish", code=1))
+
+    def test_aborted_records_become_gaps_and_an_open_transaction_refuses_the_finish(self):
+        self.kafka.create("t")
+        self.kafka.begin("t", *range(5000)).abort_transaction()
+        self.kafka.begin("t", 1, 2).commit_transaction()
+        self.kafka.begin("t", *range(100)).abort_transaction()
+        producer = self.kafka.begin("t", 9)
+        self.kafka.put("t", 3)
+        self.assertIn("Copied 2 records", self.move_in())
+        self.assertIn("'t' partition 0 has an open transaction", self.move_in("--finish", code=1))
+        producer.abort_transaction()
+        self.kafka.begin("t", 9).abort_transaction()
+        self.move_in("--finish")
+        self.assertEqual(self.cairn.numbers("t"), [1, 2, 3])
+        self.assert_same("t")
+
+    def test_a_compacted_topic_keeps_its_gaps_and_survives_a_restore(self):
+        self.kafka.create("t", 1, {**COMPACT, "delete.retention.ms": "1"})
+        self.kafka.put("t", (b"a", b"0"), (b"b", b"1"), *[(b"a", b"%d" % i) for i in range(3000)])
+        self.kafka.wait_gone("t", 0)
+        self.move_in("--finish")
+        self.assert_same("t")
+        self.command("backup", self.dir / "backup")
+        self.cairn.delete("t")
+        self.command("restore", self.dir / "backup")
+        self.assert_same("t")
+
+    def test_what_retention_takes_between_passes_becomes_a_gap(self):
+        self.begin()
+        self.kafka.put("t", *range(3, 8))
+        self.kafka.trim("t", 6)
+        self.assertIn("removed offsets 3 to 5", self.move_in())
+        self.assertIn("records that Kafka no longer has", self.move_in("--finish"))
+        self.assertEqual([(each.offset, int(each.value)) for each in self.cairn.records("t")],
+                         [(i, i) for i in (0, 1, 2, 6, 7)])
+
+    def test_the_size_limit_fits_a_record_of_an_earlier_pass(self):
+        self.kafka.create("t")
+        self.kafka.put("t", (None, b"x" * 50_000), attributes=GZIP)
+        self.kafka.configure("t", {"max.message.bytes": "2000"})
+        self.assertIn("raised max.message.bytes to 65536", self.move_in())
+        self.command("quotas", "set", "t", "10KiB")
+        self.assertIn("a quota is used up", self.move_in("--finish"))
+        self.assertEqual(self.cairn.settings("t")["max.message.bytes"], "65536")
+
+    def test_retention_and_subscriptions_are_named(self):
+        self.kafka.create("t", 1, {"retention.ms": str(7 * DAY_MS)})
+        self.kafka.put("t", Record(b"0", time=now_ms() - 8 * DAY_MS), 1)
+        self.command("settings", "set", "retention_bytes", "10GiB", "--yes")
+        Streams(self.node).call("PUT", "/v1/subscriptions/mailer", {"prefix": ""}, status=201)
+        self.assertRegex(self.move_in("--dry-run"), r"retention_bytes.*'t'\n.*retention\.ms.*'t'\n.*'mailer'")
+        self.move_in()
+        self.assertEqual(Streams(self.node).values("t"), ["0", "1"])
+
+
+class Refusals(ImportCase):
+    def test_the_finish_names_members_and_writers(self):
+        self.begin()
+        member = self.kafka.rd.member("billing", ["t"], enable_auto_commit=False)
+        wait_consumed([member], 3)
+        self.assertIn("group 'billing' has members", self.move_in("--finish", code=1))
+        member.close()
+        stop = threading.Event()
+
+        def write():
+            while not stop.wait(0.01):
+                self.kafka.put("t", 7)
+        writer = threading.Thread(target=write)
+        writer.start()
+        try:
+            self.assertIn("'t' partition 0 has grown", self.move_in("--finish", code=1))
+        finally:
+            stop.set()
+            writer.join()
+        self.assert_unfinished("t")
+        self.move_in("--finish")
+        self.assert_same("t")
+
+    def test_a_changed_source_must_start_again(self):
+        self.begin()
+        self.kafka.delete("t")
+        self.kafka.create("t")
+        self.assertIn("recreated", self.move_in(code=1))
+        self.kafka.put("t", *range(5))
+        self.assertIn("differs from its copy at offset 2", self.move_in(code=1))
+        self.kafka.wire.call(wire.CREATE_PARTITIONS, topics=[{"name": "t", "count": 2}])
+        wait_until(lambda: self.kafka.bounds("t", 1) == [0, 0], LIMIT_S, "the new partition")
+        self.assertRegex(self.move_in(code=1), "(?s)now has 2 partitions.*cairn streams delete t")
+        self.command("streams", "delete", "t", "--yes")
+        self.move_in("--finish")
+        self.assert_same("t", 2)
+
+    def test_compaction_of_the_last_copied_record_hides_no_recreated_source(self):
+        self.begin(COMPACT)
+        self.kafka.put("t", (b"c", b"3"))
+        self.kafka.wait_gone("t", 2)
+        self.move_in("--dry-run")
+        self.kafka.delete("t")
+        self.kafka.create("t", 1, COMPACT)
+        self.kafka.put("t", (b"x", b"0"), *[(b"y", b"1")] * 3)
+        self.kafka.wait_gone("t", 2)
+        self.assertIn("recreated", self.move_in(code=1))
+
+    def test_a_tombstone_that_may_have_vanished_refuses_every_later_pass(self):
+        self.begin({**COMPACT, "delete.retention.ms": "1"})
+        self.kafka.create("u", 1, {**COMPACT, "delete.retention.ms": "1"})
+        for topic in ("t", "u"):
+            self.kafka.put(topic, (b"d", b"3"))
+        self.move_in()
+        self.kafka.put("u", (b"e", b"4"))
+        self.kafka.put("t", (b"a", None), (b"e", b"5"))
+        self.kafka.wait_gone("t", 4)
+        self.assertIn("delete.retention.ms", self.move_in(code=1))
+        self.kafka.configure("t", COMPACT)
+        self.assertIn("delete.retention.ms", self.move_in("--finish", code=1))
+        self.assert_unfinished("t")
+        self.move_in("--topic", "u", "--finish")
+
+    def test_a_record_that_cannot_be_copied_exactly_is_never_skipped(self):
+        self.begin()
+        self.kafka.put("t", Record(b"3", headers=((b"a", b""), (b"a\0b", b"")), time=now_ms()), 4)
+        for flags in ([], ["--finish"]):
+            self.assertIn("topic 't' partition 0 at offset 3", self.move_in(*flags, code=1))
+
+    def test_bad_input_changes_nothing(self):
+        self.assertIn("no topic", self.move_in(code=1))
+        for topic in ("a", "t"):
+            self.kafka.create(topic)
+        self.assertIn("matches 'typo*'", self.move_in("--topic", "a", "--topic", "typo*", code=1))
+        self.assertIn("this cluster", self.command("kafka", "import", "--from", self.node.bootstrap, code=1))
+        closed = f"127.0.0.1:{free_ports('127.0.0.1', 1)[0]}"
+        self.assertIn("refused", self.command("--timeout", 6, "kafka", "import", "--from", closed, code=1))
+        config = self.dir / "config"
+        for name in ("isolation.level", "auto.offset.reset", "group.id", "no.such", "security.protocol"):
+            config.write_text(f"{name}=hunter2\n")
+            printed = self.move_in("--config", config, code=2)
+            self.assertIn(name, printed)
+            self.assertNotIn("hunter2", printed)
+        self.cairn.create("t")
+        self.assertIn("'t' already exists", self.move_in(code=1))
+        self.assertEqual(self.streams(), ["default", "t"])
+
+        self.move_in("--topic", "a")
+        other = self.enterContext(Broker(self.dir / "other")).start()
+        Streams(other).append("a", 1)
+        self.assertIn("another source", self.command("kafka", "import", "--from", other.bootstrap, code=1))
+
+    def test_a_login_works_from_a_file_of_windows_and_a_wrong_one_is_named(self):
+        certs = Certs(self.dir / "certs")
+        certs.add_to_policy("p, ada, t, append", "p, ada, t, read")
+        source = self.enterContext(SecureBroker(certs)).start()
+        config = self.dir / "config"
+        login = (f"security.protocol=SASL_SSL\nssl.ca.location={certs.dir}/ca.crt\nsasl.mechanism=PLAIN\n"
+                 "sasl.username=any\nsasl.password=")
+        words = ("kafka", "import", "--from", source.bootstrap, "--config", config, "--finish")
+        config.write_text(login + "hunter2\n")
+        printed = self.command(*words, code=1)
+        self.assertIn("authentication", printed)
+        self.assertNotIn("hunter2", printed)
+        config.write_text(login + certs.token("ada") + "\n")
+        self.assertEqual(run_kcat(source.bootstrap, "-F", config, "-P", "-t", "t", data=b"7\n").returncode, 0)
+        config.write_text(config.read_text(), encoding="utf-16", newline="\r\n")
+        self.assertIn("may not see all groups", self.command(*words))
+        self.assertEqual(self.cairn.numbers("t"), [7])
+
+
+if __name__ == "__main__":
+    main()
