@@ -7,7 +7,7 @@ from harness.backups import BackupCase, fill, wait_cleaned
 from harness.case import main, wait_until
 from harness.cluster import Cluster
 from harness.http import EventStream
-from harness.node import cairn, recover
+from harness.node import STEADY_LEADER, cairn, recover
 from harness.streams import Streams, path
 from harness.subscriptions import Subscription
 from harness.uploads import SMALL, DirectoryTarget, store, wait_moved
@@ -174,7 +174,7 @@ class Recovery(BreakCase):
         self.assertEqual(self.read("s", 0, new)["stream_id"], self.id_of("s"))
 
     def test_the_uncommitted_records_of_a_leader_are_kept_beyond_the_border(self):
-        with Cluster(self.dir) as cluster:
+        with Cluster(self.dir, 3, STEADY_LEADER) as cluster:
             cluster.start()
             survivor, others = cluster.wait_leader(), cluster.followers()
             self.api = Streams(survivor)
