@@ -83,6 +83,8 @@ class Recovery(BreakCase):
         self.api.append_many({"s": [0, 1]})
         self.api.call("PUT", "/v1/log/cursors/c", {"position": 1}, 200)
         work = Subscription(self.node).create(stream="s")
+        # The leader's count of its lag takes a position.
+        wait_until(lambda: self.api.get(work.path)["lag_records"] == 2, 60, "the lag is counted")
         old, kept = self.id_of("s"), self.end()
         self.lose(lambda: self.api.append_many({"s": ["lost"] * 3}), "--replace")
         self.assertGreater(self.end(), kept + FAR)
