@@ -2,7 +2,7 @@
 
 from harness.kafka.moving import COMPACT, MoveCase, odd_records
 
-from harness.case import main
+from harness.case import long, main
 from harness.kafka.clients import wait_consumed
 from harness.streams import Streams
 
@@ -130,6 +130,15 @@ class Export(MoveCase):
         self.cairn.commit("g", "t", 1)
         self.kafka.trim("t", 2)
         self.assertIn("that a group has not read", self.move_out("--finish", code=1))
+
+    @long
+    def test_more_partitions_than_one_transaction_takes(self):
+        self.cairn.create("t", 2500)
+        self.cairn.rd.produce("t", [{"value": b"%d" % each, "partition": each} for each in range(2500)])
+        self.assertIn("Copied 2,500 records", self.move_out())
+        self.assertIn("Copied 0 records", self.move_out("--finish"))
+        for each in (0, 999, 1000, 2499):
+            self.assertEqual(self.kafka.numbers("t", each), [each])
 
     def test_a_refused_record_is_named_and_a_repeat_doubles_nothing(self):
         self.kafka.create("t", 1, {"max.message.bytes": "2000"})

@@ -134,24 +134,28 @@ class Copies(ImportCase):
 
 
 class Refusals(ImportCase):
-    def test_the_finish_names_members_and_writers(self):
+    def finish_during(self, step):
+        stop = threading.Event()
+
+        def repeat():
+            while not stop.wait(0.02):
+                step()
+        client = threading.Thread(target=repeat)
+        client.start()
+        try:
+            return self.move_in("--finish", code=1)
+        finally:
+            stop.set()
+            client.join()
+
+    def test_the_finish_names_members_writers_and_new_topics(self):
         self.begin()
         member = self.kafka.rd.member("billing", ["t"], enable_auto_commit=False)
         wait_consumed([member], 3)
         self.assertIn("group 'billing' has members", self.move_in("--finish", code=1))
         member.close()
-        stop = threading.Event()
-
-        def write():
-            while not stop.wait(0.01):
-                self.kafka.put("t", 7)
-        writer = threading.Thread(target=write)
-        writer.start()
-        try:
-            self.assertIn("'t' partition 0 has grown", self.move_in("--finish", code=1))
-        finally:
-            stop.set()
-            writer.join()
+        self.assertIn("'t' partition 0 has grown", self.finish_during(lambda: self.kafka.put("t", 7)))
+        self.assertIn("topics or partitions have changed", self.finish_during(lambda: self.kafka.create(str(now_ms()))))
         self.assert_unfinished("t")
         self.move_in("--finish")
         self.assert_same("t")
