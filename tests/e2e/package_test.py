@@ -73,7 +73,7 @@ class Package(WithTools):
         self.assertIn("libssl3", depends)
         # Debian 13 provides these too. Before you add a name, run scripts/test --package.
         self.assertLessEqual(depends, {"passwd", "libc6", "libgcc-s1", "libstdc++6", "libssl3", "libcurl4",
-                                       "libnghttp2-14", "libzstd1", "zlib1g"})
+                                       "libnghttp2-14", "libsasl2-2", "libzstd1", "zlib1g"})
         for line in self.tool("dpkg-deb", "--contents", package).splitlines():
             self.assertRegex(line, r"^.rw.r-.r-. root/root .* \./(usr|etc|lib)/")
         self.assertTrue((root / "usr/share/bash-completion/completions/cairn").exists())
