@@ -220,6 +220,12 @@ private:
   }
 
   status note_loss(std::size_t i, const offset_range& lost) {
+    // align_starts() cannot trim this stream.
+    if (lost.partition == partition_id{std::string(k_default_stream), 0} &&
+        parts_[i].topic->settings.stream.compact != 0 && parts_[i].place.time_ms != 0)
+      return start_again(lost.partition.topic,
+                         "Kafka has removed records of topic 'default' before they were copied, so "
+                         "deleted keys could come back.");
     job_.report.warn(
         fmt::format("{}: Kafka has removed offsets {} to {} before they were copied; "
                     "they become a gap",

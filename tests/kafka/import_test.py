@@ -206,6 +206,21 @@ class Refusals(ImportCase):
         for flags in ([], ["--finish"]):
             self.assertIn("topic 't' partition 0 at offset 3", self.move_in(*flags, code=1))
 
+    def test_the_metadata_of_an_offset_is_never_cut_short(self):
+        self.begin()
+        self.kafka.commit("g", "t", 1, text="a\0b")
+        self.assertRegex(self.move_in("--finish", code=1), "group 'g'.* has a NUL")
+        self.assert_unfinished("t")
+
+    def test_no_deleted_key_returns_in_the_stream_that_cannot_be_trimmed(self):
+        self.kafka.configure("default", {"cleanup.policy": "compact,delete"})
+        self.kafka.put("default", (b"a", b"0"))
+        self.move_in()
+        self.kafka.put("default", (b"a", None), (b"b", b"2"))
+        self.kafka.trim("default", 2)
+        for _ in range(2):
+            self.assertIn("deleted keys could come back", self.move_in("--finish", code=1))
+
     def test_bad_input_changes_nothing(self):
         self.assertIn("no topic", self.move_in(code=1))
         for topic in ("a", "t"):

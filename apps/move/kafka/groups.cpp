@@ -24,6 +24,10 @@ kafka_reply take_offsets(std::span<const rd_kafka_group_result_t*> groups,
       // librdkafka keeps a text only up to its first NUL, but reports its whole size.
       if (const auto* const text = static_cast<const char*>(item.metadata))
         into[id].text.assign(text, ::strnlen(text, item.metadata_size));
+      if (into[id].text.size() != item.metadata_size)
+        return {
+            RD_KAFKA_RESP_ERR__BAD_MSG,
+            fmt::format("the metadata for {} has a NUL; commit that offset without it", id.text())};
     }
   }
   return {};
