@@ -44,6 +44,13 @@ void check_seeds(std::uint64_t seeds, const std::string& changes, counter_names 
 
 }  // namespace
 
+TEST_CASE("cluster: a lone client finds the only member among many nodes") {
+  check_seeds(4,
+              "calm,nodes=7,voters=1,clients=1,read_percent=90,linearizable_percent=100,"
+              "leader_percent=0,client_timeout_ms=5000,fault_ms=500",
+              {{"appends", "ok"}});
+}
+
 TEST_CASE("cluster: all invariants hold for every seed") {
   check_seeds(seed_count(), "",
               {{"appends", "ok"},

@@ -47,7 +47,9 @@ void stream_clients::call_soon(std::uint64_t number) {
 void stream_clients::call(std::uint64_t number) {
   node& n = chance(opt::leader_percent) ? leader_or_any()
                                         : cluster_.nodes[random_.below(cluster_.nodes.size())];
-  if (!n.up()) return call_soon(number);
+  // A call to a stranger takes its whole timeout, so such calls could use up the time to settle.
+  const bool is_stranger = !n.has_joined || n.is_removed;
+  if (!n.up() || (is_stranger && !cluster_.has_faults())) return call_soon(number);
   const request_id id = cluster_.next_id();
   clients_[number].is_calling = true;
   open_call& open =
