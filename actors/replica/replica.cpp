@@ -111,7 +111,7 @@ replica_effects replica::take() {
   gather_outcomes();
   wake_waiting();
   commit_notices_.filter(out_.messages, now_.monotonic_ns);
-  standby_batches_.filter(out_.messages, now_.monotonic_ns);
+  standby_batches_.filter(out_.messages, core_.term(), core_.commit_index(), now_.monotonic_ns);
   out_.take_at_ns = standby_batches_.due_ns(commit_notices_.due_ns());
   lags_.committed(core_.commit_index(), now_.monotonic_ns);
   out_.range = range();

@@ -13,19 +13,45 @@ void standby_batches::set_standbys(const raft::node_set& nodes) {
     one.is_last = !raft::holds(nodes, node);
 }
 
-void standby_batches::filter(std::vector<raft::message>& messages, std::uint64_t now_ns) {
+void standby_batches::batch::add(const raft::message& m) {
+  const auto* const append = std::get_if<raft::append_request>(&m.body);
+  if (append == nullptr) {
+    held.push_back(m);
+    if (!std::holds_alternative<raft::commit_notice>(m.body)) due_ns = 0;
+    return;
+  }
+  // While nothing commits, Raft repeats its empty probe with each heartbeat.
+  if (append->entries.empty() && !uncommitted.empty() &&
+      std::get<raft::append_request>(uncommitted.back().body).entries.empty())
+    uncommitted.pop_back();
+  uncommitted.push_back(m);
+}
+
+void standby_batches::batch::admit_committed(term_id term, log_index commit) {
+  for (; !uncommitted.empty(); uncommitted.pop_front()) {
+    raft::message& m = uncommitted.front();
+    if (m.term != term) continue;  // `commit` may count other entries
+    auto& append = std::get<raft::append_request>(m.body);
+    // A commit may need the node once it is no standby.
+    if (!is_last && append.prev.index.plus(append.entries.size()) > commit) return;
+    CAIRN_CHECK(append.commit <= commit, "the commit index has fallen to {}", commit.value());
+    append.commit = commit;
+    for (const raft::entry& e : append.entries)
+      bytes += e.size_bytes();
+    held.push_back(std::move(m));
+  }
+}
+
+void standby_batches::filter(std::vector<raft::message>& messages, term_id term, log_index commit,
+                             std::uint64_t now_ns) {
   for (auto& [node, one] : batches_) {
-    bool is_due = one.is_last || now_ns >= one.due_ns || now_ns < one.awaited_until_ns;
+    one.admit_committed(term, commit);
     for (const raft::message& m : messages) {
       if (m.to != node) continue;
-      one.held.push_back(m);
-      if (const auto* const append = std::get_if<raft::append_request>(&m.body)) {
-        for (const raft::entry& e : append->entries)
-          one.bytes += e.size_bytes();
-      } else if (!std::holds_alternative<raft::commit_notice>(m.body)) {
-        is_due = true;
-      }
+      one.add(m);
+      one.admit_committed(term, commit);
     }
+    const bool is_due = one.is_last || now_ns >= one.due_ns || now_ns < one.awaited_until_ns;
     std::erase_if(messages, [to = node](const raft::message& m) { return m.to == to; });
     if (one.held.empty() || (!is_due && one.bytes < k_full_bytes)) continue;
     std::ranges::move(one.held, std::back_inserter(messages));

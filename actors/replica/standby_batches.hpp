@@ -1,40 +1,50 @@
 // Sends a busy leader's entries to its standbys in batches. No commit waits for a standby, so a
 // message for each entry would only cost the leader time, and the standby a sync.
+//
+// It sends only committed entries. A standby cannot know whether a later leader has replaced any
+// others, so a recovery would have to doubt them: see has_doubtful_tail().
 #pragma once
 
 #include "actors/raft/messages.hpp"
 #include "storage/base/units.hpp"
 
+#include <deque>
 #include <map>
 #include <optional>
 #include <vector>
 
 namespace cairn::actors {
 
-/// Only delays messages, and keeps their order. So to Raft it looks like a network. Pure; one
-/// thread.
+/// To Raft it looks like a network that delays messages and drops a few, except that it brings the
+/// commit index of an append up to date. Pure; one thread.
 class standby_batches {
 public:
-  /// The time between two batches, and so the longest delay.
+  /// The time between two batches, and so the longest delay after a commit.
   static constexpr std::uint64_t k_pause_ns = 20'000'000;
   /// A batch of this size goes at once.
   static constexpr std::uint64_t k_full_bytes = 256 * k_kib_bytes;
 
   void set_standbys(const raft::node_set& nodes);
-  /// Takes the messages to hold out of `messages`, and adds those that are due.
-  void filter(std::vector<raft::message>& messages, std::uint64_t now_ns);
-  /// Clients of `node` wait for commits, so nothing is held for a moment.
+  /// Takes the messages to hold out of `messages`, and adds those that are due. `term` and
+  /// `commit` are this node's.
+  void filter(std::vector<raft::message>& messages, term_id term, log_index commit,
+              std::uint64_t now_ns);
+  /// Clients of `node` wait for commits, so there is no pause for a moment.
   void awaited_by(raft::node_id node, std::uint64_t now_ns);
   /// When to call filter() again: no later than `other_ns`.
   [[nodiscard]] std::optional<std::uint64_t> due_ns(std::optional<std::uint64_t> other_ns) const;
 
 private:
   struct batch {
-    std::vector<raft::message> held;
-    std::uint64_t bytes = 0;
+    std::deque<raft::message> uncommitted;  // appends; Raft's window for the peer limits them
+    std::vector<raft::message> held;        // until the pause ends
+    std::uint64_t bytes = 0;                // of `held`
     std::uint64_t due_ns = 0;
     std::uint64_t awaited_until_ns = 0;
     bool is_last = false;  // the node is no longer a standby
+
+    void add(const raft::message& m);
+    void admit_committed(term_id term, log_index commit);
   };
 
   std::map<raft::node_id, batch> batches_;

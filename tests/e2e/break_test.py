@@ -196,6 +196,25 @@ class Recovery(BreakCase):
                                     resume_position=committed)
             self.assertEqual(self.log_from(committed), [2])
 
+    def test_a_standby_has_no_record_that_another_leader_could_replace(self):
+        with Cluster(self.dir, 2, STEADY_LEADER) as cluster:
+            cluster.start()
+            leader, (follower,) = cluster.wait_leader(), cluster.followers()
+            standby = cluster.make()
+            standby.args = [*standby.args, "--standby"]
+            self.api = Streams(standby.start())
+            self.api.append_many({"s": [0, 1]})
+            old = self.id_of("s")
+            follower.pause()
+            self.assertGreaterEqual(Streams(leader).call("POST", path("s", "/records"), 2).status, 500)
+            for node in (leader, follower, standby):
+                node.kill()
+            self.assertNotIn("revert these", recover(standby, "--replace"))
+            self.api = Streams(standby.start())
+            self.assertEqual(self.api.values("s"), [0, 1])
+            self.read("s", 2, old)
+            self.assert_rolled_back(self.read("s", 3, old, 410), resume_offset=2)
+
     def test_a_new_member_gets_the_break(self):
         with Cluster(self.dir, 2) as cluster:
             cluster.start()

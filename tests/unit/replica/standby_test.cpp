@@ -17,7 +17,7 @@ TEST_CASE("standby batches: only a standby's entries wait, and all arrive in the
   std::uint64_t number = 0;
   const auto send = [&](raft::node_id to, auto body) {
     std::vector<raft::message> out{{raft::node_id(1), to, term_id(++number), std::move(body)}};
-    batches.filter(out, now_ns);
+    batches.filter(out, term_id(number), log_index(1), now_ns);
     std::string passed;
     for (const raft::message& m : out)
       passed += std::to_string(m.term.value());
@@ -51,6 +51,37 @@ TEST_CASE("standby batches: only a standby's entries wait, and all arrive in the
     CHECK(send(k_far, raft::append_request{}) == "6");
   }
   CHECK_FALSE(batches.due_ns({}).has_value());
+}
+
+TEST_CASE("standby batches: an entry waits for its commit, and then says that it is committed") {
+  standby_batches batches;
+  batches.set_standbys({k_far});
+  std::uint64_t now_ns = 0;
+  const auto pass = [&](std::uint64_t term, std::uint64_t commit, auto... bodies) {
+    std::vector<raft::message> out{
+        raft::message{raft::node_id(1), k_far, term_id(term), bodies}...};
+    batches.filter(out, term_id(term), log_index(commit), now_ns += k_second_ns);
+    return out;
+  };
+  const raft::append_request sixth{{log_index(5), term_id(1)}, {raft::entry{}}, log_index(5)};
+  CHECK(pass(1, 5, sixth).empty());
+  CHECK_FALSE(batches.due_ns({}).has_value());
+  CHECK(pass(1, 5, raft::heartbeat_request{}).size() == 1);
+  SUBCASE("it is committed") {
+    CHECK(std::get<raft::append_request>(pass(1, 6).at(0).body).commit == log_index(6));
+  }
+  SUBCASE("another leader commits that index") {
+    CHECK(pass(2, 6).empty());
+  }
+  SUBCASE("probes do not pile up") {
+    const raft::append_request probe{{log_index(6), term_id(1)}, {}, log_index(5)};
+    CHECK(pass(1, 5, probe, probe, probe).empty());
+    CHECK(pass(1, 6).size() == 2);
+  }
+  SUBCASE("the node loses the flag") {
+    batches.set_standbys({});
+    CHECK(std::get<raft::append_request>(pass(1, 5).at(0).body).commit == log_index(5));
+  }
 }
 
 TEST_CASE("lag meter: idle time is no lag, and a new leader does not start from zero") {
