@@ -1,35 +1,24 @@
 #include "actors/replica/survivor.hpp"
 
-#include "actors/replica/promotion.hpp"
+#include "actors/raft/quorum.hpp"
 #include "actors/streams/live/stream_holes.hpp"
 #include "actors/streams/stream_store.hpp"
 
 #include <fmt/format.h>
 
 namespace cairn::actors {
-namespace {
 
-/// `follows`: the leader of this node's term is another node, and has the whole tail too.
-tail_trust trust_under(const raft::configuration& members, raft::node_id self, bool follows) {
-  const std::size_t holders = (raft::holds(members.voters, self) ? 1U : 0U) + (follows ? 1U : 0U);
-  if (!members.joint() && 2 * holders >= members.voters.size()) return tail_trust::sure;
-  // A standby hears of a commit only with its next batch. A doubt would give its last records other
-  // idempotency keys in nearly every failover of a busy cluster.
-  return follows && raft::holds(standbys_of(members), self) ? tail_trust::assumed
-                                                            : tail_trust::doubted;
-}
-
-}  // namespace
-
-tail_trust trust_in_tail(const raft::boot_state& boot, raft::node_id self) {
-  if (boot.last <= std::max(boot.committed, boot.start.index)) return tail_trust::sure;
-  const bool follows = boot.state.vote != self && boot.terms.back().term == boot.state.term;
-  tail_trust least = trust_under(boot.start_config, self, follows);
-  for (const auto& [index, members] : boot.configs) {
-    const tail_trust trust = trust_under(members, self, follows);
-    least = index <= boot.committed ? trust : std::max(least, trust);
-  }
-  return least;
+// The leader that sent the tail is no witness: it may have crashed before its own sync.
+bool has_doubtful_tail(const raft::boot_state& boot, raft::node_id self) {
+  if (boot.last <= std::max(boot.committed, boot.start.index)) return false;
+  const auto goes_on_without = [self](const raft::configuration& members) {
+    return members.joint() ||  // the others may have left it already
+           raft::is_quorum(members, [self](raft::node_id node) { return node != self; });
+  };
+  bool is_doubtful = goes_on_without(boot.start_config);
+  for (const auto& [index, members] : boot.configs)
+    is_doubtful = goes_on_without(members) || (is_doubtful && index > boot.committed);
+  return is_doubtful;
 }
 
 result<survivor> examine_survivor(log_store& store) {

@@ -19,14 +19,8 @@ struct survivor {
 /// and those of log_store::load_streams(). @pre the store was just opened.
 [[nodiscard]] result<survivor> examine_survivor(log_store& store);
 
-/// What a stopped node can say about its *tail*: the entries that it does not know to be committed.
-enum class tail_trust : std::uint8_t {
-  sure,     ///< there are none, or no leader could be elected without them
-  assumed,  ///< a standby has them from the last leader that it knows
-  doubted,  ///< another leader may have committed other entries in their place
-};
-
-/// Pure. See docs/internals/adr/0107-breaks.md.
-[[nodiscard]] tail_trust trust_in_tail(const raft::boot_state& boot, raft::node_id self);
+/// A stopped node's *tail* is the entries that it does not know to be committed. True if another
+/// leader may have committed others in their place. Pure. See docs/internals/adr/0107-breaks.md.
+[[nodiscard]] bool has_doubtful_tail(const raft::boot_state& boot, raft::node_id self);
 
 }  // namespace cairn::actors

@@ -112,7 +112,7 @@ struct remains {
   set_values settings{};
   at_risk risks{};
   std::uint64_t rules = 0;  // see stream_state
-  actors::tail_trust trust = actors::tail_trust::sure;
+  bool has_doubtful_tail = false;
   record_offset committed_position{};
 };
 
@@ -144,7 +144,7 @@ result<remains> read_remains(actors::log_store& store, raft::node_id self) {
       .risks = store.streams()->with_state(
           [](const auto& state, const auto&) { return find_risks(state); }),
       .rules = store.streams()->summary().rules,
-      .trust = actors::trust_in_tail(found->boot, self),
+      .has_doubtful_tail = actors::has_doubtful_tail(found->boot, self),
       .committed_position = std::max(found->boot.committed_offset, found->boot.start_offset)};
 }
 
@@ -284,21 +284,13 @@ bool can_replace(const remains& found) {
 
 // The tail keeps its positions, which new readers get too. So no node can refuse them.
 void print_doubted_places(const remains& found) {
-  if (found.trust == actors::tail_trust::sure || found.committed_position == found.next_position)
-    return;
+  if (!found.has_doubtful_tail || found.committed_position == found.next_position) return;
   fmt::print(
       "- If the old cluster has elected a leader that did not reach this node, it may have had\n"
-      "  other records from position {} on. ",
-      found.committed_position.value());
-  if (found.trust == actors::tail_trust::assumed) {
-    fmt::print("Then move ALL readers back to that point.\n");
-  } else {
-    fmt::print(
-        "With --replace, their readers are refused, EXCEPT\n"
-        "  those with a saved position from {} to {}: revert these to position {} yourself.\n",
-        found.committed_position.next().value(), found.next_position.value(),
-        found.committed_position.value());
-  }
+      "  other records from position {0} on. With --replace, their readers are refused, EXCEPT\n"
+      "  those with a saved position from {1} to {2}: revert these to position {0} yourself.\n",
+      found.committed_position.value(), found.committed_position.next().value(),
+      found.next_position.value());
 }
 
 void print_fate_of_clients(const remains& found, bool replaces) {

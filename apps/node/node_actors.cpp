@@ -213,9 +213,8 @@ status node_actors::continue_alone(actors::log_store& store) const {
   if (!streams) return streams.error();
   const auto boot = store.boot_state();
   if (!boot) return boot.error();
-  const auto trust = actors::trust_in_tail(*boot, raft::node_id(member_.self.number));
   std::optional<actors::stable_ends> sure;
-  if (member_.replaces && trust == actors::tail_trust::doubted) {
+  if (member_.replaces && actors::has_doubtful_tail(*boot, raft::node_id(member_.self.number))) {
     sure = store.streams()->with_state(
         [](const auto& state, const auto&) { return actors::stable_ends_of(state); });
   }

@@ -80,7 +80,6 @@ TEST_CASE("breaks: borders and the position to resume at end before a doubted ta
 }
 
 TEST_CASE("breaks: a tail is doubted if a leader could be elected without it") {
-  using enum actors::tail_trust;
   const raft::node_id self(1);
   const auto voters = [](std::uint64_t first, std::uint64_t last) {
     raft::configuration members;
@@ -90,18 +89,14 @@ TEST_CASE("breaks: a tail is doubted if a leader could be elected without it") {
   };
   raft::configuration with_standby = voters(2, 4);
   with_standby.learners = {self};
-  const proto::cluster_member standby{1, "n1", "d1", "127.0.0.1:7080", "", "", "", {}, {}, true};
-  with_standby.context = proto::encode(proto::cluster_context{"c", 5, {standby}});
 
   raft::boot_state boot;
   boot.state = {term_id(2), raft::node_id(2)};
   boot.terms = {{log_index(1), term_id(2)}};
   boot.committed = log_index(5);
   boot.last = log_index(7);
-  std::vector expected{sure, doubted, doubted, doubted};
-  SUBCASE("it has followed") {
-    expected = {sure, sure, doubted, assumed};
-  }
+  std::vector expected{false, true, true, true};
+  SUBCASE("it has followed a leader, which may have crashed before its own sync") {}
   SUBCASE("it has led") {
     boot.state.vote = self;
   }
@@ -115,16 +110,16 @@ TEST_CASE("breaks: a tail is doubted if a leader could be elected without it") {
   SUBCASE("it is the only voter") {
     boot.state.vote = self;
     boot.configs = {{log_index(5), voters(1, 1)}};
-    expected.assign(4, sure);
+    expected.assign(4, false);
   }
   SUBCASE("all is committed") {
     boot.committed = boot.last;
-    expected.assign(4, sure);
+    expected.assign(4, false);
   }
-  std::vector<actors::tail_trust> found;
+  std::vector<bool> found;
   for (const auto& members : {voters(1, 2), voters(1, 3), voters(1, 5), with_standby}) {
     boot.start_config = members;
-    found.push_back(actors::trust_in_tail(boot, self));
+    found.push_back(actors::has_doubtful_tail(boot, self));
   }
   CHECK(found == expected);
 }
