@@ -36,10 +36,22 @@ std::uint64_t last_common_job(const v1::HistoryRow& own, const v1::Catalog& othe
   return job;
 }
 
-/// False if the job may be older than the tenures of this history row or catalog.
-bool tenures_reach(const auto& of, std::uint64_t job) {
-  return !of.tenures().empty() &&
-         (of.tenures(0).last_job() <= job || of.tenures(0).token() == of.lineage().token());
+/// The last job of a pack that both have. 0: there is none.
+std::uint64_t last_common_pack(std::span<const pack_row> own, const v1::Catalog& other) {
+  std::set<std::uint64_t> theirs;
+  for (const v1::PackRow& pack : other.packs())
+    theirs.insert(pack.token());
+  std::uint64_t job = 0;
+  for (const pack_row& pack : own) {
+    if (pack->file_bytes() != 0 && theirs.contains(pack->token())) job = std::max(job, pack->job());
+  }
+  return job;
+}
+
+/// True if the log had no tenures when it ran this job, or was in its first one after an upgrade.
+bool precedes_tenures(const v1::HistoryRow& own, std::uint64_t job) {
+  return own.tenures_size() < k_tenures_max && job < own.tenures(0).last_job() &&
+         own.tenures(0).token() != own.lineage().token();
 }
 
 /// Two logs that have a job are equal up to the end of its pack.
@@ -383,13 +395,13 @@ bucket_tenure::successors bucket_tenure::successors_of(const v1::PackRow& missin
       found.push_back(row);
     }
     if (found.empty()) continue;
-    const std::uint64_t common = last_common_job(head_, catalog);
-    // Where the tenures prove nothing, only the times of their rows can show a fork.
+    const std::vector<pack_row> own = node_.packs_in(0, UINT64_MAX);
+    const std::uint64_t by_tenures = last_common_job(head_, catalog);
+    const std::uint64_t common = std::max(by_tenures, last_common_pack(own, catalog));
+    // If the logs have parted before they had tenures, only the times of their rows show a fork.
     if (head_.tenures().empty() || common >= missing.job()) return {found};
-    if (common == 0 &&
-        !(tenures_reach(head_, missing.job()) && tenures_reach(catalog, missing.job())))
-      return {found, true};
-    return {found, true, end_of_common_packs(node_.packs_in(0, UINT64_MAX), catalog, common)};
+    if (by_tenures == 0 && precedes_tenures(head_, missing.job())) return {found, true};
+    return {found, true, end_of_common_packs(own, catalog, common)};
   }
   return {};
 }

@@ -13,7 +13,6 @@ namespace {
 constexpr std::uint64_t k_pack_bytes_max = 256 * k_mib_bytes;
 /// Leaves room for the jobs that follow the highest one in a bucket.
 constexpr std::uint64_t k_job_max = std::uint64_t{1} << 48U;
-constexpr int k_tenures_max = 32;
 
 /// Notes the job that has just begun.
 void extend_tenure(v1::HistoryRow& head, bool opens_another) {

@@ -14,6 +14,9 @@
 
 namespace cairn::actors {
 
+/// The history row lists this many of the last tenures.
+inline constexpr int k_tenures_max = 32;
+
 /// Tokens have this bit, so they differ from the numbers of local files.
 inline constexpr std::uint64_t k_pack_token_bit = std::uint64_t{1} << 62U;
 

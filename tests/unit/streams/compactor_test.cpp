@@ -569,6 +569,14 @@ TEST_CASE("compactor: a takeover takes no record that the other cluster wrote af
   t.copy.put({"ours"});
   t.original.put({"alien"});  // at the same position and time
   t.copy.run(30);
+  SUBCASE("both know their last common tenure") {}
+  SUBCASE("the other cluster has forgotten it") {
+    for (int i = 0; i < 2 * actors::k_tenures_max; ++i) {
+      t.original.start_keeper();
+      t.original.run(2);
+    }
+    REQUIRE(t.original.head().tenures(0).token() != t.copy.head().tenures(0).token());
+  }
   t.take_over();
   CHECK(t.copy.status.trouble.find("'kept' before offset 3") != std::string::npos);
 }
