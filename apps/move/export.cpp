@@ -22,6 +22,12 @@ status cannot_export(const partition_id& id, std::string_view why) {
           id.text(), why)};
 }
 
+status written_by_others(const partition_id& id, std::uint64_t offset) {
+  return cannot_export(id, fmt::format("others have written to it in Kafka, at offset {} (or an "
+                                       "export whose progress is lost)",
+                                       offset));
+}
+
 /// A group that has never committed may be reading any topic.
 status find_cairn_members(cli::backup_link& link, group_states& groups) {
   std::map<std::string, group_state*> by_cursor;
@@ -175,6 +181,9 @@ private:
             id, "its stream was deleted, and created or restored since the last export");
       } else if (part.in_kafka.end != 0 && imported) {
         at.kafka_next = at.next = at.same_below = at.dense_next = at.clean_below = *imported;
+      } else if (part.in_kafka.end != 0 && own.end != 0) {
+        // Even if Kafka has removed them all, its consumers may have read these very records.
+        return written_by_others(id, 0);
       } else {
         at.kafka_next = at.dense_next = part.in_kafka.first;
         at.next = own.first;
@@ -204,10 +213,7 @@ private:
   /// The markers and the aborted records of exports are not delivered, so any record is another's.
   status refuse_others(const std::vector<offset_range>& ranges) {
     const auto refuse = [&ranges](std::size_t i, std::uint64_t offset) {
-      return cannot_export(ranges[i].partition,
-                           fmt::format("others have written to it in Kafka, at offset {} (or an "
-                                       "export whose progress is lost)",
-                                       offset));
+      return written_by_others(ranges[i].partition, offset);
     };
     return read_kafka(
         job_.kafka, ranges, [&](auto i, auto offset, auto&) { return refuse(i, offset); },

@@ -3,7 +3,8 @@
 from harness.kafka.moving import COMPACT, MoveCase, odd_records
 
 from harness.case import long, main
-from harness.kafka.clients import wait_consumed
+from harness.kafka import wire
+from harness.kafka.clients import LIMIT_S, wait_consumed
 from harness.streams import Streams
 
 
@@ -85,6 +86,20 @@ class Export(MoveCase):
         self.kafka.create("t")
         self.kafka.put("t", 7, 8, 9)
         self.assertIn("another record at offset 2", self.move_out(code=1))
+
+    def test_lost_progress_doubles_nothing_in_a_topic_that_kafka_has_emptied(self):
+        self.cairn.create("t")
+        self.cairn.put("t", 0)
+        self.move_out()
+        self.kafka.trim("t", self.kafka.bounds("t")[1])
+        self.assertIn("Copied 0 records", self.move_out())
+        groups = self.kafka.rd.admin.list_groups(timeout=LIMIT_S)
+        self.kafka.wire.call(wire.DELETE_GROUPS, groups=[each.id for each in groups])
+        self.assertRegex(self.move_out(code=1), "(?s)progress is lost.*delete the topic in Kafka")
+        self.assertEqual(self.kafka.numbers("t"), [])
+        self.kafka.delete("t")
+        self.move_out()
+        self.assertEqual(self.kafka.numbers("t"), [0])
 
     def test_it_names_an_undo_as_the_cause_of_its_refusal(self):
         self.begin()
