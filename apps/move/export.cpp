@@ -1,4 +1,5 @@
 // An export keeps its progress in Kafka, in the same transactions as its records.
+#include "apps/cairn/json_fields.hpp"
 #include "apps/move/activity.hpp"
 #include "apps/move/kafka/groups.hpp"
 #include "apps/move/kafka/reader.hpp"
@@ -9,6 +10,7 @@
 #include "net/client/answers.hpp"
 
 #include <ranges>
+#include <thread>
 
 namespace cairn::moving {
 namespace {
@@ -28,29 +30,59 @@ status written_by_others(const partition_id& id, std::uint64_t offset) {
                                        offset));
 }
 
+/// Reads all pages of /v1/NAME.
+status list_all(cli::backup_link& link, const char* name,
+                const std::function<void(const boost::json::object&)>& take) {
+  for (std::string after;;) {
+    const auto body = link.send(
+        "GET", fmt::format("/v1/{}?limit=1000&consistency=linearizable{}", name, after), {}, {});
+    if (!body) return body.error();
+    const auto page = net::answer_object(*body);
+    std::ranges::for_each(cli::objects_in(page, name), take);
+    if (!page.contains("next")) return {};
+    after = "&after=" + net::url_escaped(net::text_of(page, "next"));
+  }
+}
+
 /// A group that has never committed may be reading any topic.
 status find_cairn_members(cli::backup_link& link, group_states& groups) {
   std::map<std::string, group_state*> by_cursor;
   for (auto& [id, group] : groups)
     by_cursor[proto::cursor_of_group(id)] = &group;
-  for (std::string after;;) {
-    const auto body =
-        link.send("GET", "/v1/groups?limit=1000&consistency=linearizable" + after, {}, {});
-    if (!body) return body.error();
-    const auto page = net::answer_object(*body);
-    for (const auto& value : net::array_of(page, "groups")) {
-      const auto* const one = value.if_object();
-      if (one == nullptr || net::array_of(*one, "members").empty()) continue;
-      if (const auto own = by_cursor.find(net::text_of(*one, "cursor")); own != by_cursor.end()) {
-        own->second->has_members = true;
-      } else if (net::array_of(*one, "offsets").empty() &&
-                 net::text_of(*one, "protocol_type") == "consumer") {
-        groups[net::text_of(*one, "id")].has_members = true;
-      }
+  return list_all(link, "groups", [&](const auto& one) {
+    if (net::array_of(one, "members").empty()) return;
+    if (const auto own = by_cursor.find(net::text_of(one, "cursor")); own != by_cursor.end()) {
+      own->second->has_members = true;
+    } else if (net::array_of(one, "offsets").empty() &&
+               net::text_of(one, "protocol_type") == "consumer") {
+      groups[net::text_of(one, "id")].has_members = true;
     }
-    if (!page.contains("next")) return {};
-    after = "&after=" + net::url_escaped(net::text_of(page, "next"));
+  });
+}
+
+/// No route shows the offsets that a transaction holds, but sending them counts as a use of their
+/// group. So this waits for those that began before the latest use. Later ones cannot prolong it.
+status await_open_offsets(const move_job& job) {
+  std::string used;  // these times sort as text
+  status done = list_all(job.link, "groups", [&used](const auto& one) {
+    used = std::max(used, net::text_of(one, "last_used"));
+  });
+  for (const auto since = kafka_link::clock::now(); done;
+       std::this_thread::sleep_for(std::chrono::milliseconds(100))) {
+    std::vector<std::string> open;
+    done = list_all(job.link, "transactions", [&](const auto& one) {
+      if (net::text_of(one, "started") <= used) open.push_back(net::text_of(one, "id"));
+    });
+    if (open.empty()) break;
+    if (job.kafka.gives_up(since))
+      return error{
+          errc::unavailable,
+          fmt::format("not finished, because an open transaction may hold offsets in these "
+                      "topics:{}\nWait longer with --retry SECONDS. If its client has "
+                      "stopped, end it with 'cairn transactions abort ID'.",
+                      some_lines(open))};
   }
+  return done;
 }
 
 class exporting {
@@ -350,6 +382,7 @@ private:
   status finish() {
     group_states groups = source_.groups;
     status done = translate_offsets(job_, source_, parts_, groups);
+    if (done) done = await_open_offsets(job_);  // the check sees what they commit
     if (done) done = watch_.check();
     for (const auto& [name, group] : groups) {
       if (done) done = commit_group(name, group.offsets);

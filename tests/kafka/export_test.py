@@ -1,10 +1,13 @@
 """`cairn kafka export`."""
 
+import itertools
+
 from harness.kafka.moving import COMPACT, MoveCase, odd_records
 
 from harness.case import long, main
 from harness.kafka import wire
 from harness.kafka.clients import LIMIT_S, wait_consumed
+from harness.kafka.transactions import Transactor
 from harness.streams import Streams
 
 
@@ -123,6 +126,36 @@ class Export(MoveCase):
             member.close()
         self.move_out("--finish")
         self.assertEqual(self.kafka.numbers("t"), list(range(5)))
+
+    def hold_offset(self, group, topic, offset):
+        """Returns the producer of an open transaction that has nothing else."""
+        producer = Transactor(self.cairn.wire, group + "-1")
+        errors = producer.init(), producer.add_group(group), producer.send_offset(topic, offset, group=group)
+        self.assertEqual(errors, (0, 0, 0))
+        return producer
+
+    def test_the_finish_waits_for_a_transaction_that_has_only_offsets(self):
+        self.begin()
+        self.cairn.commit("g", "t", 1)
+        producer = self.hold_offset("g", "t", 2)
+        self.assertRegex(self.move_out("--finish", "--timeout", 6, code=1), "(?s)open transaction.*g-1.*abort")
+        self.assertEqual(self.kafka.committed("g", "t")[0], -1)
+        self.assertEqual(producer.commit(), 0)
+        self.move_out("--finish")
+        self.assertEqual(self.kafka.numbers("t", group="g"), [2])
+
+    def test_transactions_on_other_topics_do_not_stop_the_finish(self):
+        self.begin()
+        self.cairn.create("__other")
+        self.hold_offset("busy", "__other", 0)
+        looks = itertools.count()
+
+        def replace_it(target, body):
+            if target.startswith("/v1/transactions") and next(looks):
+                self.hold_offset("busy", "__other", 0)
+            return body
+        code, printed = self.finish_through("export", replace_it)
+        self.assertEqual(code, 0, printed)
 
     def test_a_purged_tombstone_refuses(self):
         self.begin({**COMPACT, "delete.retention.ms": "1"})

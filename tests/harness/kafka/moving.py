@@ -1,14 +1,18 @@
 """The base of the tests of `cairn kafka`. A second Cairn stands in for Kafka."""
 
+import socketserver
+import subprocess
+import threading
 import time
+from http.server import BaseHTTPRequestHandler
 
 from .clients import LIMIT_S, Rdkafka, results
 
 from confluent_kafka import OFFSET_BEGINNING, KafkaError, Producer, TopicPartition
 from confluent_kafka.admin import ConfigResource
 
-from ..case import Case, wait_until
-from ..node import cairn
+from ..case import Case, bin_dir, wait_until
+from ..node import cairn, clean_environment
 from . import wire
 from .batch import Record, batch
 from .brokers import Broker
@@ -125,6 +129,42 @@ class MoveCase(Case):
 
     def move_out(self, *flags, code=0):
         return self.command("kafka", "export", "--to", self.kafka.node.bootstrap, *flags, code=code)
+
+    def finish_through(self, way, step):
+        """Runs `kafka WAY --finish`, and returns its exit code and all that it prints.
+
+        step(target, body) precedes each request to Cairn. It returns the body to send, or None to kill the command.
+        """
+        node = self.node
+
+        class Relay(BaseHTTPRequestHandler):
+            protocol_version = "HTTP/1.1"
+
+            def relay(self):
+                body = step(self.path, self.rfile.read(int(self.headers.get("Content-Length", 0))))
+                if body is None:
+                    process.kill()
+                    return
+                kept = {name: value for name, value in self.headers.items() if name not in ("Host", "Content-Length")}
+                with node.client(LIMIT_S) as client:
+                    answer = client.request(self.command, self.path, kept, body or None)
+                headers = {**answer.headers, "content-length": len(answer.body)}
+                head = "".join(f"{name}: {value}\r\n" for name, value in headers.items() if name != "transfer-encoding")
+                self.wfile.write(f"HTTP/1.1 {answer.status} -\r\n{head}\r\n".encode() + answer.body)
+            do_GET = do_POST = relay
+
+        with socketserver.ThreadingTCPServer(("127.0.0.1", 0), Relay) as server:
+            words = [bin_dir() / "cairn", "-s", "http://%s:%d" % server.server_address, "kafka", way, "--finish",
+                     "--from" if way == "import" else "--to", self.kafka.node.bootstrap]
+            process = subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                                       env=clean_environment())
+            threading.Thread(target=server.serve_forever, args=[0.01]).start()
+            try:
+                printed, _ = process.communicate(timeout=2 * LIMIT_S)
+            finally:
+                process.kill()
+                server.shutdown()
+        return process.returncode, printed
 
 
 def odd_records():
