@@ -160,27 +160,35 @@ status read_cairn(const backup::cluster_access& cluster, const cairn_topics& fro
 
 record_print::record_print(std::uint64_t at, const proto::new_record& record)
     : offset(at), time_ms(record.producer_time_ms.value_or(-1)) {
-  proto::batch_encoder bytes;
-  bytes.append({record.value, record.key, record.headers, {}, {}, {}, record.tombstone});
-  digest = checksum64(bytes.finish().payload.span());
+  proto::batch_encoder encoder;
+  encoder.append({record.value, record.key, record.headers, {}, {}, {}, record.tombstone});
+  const shared_bytes encoded = encoder.finish().payload;
+  digest = checksum64(encoded.span());
+  bytes = encoded.size();
 }
 
 // A range may end with a gap, so it looks ever further back.
-result<by_partition<record_print>> last_records(const backup::cluster_access& cluster,
-                                                const cairn_topics& from,
-                                                std::vector<offset_range> left) {
-  by_partition<record_print> found;
+result<by_partition<record_tail>> last_records(const backup::cluster_access& cluster,
+                                               const cairn_topics& from,
+                                               std::vector<offset_range> left,
+                                               std::uint64_t more_bytes) {
+  by_partition<record_tail> found;
   for (std::uint64_t step = 4; !left.empty(); step = std::min(4 * step, k_setting_max)) {
     std::vector<offset_range> tails = left;
     for (std::size_t i = 0; i < left.size(); ++i)
       tails[i].first = left[i].end -= std::min(step, left[i].end - left[i].first);
     const status read = read_cairn(cluster, from, tails, [&](auto i, auto at, auto& record) {
-      found.insert_or_assign(tails[i].partition, record_print(at, record));
+      record_tail& tail = found[tails[i].partition];
+      tail.bytes += tail.records.try_emplace(at, at, record).first->second.bytes;
+      while (tail.reaches(more_bytes + tail.first().bytes))
+        tail.bytes -= tail.records.extract(tail.records.begin()).mapped().bytes;
       return status();
     });
     if (!read) return read.error();
-    std::erase_if(left,
-                  [&](auto& one) { return one.first == one.end || found.contains(one.partition); });
+    std::erase_if(left, [&](auto& one) {
+      return one.first == one.end ||
+             (found.contains(one.partition) && found.at(one.partition).reaches(more_bytes));
+    });
   }
   return found;
 }

@@ -49,15 +49,29 @@ struct record_print {
   std::uint64_t offset = 0;
   std::int64_t time_ms = 0;
   std::uint64_t digest = 0;  ///< of key, value and headers
+  std::uint64_t bytes = 0;   ///< of those, encoded
 
   record_print(std::uint64_t at, const proto::new_record& record);
   bool operator==(const record_print&) const = default;
 };
 
-/// Of each range that has a record. Otherwise as read_cairn().
-result<by_partition<record_print>> last_records(const backup::cluster_access& cluster,
-                                                const cairn_topics& from,
-                                                std::vector<offset_range> left);
+struct record_tail {
+  std::map<std::uint64_t, record_print> records;  ///< by offset
+  std::uint64_t bytes = 0;                        ///< of all
+
+  [[nodiscard]] const record_print& first() const { return records.begin()->second; }
+  [[nodiscard]] const record_print& last() const { return records.rbegin()->second; }
+  [[nodiscard]] bool reaches(std::uint64_t more_bytes) const {
+    return bytes - last().bytes >= more_bytes;
+  }
+};
+
+/// Of each range that has a record: its last, and `more_bytes` of those before it. Otherwise as
+/// read_cairn().
+result<by_partition<record_tail>> last_records(const backup::cluster_access& cluster,
+                                               const cairn_topics& from,
+                                               std::vector<offset_range> left,
+                                               std::uint64_t more_bytes = 0);
 
 /// Commits a page with runs, and reads it back. corruption: the cluster has something else.
 status write_and_compare(const backup::cluster_access& cluster, const cairn_topics& to,

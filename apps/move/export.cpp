@@ -275,7 +275,8 @@ private:
     const auto last = last_records(job_.cluster, source_, shared);
     if (!last) return last.error();
     std::vector<offset_range> copies;
-    for (const auto& [id, own] : *last) {
+    for (const auto& [id, tail] : *last) {
+      const record_print& own = tail.last();
       const export_progress& at = parts_.at(id).progress;
       if (own.offset < at.same_below) {
         copies.push_back({id, own.offset, own.offset + 1});
@@ -285,7 +286,7 @@ private:
     }
     return read_kafka(job_.kafka, copies, [&](auto i, auto offset, auto& record) {
       const partition_id& id = copies[i].partition;
-      if (record_print(offset, record).digest == last->at(id).digest) return status();
+      if (record_print(offset, record).digest == last->at(id).last().digest) return status();
       return cannot_export(
           id, fmt::format(
                   "Kafka has another record at offset {}, so one of the clusters has lost records",

@@ -13,6 +13,9 @@
 namespace cairn::moving {
 namespace {
 
+// A command of a page_sender has at most so much before its last record.
+constexpr std::uint64_t k_tail_bytes = proto::k_page_bytes / 2;
+
 /// Repeats the last check of their --finish, which may have been killed before it.
 status check_finished(const move_job& job, const cairn_topics& copies, const kafka_topics& topics) {
   const auto now = bounds_of(job.kafka, partitions_of(topics));
@@ -50,6 +53,66 @@ status check_finished(const move_job& job, const cairn_topics& copies, const kaf
           changes)};
 }
 
+error differs(const partition_id& id, std::uint64_t offset) {
+  return start_again(id.topic,
+                     fmt::format("{} differs from its copy at offset {}: Kafka has "
+                                 "recreated the topic or lost records, or the copy is damaged.",
+                                 id.text(), offset));
+}
+
+/// Compares the last_records() of the copies with Kafka. Returns those that compaction may have
+/// removed there.
+result<by_partition<record_tail>> compare_tails(const move_job& job, const import_plan& plan,
+                                                std::vector<offset_range> ranges,
+                                                std::uint64_t more_bytes) {
+  auto unseen = last_records(job.cluster, plan.copies, ranges, more_bytes);
+  if (!unseen) return unseen;
+  for (offset_range& one : ranges) {
+    const record_tail& tail = (*unseen)[one.partition];
+    if (!tail.records.empty() && tail.reaches(more_bytes)) one.first = tail.first().offset;
+  }
+  const auto compare = [&](std::size_t i, std::uint64_t offset, const proto::new_record& record) {
+    const auto own = unseen->at(ranges[i].partition).records.extract(offset);
+    return own && own.mapped() == record_print(offset, record)
+               ? status()
+               : differs(ranges[i].partition, offset);
+  };
+  const auto excuse = [&](std::size_t, const offset_range& lost) {
+    auto& own = unseen->at(lost.partition).records;
+    own.erase(own.begin(), own.lower_bound(lost.end));
+    return status();
+  };
+  if (auto read = read_kafka(job.kafka, ranges, compare, excuse); !read) return read.error();
+  std::erase_if(*unseen, [](const auto& one) { return one.second.records.empty(); });
+  for (const auto& [id, tail] : *unseen) {
+    if (import_settings(plan.source.at(id.topic).config, 0).stream.compact == 0)
+      return differs(id, tail.first().offset);
+  }
+  return unseen;
+}
+
+/// A pass that has failed or was killed has read back all its pages but the last. That page may
+/// have gone to any partition of a topic that has grown since its last complete pass.
+status compare_unchecked(const move_job& job, const import_plan& plan,
+                         const std::vector<offset_range>& shared) {
+  constexpr std::uint64_t k_round_offsets = 500'000;  // limits the memory
+  std::map<std::string, std::uint64_t> grown;
+  for (const auto& [id, copy] : plan.copies.partitions)
+    grown[id.topic] += copy.offsets().end;
+  for (const auto& [name, copy] : plan.copies.topics)
+    grown[name] -= import_progress::of(copy.row.get()).checked_offsets;
+  for (auto next = shared.begin(); next != shared.end();) {
+    std::vector<offset_range> some;
+    for (std::uint64_t sum = 0; next != shared.end() && sum < k_round_offsets; ++next) {
+      const std::uint64_t count = std::min(grown[next->partition.topic], next->end - next->first);
+      some.push_back({next->partition, next->end - count, next->end});
+      sum += count;
+    }
+    if (auto same = compare_tails(job, plan, some, k_tail_bytes); !same) return same.error();
+  }
+  return {};
+}
+
 /// For a partition whose last copied record is compacted away: is the source's first record in
 /// `shared` in the copy? True if there is none.
 result<bool> has_same_first(const move_job& job, const cairn_topics& copies,
@@ -63,7 +126,7 @@ result<bool> has_same_first(const move_job& job, const cairn_topics& copies,
   const auto own =
       last_records(job.cluster, copies, {{shared.partition, first->offset, first->offset + 1}});
   if (!own) return own.error();
-  return !own->empty() && own->begin()->second == *first;
+  return !own->empty() && own->begin()->second.last() == *first;
 }
 
 void warn_of_cluster_retention(const move_job& job, const kafka_topics& topics) {
@@ -209,11 +272,6 @@ result<import_plan> plan_import(const move_job& job) {
 
 status check_same_source(const move_job& job, const import_plan& plan,
                          const by_partition<partition_bounds>& source) {
-  const auto differs = [](const partition_id& id, std::uint64_t offset) -> status {
-    return start_again(id.topic, fmt::format("{} differs from its copy at offset {}: Kafka has "
-                                             "recreated the topic, or lost records.",
-                                             id.text(), offset));
-  };
   for (const auto& [name, topic] : plan.source) {
     const auto copy = plan.copies.topics.find(name);
     if (copy != plan.copies.topics.end() &&
@@ -229,32 +287,17 @@ status check_same_source(const move_job& job, const import_plan& plan,
     if (source.at(id).first < own.end)
       shared.push_back({id, std::max(own.first, source.at(id).first), own.end});
   }
-  auto unseen = last_records(job.cluster, plan.copies, shared);
+  const auto unseen = compare_tails(job, plan, shared, 0);
   if (!unseen) return unseen.error();
-  for (offset_range& one : shared) {
-    if (unseen->contains(one.partition)) one.first = unseen->at(one.partition).offset;
-  }
-  const auto compare = [&](std::size_t i, std::uint64_t offset, const proto::new_record& record) {
-    const auto own = unseen->extract(shared[i].partition);
-    return own && own.mapped() == record_print(offset, record)
-               ? status()
-               : differs(shared[i].partition, offset);
-  };
-  const auto excuse = [&](std::size_t, const offset_range& lost) {
-    unseen->erase(lost.partition);
-    return status();
-  };
-  if (auto read = read_kafka(job.kafka, shared, compare, excuse); !read) return read;
-  for (const auto& [id, last] : *unseen) {
-    if (import_settings(plan.source.at(id.topic).config, 0).stream.compact == 0)
-      return differs(id, last.offset);
+  for (const auto& [id, tail] : *unseen) {
+    const record_print& last = tail.last();
     const std::uint64_t first =
         std::max(source.at(id).first, plan.copies.partitions.at(id).offsets().first);
     const auto is_same = has_same_first(job, plan.copies, {id, first, last.offset});
     if (!is_same) return is_same.error();
     if (!*is_same) return differs(id, last.offset);
   }
-  return {};
+  return compare_unchecked(job, plan, shared);
 }
 
 void warn_of_full_quotas(const move_job& job, const cairn_topics& copies) {

@@ -185,6 +185,25 @@ class Refusals(ImportCase):
         self.kafka.wait_gone("t", 2)
         self.assertIn("recreated", self.move_in(code=1))
 
+    def test_a_damaged_page_refuses_every_later_pass_even_if_it_was_not_read_back(self):
+        self.kafka.create("t", 2)
+        for is_killed in (False, True):
+            self.move_in()
+            self.kafka.put("t", (None, b"sound"), *[(None, b"x" * 1000)] * 300, partition=1)
+            sent = []
+
+            def damage(_, body, is_killed=is_killed, sent=sent):
+                if sent and is_killed:
+                    return None
+                if b"sound" in body:
+                    sent.append(body)
+                return body.replace(b"sound", b"wrong")
+            code, printed = self.finish_through("import", damage)
+            self.assertEqual(code, -9 if is_killed else 1, printed)
+            for flags in ([], ["--finish"]):
+                self.assertRegex(self.move_in(*flags, code=1), "(?s)partition 1 differs.*damaged.*streams delete t")
+            self.command("streams", "delete", "t", "--yes")
+
     def test_a_tombstone_that_may_have_vanished_refuses_every_later_pass(self):
         self.begin({**COMPACT, "delete.retention.ms": "1"})
         self.kafka.create("u", 1, {**COMPACT, "delete.retention.ms": "1"})
