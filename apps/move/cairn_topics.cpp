@@ -159,7 +159,10 @@ status read_cairn(const backup::cluster_access& cluster, const cairn_topics& fro
 }
 
 record_print::record_print(std::uint64_t at, const proto::new_record& record)
-    : offset(at), time_ms(record.producer_time_ms.value_or(-1)) {
+    : offset(at),
+      time_ms(record.producer_time_ms.value_or(-1)),
+      key(record.key ? checksum64(*record.key) : 0),
+      is_tombstone(record.tombstone) {
   proto::batch_encoder encoder;
   encoder.append({record.value, record.key, record.headers, {}, {}, {}, record.tombstone});
   const shared_bytes encoded = encoder.finish().payload;

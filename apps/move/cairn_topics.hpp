@@ -50,6 +50,8 @@ struct record_print {
   std::int64_t time_ms = 0;
   std::uint64_t digest = 0;  ///< of key, value and headers
   std::uint64_t bytes = 0;   ///< of those, encoded
+  std::uint64_t key = 0;     ///< its digest; 0: none
+  bool is_tombstone = false;
 
   record_print(std::uint64_t at, const proto::new_record& record);
   bool operator==(const record_print&) const = default;

@@ -113,20 +113,54 @@ status compare_unchecked(const move_job& job, const import_plan& plan,
   return {};
 }
 
-/// For a partition whose last copied record is compacted away: is the source's first record in
-/// `shared` in the copy? True if there is none.
-result<bool> has_same_first(const move_job& job, const cairn_topics& copies,
-                            const offset_range& shared) {
+/// Compaction removes a value only for a later record with its key. Looks for those of the last
+/// values in `gone`, so that the cost does not grow with the copy.
+status check_overwritten(const move_job& job, const cairn_topics& copies,
+                         const offset_range& gone) {
+  const partition_id& id = gone.partition;
+  auto own = last_records(job.cluster, copies, {gone}, k_tail_bytes);
+  if (!own) return own.error();
+  std::map<std::uint64_t, std::uint64_t> values;  // the offset of each key
+  for (const auto& [offset, one] : (*own)[id].records) {
+    values[one.key] = offset;
+    if (one.is_tombstone || one.key == 0) values.erase(one.key);
+  }
+  // During the read, compaction can replace a record with one beyond the range.
+  offset_range later = gone;
+  for (int round = 0; round < 3; ++round) {
+    const auto now = bounds_of(job.kafka, {id});
+    if (!now) return now.error();
+    std::erase_if(values, [&](const auto& one) { return one.second < now->at(id).first; });
+    later = {id, later.end, now->at(id).stable};
+    const status read = read_kafka(job.kafka, {later}, [&](auto, auto offset, auto& record) {
+      values.erase(record_print(offset, record).key);
+      return values.empty() ? status(error{}) : status();  // an error ends the read
+    });
+    if (values.empty()) return {};
+    if (!read) return read.error();
+  }
+  return start_again(
+      id.topic,
+      fmt::format("{} no longer has the key that was copied at offset {}: Kafka has "
+                  "recreated the topic, or removed a tombstone after delete.retention.ms.",
+                  id.text(), values.begin()->second));
+}
+
+/// For a partition whose last copied record is compacted away. The source's first record in
+/// `shared` must be in the copy.
+status check_compacted(const move_job& job, const cairn_topics& copies,
+                       const offset_range& shared) {
   std::optional<record_print> first;
   const status read = read_kafka(job.kafka, {shared}, [&](auto, auto offset, auto& record) {
     first.emplace(offset, record);
     return status(error{});  // ends the read
   });
-  if (!first) return read ? result<bool>(true) : read.error();
+  if (!first) return read ? check_overwritten(job, copies, shared) : read;
   const auto own =
       last_records(job.cluster, copies, {{shared.partition, first->offset, first->offset + 1}});
   if (!own) return own.error();
-  return !own->empty() && own->begin()->second.last() == *first;
+  if (!own->empty() && own->begin()->second.last() == *first) return {};
+  return differs(shared.partition, first->offset);
 }
 
 void warn_of_cluster_retention(const move_job& job, const kafka_topics& topics) {
@@ -289,13 +323,9 @@ status check_same_source(const move_job& job, const import_plan& plan,
   }
   const auto unseen = compare_tails(job, plan, shared, 0);
   if (!unseen) return unseen.error();
-  for (const auto& [id, tail] : *unseen) {
-    const record_print& last = tail.last();
-    const std::uint64_t first =
-        std::max(source.at(id).first, plan.copies.partitions.at(id).offsets().first);
-    const auto is_same = has_same_first(job, plan.copies, {id, first, last.offset});
-    if (!is_same) return is_same.error();
-    if (!*is_same) return differs(id, last.offset);
+  for (const offset_range& one : shared) {
+    if (!unseen->contains(one.partition)) continue;
+    if (auto same = check_compacted(job, plan.copies, one); !same) return same;
   }
   return compare_unchecked(job, plan, shared);
 }

@@ -185,6 +185,20 @@ class Refusals(ImportCase):
         self.kafka.wait_gone("t", 2)
         self.assertIn("recreated", self.move_in(code=1))
 
+    def test_compaction_of_all_copied_records_hides_no_recreated_source(self):
+        self.begin(COMPACT)
+        self.kafka.put("t", (b"c", b"3"), (b"a", None), (b"b", b"5"))
+        for offset in range(3):
+            self.kafka.wait_gone("t", offset)
+        self.move_in()
+        end = self.kafka.bounds("t")[1]
+        self.kafka.delete("t")
+        self.kafka.create("t", 1, COMPACT)
+        self.kafka.put("t", *[(b"b", b"0")] * (end + 1))  # the key of the last copied record
+        self.kafka.wait_gone("t", end - 1)
+        self.assertRegex(self.move_in("--finish", code=1), "(?s)no longer has the key.*recreated.*streams delete t")
+        self.assert_unfinished("t")
+
     def test_a_damaged_page_refuses_every_later_pass_even_if_it_was_not_read_back(self):
         self.kafka.create("t", 2)
         for is_killed in (False, True):
