@@ -129,8 +129,9 @@ status read_cairn(const backup::cluster_access& cluster, const cairn_topics& fro
   std::map<std::uint64_t, std::size_t> range_of;
   for (std::size_t i = 0; i < ranges.size(); ++i) {
     if (ranges[i].first >= ranges[i].end) continue;
-    places.push_back(
-        {0, from.partitions.at(ranges[i].partition).id, 0, ranges[i].first, ranges[i].end});
+    places.push_back({.stream = from.partitions.at(ranges[i].partition).id,
+                      .offset = ranges[i].first,
+                      .end = ranges[i].end});
     range_of[places.back().stream] = i;
   }
   std::vector<proto::header_view> headers;
@@ -205,8 +206,8 @@ status write_and_compare(const backup::cluster_access& cluster, const cairn_topi
   std::map<std::uint64_t, removed_place> spans;
   std::map<std::pair<std::uint64_t, std::uint64_t>, const proto::saved_run*> unseen;
   for (const proto::saved_run& r : sent->runs) {
-    spans.try_emplace(r.stream, removed_place{0, r.stream, 0, r.offset}).first->second.end =
-        r.offset + r.count;
+    spans.try_emplace(r.stream, removed_place{.stream = r.stream, .offset = r.offset})
+        .first->second.end = r.offset + r.count;
     if (!r.is_gap()) unseen[{r.stream, r.offset}] = &r;
   }
   const auto differs = [&to](const proto::saved_run& r) -> status {
