@@ -372,6 +372,9 @@ private:
     report.say("Users, ACLs, quotas and transactional ids stay behind.");
     const auto rules = acl_advice(job_.kafka);
     if (!rules) report.warn(rules.error().detail);
+    // librdkafka 2.0 reports a refusal as an empty list.
+    if (rules && rules->empty())
+      report.say("Kafka shows no ACL. It has none, or this login lacks Describe on the cluster.");
     if (rules && !rules->empty())
       report.say(fmt::format("Suggested rules for the ACLs, not applied:\n  {}",
                              fmt::join(*rules, "\n  ")));

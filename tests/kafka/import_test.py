@@ -53,6 +53,7 @@ class Copies(ImportCase):
         plan = self.move_in("--dry-run")
         for line in ("'t': 4 partitions, up to 12 new", "'my group': 2 offsets", "'elsewhere' is left out", "ACLs"):
             self.assertIn(line, plan)
+        self.assertIn("lacks Describe on the cluster", plan)
         self.assertEqual(self.streams(), ["default"])
         self.assertIn("Copied 15 records", self.move_in())
         self.assert_unfinished("t")
