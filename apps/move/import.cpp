@@ -33,6 +33,10 @@ public:
     if (!job_.flags.dry_run) done = copy();
     if (done && !job_.flags.dry_run && job_.flags.finish) done = finish();
     if (done) summarize();
+    if (done.code() == errc::disk_full)
+      return error{errc::disk_full,
+                   done.error().detail +
+                       "\n  A node's disk is full. Make room, and repeat the command to go on."};
     return done;
   }
 

@@ -157,6 +157,33 @@ class Export(MoveCase):
         code, printed = self.finish_through("export", replace_it)
         self.assertEqual(code, 0, printed)
 
+    def test_a_partition_that_is_added_during_the_finish_is_not_left_behind(self):
+        self.begin()
+
+        def add_partition(target, body):
+            if target.startswith("/v1/groups"):
+                self.cairn.add_partition("t", 1)
+            return body
+        code, printed = self.finish_through("export", add_partition)
+        self.assertEqual(code, 1, printed)
+        self.assertIn("partitions have changed", printed)
+
+    @long
+    def test_a_finish_can_be_killed_before_each_request_to_cairn(self):
+        self.begin()
+        for step in itertools.count():
+            self.cairn.put("t", 3 + step)
+            self.cairn.commit("g", "t", 3 + step)
+            requests = itertools.count(-step)
+            code, printed = self.finish_through("export", lambda _, body, n=requests: body if next(n) else None)
+            self.assertIn(code, (0, -9), printed)
+            self.move_out("--finish")
+            self.assertEqual(self.kafka.numbers("t"), list(range(4 + step)))
+            self.assertEqual(self.kafka.numbers("t", group="g"), [3 + step])
+            if code == 0:
+                break
+        self.assertGreater(step, 8)
+
     def test_a_purged_tombstone_refuses(self):
         self.begin({**COMPACT, "delete.retention.ms": "1"})
         self.cairn.put("t", (b"a", None), (b"d", b"4"))

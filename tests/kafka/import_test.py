@@ -1,15 +1,17 @@
 """`cairn kafka import`."""
 
+import itertools
+import os
 import threading
 
-from harness.kafka.moving import COMPACT, MoveCase, now_ms, odd_records
+from harness.kafka.moving import COMPACT, MoveCase, Side, now_ms, odd_records
 
-from harness.case import main, wait_until
+from harness.case import long, main
 from harness.cluster import free_ports
-from harness.kafka import wire
 from harness.kafka.batch import GZIP, Record, batch
 from harness.kafka.brokers import Broker, SecureBroker
-from harness.kafka.clients import LIMIT_S, run_kcat, wait_consumed
+from harness.kafka.clients import run_kcat, wait_consumed
+from harness.mounts import tmpfs
 from harness.secure import Certs
 from harness.streams import Streams, path
 
@@ -134,6 +136,47 @@ class Copies(ImportCase):
         self.assertEqual(Streams(self.node).values("t"), ["0", "1"])
 
 
+class Interruptions(ImportCase):
+    @long
+    def test_a_finish_can_be_killed_before_each_write(self):
+        self.kafka.create("t", 2)
+        for step in itertools.count():
+            self.kafka.put("t", step)
+            self.move_in()
+            self.kafka.put("t", *odd_records(), partition=1)
+            self.kafka.trim("t", step + 1)
+            for group in "gh":
+                self.kafka.commit(group, "t", step, 1)
+            writes = itertools.count(-step)
+            code, printed = self.finish_through("import",
+                                                lambda _, body, n=writes: body if not body or next(n) else None)
+            if code != 0:
+                self.assertEqual(code, -9, printed)
+                self.assert_unfinished("t")
+            self.move_in("--finish")
+            self.assert_same("t", 2)
+            self.assertEqual([self.cairn.committed(group, "t", 1)[0] for group in "gh"], [step, step])
+            if code == 0:
+                break
+            self.cairn.delete("t")
+        self.assertGreater(step, 5)
+
+    def test_a_full_disk_stops_it_and_a_repeat_goes_on(self):
+        disk = self.enterContext(tmpfs(self.dir / "disk", 96))
+        (disk / "ballast").write_bytes(bytes(60 << 20))
+        self.node = self.enterContext(Broker(disk / "n1", ["--segment-bytes", "4MiB"], log=self.dir / "log")).start()
+        self.cairn = Side(self, self.node)
+        self.kafka.create("t")
+        self.kafka.rd.produce("t", [{"value": os.urandom(100_000)} for _ in range(380)])
+        self.assertRegex(self.move_in("--finish", "--timeout", 6, code=1), "disk is full.*repeat the command")
+        copied = Streams(self.node).get(path("t"))["next_offset"]
+        self.assertGreater(copied, 0)
+        (disk / "ballast").unlink()
+        self.node.wait_ready()
+        self.assertIn(f"Copied {380 - copied} records", self.move_in("--finish"))
+        self.assert_same("t")
+
+
 class Refusals(ImportCase):
     def finish_during(self, step):
         stop = threading.Event()
@@ -161,6 +204,19 @@ class Refusals(ImportCase):
         self.move_in("--finish")
         self.assert_same("t")
 
+    def test_a_partition_that_is_added_during_the_finish_is_not_left_behind(self):
+        self.begin()
+        self.kafka.commit("g", "t", 1, text="the last write")
+
+        def add_partition(_, body):
+            if b"the last write" in body:
+                self.kafka.add_partition("t", 1)
+            return body
+        code, printed = self.finish_through("import", add_partition)
+        self.assertEqual(code, 1, printed)
+        self.assertIn("partitions have changed", printed)
+        self.assert_unfinished("t")
+
     def test_a_changed_source_must_start_again(self):
         self.begin()
         self.kafka.delete("t")
@@ -168,8 +224,7 @@ class Refusals(ImportCase):
         self.assertIn("recreated", self.move_in(code=1))
         self.kafka.put("t", *range(5))
         self.assertIn("differs from its copy at offset 2", self.move_in(code=1))
-        self.kafka.wire.call(wire.CREATE_PARTITIONS, topics=[{"name": "t", "count": 2}])
-        wait_until(lambda: self.kafka.bounds("t", 1) == [0, 0], LIMIT_S, "the new partition")
+        self.kafka.add_partition("t", 1)
         self.assertRegex(self.move_in(code=1), "(?s)now has 2 partitions.*cairn streams delete t")
         self.command("streams", "delete", "t", "--yes")
         self.move_in("--finish")

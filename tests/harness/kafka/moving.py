@@ -38,6 +38,10 @@ class Side:
         wait_until(lambda: all(self.wire.offset_at(topic, wire.LATEST, each) == (0, 0) for each in range(partitions)),
                    LIMIT_S, topic)
 
+    def add_partition(self, topic, number):
+        self.wire.call(wire.CREATE_PARTITIONS, topics=[{"name": topic, "count": number + 1}])
+        wait_until(lambda: self.bounds(topic, number) == [0, 0], LIMIT_S, "the new partition")
+
     def delete(self, topic):
         self.wire.call(wire.DELETE_TOPICS, names=[topic])
         wait_until(lambda: self.wire.describe(topic).error, LIMIT_S, topic)
