@@ -5,6 +5,17 @@
 #include <algorithm>
 
 namespace cairn::actors {
+namespace {
+
+raft::append_request& append_in(raft::message& m) {
+  return std::get<raft::append_request>(m.body);
+}
+
+log_index last_index_of(const raft::append_request& append) {
+  return append.prev.index.plus(append.entries.size());
+}
+
+}  // namespace
 
 void standby_batches::set_standbys(const raft::node_set& nodes) {
   for (const raft::node_id node : nodes)
@@ -15,30 +26,39 @@ void standby_batches::set_standbys(const raft::node_set& nodes) {
 
 void standby_batches::batch::add(const raft::message& m) {
   const auto* const append = std::get_if<raft::append_request>(&m.body);
-  if (append == nullptr) {
-    held.push_back(m);
-    if (!std::holds_alternative<raft::commit_notice>(m.body)) due_ns = 0;
-    return;
+  if (append != nullptr && !append->entries.empty()) {
+    // After a refusal, Raft sends them again.
+    while (!uncommitted.empty() &&
+           last_index_of(append_in(uncommitted.back())) > append->prev.index)
+      uncommitted.pop_back();
+    return uncommitted.push_back(m);
   }
-  // While nothing commits, Raft repeats its empty probe with each heartbeat.
-  if (append->entries.empty() && !uncommitted.empty() &&
-      std::get<raft::append_request>(uncommitted.back().body).entries.empty())
-    uncommitted.pop_back();
-  uncommitted.push_back(m);
+  held.push_back(m);
+  if (append == nullptr) {
+    if (!std::holds_alternative<raft::commit_notice>(m.body)) due_ns = 0;
+  } else if (!uncommitted.empty()) {
+    // A probe must find lost entries even while nothing commits, but not miss those that wait here.
+    const raft::log_position sent = append_in(uncommitted.front()).prev;
+    if (sent.index < append->prev.index) append_in(held.back()).prev = sent;
+  }
 }
 
 void standby_batches::batch::admit_committed(term_id term, log_index commit) {
   for (; !uncommitted.empty(); uncommitted.pop_front()) {
-    raft::message& m = uncommitted.front();
-    if (m.term != term) continue;  // `commit` may count other entries
-    auto& append = std::get<raft::append_request>(m.body);
+    if (uncommitted.front().term != term) continue;  // `commit` may count other entries
+    raft::append_request& rest = append_in(uncommitted.front());
+    CAIRN_CHECK(rest.commit <= commit, "the commit index has fallen to {}", commit.value());
     // A commit may need the node once it is no standby.
-    if (!is_last && append.prev.index.plus(append.entries.size()) > commit) return;
-    CAIRN_CHECK(append.commit <= commit, "the commit index has fallen to {}", commit.value());
-    append.commit = commit;
-    for (const raft::entry& e : append.entries)
+    const log_index last = is_last ? last_index_of(rest) : std::min(last_index_of(rest), commit);
+    if (last <= rest.prev.index) return;
+    raft::append_request& part = append_in(held.emplace_back(uncommitted.front()));
+    part.commit = commit;
+    part.entries.resize(last.value() - part.prev.index.value());
+    for (const raft::entry& e : part.entries)
       bytes += e.size_bytes();
-    held.push_back(std::move(m));
+    rest.prev = {last, part.entries.back().term};
+    rest.entries.erase(rest.entries.begin(), rest.entries.begin() + std::ssize(part.entries));
+    if (!rest.entries.empty()) return;
   }
 }
 

@@ -15,8 +15,8 @@
 
 namespace cairn::actors {
 
-/// To Raft it looks like a network that delays messages and drops a few, except that it brings the
-/// commit index of an append up to date. Pure; one thread.
+/// It delays messages, and cuts appends at the commit index. Each message that it lets out is one
+/// that the leader could have sent. Pure; one thread.
 class standby_batches {
 public:
   /// The time between two batches, and so the longest delay after a commit.

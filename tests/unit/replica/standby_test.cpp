@@ -73,10 +73,20 @@ TEST_CASE("standby batches: an entry waits for its commit, and then says that it
   SUBCASE("another leader commits that index") {
     CHECK(pass(2, 6).empty());
   }
-  SUBCASE("probes do not pile up") {
+  SUBCASE("the standby catches up while nothing commits") {
+    const auto only = [](const std::vector<raft::message>& out) {
+      REQUIRE(out.size() == 1);
+      return std::get<raft::append_request>(out[0].body);
+    };
     const raft::append_request probe{{log_index(6), term_id(1)}, {}, log_index(5)};
-    CHECK(pass(1, 5, probe, probe, probe).empty());
-    CHECK(pass(1, 6).size() == 2);
+    CHECK(only(pass(1, 5, probe)).prev == sixth.prev);
+    raft::entry e;
+    e.term = term_id(1);
+    const raft::append_request again{{log_index(3), term_id(1)}, {e, e, e}, log_index(5)};
+    CHECK(only(pass(1, 5, again)).entries.size() == 2);
+    const raft::append_request rest = only(pass(1, 6));
+    CHECK(rest.prev == sixth.prev);
+    CHECK(rest.entries.size() == 1);
   }
   SUBCASE("the node loses the flag") {
     batches.set_standbys({});
