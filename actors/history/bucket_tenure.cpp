@@ -48,10 +48,11 @@ std::uint64_t last_common_pack(std::span<const pack_row> own, const v1::Catalog&
   return job;
 }
 
-/// True if the log had no tenures when it ran this job, or was in its first one after an upgrade.
-bool precedes_tenures(const v1::HistoryRow& own, std::uint64_t job) {
-  return own.tenures_size() < k_tenures_max && job < own.tenures(0).last_job() &&
-         own.tenures(0).token() != own.lineage().token();
+/// For two logs without a common tenure: can both have run this job before they had tenures?
+bool precedes_tenures(const v1::HistoryRow& own, const v1::Catalog& other, std::uint64_t job) {
+  if (std::max(own.tenures_size(), other.tenures_size()) >= k_tenures_max) return false;
+  const bool began_with_tenures = own.tenures(0).token() == own.lineage().token();
+  return job < own.tenures(0).last_job() && (!began_with_tenures || other.tenures().empty());
 }
 
 /// Two logs that have a job are equal up to the end of its pack.
@@ -400,7 +401,7 @@ bucket_tenure::successors bucket_tenure::successors_of(const v1::PackRow& missin
     const std::uint64_t common = std::max(by_tenures, last_common_pack(own, catalog));
     // If the logs have parted before they had tenures, only the times of their rows show a fork.
     if (head_.tenures().empty() || common >= missing.job()) return {found};
-    if (by_tenures == 0 && precedes_tenures(head_, missing.job())) return {found, true};
+    if (by_tenures == 0 && precedes_tenures(head_, catalog, missing.job())) return {found, true};
     return {found, true, end_of_common_packs(own, catalog, common)};
   }
   return {};
