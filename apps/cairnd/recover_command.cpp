@@ -288,7 +288,8 @@ void print_doubted_places(const remains& found) {
   fmt::print(
       "- If the old cluster has elected a leader that did not reach this node, it may have had\n"
       "  other records from position {0} on. With --replace, their readers are refused, EXCEPT\n"
-      "  those with a saved position from {1} to {2}: revert these to position {0} yourself.\n",
+      "  those with a saved position from {1} to {2}: revert these to position {0} yourself.\n"
+      "  The records from there on get new idempotency keys, so they may be processed twice.\n",
       found.committed_position.value(), found.committed_position.next().value(),
       found.next_position.value());
 }
