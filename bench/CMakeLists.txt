@@ -78,7 +78,7 @@ cairn_bench_script(catch_up catch_up.py ${bin} --seconds 1 --connections 4)
 cairn_bench_script(steady steady.py ${bin} --writers 4 --seconds 1)
 cairn_bench_script(idle idle.py ${bin} --seconds 1 --settle 0)
 cairn_bench_script(observed observed.py ${bin} --rounds 1 --seconds 2 --connections 4)
-foreach(name access age backup browsers grpc_load move standby tls_cost undo)
+foreach(name access age backup browsers grpc_load move recover standby tls_cost undo)
   cairn_bench_script(${name} ${name}.py --smoke)
 endforeach()
 
