@@ -17,6 +17,19 @@ std::optional<std::int32_t> stored_number_of(const group& g, const table_reader&
   return number;
 }
 
+bool has_offsets(const actors::group_table::group& stored) {
+  return !stored.cursors.empty() || !stored.pending.empty();
+}
+
+void follow_state(group& g, const table_reader& read) {
+  read([&g](const actors::group_table& table) {
+    const auto* const stored = table.find(g.id());
+    if (stored == nullptr) return;
+    g.follow_stored(stored->row.generation().number());
+    if (has_offsets(*stored)) g.follow_offsets();
+  });
+}
+
 bool is_expelled(const group& g, const std::string& member, const table_reader& read) {
   bool found = false;
   read([&](const actors::group_table& table) {
@@ -130,9 +143,9 @@ void coordinator::serve(call_id id, const v1::GroupCall& call) {
     v1::GroupRow fresh;
     fresh.set_id(call.group());
     fresh.set_owner(call.subject());
-    g = &groups_.try_emplace(call.group(), context_, fresh).first->second;
+    g = &groups_.try_emplace(call.group(), context_, fresh, false).first->second;
   }
-  if (call.has_heartbeat()) g->follow_stored(stored_number_of(*g, stored_).value_or(0));
+  if (call.has_heartbeat()) follow_state(*g, stored_);
   const std::string& sender = call.has_join() ? call.join().member().id() : call.member();
   if (sender.empty() || !is_expelled(*g, sender, stored_)) {
     g->call(id, call);
@@ -163,7 +176,7 @@ group* coordinator::find(const std::string& id) {
   stored_([&](const actors::group_table& table) {
     const auto* const stored = table.find(id);
     if (stored == nullptr || planted(72)) return;
-    read = &groups_.try_emplace(id, context_, stored->row).first->second;
+    read = &groups_.try_emplace(id, context_, stored->row, has_offsets(*stored)).first->second;
   });
   return read;
 }

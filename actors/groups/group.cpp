@@ -7,7 +7,7 @@
 
 namespace cairn::groups {
 
-group::group(group_context& context, const v1::GroupRow& stored)
+group::group(group_context& context, const v1::GroupRow& stored, bool has_offsets)
     : context_(context),
       id_(stored.id()),
       owner_(stored.owner()),
@@ -15,6 +15,7 @@ group::group(group_context& context, const v1::GroupRow& stored)
       protocol_type_(stored.generation().protocol_type()),
       protocol_(stored.generation().protocol()),
       leader_(stored.generation().leader()),
+      expects_offsets_(has_offsets),
       deadline_(context.deadlines, *this, {}) {
   resize(0, proto::k_group_overhead_bytes + protocol_type_.size() + protocol_.size());
   for (const v1::GroupMember& about : stored.generation().members())
@@ -332,6 +333,13 @@ void group::follow_stored(std::int32_t stored_number) {
   if (state_ != v1::GROUP_STABLE || storing_ || stored_number <= number_) return;
   number_ = stored_number;
   rebalance("a later generation is stored");
+}
+
+// The members may have joined before the restore has created their topics. librdkafka then gets no
+// partition, and does not join again if it knows those topics from the lost cluster.
+void group::follow_offsets() {
+  if (state_ == v1::GROUP_STABLE && !storing_ && !std::exchange(expects_offsets_, true))
+    rebalance("its offsets were restored");
 }
 
 // --- descriptions --------------------------------------------------------------------------------

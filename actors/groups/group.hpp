@@ -41,7 +41,7 @@ struct group_context {
 class group {
 public:
   /// Continues from `stored`, with new timers. `context` must outlive it.
-  group(group_context& context, const v1::GroupRow& stored);
+  group(group_context& context, const v1::GroupRow& stored, bool has_offsets);
   /// Answers waiting calls with GROUP_NOT_COORDINATOR.
   ~group();
   group(const group&) = delete;
@@ -63,6 +63,8 @@ public:
                    std::optional<std::int32_t> stored_number);
   /// Rebalances a stable group if the state has a later generation.
   void follow_stored(std::int32_t stored_number);
+  /// The state has offsets of this group. Rebalances it once if a restore has brought the first.
+  void follow_offsets();
 
   /// True if it has nothing that the state lacks.
   [[nodiscard]] bool is_idle() const;
@@ -148,6 +150,7 @@ private:
   std::string protocol_type_;
   std::string protocol_;
   std::string leader_;
+  bool expects_offsets_;  // it began with some, or has allowed a commit
 
   std::map<std::string, member> members_;
   std::map<std::string, deadline> pending_;       // ids given out with GROUP_MEMBER_ID_REQUIRED

@@ -40,7 +40,10 @@ void group::call(call_id id, const v1::GroupCall& call) {
   if (call.has_sync()) return sync(id, call);
   if (call.has_leave()) return leave(id, call.leave());
   if (call.has_describe()) return describe(id);
-  context_.answer(id, call.has_check_commit() ? check_commit(call) : heartbeat(call));
+  if (!call.has_check_commit()) return context_.answer(id, heartbeat(call));
+  const v1::GroupError error = check_commit(call);
+  expects_offsets_ |= error == v1::GROUP_OK;
+  context_.answer(id, error);
 }
 
 v1::GroupError group::judge(const std::string& id, const std::string* instance) const {

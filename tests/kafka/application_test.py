@@ -141,10 +141,10 @@ class Application(SecureCase):
         self.worker, self.projection, self.browser = Worker(self), Projection(self), Browser(self)
         self.wait_for_all()
 
-    def start_node(self, kafka=None):
+    def start_node(self):
         self.node = self.enterContext(SecureBroker(self.certs, ["--webhook-allow", self.receiver.host]))
         self.node.http = self.address
-        self.node.args[self.node.args.index("--kafka") + 1] = kafka or self.kafka
+        self.node.args[self.node.args.index("--kafka") + 1] = self.kafka
         self.api = Streams(self.node.start())
 
     def cairn(self, *words):
@@ -235,12 +235,8 @@ class Application(SecureCase):
     def test_the_loss_of_all_nodes(self):
         self.cairn("backup", "old-backups")
         self.lose_five()
-        # The runbook keeps clients away. A librdkafka member that joins while its topic is missing gets no partition.
-        # It joins again only if a refresh of its metadata has missed the topic too.
-        self.start_node(kafka="127.0.0.1:0")
-        self.cairn(*printed("site_lost", "cairn restore old-backups --replace"))
-        self.node.stop()
         self.start_node()
+        self.cairn(*printed("site_lost", "cairn restore old-backups --replace"))
         self.cairn("subscriptions", "unpause", "hook")
         self.expected = self.expected + self.produce(10)
         wait_until(lambda: self.projection.needs_place, LIMIT_S, "the projection is refused")

@@ -155,6 +155,34 @@ TEST_CASE("coordinator: a stable group notices the late store of an earlier tenu
   CHECK(rig.stored().members_size() == 1);
 }
 
+TEST_CASE("coordinator: first offsets that no member has committed cause one rebalance") {
+  group_rig rig;
+  consumer a{"a"};
+  rig.stabilise({&a});
+  const auto store_offset = [&] {
+    v1::KafkaCommand c;
+    c.mutable_commit()->set_group("g");
+    c.mutable_commit()->set_member(a.id);
+    c.mutable_commit()->set_generation(a.generation);
+    c.mutable_commit()->add_offsets()->set_stream("default");
+    REQUIRE(rig.apply(c) == 0);
+    REQUIRE(rig.state.groups().find("g")->cursors.size() == 1);
+  };
+  SUBCASE("they come past the coordinator, as from a restore") {
+    CHECK(rig.check_commit({.name = "old", .id = "of the lost cluster", .generation = 7}) == 25);
+    store_offset();
+    CHECK(rig.heartbeat(a) == v1::GROUP_REBALANCING);
+    rig.stabilise({&a});
+  }
+  SUBCASE("a member's commit causes none") {
+    CHECK(rig.check_commit(a) == 0);
+    store_offset();
+  }
+  CHECK(rig.heartbeat(a) == 0);
+  rig.new_term();
+  CHECK(rig.heartbeat(a) == 0);
+}
+
 TEST_CASE("coordinator: two in one term cannot store different generations with one number") {
   group_rig rig;
   consumer a{"a"};
