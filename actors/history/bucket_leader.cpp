@@ -346,10 +346,13 @@ status bucket_leader::add_packs(const history_facts& now, const own_job& job, re
     return pack->end() <= now.applied.kept_below.value();
   };
   if (job.kind == job_kind::adopt) {
-    const bucket_tenure::successors foreign = tenure_.successors_of(*own.front());
+    bucket_tenure::successors foreign = tenure_.successors_of(*own.front());
+    std::erase_if(foreign.packs, is_expired);
     pack_rebuilder rebuilt(node_, *own.front(), tenure_.found().missing, foreign.trusted_end, to);
+    if (foreign.goes_by_times) {
+      if (status judged = rebuilt.trust_by_times(foreign.packs); !judged) return judged;
+    }
     for (const pack_row& pack : foreign.packs) {
-      if (is_expired(pack)) continue;
       if (status added = rebuilt.add(*pack, k_pack_step_bytes); !added) return added;
     }
     return foreign.may_have_forked ? status() : rebuilt.finish();

@@ -399,10 +399,14 @@ bucket_tenure::successors bucket_tenure::successors_of(const v1::PackRow& missin
     const std::vector<pack_row> own = node_.packs_in(0, UINT64_MAX);
     const std::uint64_t by_tenures = last_common_job(head_, catalog);
     const std::uint64_t common = std::max(by_tenures, last_common_pack(own, catalog));
+    if (common >= missing.job()) return {found};
     // If the logs have parted before they had tenures, only the times of their rows show a fork.
-    if (head_.tenures().empty() || common >= missing.job()) return {found};
-    if (by_tenures == 0 && precedes_tenures(head_, catalog, missing.job())) return {found, true};
-    return {found, true, end_of_common_packs(own, catalog, common)};
+    const bool has_tenures = !head_.tenures().empty();
+    return {.packs = found,
+            .may_have_forked = has_tenures,
+            .trusted_end = end_of_common_packs(own, catalog, common),
+            .goes_by_times = !has_tenures ||
+                             (by_tenures == 0 && precedes_tenures(head_, catalog, missing.job()))};
   }
   return {};
 }

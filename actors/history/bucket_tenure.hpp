@@ -79,6 +79,7 @@ public:
     std::vector<pack_row> packs;             ///< as this member would name them
     bool may_have_forked = false;            ///< their log may have other records at its positions
     std::uint64_t trusted_end = UINT64_MAX;  ///< their rows from this position on must not be taken
+    bool goes_by_times = false;              ///< but may be, if no row's time shows a fork
   };
   [[nodiscard]] successors successors_of(const v1::PackRow& missing) const;
   void end_takeover();

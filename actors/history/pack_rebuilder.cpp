@@ -11,6 +11,23 @@ bool pack_rebuilder::is_in_time(const storage::run& r) const {
   return r.time_ms >= lost_.first_ms() && r.time_ms <= lost_.last_ms();
 }
 
+void pack_rebuilder::look_for_fork(const live_scan& scan) {
+  for (const storage::run& r : scan.runs_with_dead())
+    has_forked_ |= r.position >= lost_.begin() && r.position < lost_.end() && !is_in_time(r);
+}
+
+// The fork may lie before the row that shows it, so this cannot wait for add().
+status pack_rebuilder::trust_by_times(std::span<const pack_row> foreign) {
+  for (const pack_row& pack : foreign) {
+    live_scan scan = node_.scan_of(*pack);
+    while (scan.next())
+      look_for_fork(scan);
+    if (!scan.outcome() && scan.outcome().code() != errc::not_found) return scan.outcome();
+  }
+  if (!has_forked_) end_ = lost_.end();
+  return {};
+}
+
 bool pack_rebuilder::takes(const storage::run& r) {
   if (r.is_gap() && r.first_position() < lost_.end() && r.position >= lost_.end())
     long_gaps_.push_back(r);
@@ -26,8 +43,7 @@ status pack_rebuilder::add(const v1::PackRow& foreign, std::uint64_t step_bytes)
   live_scan scan = node_.scan_of(foreign);
   scan.keep_only([this](const storage::run& r) { return takes(r); });
   while (scan.next(step_bytes)) {
-    for (const storage::run& r : scan.runs_with_dead())
-      has_forked_ |= r.position >= lost_.begin() && r.position < lost_.end() && !is_in_time(r);
+    look_for_fork(scan);
     for (const live_run& r : scan.runs())
       to_.add(r, r.bytes.text());
   }

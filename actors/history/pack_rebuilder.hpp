@@ -23,6 +23,8 @@ public:
         end_(std::min(lost.end(), trusted_end)),
         next_(lost.begin()) {}
 
+  /// Lifts `trusted_end`, unless a row in `foreign` shows a fork. Call it first. Errors as add().
+  [[nodiscard]] status trust_by_times(std::span<const pack_row> foreign);
   /// Takes the runs that the lost pack can have had. Call it in the order of positions. Errors of
   /// live_scan, except not_found: the other cluster may have deleted it after its last catalog.
   [[nodiscard]] status add(const v1::PackRow& foreign, std::uint64_t step_bytes);
@@ -34,6 +36,7 @@ private:
   using rows_by_stream = std::map<std::uint64_t, storage::run>;
 
   [[nodiscard]] bool is_in_time(const storage::run& r) const;
+  void look_for_fork(const live_scan& scan);
   [[nodiscard]] bool takes(const storage::run& r);
   /// For the streams of long_gaps_: this cluster's first row after the lost pack.
   [[nodiscard]] result<rows_by_stream> own_next_rows() const;

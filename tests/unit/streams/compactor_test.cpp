@@ -1,126 +1,12 @@
 // Rounds of compaction on a simulated disk and bucket, compared with a model.
 #include "actors/history/loss_search.hpp"
 #include "actors/history/upload_survey.hpp"
-#include "actors/state/upkeep/compaction_table.hpp"
-#include "proto/record_walk.hpp"
-#include "proto/settings_codec.hpp"
-#include "storage/sim/sim_random.hpp"
-#include "tests/support/keyed_writes.hpp"
-#include "tests/unit/streams/tiered_streams.hpp"
+#include "tests/unit/streams/compacting.hpp"
 
 namespace cairn::testing::compactor_test {
 
-using keys_by_offset = std::map<std::uint64_t, std::string>;
 const raft::node_id k_one(1);
 const raft::node_id k_two(2);
-
-/// A leader with the compacted stream "kept".
-template <class Node>
-struct compacting : Node {
-  explicit compacting(auto... arguments) : Node(arguments...) {
-    this->write({.stream = "kept", .what = proto::op::create{}});
-    set(&stream_settings::compact, 1);
-    set(&stream_settings::compact_within_ms, 1000);
-  }
-
-  void set(std::uint64_t stream_settings::*setting, std::uint64_t value) {
-    settings_change change;
-    change[number_of_setting(setting)] = value;
-    this->write({.stream = "kept", .what = proto::op::configure{change}});
-  }
-  /// An empty value deletes.
-  void put(const std::vector<std::string>& keys, const std::string& value = std::string(150, '1')) {
-    proto::batch_encoder batch;
-    for (const std::string& key : keys) {
-      proto::new_record record;
-      record.key = as_byte_span(key);
-      record.value = as_byte_span(value);
-      record.tombstone = value.empty();
-      batch.append(record);
-      std::erase_if(latest, [&](const auto& one) { return one.second == key; });
-      latest[next++] = key;
-    }
-    const auto made = batch.finish();
-    this->write(append_of(made.payload.text(), "kept", made.record_count));
-  }
-  void put_some(int appends, std::uint64_t keys) {
-    while (appends-- > 0) {
-      std::vector<std::string> some(1 + dice.below(4));
-      for (std::string& key : some)
-        key.assign(dice.below(keys), 'k');  // also the empty key
-      put(some);
-      if (dice.one_in(8)) this->write(append_of("plain", "other"));
-    }
-  }
-
-  void lead() {
-    const unix_ms now_ms = this->env.now_ms();
-    actors::due_commands due{{now_ms, now_ms}};
-    this->log->streams()->take_due(due, this->env.monotonic_ns());
-    for (const append_item& item : due.writes) {
-      this->commit({this->log->log().next_index(), term_id(1), raft::entry_kind::data, 0,
-                    item.record_count, this->log->log().next_offset(), now_ms, item.payload});
-    }
-  }
-  void pass(int seconds = 8, bool leads = true) {
-    while (seconds-- > 0) {
-      if (leads) lead();
-      for (int turn = 0; turn < 1000; ++turn) {
-        const actors::stream_effects out = this->store->work();
-        if (out.trim) this->log->trim(*out.trim);
-        if (out.due_ns > this->env.monotonic_ns()) break;
-      }
-      if constexpr (std::is_same_v<Node, stored_streams>) {
-        this->env.advance_ms(1000);
-      } else {
-        this->run(1);
-      }
-    }
-  }
-
-  [[nodiscard]] actors::compaction_offsets offsets(std::string_view stream = "kept") const {
-    return this->log->streams()->with_state([&](const actors::stream_state& state, const auto&) {
-      return state.compaction().of(state.find(stream)->id);
-    });
-  }
-  [[nodiscard]] keys_by_offset shown() const {
-    keys_by_offset all;
-    for (record_offset from; from.value() < next;) {
-      const actors::read_outcome got =
-          actors::stream_reader(this->log->streams(), this->log->reader())
-              .read_history(bucket_test::tiered::page(from.value()));
-      REQUIRE_MESSAGE(got.code == errc::none, got.detail);
-      const auto& reply = got.as<records_reply>();
-      proto::record_walk walk(reply.frames, from);
-      for (proto::record_view record; walk.next(record);)
-        all[walk.offset().value()] = as_text(record.key.value_or(byte_span()));
-      REQUIRE((walk.ok() && reply.searched_to > from));
-      from = reply.searched_to;
-    }
-    return all;
-  }
-  void check_compacted() const {
-    REQUIRE(offsets().compacted_offset == next);
-    REQUIRE(shown() == latest);
-  }
-  [[nodiscard]] bool disk_has(std::string_view wanted) const {
-    for (const std::string directory : {"/log", "/log/streams"}) {
-      for (const std::string& name : this->env.names(directory)) {
-        if (name != "streams" &&
-            as_text(this->env.bytes(fmt::format("{}/{}", directory, name))).find(wanted) !=
-                std::string_view::npos)
-          return true;
-      }
-    }
-    return false;
-  }
-
-  sim_random dice{7};
-  keys_by_offset latest;
-  std::uint64_t next = 0;
-};
-using on_disk = compacting<stored_streams>;
-using with_bucket = compacting<bucket_test::tiered>;
 const actors::history_config k_plain;
 
 TEST_CASE("compactor: the hash of a key is OpenSSL's SipHash-1-3") {
@@ -482,7 +368,9 @@ TEST_CASE("compactor: a gap row stands in for a lost pack only once it is in the
 
 /// Two nodes with the same past. The original goes on alone, and replaces the key "hot".
 struct forked {
-  forked() {
+  explicit forked(std::uint64_t version = proto::k_cluster_version_max)
+      : original(std::make_shared<bucket_test::test_target>(), 0U, k_mib_bytes, version),
+        copy(std::make_shared<bucket_test::test_target>(), 0U, k_mib_bytes, version) {
     both([](with_bucket& s) {
       s.put({"cold"});
       s.put({"hot"});
@@ -492,6 +380,10 @@ struct forked {
   void both(const auto& step) {
     step(original);
     step(copy);
+  }
+  void part() {
+    static_cast<void>(copy.env.random_u64());
+    copy.start_keeper();
   }
   void take_over() {
     original.put({"hot"});
@@ -545,8 +437,7 @@ TEST_CASE("compactor: a takeover cuts the other cluster's gap at the end of a re
 
 TEST_CASE("compactor: a takeover takes no gap from a log that has forked within the pack") {
   forked t;
-  static_cast<void>(t.copy.env.random_u64());
-  t.copy.start_keeper();
+  t.part();
   t.copy.put({"only here"});
   t.copy.put({"only here too"});
   t.copy.run(30);
@@ -564,8 +455,7 @@ TEST_CASE("compactor: a takeover takes no gap from a log that has forked within 
 TEST_CASE("compactor: a takeover takes no record that the other cluster wrote after a fork") {
   forked t;
   t.both([](with_bucket& s) { s.run(30); });
-  static_cast<void>(t.copy.env.random_u64());
-  t.copy.start_keeper();
+  t.part();
   t.copy.put({"ours"});
   t.original.put({"alien"});  // at the same position and time
   t.copy.run(30);
@@ -578,6 +468,21 @@ TEST_CASE("compactor: a takeover takes no record that the other cluster wrote af
     REQUIRE(t.original.head().tenures(0).token() != t.copy.head().tenures(0).token());
   }
   t.take_over();
+  CHECK(t.copy.status.trouble.find("'kept' before offset 3") != std::string::npos);
+}
+
+TEST_CASE("compactor: without tenures, a row at another time discredits the rows before it") {
+  forked t(proto::k_cluster_version_scale);
+  t.both([](with_bucket& s) { s.run(30); });
+  t.part();
+  t.copy.put({"ours"});
+  t.copy.write(append_of("plain", "other"));
+  t.original.put({"alien"});  // at the same position and time
+  t.original.env.advance_ms(60'000);
+  t.original.write(append_of("plain", "other"));
+  t.copy.run(30);
+  t.take_over();
+  REQUIRE(t.copy.head().tenures().empty());
   CHECK(t.copy.status.trouble.find("'kept' before offset 3") != std::string::npos);
 }
 

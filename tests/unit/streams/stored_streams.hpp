@@ -17,21 +17,22 @@ inline const std::string k_first_store = "/log/00000000000000000001.store";
 /// A log that commits what it writes.
 struct stored_streams {
   stored_streams() { REQUIRE(open().ok()); }
-  /// With the newest cluster version, as the only member.
-  explicit stored_streams(const actors::history_config& wanted) : history(wanted) {
+  /// As the only member.
+  explicit stored_streams(const actors::history_config& wanted,
+                          std::uint64_t version = proto::k_cluster_version_max)
+      : history(wanted) {
     REQUIRE(open().ok());
-    write_control();
+    write_control({}, version);
   }
 
-  /// Sets the time for retention, and the newest rules. The records below `begin` expire.
-  void write_control(record_offset begin = {}) {
-    commit(
-        {.index = log->log().next_index(),
-         .term = term_id(1),
-         .kind = raft::entry_kind::control,
-         .base_offset = log->log().next_offset(),
-         .timestamp_ms = env.now_ms(),
-         .payload = actors::encode_control({begin, env.now_ms(), proto::k_cluster_version_max})});
+  /// Sets the time for retention, and the rules. The records below `begin` expire.
+  void write_control(record_offset begin = {}, std::uint64_t rules = proto::k_cluster_version_max) {
+    commit({.index = log->log().next_index(),
+            .term = term_id(1),
+            .kind = raft::entry_kind::control,
+            .base_offset = log->log().next_offset(),
+            .timestamp_ms = env.now_ms(),
+            .payload = actors::encode_control({begin, env.now_ms(), rules})});
   }
 
   status open() {

@@ -35,8 +35,9 @@ struct test_target final : storage::object_target {
 
 struct tiered : stored_streams {
   explicit tiered(std::shared_ptr<test_target> to = std::make_shared<test_target>(),
-                  std::uint64_t erase_ms = 0, std::uint64_t cache_bytes = k_mib_bytes)
-      : stored_streams({0, erase_ms, to, 2000, cache_bytes}), target(std::move(to)) {
+                  std::uint64_t erase_ms = 0, std::uint64_t cache_bytes = k_mib_bytes,
+                  std::uint64_t version = proto::k_cluster_version_max)
+      : stored_streams({0, erase_ms, to, 2000, cache_bytes}, version), target(std::move(to)) {
     start_keeper();
   }
 
