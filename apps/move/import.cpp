@@ -26,8 +26,11 @@ public:
 
   status run() {
     status done = watch_.begin(job_.flags.finish);
-    if (done) done = check_same_source(job_, plan_, watch_.first().bounds);
-    if (done) done = announce_import(job_, plan_);
+    if (!done) return done;
+    const auto unknown = check_same_source(job_, plan_, watch_.first().bounds);
+    if (!unknown) return unknown.error();
+    done = announce_import(job_, plan_);
+    if (done) done = drop_copies(*unknown);
     if (!done) return done;
     prepare();
     if (!job_.flags.dry_run) done = copy();
@@ -86,6 +89,39 @@ private:
       if (copy->second.id != place.stream || copy->second.offsets().end != place.next)
         return error{errc::unavailable,
                      ids_[i].text() + " was changed by another command; repeat this one"};
+    }
+    return {};
+  }
+
+  /// Nothing shows that these are copies of Kafka's present topics. Kafka has none of their
+  /// records, so a new copy reads no more than a continued one.
+  status drop_copies(const backup::name_set& topics) {
+    for (const std::string& name : topics) {
+      // A copy that retention has outrun keeps records that exist nowhere else.
+      if (name == k_default_stream ||
+          import_progress::of(plan_.copies.topics.at(name).row.get()).is_outrun != 0)
+        return start_again(
+            name,
+            fmt::format(
+                "Kafka has none of the copied records of topic '{}', and may have recreated it.",
+                name));
+    }
+    job_.report.warn(
+        "Kafka has compacted all copied records away, so these topics start again as new streams",
+        topics);
+    for (const std::string& name : topics) {
+      const std::string stream = plan_.copies.topics.extract(name).mapped().stream;
+      if (job_.flags.dry_run) continue;
+      // The comparison may have taken long.
+      const auto now =
+          list_cairn_topics(job_.cluster, stream, [&](auto& one) { return one == name; });
+      if (!now) return now.error();
+      if (!now->topics.contains(name) || !now->topics.at(name).is_unfinished)
+        return error{
+            errc::unavailable,
+            fmt::format("topic '{}' was changed by another command; repeat this one", name)};
+      const auto gone = job_.link.send("DELETE", "/v1/streams/" + net::url_escaped(stream), {}, {});
+      if (!gone && gone.code() != errc::not_found) return gone.error();
     }
     return {};
   }

@@ -60,18 +60,23 @@ error differs(const partition_id& id, std::uint64_t offset) {
                                  id.text(), offset));
 }
 
-/// Compares the last_records() of the copies with Kafka. Returns those that compaction may have
-/// removed there.
-result<by_partition<record_tail>> compare_tails(const move_job& job, const import_plan& plan,
-                                                std::vector<offset_range> ranges,
-                                                std::uint64_t more_bytes) {
+struct compared_tails {
+  backup::name_set recognised;       // topics with an equal record
+  by_partition<record_tail> unseen;  // compaction may have removed them in Kafka
+};
+
+/// Compares the last_records() of the copies with Kafka.
+result<compared_tails> compare_tails(const move_job& job, const import_plan& plan,
+                                     std::vector<offset_range> ranges, std::uint64_t more_bytes) {
   auto unseen = last_records(job.cluster, plan.copies, ranges, more_bytes);
-  if (!unseen) return unseen;
+  if (!unseen) return unseen.error();
   for (offset_range& one : ranges) {
     const record_tail& tail = (*unseen)[one.partition];
     if (!tail.records.empty() && tail.reaches(more_bytes)) one.first = tail.first().offset;
   }
+  backup::name_set recognised;
   const auto compare = [&](std::size_t i, std::uint64_t offset, const proto::new_record& record) {
+    recognised.insert(ranges[i].partition.topic);
     const auto own = unseen->at(ranges[i].partition).records.extract(offset);
     return own && own.mapped() == record_print(offset, record)
                ? status()
@@ -88,7 +93,7 @@ result<by_partition<record_tail>> compare_tails(const move_job& job, const impor
     if (import_settings(plan.source.at(id.topic).config, 0).stream.compact == 0)
       return differs(id, tail.first().offset);
   }
-  return unseen;
+  return compared_tails{std::move(recognised), *std::move(unseen)};
 }
 
 /// A pass that has failed or was killed has read back all its pages but the last. That page may
@@ -147,19 +152,23 @@ status check_overwritten(const move_job& job, const cairn_topics& copies,
 }
 
 /// For a partition whose last copied record is compacted away. The source's first record in
-/// `shared` must be in the copy.
-status check_compacted(const move_job& job, const cairn_topics& copies,
-                       const offset_range& shared) {
+/// `shared` must be in the copy. False: there is none.
+result<bool> check_compacted(const move_job& job, const cairn_topics& copies,
+                             const offset_range& shared) {
   std::optional<record_print> first;
   const status read = read_kafka(job.kafka, {shared}, [&](auto, auto offset, auto& record) {
     first.emplace(offset, record);
     return status(error{});  // ends the read
   });
-  if (!first) return read ? check_overwritten(job, copies, shared) : read;
+  if (!first) {
+    const status overwritten = read ? check_overwritten(job, copies, shared) : read;
+    if (!overwritten) return overwritten.error();
+    return false;
+  }
   const auto own =
       last_records(job.cluster, copies, {{shared.partition, first->offset, first->offset + 1}});
   if (!own) return own.error();
-  if (!own->empty() && own->begin()->second.last() == *first) return {};
+  if (!own->empty() && own->begin()->second.last() == *first) return true;
   return differs(shared.partition, first->offset);
 }
 
@@ -304,8 +313,8 @@ result<import_plan> plan_import(const move_job& job) {
   return plan;
 }
 
-status check_same_source(const move_job& job, const import_plan& plan,
-                         const by_partition<partition_bounds>& source) {
+result<backup::name_set> check_same_source(const move_job& job, const import_plan& plan,
+                                           const by_partition<partition_bounds>& source) {
   for (const auto& [name, topic] : plan.source) {
     const auto copy = plan.copies.topics.find(name);
     if (copy != plan.copies.topics.end() &&
@@ -321,13 +330,18 @@ status check_same_source(const move_job& job, const import_plan& plan,
     if (source.at(id).first < own.end)
       shared.push_back({id, std::max(own.first, source.at(id).first), own.end});
   }
-  const auto unseen = compare_tails(job, plan, shared, 0);
-  if (!unseen) return unseen.error();
+  auto tails = compare_tails(job, plan, shared, 0);
+  if (!tails) return tails.error();
+  backup::name_set unknown;
   for (const offset_range& one : shared) {
-    if (!unseen->contains(one.partition)) continue;
-    if (auto same = check_compacted(job, plan.copies, one); !same) return same;
+    if (!tails->unseen.contains(one.partition)) continue;
+    const auto has_equal = check_compacted(job, plan.copies, one);
+    if (!has_equal) return has_equal.error();
+    (*has_equal ? tails->recognised : unknown).insert(one.partition.topic);
   }
-  return compare_unchecked(job, plan, shared);
+  if (auto same = compare_unchecked(job, plan, shared); !same) return same.error();
+  std::erase_if(unknown, [&](const auto& name) { return tails->recognised.contains(name); });
+  return unknown;
 }
 
 void warn_of_full_quotas(const move_job& job, const cairn_topics& copies) {

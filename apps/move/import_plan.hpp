@@ -18,10 +18,11 @@ result<kafka_topics> selected_topics(const move_job& job);
 /// already_exists: a name is taken; not_found: no topic matches; limit_reached.
 result<import_plan> plan_import(const move_job& job);
 
-/// invalid_argument: a topic is no longer the one that an earlier pass has copied, or that pass
-/// has left a damaged copy.
-status check_same_source(const move_job& job, const import_plan& plan,
-                         const by_partition<partition_bounds>& source);
+/// Returns the topics of which compaction has left no copied record to compare. invalid_argument: a
+/// topic is no longer the one that an earlier pass has copied, or that pass has left a damaged
+/// copy.
+result<backup::name_set> check_same_source(const move_job& job, const import_plan& plan,
+                                           const by_partition<partition_bounds>& source);
 
 /// Warns of skipped settings, retention, hidden groups, and consumers that will get the records.
 status announce_import(const move_job& job, const import_plan& plan);

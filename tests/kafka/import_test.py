@@ -255,6 +255,33 @@ class Refusals(ImportCase):
         self.assertRegex(self.move_in("--finish", code=1), "(?s)no longer has the key.*recreated.*streams delete t")
         self.assert_unfinished("t")
 
+    def test_a_recreated_source_with_the_same_keys_leaves_no_record_of_the_old_one(self):
+        self.kafka.create("t", 2, COMPACT)
+        self.kafka.put("t", (b"a", b"old"))
+        self.move_in()
+        self.kafka.delete("t")
+        self.kafka.create("t", 2, COMPACT)
+        self.kafka.put("t", (b"a", b"first"), (b"a", b"new"))
+        self.kafka.wait_gone("t", 0)
+        said = self.move_in("--dry-run")
+        self.assertIn("old", Streams(self.node).values("t"))
+        self.move_in()
+        self.assertNotIn("old", Streams(self.node).values("t"))
+        self.assertIn("start again", said)
+        self.assertNotIn("start again", self.move_in("--finish"))
+        self.assert_same("t", 2)
+
+    def test_a_copy_with_records_that_retention_has_taken_never_starts_again_by_itself(self):
+        self.begin()
+        self.kafka.put("t", (b"d", b"3"), (b"e", b"4"))
+        self.kafka.trim("t", 4)
+        self.move_in()
+        self.kafka.configure("t", COMPACT)
+        self.kafka.put("t", (b"e", b"5"))
+        self.kafka.wait_gone("t", 4)
+        self.assertIn("may have recreated", self.move_in(code=1))
+        self.assertEqual(len(Streams(self.node).values("t")), 4)
+
     def test_a_damaged_page_refuses_every_later_pass_even_if_it_was_not_read_back(self):
         self.kafka.create("t", 2)
         for is_killed in (False, True):
