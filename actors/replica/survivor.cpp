@@ -1,6 +1,8 @@
 #include "actors/replica/survivor.hpp"
 
 #include "actors/raft/quorum.hpp"
+#include "actors/state/kafka/transaction_table.hpp"
+#include "actors/state/stream_state.hpp"
 #include "actors/streams/live/stream_holes.hpp"
 #include "actors/streams/stream_store.hpp"
 
@@ -35,6 +37,13 @@ result<survivor> examine_survivor(log_store& store) {
   // A copied state is ahead of the log until that has been reset.
   if (store.streams()->summary().applied.entry.index > store.publisher().published())
     return incomplete();
+  const auto stable_now = [&store] {
+    return store.streams()->with_state([](const stream_state& state, const auto&) {
+      return record_offset(state.transactions().first_open_under("").value_or(
+          state.applied().next_position.value()));
+    });
+  };
+  const record_offset stable_before_tail = stable_now();
   // The new cluster commits these, and they may delete what is missing.
   std::vector<append_outcome> outcomes;
   for (const raft::entry& e : streams->unapplied) {
@@ -46,6 +55,8 @@ result<survivor> examine_survivor(log_store& store) {
       [&](const auto& state, const auto&) { return store.streams()->is_stale(state); });
   return survivor{.boot = *boot,
                   .unconfirmed_count = streams->unapplied.size(),
+                  .stable_before_tail = stable_before_tail,
+                  .stable = stable_now(),
                   .half_filled = boot->last < streams->store->whole_at() || is_stale,
                   .holes = holes ? *std::move(holes) : decltype(survivor::holes){}};
 }

@@ -9,8 +9,10 @@ namespace cairn::actors {
 
 struct survivor {
   raft::boot_state boot{};
-  std::size_t unconfirmed_count = 0;             ///< entries that are not known to be committed
-  bool half_filled = false;                      ///< it was catching up, and may have holes
+  std::size_t unconfirmed_count = 0;   ///< entries that are not known to be committed
+  record_offset stable_before_tail{};  ///< `stable` without those entries
+  record_offset stable{};              ///< the position of the first open record, or the end
+  bool half_filled = false;            ///< it was catching up, and may have holes
   std::map<std::string, std::uint64_t> holes{};  ///< see find_holes(); empty if a table is damaged
 };
 

@@ -111,9 +111,8 @@ struct remains {
   std::map<std::string, std::uint64_t> holes{};  // see actors::find_holes
   set_values settings{};
   at_risk risks{};
-  std::uint64_t rules = 0;  // see stream_state
-  bool has_doubtful_tail = false;
-  record_offset committed_position{};
+  std::uint64_t rules = 0;        // see stream_state
+  record_offset sure_position{};  // from here on, the old cluster may have shown other records
 };
 
 struct recover_options {
@@ -131,21 +130,21 @@ result<remains> read_remains(actors::log_store& store, raft::node_id self) {
   if (!members) return members.error();
   const auto context = actors::context_of(*members);
   if (!context) return context.error();
-  return remains{
-      .members = *members,
-      .context = *context,
-      .last = {found->boot.last, store.log().last_term()},
-      .next_position = found->boot.next_offset,
-      .last_ms = found->boot.last_timestamp_ms,
-      .unconfirmed_count = found->unconfirmed_count,
-      .half_filled = found->half_filled,
-      .holes = std::move(found->holes),
-      .settings = store.streams()->report_settings().set,
-      .risks = store.streams()->with_state(
-          [](const auto& state, const auto&) { return find_risks(state); }),
-      .rules = store.streams()->summary().rules,
-      .has_doubtful_tail = actors::has_doubtful_tail(found->boot, self),
-      .committed_position = std::max(found->boot.committed_offset, found->boot.start_offset)};
+  return remains{.members = *members,
+                 .context = *context,
+                 .last = {found->boot.last, store.log().last_term()},
+                 .next_position = found->boot.next_offset,
+                 .last_ms = found->boot.last_timestamp_ms,
+                 .unconfirmed_count = found->unconfirmed_count,
+                 .half_filled = found->half_filled,
+                 .holes = std::move(found->holes),
+                 .settings = store.streams()->report_settings().set,
+                 .risks = store.streams()->with_state(
+                     [](const auto& state, const auto&) { return find_risks(state); }),
+                 .rules = store.streams()->summary().rules,
+                 .sure_position = actors::has_doubtful_tail(found->boot, self)
+                                      ? found->stable_before_tail
+                                      : found->stable};
 }
 
 status check_holes(const std::string& path, const remains& found, bool accepted) {
@@ -282,16 +281,15 @@ bool can_replace(const remains& found) {
   return found.context.version >= proto::k_cluster_version_one_history;
 }
 
-// The tail keeps its positions, which new readers get too. So no node can refuse them.
+// These records keep their positions, which new readers get too. So no node can refuse them.
 void print_doubted_places(const remains& found) {
-  if (!found.has_doubtful_tail || found.committed_position == found.next_position) return;
+  if (found.sure_position >= found.next_position) return;
   fmt::print(
-      "- If the old cluster has elected a leader that did not reach this node, it may have had\n"
+      "- If the old cluster went on to elect a leader or commit a transaction, it may have shown\n"
       "  other records from position {0} on. With --replace, their readers are refused, EXCEPT\n"
       "  those with a saved position from {1} to {2}: revert these to position {0} yourself.\n"
-      "  The records from there on get new idempotency keys, so they may be processed twice.\n",
-      found.committed_position.value(), found.committed_position.next().value(),
-      found.next_position.value());
+      "  The records from there on can get new idempotency keys, and be processed twice.\n",
+      found.sure_position.value(), found.sure_position.next().value(), found.next_position.value());
 }
 
 void print_fate_of_clients(const remains& found, bool replaces) {

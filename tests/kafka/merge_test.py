@@ -74,7 +74,7 @@ class Topics(BackupCase):
         open_at = self.api.get("/v1/log")["next_position"] - 1
         self.cairn("backup", self.target)
         self.node.stop()
-        recover(self.node, "--replace")
+        self.assertIn(f"revert these to position {open_at} ", recover(self.node, "--replace"))
         read = path("t", f"/records?from=2&stream_id={first['stream_id']}")
         self.api = self.start()
         self.assertEqual(self.api.get(read, 410)["resume_offset"], 1)
