@@ -117,6 +117,13 @@ result<restore_plan> rewind(target& from, const manifest& earlier, restore_plan 
   evidence known(std::move(later), point);
   if (const status collected = known.collect(from, earlier, pace); !collected)
     return collected.error();
+  // The verdicts rely on the order of ids, which start at 1.
+  for (const restore_plan* const one : {&known.earlier, &known.later}) {
+    if (one->streams.contains(0))
+      return error{
+          errc::corruption,
+          fmt::format("backup {} is damaged: it lists a stream without an id", one->source.number)};
+  }
   restore_plan& plan = known.later;
   std::vector<parcel>& parcels = plan.source.records;
   std::erase_if(parcels, [&](const parcel& p) { return p.begin >= known.end; });

@@ -61,6 +61,31 @@ TEST_CASE_FIXTURE(busy_backups,
   }
 }
 
+TEST_CASE_FIXTURE(gapped_backups,
+                  "a restore to a point refuses a list with a stream without an id") {
+  std::uint64_t damaged = 0;
+  SUBCASE("in the earlier backup") {
+    damaged = 1;
+  }
+  SUBCASE("in the later backup") {
+    damaged = 2;
+  }
+  manifest made;
+  for (made.number = 1; made.number <= 2; ++made.number) {
+    proto::backup_page list;
+    list.streams.emplace_back().name = "a";
+    list.streams[0].id = made.number == damaged ? 0 : 1;
+    made.position += 10;
+    made.log_ms = made.taken_ms += 1000;
+    made.streams = {*write_parcel(*store, made, list, true)};
+    REQUIRE(write_manifest(*store, made).ok());
+  }
+  const auto refused = plan_restore(*store, {.time_ms = 1500}, "", pace);
+  REQUIRE(refused.code() == errc::corruption);
+  CHECK(refused.error().detail ==
+        fmt::format("backup {} is damaged: it lists a stream without an id", damaged));
+}
+
 TEST_CASE_FIXTURE(gapped_backups, "a chain goes on where a gap row starts among expired records") {
   gapped_node cleaned;
   const auto write = [&](const proto::command& c) {
