@@ -41,8 +41,9 @@ result<net::http_answer> backup_link::ask(net::cluster_call call) {
 }
 
 result<std::string> backup_link::send(std::string_view method, const std::string& target,
-                                      std::string_view body, std::string_view type) {
-  auto answer = ask({{method, target, {}, type, body}, net::node_choice::leader});
+                                      std::string_view body, std::string_view type,
+                                      net::field_list fields) {
+  auto answer = ask({{method, target, std::move(fields), type, body}, net::node_choice::leader});
   if (!answer) return answer.error();
   return std::move(answer->body);
 }

@@ -27,7 +27,8 @@ public:
   /// Sends a request that may be repeated to the leader, and returns the body of its answer.
   /// @pre connect() has succeeded.
   result<std::string> send(std::string_view method, const std::string& target,
-                           std::string_view body, std::string_view type = "application/json");
+                           std::string_view body, std::string_view type = "application/json",
+                           net::field_list fields = {});
   /// The HTTP status with which a node has refused the last request that failed. 0: none has.
   [[nodiscard]] int refusal() const;
 

@@ -26,6 +26,7 @@ public:
 
   status run() {
     status done = watch_.begin(job_.flags.finish);
+    if (done) done = resume_drops();
     if (!done) return done;
     const auto unknown = check_same_source(job_, plan_, watch_.first().bounds);
     if (!unknown) return unknown.error();
@@ -110,20 +111,49 @@ private:
         "Kafka has compacted all copied records away, so these topics start again as new streams",
         topics);
     for (const std::string& name : topics) {
-      const std::string stream = plan_.copies.topics.extract(name).mapped().stream;
-      if (job_.flags.dry_run) continue;
-      // The comparison may have taken long.
-      const auto now =
-          list_cairn_topics(job_.cluster, stream, [&](auto& one) { return one == name; });
-      if (!now) return now.error();
-      if (!now->topics.contains(name) || !now->topics.at(name).is_unfinished)
-        return error{
-            errc::unavailable,
-            fmt::format("topic '{}' was changed by another command; repeat this one", name)};
-      const auto gone = job_.link.send("DELETE", "/v1/streams/" + net::url_escaped(stream), {}, {});
-      if (!gone && gone.code() != errc::not_found) return gone.error();
+      if (auto dropped = drop_copy(name); !dropped) return dropped;
     }
     return {};
+  }
+
+  /// Completes each drop_copy() that an earlier pass has begun.
+  status resume_drops() {
+    for (const auto& [name, source] : plan_.source) {
+      const auto first = plan_.copies.partitions.find({name, 0});
+      if (first == plan_.copies.partitions.end() || first->second.offsets().end != k_dropped_end)
+        continue;
+      job_.report.warn(fmt::format(
+          "topic '{}' starts again, because an earlier pass has begun to delete its copy", name));
+      if (auto dropped = drop_copy(name); !dropped) return dropped;
+    }
+    return {};
+  }
+
+  /// Another import may finish the topic at any time, and clients may then write. But only an
+  /// unfinished topic takes the gap, and no import can finish one that has it.
+  status drop_copy(const std::string& name) {
+    const cairn_partition first = plan_.copies.partitions.at({name, 0});
+    plan_.copies.topics.erase(name);
+    std::erase_if(plan_.copies.partitions,
+                  [&](const auto& one) { return one.first.topic == name; });
+    if (job_.flags.dry_run) return {};
+    status done;
+    if (const std::uint64_t end = first.offsets().end; end < k_dropped_end) {
+      proto::backup_page gap{restore_step::fill};
+      // The node lowers the time to the present.
+      gap.runs.push_back({first.id, end, k_dropped_end - end, 0, k_setting_max, {}, true});
+      done = job_.cluster.write(proto::encode_page(gap));
+    }
+    if (done) {
+      const auto gone =
+          job_.link.send("DELETE", "/v1/streams/" + net::url_escaped(first.name), {}, {},
+                         {{"Cairn-Expected-Offset", std::to_string(k_dropped_end)}});
+      if (gone || gone.code() == errc::not_found) return {};
+      done = gone.error();
+    }
+    return error{done.code(),
+                 fmt::format("cannot delete the old copy of topic '{}': {}\n  Repeat the command.",
+                             name, done.error().detail)};
   }
 
   void prepare() {

@@ -12,6 +12,9 @@ namespace cairn::moving {
 /// The cursor that a finished import leaves at the end of each partition.
 [[nodiscard]] std::string import_cursor(std::string_view kafka_id);
 
+/// The end of partition 0 of a copy that an import is about to delete.
+inline constexpr std::uint64_t k_dropped_end = std::uint64_t{1} << 52U;
+
 /// With the id of the Cairn cluster, the transactional id and the group of its exports.
 inline constexpr std::string_view k_export_prefix = "cairn-export-";
 

@@ -255,7 +255,7 @@ class Refusals(ImportCase):
         self.assertRegex(self.move_in("--finish", code=1), "(?s)no longer has the key.*recreated.*streams delete t")
         self.assert_unfinished("t")
 
-    def test_a_recreated_source_with_the_same_keys_leaves_no_record_of_the_old_one(self):
+    def recreate_with_the_same_keys(self):
         self.kafka.create("t", 2, COMPACT)
         self.kafka.put("t", (b"a", b"old"))
         self.move_in()
@@ -263,12 +263,40 @@ class Refusals(ImportCase):
         self.kafka.create("t", 2, COMPACT)
         self.kafka.put("t", (b"a", b"first"), (b"a", b"new"))
         self.kafka.wait_gone("t", 0)
+
+    def test_a_recreated_source_with_the_same_keys_leaves_no_record_of_the_old_one(self):
+        self.recreate_with_the_same_keys()
         said = self.move_in("--dry-run")
         self.assertIn("old", Streams(self.node).values("t"))
         self.move_in()
         self.assertNotIn("old", Streams(self.node).values("t"))
         self.assertIn("start again", said)
         self.assertNotIn("start again", self.move_in("--finish"))
+        self.assert_same("t", 2)
+
+    def test_starting_again_never_deletes_what_another_import_has_finished(self):
+        for moment in ("/v1/streams/t", "/v1/restore"):
+            self.recreate_with_the_same_keys()
+
+            def overtake(target, body, moment=moment):
+                if target == moment:
+                    self.move_in("--finish")
+                    self.cairn.put("t", (b"b", b"7"), partition=1)
+                return body
+            code, printed = self.finish_through("import", overtake)
+            self.assertEqual(self.cairn.numbers("t", 1), [7])
+            self.assertEqual(code, 1, printed)
+            self.assertIn("cannot delete the old copy of topic 't'", printed)
+            self.kafka.delete("t")
+            self.cairn.delete("t")
+
+    def test_starting_again_goes_on_after_a_kill(self):
+        self.recreate_with_the_same_keys()
+        code, printed = self.finish_through("import", lambda target, body: None if target == "/v1/streams/t" else body)
+        self.assertEqual(code, -9, printed)
+        self.assertIn("starts again", self.move_in("--dry-run"))
+        self.assert_unfinished("t")
+        self.move_in("--finish")
         self.assert_same("t", 2)
 
     def test_a_copy_with_records_that_retention_has_taken_never_starts_again_by_itself(self):

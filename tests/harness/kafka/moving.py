@@ -155,7 +155,7 @@ class MoveCase(Case):
                 headers = {**answer.headers, "content-length": len(answer.body)}
                 head = "".join(f"{name}: {value}\r\n" for name, value in headers.items() if name != "transfer-encoding")
                 self.wfile.write(f"HTTP/1.1 {answer.status} -\r\n{head}\r\n".encode() + answer.body)
-            do_GET = do_POST = relay
+            do_GET = do_POST = do_DELETE = relay
 
         with socketserver.ThreadingTCPServer(("127.0.0.1", 0), Relay) as server:
             words = [bin_dir() / "cairn", "-s", "http://%s:%d" % server.server_address, "kafka", way, "--finish",
