@@ -99,7 +99,8 @@ private:
   // of a topic's partitions are one removal if they share an entry.
   void take_with_older(std::uint64_t number) {
     if (row(number).streams().empty()) return take(number);
-    std::set<std::uint64_t>& rows = by_name_.at(name_of(number));
+    // Empty if all its rows were routine, because an undo holds its newest trim.
+    std::set<std::uint64_t>& rows = by_name_[name_of(number)];
     while (!rows.empty() && row(*rows.begin()).index() <= row(number).index())
       take(rows.extract(rows.begin()).value());
   }

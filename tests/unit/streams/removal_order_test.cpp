@@ -143,6 +143,18 @@ TEST_CASE("removals: no row ends above the limit before the older ones of its na
   CHECK(s.plain.kept().all().begin()->second->subject() == "bob");
 }
 
+TEST_CASE("removals: for space, all earlier trims end while an undo holds the newest") {
+  crowded s;
+  s.trim_queue(2);
+  s.send({}, append_of("q", "queue"));
+  const proto::undo_mark mark = s.next_removal_of("queue");
+  s.send("ops", {"queue", op::trim{3}});
+  s.begin_undo("copy", mark);
+  s.free(1'000'000);
+  REQUIRE(s.rows() == "q");
+  CHECK(s.plain.kept().is_held(s.plain.kept().all().begin()->first));
+}
+
 TEST_CASE("removals: routine trims in the bucket make way for those on the disk") {
   crowded s;
   s.trim_queue(2);
