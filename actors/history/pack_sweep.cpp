@@ -104,7 +104,11 @@ search_step pack_sweep::advance(unix_ms wall_ms, std::uint64_t now_ns, bool roun
   CAIRN_CHECK(round_.has_value(), "no sweep is running");
   if (round_->compaction != 0) {
     const auto [passed, has_held] = node_.with_state([](const stream_state& state) {
-      return std::pair(round_of_packs(state), !state.compaction().held().empty());
+      // Even without packs, because a leader with a crowded disk may upload the first one from
+      // files that have passed only these rounds.
+      return std::pair(
+          std::max(state.history().head().round(), state.compaction().finished_round()),
+          !state.compaction().held().empty());
     });
     if (passed < round_->compaction && !rounds_are_stuck) return {};
     // It still erases what it can, but replaced records may be left.

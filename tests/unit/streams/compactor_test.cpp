@@ -471,6 +471,29 @@ TEST_CASE("compactor: a takeover takes no record that the other cluster wrote af
   CHECK(t.copy.status.trouble.find("'kept' before offset 3") != std::string::npos);
 }
 
+TEST_CASE(
+    "compactor: an empty bucket is not erased while its first pack may get replaced records") {
+  with_bucket s(std::make_shared<bucket_test::test_target>(), std::uint64_t{9000});
+  s.pass();
+  s.put({"a", "a"});
+  s.env.advance_ms(3000);
+  s.lead();
+  REQUIRE(s.offsets().compact_to == 2);
+  const std::uint64_t end = s.log->range().next.value();
+  for (int turn = 0; turn < 300; ++turn) {  // the files do not pass the round
+    s.env.advance_ms(100);
+    if (const auto command = s.step()) {
+      s.submit(*command);
+      s.keeper->command_ended(errc::none);
+    }
+  }
+  REQUIRE(s.target->packs().empty());
+  CHECK(s.head().erased_position() < end);
+  s.pass(60);
+  CHECK(s.head().erased_position() >= end);
+  s.check_compacted();
+}
+
 TEST_CASE("compactor: without tenures, a row at another time discredits the rows before it") {
   forked t(proto::k_cluster_version_scale);
   t.both([](with_bucket& s) { s.run(30); });
