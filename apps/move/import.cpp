@@ -391,9 +391,11 @@ private:
         longer.insert(id.topic);
         continue;
       }
+      // Another stream may have the name by now.
       const auto trimmed =
           job_.link.send("POST", fmt::format("/v1/streams/{}/trim", net::url_escaped(copy.name)),
-                         fmt::format(R"({{"before_offset":{}}})", first));
+                         fmt::format(R"({{"before_offset":{}}})", first), "application/json",
+                         {{"Cairn-Expected-Offset", std::to_string(copy.offsets().end)}});
       if (!trimmed) return trimmed.error();
     }
     job_.report.warn("these topics begin with records that Kafka no longer has", longer);

@@ -290,6 +290,25 @@ class Refusals(ImportCase):
             self.kafka.delete("t")
             self.cairn.delete("t")
 
+    def test_finishing_trims_each_partition_but_not_a_stream_that_has_taken_its_name(self):
+        self.kafka.create("a", 2)
+        self.kafka.put("a", 1, 2, partition=1)
+        self.begin()
+        self.kafka.trim("a", 1, partition=1)
+        self.move_in("--topic", "a", "--finish")
+        self.assert_same("a", 2)
+        self.kafka.trim("t", 1)
+
+        def replace(target, body):
+            if target == "/v1/streams/t/trim":
+                self.cairn.delete("t")
+                self.cairn.create("t")
+                self.cairn.put("t", 7, 8)
+            return body
+        code, printed = self.finish_through("import", replace)
+        self.assertEqual(code, 1, printed)
+        self.assertEqual(self.cairn.numbers("t"), [7, 8])
+
     def test_starting_again_goes_on_after_a_kill(self):
         self.recreate_with_the_same_keys()
         code, printed = self.finish_through("import", lambda target, body: None if target == "/v1/streams/t" else body)
