@@ -8,12 +8,17 @@
 #include "apps/move/progress.hpp"
 #include "apps/move/run_builder.hpp"
 #include "apps/move/settings.hpp"
+#include "net/client/answers.hpp"
 #include "proto/topic_policy.hpp"
 
 namespace cairn::moving {
 namespace {
 
 using proto::restore_step;
+
+std::string route_of(const cairn_partition& copy) {
+  return "/v1/streams/" + net::url_escaped(copy.name);
+}
 
 class importing {
 public:
@@ -145,9 +150,8 @@ private:
       done = job_.cluster.write(proto::encode_page(gap));
     }
     if (done) {
-      const auto gone =
-          job_.link.send("DELETE", "/v1/streams/" + net::url_escaped(first.name), {}, {},
-                         {{"Cairn-Expected-Offset", std::to_string(k_dropped_end)}});
+      const auto gone = job_.link.send("DELETE", route_of(first), {}, {},
+                                       {{"Cairn-Expected-Offset", std::to_string(k_dropped_end)}});
       if (gone || gone.code() == errc::not_found) return {};
       done = gone.error();
     }
@@ -383,19 +387,25 @@ private:
   /// Removes what Kafka has removed since it was copied.
   status align_starts() {
     backup::name_set longer;
+    by_partition<std::uint64_t> shown_ids;  // after a break, they differ from the stored ones
     for (const auto& [id, copy] : plan_.copies.partitions) {
-      const std::uint64_t first = watch_.first().bounds.at(id).first;
-      if (first <= copy.offsets().first) continue;
+      if (watch_.first().bounds.at(id).first <= copy.offsets().first) continue;
       // A trim would open the stream 'default' before its time.
       if (topics_.at(id.topic).progress.is_outrun != 0 || copy.name == k_default_stream) {
         longer.insert(id.topic);
         continue;
       }
-      // Another stream may have the name by now.
-      const auto trimmed =
-          job_.link.send("POST", fmt::format("/v1/streams/{}/trim", net::url_escaped(copy.name)),
-                         fmt::format(R"({{"before_offset":{}}})", first), "application/json",
-                         {{"Cairn-Expected-Offset", std::to_string(copy.offsets().end)}});
+      const auto body = job_.link.send("GET", route_of(copy) + "?consistency=linearizable", {}, {});
+      if (!body) return body.error();
+      shown_ids[id] = net::number_of(net::answer_object(*body), "stream_id").value_or(0);
+    }
+    // Another stream may take a name at any time. This proves that the ids are those of the copies.
+    if (auto same = shown_ids.empty() ? status() : look_at_copies(); !same) return same;
+    for (const auto& [id, shown_id] : shown_ids) {
+      const auto trimmed = job_.link.send(
+          "POST", route_of(plan_.copies.partitions.at(id)) + "/trim",
+          fmt::format(R"({{"before_offset":{}}})", watch_.first().bounds.at(id).first),
+          "application/json", {{"Cairn-Expected-Stream-Id", std::to_string(shown_id)}});
       if (!trimmed) return trimmed.error();
     }
     job_.report.warn("these topics begin with records that Kafka no longer has", longer);

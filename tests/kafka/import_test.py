@@ -293,21 +293,25 @@ class Refusals(ImportCase):
     def test_finishing_trims_each_partition_but_not_a_stream_that_has_taken_its_name(self):
         self.kafka.create("a", 2)
         self.kafka.put("a", 1, 2, partition=1)
-        self.begin()
+        self.move_in()
         self.kafka.trim("a", 1, partition=1)
-        self.move_in("--topic", "a", "--finish")
+        self.move_in("--finish")
         self.assert_same("a", 2)
-        self.kafka.trim("t", 1)
+        for moment in ("/v1/streams/t", "/v1/streams/t/trim"):
+            self.begin()
+            self.kafka.trim("t", 1)
 
-        def replace(target, body):
-            if target == "/v1/streams/t/trim":
-                self.cairn.delete("t")
-                self.cairn.create("t")
-                self.cairn.put("t", 7, 8)
-            return body
-        code, printed = self.finish_through("import", replace)
-        self.assertEqual(code, 1, printed)
-        self.assertEqual(self.cairn.numbers("t"), [7, 8])
+            def replace(target, body, moment=moment):
+                if target.partition("?")[0] == moment:
+                    self.cairn.delete("t")
+                    self.cairn.create("t")
+                    self.cairn.put("t", 7, 8, 9)  # it ends where the copy did
+                return body
+            code, printed = self.finish_through("import", replace)
+            self.assertEqual(code, 1, printed)
+            self.assertEqual(self.cairn.numbers("t"), [7, 8, 9])
+            self.kafka.delete("t")
+            self.cairn.delete("t")
 
     def test_starting_again_goes_on_after_a_kill(self):
         self.recreate_with_the_same_keys()
