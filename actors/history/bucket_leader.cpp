@@ -349,6 +349,7 @@ status bucket_leader::add_packs(const history_facts& now, const own_job& job, re
     bucket_tenure::successors foreign = tenure_.successors_of(*own.front());
     std::erase_if(foreign.packs, is_expired);
     pack_rebuilder rebuilt(node_, *own.front(), tenure_.found().missing, foreign.trusted_end, to);
+    if (foreign.may_lack_rounds) rebuilt.leave_out_compacted();
     if (foreign.goes_by_times) {
       if (status judged = rebuilt.trust_by_times(foreign.packs); !judged) return judged;
     }

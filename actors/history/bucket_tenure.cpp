@@ -36,6 +36,18 @@ std::uint64_t last_common_job(const v1::HistoryRow& own, const v1::Catalog& othe
   return job;
 }
 
+/// For the last common job: has this cluster gone on as the writer? Then the other is a copy, which
+/// may have cancelled the job.
+bool went_on_alone(const v1::HistoryRow& own, const v1::Catalog& other, std::uint64_t job) {
+  for (const v1::Tenure& ours : own.tenures()) {
+    for (const v1::Tenure& theirs : other.tenures()) {
+      if (ours.token() == theirs.token() && theirs.last_job() == job)
+        return std::max(ours.last_job(), own.settled_job()) > job;
+    }
+  }
+  return false;
+}
+
 /// The last job of a pack that both have. 0: there is none.
 std::uint64_t last_common_pack(std::span<const pack_row> own, const v1::Catalog& other) {
   std::set<std::uint64_t> theirs;
@@ -399,14 +411,19 @@ bucket_tenure::successors bucket_tenure::successors_of(const v1::PackRow& missin
     const std::vector<pack_row> own = node_.packs_in(0, UINT64_MAX);
     const std::uint64_t by_tenures = last_common_job(head_, catalog);
     const std::uint64_t common = std::max(by_tenures, last_common_pack(own, catalog));
-    if (common >= missing.job()) return {found};
+    const auto is_older = [&](const pack_row& pack) { return pack->job() < missing.job(); };
+    const bool may_lack_commit = std::ranges::any_of(found, is_older) ||
+                                 (common == missing.job() && went_on_alone(head_, catalog, common));
+    if (common >= missing.job()) return {.packs = found, .may_lack_rounds = may_lack_commit};
     // If the logs have parted before they had tenures, only the times of their rows show a fork.
     const bool has_tenures = !head_.tenures().empty();
+    const bool goes_by_times =
+        !has_tenures || (by_tenures == 0 && precedes_tenures(head_, catalog, missing.job()));
     return {.packs = found,
             .may_have_forked = has_tenures,
             .trusted_end = end_of_common_packs(own, catalog, common),
-            .goes_by_times = !has_tenures ||
-                             (by_tenures == 0 && precedes_tenures(head_, catalog, missing.job()))};
+            .goes_by_times = goes_by_times,
+            .may_lack_rounds = may_lack_commit || !goes_by_times};
   }
   return {};
 }

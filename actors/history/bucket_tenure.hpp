@@ -80,6 +80,7 @@ public:
     bool may_have_forked = false;            ///< their log may have other records at its positions
     std::uint64_t trusted_end = UINT64_MAX;  ///< their rows from this position on must not be taken
     bool goes_by_times = false;              ///< but may be, if no row's time shows a fork
+    bool may_lack_rounds = false;  ///< they may have records that compaction has removed here
   };
   [[nodiscard]] successors successors_of(const v1::PackRow& missing) const;
   void end_takeover();

@@ -1,5 +1,6 @@
 #include "actors/history/pack_rebuilder.hpp"
 
+#include "actors/state/upkeep/compaction_table.hpp"
 #include "actors/streams/live/stream_holes.hpp"
 
 #include <set>
@@ -16,6 +17,11 @@ void pack_rebuilder::look_for_fork(const live_scan& scan) {
     has_forked_ |= r.position >= lost_.begin() && r.position < lost_.end() && !is_in_time(r);
 }
 
+void pack_rebuilder::leave_out_compacted() {
+  left_out_ = node_.with_state(
+      [](const stream_state& state) { return state.compaction().streams_after(0); });
+}
+
 // The fork may lie before the row that shows it, so this cannot wait for add().
 status pack_rebuilder::trust_by_times(std::span<const pack_row> foreign) {
   for (const pack_row& pack : foreign) {
@@ -24,11 +30,16 @@ status pack_rebuilder::trust_by_times(std::span<const pack_row> foreign) {
       look_for_fork(scan);
     if (!scan.outcome() && scan.outcome().code() != errc::not_found) return scan.outcome();
   }
-  if (!has_forked_) end_ = lost_.end();
+  if (has_forked_) {
+    leave_out_compacted();
+  } else {
+    end_ = lost_.end();
+  }
   return {};
 }
 
 bool pack_rebuilder::takes(const storage::run& r) {
+  if (std::ranges::binary_search(left_out_, r.stream)) return false;
   if (r.is_gap() && r.first_position() < lost_.end() && r.position >= lost_.end())
     long_gaps_.push_back(r);
   if (r.position < next_ || r.end_position() > end_ || !is_in_time(r)) return false;

@@ -23,7 +23,11 @@ public:
         end_(std::min(lost.end(), trusted_end)),
         next_(lost.begin()) {}
 
-  /// Lifts `trusted_end`, unless a row in `foreign` shows a fork. Call it first. Errors as add().
+  /// Takes no row of a stream that has had a round of compaction. Another round could not remove
+  /// what came back, because tombstones are purged and aborts forgotten. Call it before add().
+  void leave_out_compacted();
+  /// Lifts `trusted_end`, unless a row in `foreign` shows a fork. Call it before add(), whose
+  /// errors it has.
   [[nodiscard]] status trust_by_times(std::span<const pack_row> foreign);
   /// Takes the runs that the lost pack can have had. Call it in the order of positions. Errors of
   /// live_scan, except not_found: the other cluster may have deleted it after its last catalog.
@@ -48,6 +52,7 @@ private:
   std::uint64_t end_;                             // add() takes no row that passes this position
   std::uint64_t next_;                            // no later run starts below this position
   bool has_forked_ = false;                       // the logs differ within the lost pack
+  std::vector<std::uint64_t> left_out_;           // stream ids, rising
   std::map<std::uint64_t, std::uint64_t> taken_;  // end offsets, by stream id
   std::vector<std::uint64_t> positions_;          // of the rows that add() has taken
   std::vector<storage::run> long_gaps_;           // they begin before the pack's end, and pass it

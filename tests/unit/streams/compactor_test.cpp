@@ -391,19 +391,33 @@ struct forked {
     original.run(30);
     original.pass(60);
     original.check_compacted();
-    copy.history.target = copy.target = original.target;
+    take_bucket(copy, original, "recovered");
+  }
+  /// As if the copy had taken over while its packs were there, and had discarded the original's.
+  void take_back() {
+    const std::string name = original.target->catalogs().back();
+    REQUIRE(copy.target->bucket.open()->put(name, *original.target->bucket.find(name)).ok());
+    claim(copy);
+    take_bucket(original, copy, "c1");
+  }
+  static void take_bucket(with_bucket& taker, const with_bucket& other,
+                          const std::string& cluster) {
+    taker.history.target = taker.target = other.target;
     for (int i = 0; i < 10'000; ++i)
-      static_cast<void>(copy.env.random_u64());
-    copy.restart();
-    copy.start_keeper("recovered");
-    copy.run(20);
-    REQUIRE(copy.head().findings().missing_packs() > 0);
+      static_cast<void>(taker.env.random_u64());
+    taker.restart();
+    taker.start_keeper(cluster);
+    taker.run(20);
+    REQUIRE(taker.head().findings().missing_packs() > 0);
+    claim(taker);
+  }
+  static void claim(with_bucket& taker) {
     v1::HistoryCommand c;
     c.mutable_takeover();
     const std::string body = c.SerializeAsString();
-    copy.write({.what = proto::op::history{body}});
-    copy.run(30);
-    REQUIRE(copy.status.writes);
+    taker.write({.what = proto::op::history{body}});
+    taker.run(30);
+    REQUIRE(taker.status.writes);
   }
 
   with_bucket original;
@@ -469,6 +483,57 @@ TEST_CASE("compactor: a takeover takes no record that the other cluster wrote af
   }
   t.take_over();
   CHECK(t.copy.status.trouble.find("'kept' before offset 3") != std::string::npos);
+}
+
+TEST_CASE("compactor: a takeover brings back no key that this cluster deleted after a fork") {
+  forked t;
+  t.both([](with_bucket& s) {
+    s.set(&stream_settings::tombstone_ms, 0);
+    s.write(append_of(std::string(5000, 'x'), "other"));  // so that no merge takes this pack
+    s.write(append_of(std::string(8000, 'x'), "junk"));
+    s.run(30);
+    s.put({"hot"}, "");
+    s.put({"last"});
+    s.run(30);
+  });
+  SUBCASE("the logs part before the round") {}
+  SUBCASE("they part while it rewrites the pack") {
+    t.both([](with_bucket& s) {
+      s.lead();
+      for (int turn = 0; turn < 100 && s.head().open_token() == 0; ++turn) {
+        s.work(1);
+        if (const auto command = s.step()) {
+          s.submit(*command);
+          s.keeper->command_ended(errc::none);
+        }
+      }
+      REQUIRE((s.head().open_token() != 0 && !s.head().open_is_catalog()));
+    });
+    t.copy.store->set_members(k_one, {k_one, k_two});  // its round waits for that one
+    t.copy.lead();
+    t.copy.work(1);
+    SUBCASE("the copy keeps the old pack") {}
+    SUBCASE("it sweeps that in a later job") {
+      t.copy.write({.stream = "junk", .what = proto::op::remove{}});
+      SUBCASE("the original's leader goes on") {}
+      SUBCASE("the rewrite is its last job") {
+        t.original.submit(t.original.step().value());
+        REQUIRE(t.original.head().last_commit() == t.copy.head().last_job());
+        t.original.start_keeper();
+      }
+    }
+  }
+  t.part();
+  t.copy.run(30);
+  t.original.pass(60);
+  CHECK(t.original.shown() == keys_by_offset{{0, "cold"}, {3, "last"}});
+  t.take_back();
+  REQUIRE((t.copy.counts().record_bytes > 8000) ==
+          (t.copy.ask(with_bucket::page(0, 1, "junk")).code == errc::none));
+  REQUIRE(t.copy.shown().contains(1));
+  CHECK(t.original.ask(with_bucket::page(1)).code == errc::unavailable);
+  CHECK(t.original.status.trouble.find("'kept' before offset") != std::string::npos);
+  CHECK(t.original.ask(with_bucket::page(0, 1, "other")).code == errc::none);
 }
 
 TEST_CASE(
