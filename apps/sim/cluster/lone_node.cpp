@@ -6,6 +6,7 @@
 #include "actors/streams/recovery_writes.hpp"
 #include "apps/sim/base/scheduler.hpp"
 #include "apps/sim/cluster/bucket_advice.hpp"
+#include "proto/cairn/v1/compaction.pb.h"
 #include "proto/settings_codec.hpp"
 
 namespace cairn::sim {
@@ -84,6 +85,7 @@ std::uint64_t lone_node::work(std::uint64_t now_ns) {
   disk_->set_monotonic_ns(now_ns + 1);
   disk_->set_now_ms(k_epoch_ms + static_cast<unix_ms>(now_ns / k_ns_per_ms));
   end_removals();
+  finish_round();
   const actors::history_effects kept = keeper_->work();
   store_->admission().uploads.set(kept.status);
   if (kept.command) keeper_->command_ended(write(*kept.command).code);
@@ -105,6 +107,18 @@ void lone_node::end_removals() {
   });
   if (std::string due = streams.removal_control({now, true}); !due.empty())
     commit(actors::encode_control({{}, settled_ms, 0, std::move(due)}), 0);
+}
+
+void lone_node::finish_round() {
+  actors::applied_streams& streams = *store_->streams();
+  const auto bodies = streams.with_state([&](const actors::stream_state& state, const auto&) {
+    return streams.rounds.take_commands(state, {}, disk_->monotonic_ns(), 0);
+  });
+  // It begins no round, because the model does not follow this node.
+  for (const std::string& body : bodies) {
+    if (v1::CompactionCommand c; c.ParseFromString(body) && c.has_finish())
+      write(item_of({.what = proto::op::compaction{body}}));
+  }
 }
 
 append_outcome lone_node::write(const append_item& item) {

@@ -45,6 +45,8 @@ private:
   void open(const actors::log_store_config& config);
   /// As a leader's replica does.
   void end_removals();
+  /// Likewise, for a round of compaction that the disk was copied in.
+  void finish_round();
   /// Returns the outcomes of the entry's writes. One without positions is a control entry.
   std::vector<append_outcome> commit(const shared_bytes& payload, std::uint32_t positions);
 
