@@ -24,7 +24,7 @@ readonly packages_long=(
 )
 # For scripts/lint. The other linters come from fetch_linters (linters.sh). mypy needs the types of httpx and pytest.
 readonly packages_lint=(
-  clang-19 clang-tidy-22 clang-format-14 mypy shellcheck python3-httpx python3-pytest
+  clang-19 clang-tidy-22 clang-tools-22 clang-format-14 mypy shellcheck python3-httpx python3-pytest
 )
 # For the sanitizers. llvm gives the names in their reports. Clang 16 miscompiles Cairn (cmake/compiler_check.cpp).
 readonly packages_clang=(

@@ -12,10 +12,12 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 import tree
 import units
+from clean_units import CLANG_TIDY, CleanUnits
 from tree import LintError
 
 HERE = Path(__file__).resolve().parent
@@ -39,6 +41,8 @@ class Job:
     directory: Path
     # For a tool that also reports on the files that ours include: picks the findings from its exit code and output.
     select: Callable[[Run, int, str], list[str]] | None = None
+    # For a tool whose clean results are remembered: names the file that marks the present inputs as clean.
+    marker: Callable[[], Path | None] | None = None
 
 
 def select_clang_tidy(run: Run, code: int, output: str) -> list[str]:
@@ -61,10 +65,13 @@ def select_tsc(run: Run, code: int, output: str) -> list[str]:
 def clang_tidy(run: Run, paths: list[str]) -> Iterator[Job]:
     # The largest units come first, so that no core works alone for long at the end.
     largest_first = sorted(units.group(run.root, run.build, paths).items(), key=lambda unit: -len(unit[1]))
+    settings = HERE / "clang-tidy.yml"
+    clean = CleanUnits(CACHE / "clean-units", run.root, run.files, [settings, HERE / "lint.py"])
     for number, (command, files) in enumerate(largest_first):
         unit = units.write_unit(run.scratch, number, command, files)
-        yield Job("clang-tidy", ["clang-tidy-22", "--quiet", f"--config-file={HERE / 'clang-tidy.yml'}", unit, "--",
-                                 *command.arguments[1:]], Path(command.directory), select_clang_tidy)
+        yield Job("clang-tidy",
+                  [CLANG_TIDY, "--quiet", f"--config-file={settings}", unit, "--", *command.arguments[1:]],
+                  Path(command.directory), select_clang_tidy, partial(clean.marker, unit, command))
 
 
 def ruff(run: Run, paths: list[str]) -> Iterator[Job]:
@@ -119,6 +126,19 @@ def findings_of(run: Run, job: Job) -> list[str]:
     return [done.stdout or f"exit code {done.returncode}"] if done.returncode != 0 else []
 
 
+def check(run: Run, job: Job) -> list[str] | None:
+    """The findings, or None if the job need not run because it found nothing in the same inputs before."""
+    if not job.marker or not (marker := job.marker()):
+        return findings_of(run, job)
+    if marker.exists():
+        return None
+    findings = findings_of(run, job)
+    if not findings and job.marker() == marker:  # a file may have been edited while the tool ran
+        marker.parent.mkdir(parents=True, exist_ok=True)
+        marker.touch()
+    return findings
+
+
 def lint(run: Run, skipped: list[str]) -> bool:
     """Prints the findings, and then a line for each tool. True if there are none."""
     paths: dict[str, list[str]] = {tool: [] for tool in TOOLS}
@@ -126,10 +146,11 @@ def lint(run: Run, skipped: list[str]) -> bool:
         for tool in tree.tools_of(run.root, path):
             paths[tool].append(path)
     jobs = [job for tool in TOOLS if paths[tool] and tool not in skipped for job in TOOLS[tool](run, paths[tool])]
-    failed, shown, start = set(), set(), time.monotonic()
+    failed, shown, unchanged, start = set(), set(), 0, time.monotonic()
     with ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
-        for job, findings in zip(jobs, pool.map(lambda job: findings_of(run, job), jobs), strict=True):
-            for finding in findings:
+        for job, findings in zip(jobs, pool.map(partial(check, run), jobs), strict=True):
+            unchanged += findings is None
+            for finding in findings or []:
                 failed.add(job.tool)
                 first_line = finding.partition("\n")[0]
                 if job.select is None or first_line not in shown:  # several units can include a header
@@ -138,7 +159,7 @@ def lint(run: Run, skipped: list[str]) -> bool:
     for tool in TOOLS:
         result = "skipped" if tool in skipped else "FAILED" if tool in failed else "ok"
         print(f"{tool:<10} {len(paths[tool]):4} files  {result}")
-    print(f"{len(run.files)} new files in {time.monotonic() - start:.0f} s")
+    print(f"{len(run.files)} new files in {time.monotonic() - start:.0f} s; unchanged C++ units: {unchanged}")
     return not failed
 
 

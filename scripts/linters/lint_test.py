@@ -1,6 +1,7 @@
 """Runs lint.py on small trees with planted mistakes."""
 
 import json
+import os
 import shutil
 import subprocess
 import sys
@@ -18,6 +19,8 @@ DIVIDED = "int divided(int x) { int zero = 0; return x / zero; }\n"
 
 
 class Tree(unittest.TestCase):
+    environment = None
+
     def setUp(self):
         self.root = Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.write({".gitignore": "/build/\nnode_modules/\n", EXEMPT: ""})
@@ -27,14 +30,16 @@ class Tree(unittest.TestCase):
             (self.root / path).parent.mkdir(parents=True, exist_ok=True)
             (self.root / path).write_text(text)
 
-    def compile(self, *sources):
+    def compile(self, *sources, options=""):
         entries = [{"directory": str(self.root), "file": str(self.root / path),
-                    "command": f"c++ -std=c++20 -o CMakeFiles/a.dir/{path}.o -c {path}"} for path in sources]
+                    "command": f"c++ -std=c++20 {options} -o CMakeFiles/a.dir/{path}.o -c {path}"}
+                   for path in sources]
         self.write({"build/lint/compile_commands.json": json.dumps(entries)})
 
     def lint(self, *arguments, code):
         done = subprocess.run([sys.executable, "-B", HERE / "lint.py", "--root", self.root, *arguments], cwd=self.root,
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False,
+                              env=self.environment)
         self.assertEqual(done.returncode, code, done.stdout)
         return done.stdout
 
@@ -94,6 +99,43 @@ class Tools(Tree):
         self.check("tsc", NPM_PROGRAMS / "tsc",
                    {"a.ts": (wrong, "TS2322"), "b.mjs": ("export const b = (x) => x;\n", "TS7006")},
                    {"user.ts": 'export { a } from "./a.js";\n'})
+
+
+@unittest.skipUnless(shutil.which("clang-tidy-22"), "no clang-tidy: scripts/setup --test fetches it")
+class Remembered(Tree):
+    def setUp(self):
+        super().setUp()
+        self.environment = os.environ | {"CAIRN_CACHE": self.enterContext(tempfile.TemporaryDirectory())}
+        self.compile("a/a.cpp", options=f"-I{self.root}")
+        self.write({"a/a.cpp": '#include "near.hpp"\n#ifdef WRONG\n' + DIVIDED + "#endif\n",
+                    "near.hpp": '#include "far.hpp"\n', "far.hpp": ""})
+        self.assertIn("unchanged C++ units: 0", self.lint(code=0))
+
+    def test_a_clean_unit_is_not_checked_again_in_any_checkout(self):
+        self.assertIn("unchanged C++ units: 1", self.lint(code=0))
+        self.root = shutil.copytree(self.root, Path(self.enterContext(tempfile.TemporaryDirectory()), "copy"))
+        self.compile("a/a.cpp", options=f"-I{self.root}")
+        self.assertIn("unchanged C++ units: 1", self.lint(code=0))
+
+    def test_a_mistake_in_a_header_is_found_in_every_run(self):
+        self.write({"far.hpp": HALVED})
+        for _ in range(2):
+            self.assertIn("integer-division", self.lint(code=1))
+
+    def test_a_header_that_is_no_longer_exempt_is_checked(self):
+        self.write({"far.hpp": HALVED, EXEMPT: "far.hpp\n"})
+        self.lint(code=0)
+        self.write({EXEMPT: ""})
+        self.assertIn("integer-division", self.lint(code=1))
+
+    def test_a_new_header_that_hides_another_is_noticed(self):
+        self.lint("a/a.cpp", code=0)
+        self.write({"a/near.hpp": "#define WRONG\n"})
+        self.assertIn("DivideZero", self.lint("a/a.cpp", code=1))
+
+    def test_other_compiler_options_need_a_new_run(self):
+        self.compile("a/a.cpp", options=f"-I{self.root} -DWRONG")
+        self.assertIn("DivideZero", self.lint(code=1))
 
 
 class Files(Tree):
