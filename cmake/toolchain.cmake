@@ -48,17 +48,9 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   add_compile_options(-fno-semantic-interposition)
   # g++ spends a tenth of its time on collecting its own garbage. With 3 GiB for each job of ninja, it need
   # not.
-  cmake_host_system_information(RESULT memory_mib QUERY TOTAL_PHYSICAL_MEMORY)
+  execute_process(COMMAND bash -c ". scripts/lib/memory.sh && memory_mib /"
+    WORKING_DIRECTORY ${PROJECT_SOURCE_DIR} OUTPUT_VARIABLE memory_mib OUTPUT_STRIP_TRAILING_WHITESPACE)
   cmake_host_system_information(RESULT cores QUERY NUMBER_OF_LOGICAL_CORES)
-  foreach(limit memory.max memory/memory.limit_in_bytes)  # of a container
-    if(EXISTS /sys/fs/cgroup/${limit})
-      file(STRINGS /sys/fs/cgroup/${limit} bytes REGEX "^[0-9]+$")
-      math(EXPR limit_mib "(${bytes} + 0) >> 20")
-      if(limit_mib GREATER 0 AND limit_mib LESS memory_mib)
-        set(memory_mib ${limit_mib})
-      endif()
-    endif()
-  endforeach()
   math(EXPR needed_mib "(${cores} + 2) * 3072")
   if(memory_mib GREATER needed_mib)
     add_compile_options(--param=ggc-min-heapsize=2097152)

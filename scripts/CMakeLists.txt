@@ -9,6 +9,7 @@ foreach(checker check_docs check_layers check_tidy)
   cairn_house_test(${checker}_self_test ${Python3_EXECUTABLE} scripts/${checker}.py --self-test)
 endforeach()
 cairn_house_test(reference ${Python3_EXECUTABLE} scripts/reference/generate.py --check)
+cairn_house_test(build_scripts ${Python3_EXECUTABLE} scripts/lib/build_test.py)
 cairn_house_test(known_bugs ${Python3_EXECUTABLE} scripts/check_known_bugs.py ${PROJECT_SOURCE_DIR})
 
 # scripts/test runs these with the linters, by their label. Without its tool, such a test is skipped.

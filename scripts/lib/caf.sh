@@ -7,6 +7,8 @@
 
 # shellcheck source=scripts/lib/downloads.sh
 . "$repo_root/scripts/lib/downloads.sh"
+# shellcheck source=scripts/lib/memory.sh
+. "$repo_root/scripts/lib/memory.sh"
 
 readonly caf_version=0.18.7
 readonly caf_package="actor-framework=0.18.7-1~exp1"
@@ -107,7 +109,8 @@ join_caf_sources() { # SOURCE_DIR
 }
 
 build_caf() { # VARIANT DIR
-  local variant=$1 dir=$2 work options
+  local variant=$1 dir=$2 work options jobs
+  jobs=$(build_jobs)
   fetch_caf
   work=$(mktemp -d "$cairn_cache/build.XXXXXX")
   mapfile -t options < <(caf_cmake_options "$variant")
@@ -122,7 +125,7 @@ build_caf() { # VARIANT DIR
   options+=(-DCMAKE_UNITY_BUILD=ON -DCMAKE_UNITY_BUILD_BATCH_SIZE=45)
   run_logged "$work/log" cmake -G Ninja -S "$work/src" -B "$work/build" \
     "-DCMAKE_INSTALL_PREFIX=$work/install" "${options[@]}"
-  run_logged "$work/log" cmake --build "$work/build"
+  run_logged "$work/log" cmake --build "$work/build" --parallel "$jobs"
   run_logged "$work/log" cmake --install "$work/build"
   # Rename last, so that an interrupted build is never used.
   rm -rf "$dir"

@@ -51,7 +51,9 @@ configure_preset() { # PRESET, with caf_root set
 # count with their bytes, and with an allowance for their headers.
 weigh_steps() { # BUILD_DIR [TARGET...]
   local dir=$1 object bytes
-  ninja -C "$dir" -n "${@:2}" 2>/dev/null | sed -n 's/.*Building CXX object //p' | while read -r object; do
+  # A dry run of build.ninja ends at once, because CMake's check of its file patterns might write that file again.
+  echo 'include build.ninja' >"$dir/dry.ninja"
+  ninja -C "$dir" -f dry.ninja -n "${@:2}" 2>/dev/null | sed -n 's/.*Building CXX object //p' | while read -r object; do
     bytes=0
     [[ $object != */Unity/* ]] ||
       bytes=$(sed -n 's/^#include "\(.*\)"$/\1/p' "$dir/${object%.o}" | xargs -d '\n' cat 2>/dev/null | wc -c)
@@ -70,11 +72,12 @@ build_progress() { # LOG WEIGHTS START
 
 # Shows progress: on a terminal it updates one line, otherwise it prints a line every 30 s.
 build_preset() { # PRESET [TARGET...]
-  local preset=$1 dir=$repo_root/build/$1 start=$SECONDS shown=$SECONDS every=30 line='      %s\n' ninja_pid
+  local preset=$1 dir=$repo_root/build/$1 start=$SECONDS shown=$SECONDS every=30 line='      %s\n' ninja_pid jobs
   shift
+  jobs=$(build_jobs)
   [ ! -t 2 ] || every=2 line='\r\033[K      %s'
   weigh_steps "$dir" "$@" >"$dir/build.weights"
-  NINJA_STATUS='[%f/%t] ' ninja -C "$dir" "$@" >"$dir/build.log" 2>&1 </dev/null &
+  NINJA_STATUS='[%f/%t] ' ninja -C "$dir" -j "$jobs" "$@" >"$dir/build.log" 2>&1 </dev/null &
   ninja_pid=$!
   while kill -0 "$ninja_pid" 2>/dev/null; do
     sleep 0.1
@@ -87,6 +90,9 @@ build_preset() { # PRESET [TARGET...]
   [ ! -t 2 ] || printf '\r\033[K' >&2
   if ! wait "$ninja_pid"; then
     grep -a -A 25 -m 3 '^FAILED:' "$dir/build.log" >&2 || tail -n 40 "$dir/build.log" >&2
+    ! grep -aq 'Killed signal terminated program' "$dir/build.log" ||
+      warn "a compiler was killed, probably for lack of memory. Close other programs, or set" \
+        "CMAKE_BUILD_PARALLEL_LEVEL=1. The next run continues where this one stopped."
     die "the build of preset $preset failed (full output: $dir/build.log)"
   fi
   note "preset $preset is built ($(elapsed "$start"))"
