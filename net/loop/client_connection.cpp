@@ -16,6 +16,9 @@ namespace {
 
 using boost::system::error_code;
 
+/// How long after its deadline a handshake may still wait for the node to read its bytes.
+constexpr std::chrono::seconds k_handshake_backlog_max{30};
+
 /// Converts the result of send() or recv().
 tls_step step_of(ssize_t returned, tls_state if_blocked) {
   if (returned > 0) return {tls_state::done, static_cast<std::size_t>(returned)};
@@ -40,6 +43,7 @@ client_connection::client_connection(event_loop& home, std::chrono::milliseconds
                                      bool http2)
     : loop_(home),
       socket_(home.io()),
+      handshake_timeout_(handshake_timeout),
       close_at_(home.service().now + handshake_timeout),
       own_queue_(new_queue_key()),
       http2_(http2) {}
@@ -65,6 +69,8 @@ void client_connection::continue_handshake() {
     tls_ =
         std::make_unique<tls_stream>(*own.current(), socket_.native_handle(), own.config().clients);
     if (http2_) tls_->offer_http2();
+    // The hello may have waited behind many others, and the client needs time for its next step.
+    close_at_ = loop_.service().now + handshake_timeout_;
   }
   const tls_state state = tls_->handshake();
   if (state == tls_state::failed) {
@@ -88,7 +94,13 @@ void client_connection::continue_handshake() {
 void client_connection::check_deadlines() {
   if (is_open()) return tick();
   if (loop_.service().now <= close_at_) return;
-  if (phase_ == phase::handshake) on_handshake_failed({});
+  if (phase_ == phase::handshake) {
+    // Unread bytes show that the node is late, not the client.
+    error_code lost;
+    if (socket_.available(lost) > 0 && loop_.service().now <= close_at_ + k_handshake_backlog_max)
+      return;
+    on_handshake_failed({});
+  }
   close();
 }
 

@@ -124,6 +124,7 @@ private:
   std::string address_;
   std::string certificate_name_;  // empty: no certificate
   std::int64_t certificate_expires_s_ = 0;
+  const std::chrono::milliseconds handshake_timeout_;
   steady_time close_at_;  // ends the handshake, or lingering
   std::uint64_t discarded_bytes_ = 0;
   std::size_t place_ = 0;  // in the loop's list

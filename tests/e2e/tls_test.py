@@ -84,6 +84,24 @@ class Tls(SecureCase):
                 while one.recv(4096):
                     pass
 
+    def test_a_handshake_does_not_time_out_while_it_waits_for_the_node(self):
+        node, context = self.start(), self.certs.context("admin")
+        clients = [self.enterContext(context.wrap_socket(socket.create_connection(node.http_address, 30),
+                                                         server_hostname="localhost", do_handshake_on_connect=False))
+                   for _ in range(20)]
+        self.assertEqual(node.get(RECORDS, name="admin").status, 200)  # so the node has accepted the others
+        node.pause()
+        for one in clients:
+            one.setblocking(False)
+            self.assertRaises(ssl.SSLWantReadError, one.do_handshake)  # sends the hello
+        time.sleep(5.5)  # longer than the timeout of a handshake
+        node.resume()
+        for one in clients:
+            one.settimeout(30)
+            one.do_handshake()
+            one.sendall(b"GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n")
+        self.assertEqual({one.recv(12) for one in clients}, {b"HTTP/1.1 200"})
+
     def test_a_node_does_not_start_unprotected_or_with_wrong_files(self):
         self.certs.run("certs", "node", "n1", "localhost")
         self.certs.issue("expired", "URI:cairn://cairn/node/n1", days=-1)
