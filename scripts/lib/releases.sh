@@ -26,6 +26,7 @@ build_releases() {
   build_release 32100909 # 0.6.0
   build_release 3704b348 # 0.10.0
   build_release 6f96f337 # 0.14.0
+  build_release 67b63afc # 0.18.0
   mkdir -p "$repo_root/build"
   ln -sfnT "$cairn_cache/releases" "$repo_root/build/releases"
 }

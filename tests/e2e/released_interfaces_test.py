@@ -66,7 +66,7 @@ def write(name, source=REPOSITORY):
 class Releases(Case):
     def test_nothing_that_was_released_is_missing(self):
         missing = {path.stem: promised(path) for path in sorted(LISTS.glob("*.txt"))}
-        self.assertLessEqual({"d2290ba", "f41553e", "32100909", "3704b348", "6f96f337"},
+        self.assertLessEqual({"d2290ba", "f41553e", "32100909", "3704b348", "6f96f337", "67b63afc"},
                              {name for name, facts in missing.items() if len(facts) > 1000})
         for run in range(SURVEYS):
             if any(missing.values()):
