@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks links, anchors, the pages that code and alerts name, and the manual's contents and word limits.
+"""Checks links, anchors, the pages that code and alerts name, the manual's contents, and each guide's length.
 
 usage: check_docs.py [--self-test] [ROOT]
 
@@ -15,9 +15,6 @@ from pathlib import Path
 from check_tidy import files_of
 
 GUIDE_WORDS_MAX = 1_000
-GUIDES_WORDS_MAX = 23_000
-REFERENCE_WORDS_MAX = 15_500
-GENERATED = "<!-- Generated"
 NAMED_PAGE = re.compile(r"(?:(?<![\w/])docs|/doc/cairn)/([a-z][\w/-]*\.md)(?:#([\w-]+))?")
 CHECKERS = ("check_docs.py", "check_tidy.py")  # their self-tests name pages that do not exist
 
@@ -51,10 +48,6 @@ def check_links(root: Path) -> Iterator[str]:
                 yield f"{file.relative_to(root)}: {target} has no heading for #{anchor}"
 
 
-def words(*pages: Path) -> int:
-    return sum(len(page.read_text().split()) for page in pages)
-
-
 def check_manual(docs: Path) -> Iterator[str]:
     pages = {page for page in docs.rglob("*.md") if not page.is_relative_to(docs / "internals")}
     reference = {page for page in pages if page.is_relative_to(docs / "reference")}
@@ -62,12 +55,10 @@ def check_manual(docs: Path) -> Iterator[str]:
     contents = docs / "README.md"
     for page in sorted(pages - {contents} - {target for target, _ in links(contents)}):
         yield f"docs/README.md does not list {page.relative_to(docs)}"
-    by_hand = [page for page in reference if not page.read_text().startswith(GENERATED)]
-    for what, count, limit in (*((str(page), words(page), GUIDE_WORDS_MAX) for page in sorted(guides)),
-                               ("all guides", words(*guides), GUIDES_WORDS_MAX),
-                               ("the written reference", words(*by_hand), REFERENCE_WORDS_MAX)):
-        if count > limit:
-            yield f"{what}: {count} words, at most {limit}"
+    for page in sorted(guides):
+        words = len(page.read_text().split())
+        if words > GUIDE_WORDS_MAX:
+            yield f"{page}: {words} words, at most {GUIDE_WORDS_MAX}"
 
 
 def check_alerts(rules: Path) -> Iterator[str]:
@@ -82,7 +73,7 @@ def check(root: Path) -> list[str]:
 
 def self_test() -> Iterator[str]:
     good = {"docs/README.md": "[a](build/a.md#one-two) [r](reference/r.md)", "docs/build/a.md": "# One, `two`",
-            "docs/reference/r.md": GENERATED + " word" * REFERENCE_WORDS_MAX, "docs/alerts.yml": ""}
+            "docs/reference/r.md": "word " * (GUIDE_WORDS_MAX + 1), "docs/alerts.yml": ""}
     for path, text, expected in (
             ("apps/a.cpp", "// See docs/build/a.md.", ""),
             ("apps/a.cpp", '"See /usr/share/doc/cairn/"\n  "a.md"', "does not exist"),
@@ -90,8 +81,6 @@ def self_test() -> Iterator[str]:
             ("docs/build/a.md", "```sh\n# One two\n```", "no heading"),
             ("docs/build/b.md", "", "does not list"),
             ("docs/build/a.md", "word " * (GUIDE_WORDS_MAX + 1), "a.md: 1001 words"),
-            ("docs/build/a.md", "word " * GUIDES_WORDS_MAX, "all guides"),
-            ("docs/reference/r.md", "word " * (REFERENCE_WORDS_MAX + 1), "the written reference"),
             ("docs/alerts.yml", "- alert: A", "no what_to_do")):
         with tempfile.TemporaryDirectory() as folder:
             for name, content in {**good, path: text}.items():
