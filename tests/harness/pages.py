@@ -1,6 +1,8 @@
 """Reads the manual, for the tests that run its commands. A page is named like `operate/deploy`."""
 
 import re
+import shlex
+import textwrap
 from typing import NamedTuple
 
 from .case import REPOSITORY
@@ -12,15 +14,37 @@ class Block(NamedTuple):
     heading: str
     language: str
     text: str
+    start: int  # where it is in the page, which tells equal blocks apart
+    output: str  # the `text` block that follows it directly, if any
+    is_check: bool  # its numbered step, or else its heading, begins with "Check"
 
 
 def all_blocks(page):
-    heading = ""
-    text = (DOCS / f"{page}.md").read_text()
-    for title, language, code in re.findall(r"^#+ ([^\n]*)|^```(\w*)\n(.*?)^```$", text, re.S | re.M):
-        heading = title or heading
-        if code:
-            yield Block(heading, language, code)
+    heading = step = ""
+    parts = (r"^#+ (?P<title>[^\n]*)|^\d+\. (?P<step>\S+)|^ *```(?P<language>\w*)\n(?P<code>.*?)^ *```$"
+             r"(?=\n\n *```text\n(?P<output>.*?)^ *```$|)")
+    for part in re.finditer(parts, (DOCS / f"{page}.md").read_text(), re.S | re.M):
+        if part["code"]:
+            yield Block(heading, part["language"], textwrap.dedent(part["code"]), part.start(), part["output"] or "",
+                        (step or heading).startswith("Check"))
+        else:
+            heading, step = part["title"] or heading, part["step"]
+
+
+def script_of(block):
+    """The shell commands that do what a block says, or None if it is only there to be read.
+
+    Settings are applied if their first line says where they go: `# /etc/cairn/cairn.toml on 10.0.0.1, 10.0.0.2`.
+    """
+    if block.language == "sh":
+        return block.text
+    settings = re.fullmatch(r"# (/etc/cairn/\S+) on ([\d., ]+)\n(.*)", block.text, re.S)
+    if not settings:
+        return None
+    file, hosts, lines = settings.groups()
+    keys = "|".join(re.findall(r"^\w+", lines, re.M))
+    edit = shlex.quote(f"sed -Ei '/^({keys}) *=/d' {file} && cat >> {file}")
+    return "".join(f"printf %s {shlex.quote(lines)} | ssh {host} {edit}\n" for host in hosts.split(", "))
 
 
 def blocks(page, heading=None, language="sh"):
@@ -34,12 +58,18 @@ def steps(console):
     return [step.split("\n", 1) for step in re.split(r"^\$ ", console, flags=re.M)[1:]]
 
 
-def check_output(printed, shown):
+def is_shown(printed, shown):
     """`...` matches anything. White space and the numbers of actors may differ."""
     def plain(text):
         return re.sub(r"#\d+", "#", "".join(text.split()))
-    pattern = ".*".join(map(re.escape, plain(shown).split("...")))
-    assert re.fullmatch(pattern, plain(printed)), f"the page shows\n{shown}\nbut the command printed\n{printed}"
+    first, *rest = (re.escape(plain(part)) for part in shown.split("..."))
+    # Without atomic groups, a mismatch would take exponential time.
+    pattern = first + "".join(f"(?>.*?{part})" for part in rest[:-1]) + (f".*{rest[-1]}" if rest else "")
+    return re.fullmatch(pattern, plain(printed)) is not None
+
+
+def check_output(printed, shown):
+    assert is_shown(printed, shown), f"the page shows\n{shown}\nbut the command printed\n{printed}"
 
 
 def ten_commands():

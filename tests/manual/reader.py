@@ -2,6 +2,7 @@
 
 import functools
 import os
+import re
 import shlex
 import subprocess
 import sys
@@ -9,7 +10,7 @@ from pathlib import Path
 
 from harness import mounts
 from harness.case import REPOSITORY, SKIPPED, Case, bin_dir, wait_until
-from harness.pages import all_blocks, check_output, steps, ten_commands
+from harness.pages import all_blocks, check_output, is_shown, script_of, steps, ten_commands
 
 PATIENCE_S = 180
 covered = set()
@@ -32,7 +33,7 @@ def isolate():
 
 
 def commands_of(page):
-    return [one for one in all_blocks(page) if one.language in ("sh", "console", "python")]
+    return [one for one in all_blocks(page) if script_of(one) or one.language in ("console", "python")]
 
 
 def covers(*pages):
@@ -77,15 +78,34 @@ class Reader(Case):
         printed = ""
         for block in [one for one in commands_of(page) if (page, one) not in self.done][:count]:
             self.done.add((page, block))
-            text = block.text
+            text = script_of(block) or block.text
             for old, new in (instead or {}).items():
                 text = text.replace(old, new)
             if block.language == "console":
                 for command, shown in steps(text):
                     check_output(self.sh(command), shown)
+            elif block.language == "python":
+                printed += self.sh(shlex.join(["/usr/bin/python3", "-c", text]))
             else:
-                printed += self.sh(text if block.language == "sh" else shlex.join(["/usr/bin/python3", "-c", text]))
+                printed += self.compare(text, block) if block.output else self.sh(text)
+                self.exports += "".join(f"\n{line}" for line in re.findall(r"(?m)^export CAIRN_SERVER=.*", text))
         return printed
+
+    def compare(self, script, block):
+        """Runs the script as in a terminal, and looks for the block's output in what it prints.
+
+        A check is repeated until it prints that output and nothing else.
+        """
+        script = f"set +o pipefail; exec 2>&1\n{script}"
+        if not block.is_check:
+            printed = self.sh(script)
+            check_output(printed, f"...{block.output}...")
+            return printed
+
+        def passed():
+            done = self.attempt(script)
+            return done.returncode == 0 and is_shown(done.stdout, block.output) and done.stdout
+        return wait_until(passed, PATIENCE_S, lambda: f"{block.output} from {self.attempt(script)}")
 
     def wait_values(self, stream, command):
         """Until the stream has the lines that the command prints."""
@@ -119,8 +139,6 @@ class Operator(Reader):
         self.machines = self.dir / "machines"
         self.env.update(MACHINES=str(self.machines), PACKAGE_SETTINGS=str(REPOSITORY / "deploy/debian/cairn.toml"))
         self.addCleanup(self.power_off, 1, 2, 3, 4)
-        self.follow("operate/deploy", 1)
-        self.exports = ten_commands()[9]
         self.follow("operate/deploy")
         self.sh("seq 100 | cairn append --stream orders")
 
