@@ -11,7 +11,7 @@ from harness.case import Case, bin_dir, long, main, wait_until
 from harness.kafka.brokers import BrokerCluster
 from harness.kafka.clients import LIMIT_S
 from harness.node import STEADY_LEADER, clean_environment
-from harness.pages import all_blocks
+from harness.pages import all_blocks, check_output
 
 PARTITIONS, INPUTS, BULK = 2, 300, 800
 
@@ -66,6 +66,10 @@ class RoundTrip(Case):
         process = self.spawn(line)
         printed, _ = process.communicate(timeout=2 * LIMIT_S)
         self.assertEqual(process.returncode, 0, printed)
+        return printed
+
+    def follow(self, block):
+        check_output(self.run_line(block.text), f"...{block.output}...")
 
     def disturb(self, line, source, copied):
         """Kills the command, and then each leader under it, as soon as copied() has grown."""
@@ -86,24 +90,24 @@ class RoundTrip(Case):
         self.kafka, self.cairn = self.start("kafka"), self.start("cairn")
         self.numbers = itertools.count()
         (self.dir / "kafka.properties").write_text("security.protocol=PLAINTEXT\n")
-        look, copy_in, finish_in, copy_out, finish_out = [
-            line for block in all_blocks("runbooks/kafka_move") if block.language == "sh"
-            for line in block.text.splitlines()]
+        look, copy_in, finish_in, check, copy_out, finish_out = [
+            block for block in all_blocks("runbooks/kafka_move") if block.language == "sh"]
         for topic, partitions in (("in", PARTITIONS), ("out", PARTITIONS), ("bulk", 1)):
             self.side(self.kafka).create(topic, partitions)
         self.feed(self.kafka, 0)
         self.process(self.kafka, 200)
-        self.run_line(look)
-        self.disturb(copy_in, self.kafka,
+        self.follow(look)
+        self.disturb(copy_in.text, self.kafka,
                      lambda: (self.cairn.wait_leader().ask("/v1/streams/bulk") or {}).get("next_offset", 0))
         self.process(self.kafka, 200)
-        self.run_line(finish_in)
+        self.follow(finish_in)
+        self.follow(check)
 
         self.feed(self.cairn, 1)
         self.process(self.cairn, 300)
-        self.disturb(copy_out, self.cairn, lambda: self.side(self.kafka).bounds("bulk"))
+        self.disturb(copy_out.text, self.cairn, lambda: self.side(self.kafka).bounds("bulk"))
         self.process(self.cairn, 300)
-        self.run_line(finish_out)
+        self.follow(finish_out)
 
         self.process(self.kafka, 200)
         kafka = self.side(self.kafka)

@@ -9,6 +9,7 @@ import urllib.parse
 
 from harness.buckets import KEY, SECRET, Minio, fetched, send, serving
 from harness.case import REPOSITORY, long, main, wait_until
+from harness.faults.clocks import Clocks
 from harness.pages import DOCS, blocks, check_output, commands_of_alerts, steps, ten_commands, undocumented_metrics
 from harness.receiver import Receiver
 from reader import PATIENCE_S, Developer, Operator, commands_of, covered, covers, isolate
@@ -174,10 +175,34 @@ class Operate(Operator):
         self.follow("operate/members")
         self.wait("cairn cluster members | awk '/alive/ { printf $1 }' | grep -x n1n2n4")
         self.power_off(2, 4)
-        self.follow("runbooks/majority_lost", instead=code_in(self.follow("runbooks/majority_lost", 1)))
+        self.follow("runbooks/majority_lost", instead=code_in(self.follow("runbooks/majority_lost", 2)))
         self.sh("echo 101 | cairn --retry 60 append --stream orders")
         self.wait_values("orders", "seq 101")
         self.wait("ssh 10.0.0.1 cairn backup verify /var/backups/cairn/2")
+
+    @long
+    @covers("runbooks/other_cluster")
+    def test_a_node_that_has_made_its_own_cluster_joins(self):
+        self.sh("""cairn cluster remove n3
+                   ssh 10.0.0.3 'systemctl stop cairn; rm -r /var/lib/cairn/* /var/backups/cairn/*
+                                 sed -i /^join/d /etc/cairn/cairn.toml; systemctl start cairn'
+                   echo 7 | cairn -s 10.0.0.3 --retry 60 append --stream astray
+                   ssh 10.0.0.1 systemctl restart cairn""")
+        self.follow("runbooks/other_cluster")
+        self.wait("cairn -s 10.0.0.3 read --stream orders --format raw | cmp - <(seq 100)")
+        self.sh("cairn restore other-backups --prefix astray")
+        self.wait_values("astray", "echo 7")
+
+    @long
+    @covers("runbooks/clock")
+    def test_a_wrong_clock_is_found(self):
+        clocks = Clocks(self.dir)
+        (self.machines / "10.0.0.2/etc/cairn/env").write_text(
+            "".join(f"{name}={value}\n" for name, value in clocks.environment("n2").items()))
+        self.sh("ssh 10.0.0.2 systemctl restart cairn")
+        for offset in ("+5m", "+0s"):
+            clocks.write("n2", offset)
+            self.follow("runbooks/clock", 1)
 
     @long
     @covers("operate/erase")
@@ -197,6 +222,7 @@ class Operate(Operator):
         with store.open("r+b") as file:
             file.seek(file.read().index(b"rotten"))
             file.write(b"broken")
+        self.wait("! cairn -s 10.0.0.1 read --stream orders")
         self.follow("runbooks/damage", instead=code_in(self.follow("runbooks/damage", 2)))
         self.wait("cairn -s 10.0.0.1 read --stream orders --from 101 --format raw | grep -x 102")
         self.sh("cairn -s 10.0.0.1 backup new-backups")
@@ -214,13 +240,17 @@ class Operate(Operator):
         self.follow("operate/bucket", instead={"6h": "1s"})
         self.exports += "\nexport " + shlex.join(variables.split())
         self.wait("cairn cluster log -o json | jq -e '.history.local_from > 100'")
-        self.assertEqual(self.follow("runbooks/bucket", 1), "null\n" * 3)
+        secrets = self.machines / "10.0.0.3/etc/cairn/env"
+        for secret in ("mistyped", SECRET):
+            secrets.write_text(variables.replace(SECRET, secret))
+            self.sh("ssh 10.0.0.3 systemctl restart cairn; echo 1 | cairn append")
+            self.follow("runbooks/bucket", 1)
         self.follow("runbooks/bucket")  # the takeover writes a catalog
         self.sh("cairn backup old-backups")
         self.lose_the_site()
-        self.follow("runbooks/site_lost", 1)
+        self.follow("runbooks/site_lost", 3)
         self.wait_values("orders", "seq 100")
-        self.assertGreater(int(self.follow("runbooks/site_lost", 1)), 2**35)
+        self.assertGreater(int(re.search(r"(?m)^\d+$", self.follow("runbooks/site_lost", 1))[0]), 2**35)
         self.lose_the_site()
         self.follow("runbooks/site_lost")
         self.wait_values("orders", "seq 100")
@@ -253,7 +283,7 @@ class SecondSite(TwoSites):
             self.assertFalse(producer.write("right", b"2") or producer.commit())
             self.power_off(1, 2, 3, 4)
         self.sh("ssh 10.0.0.4 systemctl start cairn")
-        self.follow("runbooks/site_failover", instead=code_in(self.follow("runbooks/site_failover", 1)))
+        self.follow("runbooks/site_failover", instead=code_in(self.follow("runbooks/site_failover", 2)))
         kept = self.transfers_on(4)
         self.note(f"{len(kept)} of {len(self.acknowledged)} transfers are left")
         self.assertTrue(had and had.items() <= kept.items() < self.acknowledged.items())
@@ -274,8 +304,7 @@ class SecondSite(TwoSites):
         self.wait("cairn -s 10.0.0.4 cluster log -o json | jq -e '.history.local_from > 100'")
         self.sh("ssh 10.0.0.4 systemctl stop cairn; echo 101 | cairn append --stream orders")
         self.power_off(1, 2, 3)
-        self.follow("runbooks/site_failover", instead=code_in(self.follow("runbooks/site_failover", 1)))
-        self.exports += "\nexport CAIRN_SERVER=10.0.0.4"  # as the page has just done
+        self.follow("runbooks/site_failover", instead=code_in(self.follow("runbooks/site_failover", 2)))
         self.sh(*blocks("runbooks/bucket", "A takeover"))
 
         for number in (1, 2, 3):

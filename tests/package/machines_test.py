@@ -12,7 +12,7 @@ import time
 
 from harness import mounts
 from harness.case import REPOSITORY, Case, main
-from harness.pages import blocks, commands_of_alerts, ten_commands
+from harness.pages import all_blocks, blocks, commands_of_alerts, script_of, ten_commands
 from machines import Machine, bare_root, switch
 
 [PACKAGE] = (REPOSITORY / "build/package").glob("*.deb")
@@ -134,14 +134,15 @@ class Machines(Case):
         run("rm cairn_0.1.0_old.deb")
         wait_healthy()
         run("\n".join([*ten[3:7], ten[8]]).replace("in 1 2 3", "in 4"))
-        run(*blocks("operate/members", "Move to a new machine"))
+        run("".join(blocks("operate/members", "Move to a new machine")))
         wait_healthy()
         run("cairn -s 10.0.0.4 read --stream orders --format raw | cmp - <(seq 1000)")
 
         n2.power_off()
         n4.power_off()
-        look, confirm = blocks("runbooks/majority_lost")
-        run(confirm.replace("CODE", re.search(r"--confirm (\S+)", run(look))[1]))
+        stop, look, *rest, check = filter(None, map(script_of, all_blocks("runbooks/majority_lost")))
+        run("".join(rest).replace("CODE", re.search(r"--confirm (\S+)", run(stop + look))[1]))
+        admin.wait(f"{ten[9]}; {check.strip()} | grep leader")
         run("echo 1001 | cairn append --stream orders; cairn read --stream orders --format raw | cmp - <(seq 1001)")
 
         n1.wait("cairn backup verify /var/backups/cairn/2 && cairn backup verify /var/backups/cairn")
@@ -150,7 +151,7 @@ class Machines(Case):
         run("scp -r 10.0.0.1:/var/backups/cairn/2 old-backups")
         n1.run("apt-get -qy purge cairn; rm -r /var/backups/cairn")
         run("\n".join(ten[4:9]).replace("in 1 2 3", "in 1"))
-        run(*blocks("runbooks/site_lost", "Restore a backup"))
+        run("".join(blocks("runbooks/site_lost", "Restore a backup")))
         run("cairn read --stream orders --format raw | cmp - <(seq 1001)")
 
 
