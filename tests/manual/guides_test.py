@@ -79,6 +79,11 @@ class Build(Developer):
         self.assertRegex(printed, r'(?s)data: ?\["a","b".*<script')
 
     @long
+    def test_the_readmes_reads_find_its_records(self):
+        printed = self.sh(*blocks("../README", "The command line"))
+        self.assertEqual((printed.count('"sku":7'), printed.count("timeout after")), (3, 1), printed)
+
+    @long
     def test_the_readme_kills_the_leader(self):
         self.sh(*blocks("../README", "Kill the leader"))
 
