@@ -8,6 +8,7 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 from unittest import mock
 
 import cairn
+from cairn._access import Access
 from harness.case import Case, bin_dir, main, wait_until
 
 
@@ -25,6 +26,27 @@ class ReplacedNode(BaseHTTPRequestHandler):
         for name, value in (("Node", "old"), ("Cluster", "0" * 32), ("Retired", "replaced")):
             self.send_header(f"Cairn-{name}", value)
         self.end_headers()
+
+
+class Settings(Case):
+    def access(self, **variables):
+        with mock.patch.dict(os.environ, variables):
+            return Access(None, None, None, None, None, None)
+
+    def test_variables_may_have_quotes(self):
+        access = self.access(CAIRN_SERVER='"a:1,b:2"\r', CAIRN_TOKEN="'ab'", CAIRN_CA='""')
+        self.assertEqual((access.urls, access.token), (["https://a:1", "https://b:2"], "ab"))
+
+    def test_a_token_file_may_have_any_encoding_of_unicode(self):
+        file = self.dir / "token"
+        for encoding in ("utf-8", "utf-16-le", "utf-16-be", "utf-32-le", "utf-32-be"):
+            for text in ("ab", "\ufeffab\r\n", '"ab" \r\n'):
+                file.write_bytes(text.encode(encoding))
+                self.assertEqual(self.access(CAIRN_SERVER="http://a", CAIRN_TOKEN_FILE=str(file)).token, "ab", encoding)
+
+    def test_a_directory_in_place_of_a_file_names_the_variable(self):
+        for name in ("CAIRN_TOKEN_FILE", "CAIRN_CA", "CAIRN_CERT", "CAIRN_KEY"):
+            self.assertRaisesRegex(IsADirectoryError, name, self.access, **{name: str(self.dir)})
 
 
 class Testing(Case):

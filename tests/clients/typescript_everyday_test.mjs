@@ -21,6 +21,11 @@ const returning =
     batch(list);
 const k = { idempotencyKey: "k" };
 
+function setVariables(t, variables) {
+  Object.assign(process.env, variables);
+  t.after(() => Object.keys(variables).forEach((name) => delete process.env[name]));
+}
+
 test("a dev node says why it does not start", async () => {
   await assert.rejects(startDevNode({ cairnd: `${dir}/missing` }), /cannot run.*CAIRND/);
   await assert.rejects(startDevNode({ flags: ["--no-such-flag"] }), /--no-such-flag/);
@@ -141,6 +146,26 @@ test("tokenFile is read before each request", async () => {
     await stream.describe();
   }
   assert.deepEqual(sent, ["Bearer one", "Bearer two"]);
+});
+
+test("variables may have quotes, and a token's file any encoding of Unicode", async (t) => {
+  const file = `${dir}/saved`;
+  setVariables(t, { CAIRN_SERVER: `"${node.url}"\r`, CAIRN_TOKEN_FILE: `'${file}'` });
+  const sent = [];
+  const spy = (url, { headers }) => (sent.push(headers.get("Authorization")), fetch(url));
+  const stream = new Cairn({ fetch: spy }).stream("default");
+  const utf16 = (text) => Buffer.from(text, "utf16le");
+  const utf32 = Uint32Array.of(0xfeff, 97, 98);
+  for (const bytes of [utf16("\ufeffab\r\n"), utf16("\ufeffab").swap16(), utf16("ab\n"), utf32, '"ab" \r\n']) {
+    fs.writeFileSync(file, bytes);
+    await stream.describe();
+    assert.equal(sent.pop(), "Bearer ab");
+  }
+  fs.writeFileSync(file, "two words");
+  await assert.rejects(stream.describe(), /saved: expected one bearer token/);
+  fs.rmSync(file);
+  fs.mkdirSync(file);
+  await assert.rejects(stream.describe(), { code: "EISDIR", message: /CAIRN_TOKEN_FILE.*saved.*directory/ });
 });
 
 test("last counts the records of the prefix", async () => {

@@ -1,6 +1,6 @@
 """Addresses and credentials, from arguments or from the variables that the `cairn` command reads."""
 
-import codecs
+import json
 import os
 import re
 import ssl
@@ -27,9 +27,26 @@ def _url_of(server: str, tls: bool) -> str:
     return f"{scheme}://{found[2]}:{port}{(found[4] or '').rstrip('/')}"
 
 
-def _path_of(file: File, variable: str) -> Path | None:
-    name = os.environ.get(variable) if file is None else file
+def _unquoted(text: str) -> str:
+    """`docker run --env-file`, `jq` and the `echo` of Windows keep the quotes around a value."""
+    return re.sub(r"""^(["'])(.*)\1$""", r"\2", text.strip())
+
+
+def variable(name: str) -> str:
+    return _unquoted(os.environ.get(name, ""))
+
+
+def _path_of(file: File, variable_name: str) -> Path | None:
+    name = variable(variable_name) if file is None else file
     return Path(name).absolute() if name else None
+
+
+def _read(file: Path | None, argument: str) -> bytes:
+    try:
+        return file.read_bytes() if file else b""
+    except OSError as error:
+        error.strerror = f"cannot read {argument} (CAIRN_{argument.upper()}): {error.strerror}"
+        raise
 
 
 class Access:
@@ -38,13 +55,13 @@ class Access:
     def __init__(self, servers: str | Sequence[str] | None, token: Token, token_file: File, ca: File, cert: File,
                  key: File) -> None:
         self._ask = token if callable(token) else None
-        self.token = os.environ.get("CAIRN_TOKEN", "") if token is None else "" if callable(token) else token
+        self.token = variable("CAIRN_TOKEN") if token is None else "" if callable(token) else token
         # An argument overrides the variables, whichever of the two forms they have.
         self._token_file = _path_of(token_file or (None if token is None else ""), "CAIRN_TOKEN_FILE")
         self._ca, self._cert = _path_of(ca, "CAIRN_CA"), _path_of(cert, "CAIRN_CERT")
         self._key = _path_of(key, "CAIRN_KEY")
         if servers is None:
-            servers = os.environ.get("CAIRN_SERVER") or DEFAULT_SERVERS
+            servers = variable("CAIRN_SERVER") or DEFAULT_SERVERS
         tls = bool(self.token or self._ask or self._token_file or self._ca or self._cert)
         self.urls = [_url_of(one, tls) for one in (servers.split(",") if isinstance(servers, str) else servers)]
         if not self.urls:
@@ -78,11 +95,12 @@ class Access:
         return self._tls
 
     def _load(self) -> bool:
-        contents = [file.read_bytes() if file else b"" for file in (self._token_file, self._ca, self._cert, self._key)]
+        files = {"token_file": self._token_file, "ca": self._ca, "cert": self._cert, "key": self._key}
+        contents = [_read(file, argument) for argument, file in files.items()]
         if contents == self._loaded:
             return False
-        encoding = "utf-16" if contents[0].startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) else "utf-8-sig"
-        token = (contents[0].decode(encoding, "replace") if self._token_file else self.token).strip()
+        encoding = json.detect_encoding(contents[0])  # it works for any text that begins with ASCII
+        token = _unquoted(contents[0].decode(encoding, "replace")) if self._token_file else self.token.strip()
         if (token or self._token_file) and not re.fullmatch(r"[!-~]+", token):
             raise ValueError(f"{self._token_file or 'token'}: expected one bearer token, in ASCII without spaces")
         self._tls = self._context()
@@ -98,5 +116,6 @@ class Access:
             if loading := self._cert:
                 context.load_cert_chain(loading, self._key)
         except ssl.SSLError as error:
-            raise ValueError(f"{loading}: expected PEM, and for a client's certificate its key: {error}") from error
+            raise ValueError(f"{loading}: expected PEM (saved as UTF-8, not UTF-16), and for a client's certificate "
+                             f"its key: {error}") from error
         return context

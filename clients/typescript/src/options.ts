@@ -36,15 +36,36 @@ export interface QueryOptions extends CallOptions {
 // Found at run time, so that bundlers for browsers see no import of Node's modules.
 interface NodeProcess {
   env: Record<string, string | undefined>;
-  getBuiltinModule(name: "node:fs"): { readFileSync(path: string, encoding: "utf8"): string };
+  getBuiltinModule(name: "node:fs"): { readFileSync(path: string): Uint8Array };
 }
 const host = globalThis as { process?: NodeProcess; location?: { origin: string } };
-const variable = (name: string) => host.process?.env?.[name] || undefined;
+
+/** `docker run --env-file`, `jq` and the `echo` of Windows keep the quotes around a value. */
+const unquoted = (text: string) => text.trim().replace(/^(["'])(.*)\1$/, "$2");
+const variable = (name: string) => unquoted(host.process?.env?.[name] ?? "") || undefined;
+
+function readToken(file: string): string {
+  let bytes: Uint8Array;
+  try {
+    bytes = host.process!.getBuiltinModule("node:fs").readFileSync(file);
+  } catch (error) {
+    // Node's message for a directory does not name the path.
+    const { message, code } = error as Error & { code?: string };
+    const text = `cannot read tokenFile (CAIRN_TOKEN_FILE) ${file}: ${message}`;
+    throw Object.assign(new Error(text, { cause: error }), { code });
+  }
+  // Windows PowerShell writes UTF-16. A token is ASCII, so UTF-16 and UTF-32 add only zeros and a byte order mark.
+  const narrow = bytes.filter((byte) => byte !== 0);
+  const hasMark = ["255,254", "254,255"].includes(narrow.subarray(0, 2).join());
+  const token = unquoted(new TextDecoder().decode(narrow.subarray(hasMark ? 2 : 0)));
+  if (!/^[!-~]*$/.test(token)) throw new TypeError(`${file}: expected one bearer token, in ASCII without spaces`);
+  return token;
+}
 
 export function tokenOf(options: ClientOptions): ClientOptions["token"] {
   const file = options.tokenFile ?? variable("CAIRN_TOKEN_FILE");
   if (options.token !== undefined || !file) return options.token ?? variable("CAIRN_TOKEN");
-  return () => host.process!.getBuiltinModule("node:fs").readFileSync(file, "utf8");
+  return () => readToken(file);
 }
 
 /** Base URLs without a final slash; at least one. */
