@@ -37,6 +37,16 @@ class Decide(NodeCase):
                 relay.lose(b"/v1/append")
                 self.assertRaises(kind, client.append, self.name, 1, expected_offset=offset, retry_conflicts=True)
 
+    def test_the_loaded_records_are_not_stored_again(self):
+        event = {"amount": 30}
+        self.client.append_batch(self.name, [event, event])
+        for slip in (lambda old: [*values(old), event], lambda old: [*old, event], lambda old: [old.pop()],
+                     lambda old: map(cairn.Message, [*values(old), event])):
+            self.assertRaisesRegex(TypeError, "stored twice", self.decide, slip)
+        self.decide(lambda _: [event] * 3, "equal")
+        self.decide(lambda old: [old[0].value], "again")
+        self.assertEqual(self.stored(), [event] * 6)
+
     def test_it_decides_again_after_a_conflict_up_to_its_tries(self):
         seen = []
 

@@ -77,6 +77,28 @@ test("a repeat succeeds whatever it would decide, even if its records are trimme
   assert.deepEqual(below, { offset: 4, repeated: true });
 });
 
+test("decide refuses to store the loaded records again", async () => {
+  const [stream, event] = [cairn.stream("history"), { value: { amount: 30 } }];
+  await stream.appendBatch([event, event]);
+  for (const slip of [
+    (old) => [...old, event],
+    (old) => (old.push(event), old),
+    (old) => [old.pop()],
+    (old) => [...structuredClone(old), event],
+    (old) => [...old.map(({ value }) => ({ value })), event],
+    (old) => batch([...old, event.value]),
+  ])
+    await assert.rejects(stream.decide(slip, k), /TypeError.*stored twice/);
+  for (const meant of [
+    () => [event, event, event],
+    (old) => [{ value: old[0].value }],
+    (old) => [{ ...old[0], value: 1 }],
+    (old) => (old.push(event), [event]),
+  ])
+    await stream.decide(meant, { idempotencyKey: crypto.randomUUID() });
+  assert.equal((await stream.describe()).nextOffset, 8);
+});
+
 test("a twin that is stored during the decision wins", async () => {
   const stream = cairn.stream("twin");
   for (const [offset, decide] of [refuse, returning(), returning("mine"), returning("twin")].entries()) {

@@ -52,16 +52,27 @@ class Decider:
         """Holds an exception back, because it does not count if the request is stored already."""
         self._append, self._refusal = self._append_of([]), None
         try:
-            yield self._records
+            yield list(self._records)
         except Exception as error:
             self._refusal = error
 
     def take(self, events: Events) -> None:
         if isinstance(events, (str, bytes, bytearray, Mapping, Append)) or is_model(events):
             raise TypeError(f"expected a list of values from the function, not one {type(events).__name__}")
-        messages = (one if isinstance(one, Message) else Message(one) for one in ([] if events is None else events))
+        messages = [one if isinstance(one, Message) else Message(one) for one in ([] if events is None else events)]
+        if self._repeats_loaded([one.value for one in messages]):
+            raise TypeError("the function returned records that it was given, which would be stored twice: return only "
+                            "the new values. To store a value again, return a copy of it")
         self._append = self._append_of(
             [replace(one, headers={**(one.headers or {}), _KEY_HEADER: self._key}) for one in messages])
+
+    def _repeats_loaded(self, values: list[object]) -> bool:
+        """True for a loaded record itself, and for the values of the whole history with new ones after them."""
+        if any(isinstance(one, Record) and one.stream == self._stream for one in values):
+            return True
+        # Only containers have an identity. Two deposits of 30 may be the same object, and are no mistake.
+        return 0 < len(self._records) < len(values) and all(
+            one is old.value and isinstance(one, (dict, list)) for one, old in zip(values, self._records, strict=False))
 
     async def step(self) -> Decision | None:
         """Stores the last decision, if there is one. None: the records are loaded, so decide."""

@@ -7,13 +7,13 @@ import { CairnError, checkFields, checkRange, hasCode } from "./errors.js";
 import { escaped, type Link } from "./link.js";
 import type { CallOptions } from "./options.js";
 import { readPages } from "./pages.js";
-import { appendCall, decodeRecord, encodeAppends, type NewRecord, type Tombstone } from "./records.js";
+import { appendCall, decodeRecord, encodeAppends, encodeRecord, type NewRecord, type Tombstone } from "./records.js";
 import type { StreamRecord } from "./stream.js";
 import { sleep } from "./waiting.js";
 
 type Events<T> = readonly (NewRecord<T> | Tombstone)[] | undefined | void;
 
-/** Gets the stream's records, and returns those to append. It may run several times, so it should change nothing. */
+/** Gets the stream's records, and returns only new ones. It may run several times, so it should change nothing. */
 export type Decide<T = unknown> = (records: StreamRecord<T>[]) => Events<T> | Promise<Events<T>>;
 
 export interface DecideOptions extends CallOptions {
@@ -72,7 +72,7 @@ export class Decider<T> {
       if (stored) return stored;
       let appends: string | undefined;
       try {
-        appends = this.#encode(await decide(this.#records));
+        appends = this.#encode(await decide([...this.#records]));
       } catch (error) {
         return this.#refuse(error);
       }
@@ -133,9 +133,28 @@ export class Decider<T> {
     const given = events ?? [];
     if (!Array.isArray(given) || given.some((one) => typeof one !== "object" || one === null))
       throw new TypeError("expected an array of records from the function, such as [{ value }]");
+    if (this.#repeatsLoaded(given))
+      throw new TypeError(
+        "the function returned records that it was given, which would be stored twice: return only the new ones. " +
+          "To store a value again, return a copy, as in { value: structuredClone(record.value) }",
+      );
     const key = { [KEY_HEADER]: this.#options.idempotencyKey };
     const records = given.map((one: NewRecord) => ({ ...one, headers: { ...one.headers, ...key } }));
     return records.length > 0 ? this.#appendOf(records) : undefined;
+  }
+
+  /** True for a loaded record itself, and for the whole history in another wrapping with new records after it. */
+  #repeatsLoaded(given: Partial<StreamRecord>[]): boolean {
+    const loaded = new Set<unknown>(this.#records);
+    if (given.some((one) => loaded.has(one))) return true;
+    const encoded = (record: object) => encodeRecord(record as NewRecord, this.#link.strict);
+    const isRepeated = (old: StreamRecord, index: number) => {
+      const one = given[index]!;
+      // Only objects have an identity. Two deposits of 30 are equal, and no mistake.
+      if (one.value && typeof one.value === "object" && [old, old.value].includes(one.value)) return true;
+      return one.stream === old.stream && one.offset === old.offset && encoded(one) === encoded(old);
+    };
+    return loaded.size > 0 && given.length > loaded.size && this.#records.every(isRepeated);
   }
 
   #appendOf(records: NewRecord[]): string {
