@@ -135,6 +135,12 @@ class Work(NodeCase):
         self.work(lambda job: results[job.value])
         self.assertEqual(["must return" in row[3] for row in self.rows("parked")], [True] * len(results))
 
+    def test_a_returned_exception_counts_as_raised(self):
+        results = [cairn.GiveUp("never"), cairn.Retry("busy"), KeyError(1)]
+        self.subscribe(range(len(results)), order="none", max_attempts=2)
+        self.work(lambda job: results[job.value])
+        self.assertEqual([row[2:] for row in sorted(self.rows())], [(1, "never"), (2, "busy"), (2, "KeyError: 1")])
+
     def test_retry_chooses_its_delay(self):
         self.assertEqual(cairn.Retry(delay_ms=10**12).delay_ms, 30 * 86_400_000)
         self.subscribe([1])

@@ -223,6 +223,19 @@ test("a worker", { concurrency: true }, async (t) => {
     await assert.rejects(cairn.stream("shape-out").describe(), { code: "not-found" });
   });
 
+  it("takes an error that a handler returns as thrown", async () => {
+    const later = [new RetryLater(600_000), new Delay(600_000)];
+    const unstarted = (async function* () {})();
+    const results = [...later, new GiveUp("no"), new RangeError("no"), [1, new Error("no")], GiveUp, unstarted];
+    const jobs = await filled("returned", 1, results.length, { order: "none", maxAttempts: 2 });
+    const worker = start(jobs, async ({ value }) => results[value]);
+    await reaches(jobs, "parked", 5).finally(worker.stop);
+    const parked = await all(jobs.pending({ state: "parked" }), (row) => `${row.lastError.split(":")[0]} ${row.attempt}`);
+    assert.deepEqual(parked.sort(), ["Error 2", "GiveUp 1", "RangeError 2", "TypeError 2", "TypeError 2"]);
+    const { delayed, done } = await jobs.describe();
+    assert.deepEqual([delayed, done], [2, 0]);
+  });
+
   it("refuses a RetryLater without a delay", () => {
     for (const delay of ["busy", undefined, NaN, Infinity]) assert.throws(() => new RetryLater(delay), TypeError);
   });

@@ -58,6 +58,8 @@ class GiveUp(Exception):
 
 
 def appends_of(result: object) -> list[Append]:
+    if isinstance(result, Exception):  # `return` in place of `raise`
+        raise result
     appends = [] if result is None else list(result) if isinstance(result, Iterable) else [result]
     if isinstance(result, (str, bytes, dict)) or not all(isinstance(one, Append) for one in appends):
         raise TypeError(f"a handler must return None, an Append or several, not {type(result).__name__}")

@@ -3,7 +3,7 @@
 // Invariants: it holds at most `concurrency` leases, and renews each until its ack is answered. The
 // records of a lease run one after another, and its ack covers exactly those whose handler returned.
 import { CairnError, checkFields, checkRange, hasCode, share } from "./errors.js";
-import { randomId } from "./json.js";
+import { kindOf, randomId } from "./json.js";
 import type { Append } from "./records.js";
 import type { StreamRecord } from "./stream.js";
 import type { Ack, AckResult, Lease, Subscription, SubscriptionInfo } from "./subscription.js";
@@ -121,6 +121,17 @@ function isMeantAsAppend(value: unknown): boolean {
   if ("appends" in value || isObject(value.append)) return true;
   if ("offset" in value && value.timestamp instanceof Date) return false;
   return "stream" in value && ["records", "record", "values", "value"].some((name) => name in value);
+}
+
+/** Throws if the result shows that the handler has not done its job, as after `return` in place of `throw`. */
+function checkSucceeded(result: unknown): void {
+  for (const one of [result].flat()) {
+    if (one instanceof Error || kindOf(one) === "Error") throw one;
+    if (typeof one === "function" && one.prototype instanceof Error)
+      throw new TypeError(`the handler returned a class: write throw new ${one.name}(...)`);
+  }
+  if (kindOf(result).endsWith("Generator"))
+    throw new TypeError("the handler returned a generator, which nothing runs: use a plain or async function");
 }
 
 function appendsOf(result: unknown): readonly Append[] {
@@ -342,6 +353,7 @@ export class Worker<T> {
       if (this.#stop.signal.aborted) return settle({ nextOffset: record.offset });
       try {
         const result = await this.#limit.run((own) => this.#handler(record, { attempt, signal: own }), signal);
+        checkSucceeded(result);
         const appends = appendsOf(result);
         if (appends.length === 0) continue;
         // The next record's handler must see these appends. Their ack ends the lease and gives the
