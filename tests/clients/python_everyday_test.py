@@ -1,15 +1,49 @@
 """The Python client's aids for tests, its smaller calls, and its connections."""
 
-from python_support import LIMIT_S, Background, NodeCase, Relay, values, within_limit
+from python_support import LIMIT_S, Background, NodeCase, Relay, environment, values, within_limit
 
 import asyncio
 import os
+import subprocess
+import sys
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from unittest import mock
 
 import cairn
 from cairn._access import Access
 from harness.case import Case, bin_dir, main, wait_until
+
+APPLICATION_TESTS = """
+import asyncio, os
+import cairn, pytest
+
+client, other, explicit = cairn.Client(retry_for=0), cairn.AsyncClient(), cairn.Client(os.environ["CAIRN_SERVER"])
+producer, late, readers = client.producer(linger_ms=600_000), [], []
+client.append("app", "on import")
+
+@pytest.fixture
+def filled():
+    client.append("app", 1)
+    yield
+    client.delete_stream("app")
+
+@pytest.mark.parametrize("run", range(2))
+def test_with_the_node(run, filled, cairn_client, monkeypatch):
+    late.append(cairn.Client(retry_for=0))  # as in a module that the first test imports
+    late[0].append("app", 2)
+    asyncio.run(other.append("app", 3))
+    monkeypatch.undo()
+    client.append("app", 4)
+    explicit.append("app", "explicit")
+    assert [one.value for one in cairn_client.read("app")] == [1, 2, 3, 4]
+    producer.send("app", "not flushed")
+    readers.append(client.read("app"))
+
+def test_afterwards():
+    producer.send("app", "afterwards")
+    producer.flush()
+    pytest.raises(cairn.Error, next, readers[0])
+"""
 
 
 class CountingRelay(Relay):
@@ -77,6 +111,32 @@ class Testing(Case):
         job = cairn.Job(value=1)
         self.assertEqual((job.value, job.attempt, job.headers, job.tombstone), (1, 1, {}, False))
         self.assertRaisesRegex(TypeError, "value=", cairn.Job, {"total": 1})
+
+
+class ClientsMadeOnImport(NodeCase):
+    """`self.node` stands for the real cluster."""
+
+    def test_they_use_the_node_of_pytest(self):
+        (self.dir / "test_app.py").write_text(APPLICATION_TESTS)
+        variables = environment(self.node.url, CAIRND=str(bin_dir().resolve() / "cairnd"),
+                                PYTEST_DISABLE_PLUGIN_AUTOLOAD="1")
+        done = subprocess.run([sys.executable, "-m", "pytest", "-p", "cairn._pytest"], cwd=self.dir, env=variables,
+                              capture_output=True, text=True, timeout=LIMIT_S)
+        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+        self.assertEqual(values(self.client.read("app")), ["on import", "explicit", "explicit", "afterwards"])
+
+    def test_they_use_the_dev_node_that_the_variable_names(self):
+        self.enterContext(mock.patch.dict(os.environ, CAIRN_SERVER=self.node.url))
+        app = self.enterContext(cairn.Client(retry_for=0))
+        with cairn.DevNode(cairnd=bin_dir() / "cairnd") as node:
+            with self.assertLogs("cairn") as logs:
+                app.append(self.name, "real")
+            self.assertIn("CAIRN_SERVER", logs.output[0])
+            os.environ["CAIRN_SERVER"] = node.url
+            app.append(self.name, "test")
+            self.assertEqual(values(node.client.read(self.name)), ["test"])
+        self.assertRaises(cairn.Unavailable, app.append, self.name, "stopped")
+        self.assertEqual(values(self.client.read(self.name)), ["real"])
 
 
 class Calls(NodeCase):

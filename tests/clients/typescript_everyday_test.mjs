@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import { after, test } from "node:test";
-import { dir } from "../ui/rig.mjs";
+import { dir, startNode } from "../ui/rig.mjs";
 import { batch, build, first, lossy, range, values } from "./typescript_rig.mjs";
 
 const { Cairn, GiveUp, startDevNode } = await build(dir);
@@ -29,6 +29,40 @@ function setVariables(t, variables) {
 test("a dev node says why it does not start", async () => {
   await assert.rejects(startDevNode({ cairnd: `${dir}/missing` }), /cannot run.*CAIRND/);
   await assert.rejects(startDevNode({ flags: ["--no-such-flag"] }), /--no-such-flag/);
+});
+
+test("a client that was made on import uses the dev node that CAIRN_SERVER names", async (t) => {
+  const real = await startNode("real");
+  setVariables(t, { CAIRN_SERVER: real.url });
+  const [app, explicit] = [new Cairn({ retryForMs: 0 }), new Cairn(real.url)];
+  const stream = app.stream("moved");
+  const { mock } = t.mock.method(console, "warn", () => {});
+  await stream.append("before");
+  assert.match(mock.calls[0].arguments[0], /CAIRN_SERVER/);
+  const producer = stream.producer({ lingerMs: 600_000 });
+
+  const second = await startDevNode();
+  t.after(() => second.stop());
+  for (const { url, client } of [node, second]) {
+    process.env.CAIRN_SERVER = url;
+    await stream.append(1);
+    await explicit.stream("moved").append("explicit");
+    await app.subscription("moved").create({ stream: "moved" });
+
+    // These three outlive the test's variable.
+    const follower = stream.follow({ limit: 2 });
+    await follower.next();
+    await producer.send(2);
+    const working = app.subscription("moved").work(() => {}, { untilIdle: true });
+    process.env.CAIRN_SERVER = real.url;
+    await Promise.all([producer.flush(), working]);
+    assert.deepEqual([await values(follower), await values(client.stream("moved").read())], [[2], [1, 2]]);
+  }
+  process.env.CAIRN_SERVER = second.http;
+  await second.stop();
+  await assert.rejects(stream.append(3), { code: "unreachable" });
+  process.env.CAIRN_SERVER = real.url;
+  assert.deepEqual(await values(stream.read()), ["before", "explicit", "explicit"]);
 });
 
 test("retryConflicts leaves the key unused, and a conflict settles a doubt only if its offset has passed", async () => {

@@ -20,6 +20,7 @@ from ._reading import (
     Listing, LogReader, Start, StreamReader, Where, log_cursor_path, move_cursor, read_last, read_one, stream_path,
 )
 from ._records import Ack, Append, Headers, Job, LastRecords, Lease, LogRecord, Message, Receipt, Record
+from ._routing import Route
 from ._worker import Result, Worker
 
 
@@ -57,8 +58,13 @@ class AsyncClient:
         An attempt fails after `timeout` seconds without progress. A call is repeated for `retry_for` seconds.
         A function as `token` is asked before each request, on the event loop: it may be async, and should not block.
         """
-        self._link = Link(Access(servers, token, token_file, ca, cert, key), timeout, retry_for)
+        access = Access(servers, token, token_file, ca, cert, key)
+        self._route = Route(access, timeout, retry_for, may_move=servers is None)
         self._producers: set[AsyncProducer] = set()
+
+    @property
+    def _link(self) -> Link:
+        return self._route.link()
 
     async def __aenter__(self) -> Self:
         return self
@@ -71,7 +77,7 @@ class AsyncClient:
         try:
             results = await asyncio.gather(*(one.close() for one in list(self._producers)), return_exceptions=True)
         finally:
-            await self._link.close()
+            await self._route.close()
         for result in results:
             if result is not None:
                 raise result
@@ -135,7 +141,7 @@ class AsyncClient:
     def producer(self, *, batch_records: int = 10_000, linger_ms: int = 0,
                  queue_bytes: int | None = None) -> AsyncProducer:
         """A producer that batches single records, for any streams. A first record waits `linger_ms` for others."""
-        return AsyncProducer(self._link, self._producers, batch_records, linger_ms, queue_bytes)
+        return AsyncProducer(self._route, self._producers, batch_records, linger_ms, queue_bytes)
 
     # Reading
 

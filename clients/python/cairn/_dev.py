@@ -7,12 +7,16 @@ import shutil
 import subprocess
 import tempfile
 import threading
+from contextlib import suppress
 from typing import Self
 
 from ._access import File
+from ._background import run
 from ._blocking import Client
 from ._client import AsyncClient
 from ._errors import Error
+from ._process import own_exit
+from ._routing import add_target
 
 _START_S_MAX = 60
 _STOP_S_MAX = 30
@@ -23,6 +27,7 @@ class DevNode:
 
     The program is `cairnd`, else the variable CAIRND, else the one in PATH. The node stops and removes its files at
     `close`, or when this process ends, even by SIGKILL. `http`, `grpc` and `kafka` are its addresses, as HOST:PORT.
+    While CAIRN_SERVER is its `url`, all clients that were given no servers use it, also those that exist already.
     """
 
     def __init__(self, *flags: str, cairnd: File = None) -> None:
@@ -45,6 +50,7 @@ class DevNode:
         self.grpc: str = addresses["grpc"]
         self.kafka: str = addresses["kafka"]
         self.url = f"http://{self.http}"
+        self._target = add_target(self.http)
         self.client = Client(self.url, token="", ca="", cert="", key="")  #: it ignores the CAIRN_ variables
 
     def __enter__(self) -> Self:
@@ -61,9 +67,18 @@ class DevNode:
         """Returns when the node and its files are gone. In a child of a fork, it does nothing."""
         if self._pid == os.getpid():
             try:
+                self._release_moved_clients()
                 self.client.close()
             finally:
                 self._stop()
+
+    def _release_moved_clients(self) -> None:
+        # A producer that lost a record here would refuse the records of all later tests.
+        for producer in list(own_exit().producers):
+            if producer._route.has_used(self._target):
+                with suppress(Error):  # the producer logs it, and raises it at its next call
+                    run(producer.flush())
+        run(self._target.close())
 
     def _wait_until_ready(self, program: str) -> dict[str, str]:
         assert self._process.stdout is not None

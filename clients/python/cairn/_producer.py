@@ -11,6 +11,7 @@ from ._errors import Error, ProducerFailed
 from ._green import real_lock
 from ._link import Link
 from ._records import Append, Headers, Receipt, checked_name, encode_record
+from ._routing import Route
 
 _BATCH_BYTES_MAX = 1 << 20
 _BATCH_RECORDS_MAX = 100_000
@@ -25,7 +26,7 @@ class AsyncProducer:
     raise ProducerFailed.
     """
 
-    def __init__(self, link: Link, registry: set["AsyncProducer"], batch_records: int, linger_ms: int,
+    def __init__(self, route: Route, registry: set["AsyncProducer"], batch_records: int, linger_ms: int,
                  queue_bytes: int | None) -> None:
         queue_bytes = _QUEUE_BYTES_MAX if queue_bytes is None else queue_bytes
         if not 1 <= batch_records <= _BATCH_RECORDS_MAX or linger_ms < 0 or queue_bytes < 1:
@@ -34,9 +35,10 @@ class AsyncProducer:
         self._batch_records, self._linger_s, self._queue_bytes_max = batch_records, linger_ms / 1000, queue_bytes
         self._hurry = asyncio.Event()  # ends the lingering
         self.stored = 0  #: records so far
-        self._link, self._registry = link, registry
+        self._route, self._registry = route, registry
         self._lock = real_lock()  # the blocking producer queues on its caller's thread
-        self._queue: deque[tuple[str, bytes, list[int] | None]] = deque()  # the list gets the offset
+        # The list gets the offset. The link is chosen at once, because a test may end before its record is sent.
+        self._queue: deque[tuple[str, bytes, list[int] | None, Link]] = deque()
         self._awaited: list[tuple[str, int, list[int]]] = []  # of the batch in flight, with the place in its part
         self._queued_bytes = 0
         self._accepted = 0
@@ -90,6 +92,7 @@ class AsyncProducer:
     def _offer(self, loop: asyncio.AbstractEventLoop, stream: str, record: bytes,
                offset: list[int] | None = None) -> bool:
         """False if the queue is full. Any thread may call this."""
+        link = self._route.link()
         with self._lock:
             if self._failure:
                 raise self._failure
@@ -97,7 +100,7 @@ class AsyncProducer:
                 raise Error("the producer is closed")
             if self._queued_bytes >= self._queue_bytes_max:
                 return False
-            self._queue.append((checked_name(stream), record, offset))
+            self._queue.append((checked_name(stream), record, offset, link))
             self._queued_bytes += len(record)
             self._accepted += 1
             if not self._sending:
@@ -125,15 +128,19 @@ class AsyncProducer:
         if sender.cancelled():  # before its first step
             self._stop(Error("the event loop has ended: close the producer first"), 0)
 
-    def _take_batch(self) -> tuple[list[Append], int]:
+    def _take_batch(self) -> tuple[Link, list[Append], int] | None:
         parts: dict[str, Append] = {}
         self._awaited = []
         count = size = 0
         with self._lock:
+            if not self._queue:
+                self._sending = False
+                return None
+            link = self._queue[0][3]
             while self._queue and count < self._batch_records and len(parts) < _BATCH_STREAMS_MAX:
-                if count > 0 and size + len(self._queue[0][1]) > _BATCH_BYTES_MAX:
+                if count > 0 and (size + len(self._queue[0][1]) > _BATCH_BYTES_MAX or self._queue[0][3] is not link):
                     break
-                stream, record, offset = self._queue.popleft()
+                stream, record, offset, _ = self._queue.popleft()
                 if stream not in parts:
                     parts[stream] = Append(stream)
                 if offset is not None:
@@ -141,8 +148,7 @@ class AsyncProducer:
                 parts[stream].encoded.append(record)
                 count, size = count + 1, size + len(record)
             self._queued_bytes -= size
-            self._sending = count > 0
-        return list(parts.values()), count
+        return link, list(parts.values()), count
 
     async def _send_all(self) -> None:
         count = 0
@@ -150,9 +156,9 @@ class AsyncProducer:
             if self._linger_s:
                 with suppress(TimeoutError):
                     await asyncio.wait_for(self._hurry.wait(), self._linger_s)
-            while (batch := self._take_batch())[1]:
-                count = batch[1]
-                self._tell_offsets(await _calls.append(self._link, batch[0]))
+            while batch := self._take_batch():
+                link, appends, count = batch
+                self._tell_offsets(await _calls.append(link, appends))
                 self._hurry.clear()
                 self.stored += count
                 self._progress.set()

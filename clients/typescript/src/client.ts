@@ -5,6 +5,7 @@ import { Log } from "./log.js";
 import type { CallOptions, ClientOptions, QueryOptions } from "./options.js";
 import { LogProducer, type ProducerOptions } from "./producer.js";
 import { type Append, appendCall, encodeAppends, type Receipt, receiptOf, type WriteOptions } from "./records.js";
+import { MovableLink } from "./routing.js";
 import { Stream, type StreamInfo, type StreamSettings } from "./stream.js";
 import { Subscription, type SubscriptionInfo } from "./subscription.js";
 
@@ -30,7 +31,8 @@ export class Cairn {
 
   constructor(options: ClientOptions | string | readonly string[] = {}) {
     const isAddress = typeof options === "string" || Array.isArray(options);
-    this.#link = new Link(isAddress ? { servers: options } : (options as ClientOptions));
+    const given: ClientOptions = isAddress ? { servers: options } : (options as ClientOptions);
+    this.#link = given.servers ? new Link(given) : new MovableLink(given);
   }
 
   stream<T = unknown>(name: string): Stream<T> {

@@ -131,6 +131,11 @@ export class Link {
     this.#token = tokenOf(options);
   }
 
+  /** A link that stays with the present cluster. So a reader or worker that outlives its test reaches no other. */
+  pinned(): Link {
+    return this;
+  }
+
   get<T>(path: string, query: Query, options: QueryOptions, more?: Partial<Call>): Promise<Answer<T>> {
     const consistency = options.stale ? undefined : "linearizable";
     return this.call({ method: "GET", path, query: { ...query, consistency }, signal: options.signal, ...more });

@@ -66,14 +66,15 @@ export class Log<T = unknown> {
   async *#records(options: LogReadOptions, follows: boolean): AsyncGenerator<LogRecord<T> | LogEvent, void> {
     checkFields("options", options, [...READ_OPTIONS, "events", "last"]);
     if (options.last !== undefined && options.from !== undefined) throw new TypeError("last: not with `from`");
-    const cursor = options.cursor === undefined ? undefined : this.cursor(options.cursor);
+    const link = this.#link.pinned();
+    const cursor = options.cursor === undefined ? undefined : new Log(link, this.#prefix).cursor(options.cursor);
     const place = await cursor?.place(options);
     if (place && this.#prefix !== undefined && place.prefix !== this.#prefix) {
       throw new TypeError(`cursor "${options.cursor}" has the prefix "${place.prefix}", not "${this.#prefix}"`);
     }
     const query = { prefix: this.#prefix ?? place?.prefix };
     yield* readPages(
-      this.#link,
+      link,
       { path: "/v1/log/records", query, follows, cursor, saved: place?.next },
       { ...options, from: place?.next ?? options.from, last: place ? undefined : options.last },
       (item) => {

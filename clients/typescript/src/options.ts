@@ -42,7 +42,7 @@ const host = globalThis as { process?: NodeProcess; location?: { origin: string 
 
 /** `docker run --env-file`, `jq` and the `echo` of Windows keep the quotes around a value. */
 const unquoted = (text: string) => text.trim().replace(/^(["'])(.*)\1$/, "$2");
-const variable = (name: string) => unquoted(host.process?.env?.[name] ?? "") || undefined;
+export const variable = (name: string) => unquoted(host.process?.env?.[name] ?? "") || undefined;
 
 function readToken(file: string): string {
   let bytes: Uint8Array;

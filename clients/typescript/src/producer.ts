@@ -15,6 +15,8 @@ export interface ProducerOptions extends CallOptions {
 }
 
 interface Batch {
+  /** Chosen at once, because a test may end before its records are sent. */
+  link: Link;
   /** The records of each stream. */
   parts: Map<string, string[]>;
   count: number;
@@ -25,7 +27,7 @@ interface Batch {
   stored: Promise<Map<string, number>>;
 }
 
-type Store = (parts: Map<string, string[]>) => Promise<Receipt[]>;
+type Store = (parts: Map<string, string[]>, link: Link) => Promise<Receipt[]>;
 
 const BATCH_SIZE = 1 << 20;
 const BATCH_STREAMS_MAX = 1000;
@@ -38,7 +40,7 @@ export class Producer<T = unknown> {
   readonly #stream: string;
   readonly #store: Store;
   readonly #limits: Required<Omit<ProducerOptions, "signal">>;
-  readonly #strict: boolean;
+  readonly #link: Link;
   /** Batches that are not settled, oldest first. Only the first may be in flight. */
   readonly #queue: Batch[] = [];
   /** The last of them, until it is sent. */
@@ -50,7 +52,7 @@ export class Producer<T = unknown> {
   #closed = false;
 
   /** @internal */
-  constructor(stream: string, store: Store, options: ProducerOptions, strict: boolean) {
+  constructor(stream: string, store: Store, options: ProducerOptions, link: Link) {
     checkFields("options", options, ["signal", "batchRecords", "lingerMs", "queueBytes"]);
     const { batchRecords = 10_000, lingerMs = 0, queueBytes = 16 << 20 } = options;
     checkRange("batchRecords", batchRecords, 1, 100_000);
@@ -58,7 +60,7 @@ export class Producer<T = unknown> {
     checkRange("queueBytes", queueBytes, 0, Number.MAX_SAFE_INTEGER);
     this.#stream = stream;
     this.#store = store;
-    this.#strict = strict;
+    this.#link = link;
     this.#limits = { batchRecords, lingerMs, queueBytes };
   }
 
@@ -115,16 +117,17 @@ export class Producer<T = unknown> {
     if (this.#closed) throw new CairnError("producer-stopped", "the producer is closed", { outcome: "rejected" });
     if (typeof stream !== "string") throw new TypeError("the first argument is the stream's name, a string");
     checkFields("options", fields, ["key", "headers"]);
-    const record = encodeRecord({ value, key: fields.key, headers: fields.headers }, this.#strict);
+    const record = encodeRecord({ value, key: fields.key, headers: fields.headers }, this.#link.strict);
+    const link = this.#link.pinned();
     let batch = this.#open;
     const isFull = ({ count, parts, size }: Batch) =>
       count >= this.#limits.batchRecords || parts.size >= BATCH_STREAMS_MAX || size + record.length > BATCH_SIZE;
-    if (!batch || isFull(batch)) {
+    if (!batch || isFull(batch) || batch.link !== link) {
       const previous = this.#queue.at(-1);
       if (previous) this.#linger.abort();
       else this.#linger = new AbortController();
       const turn = previous?.stored.catch(() => {}) ?? sleep(this.#limits.lingerMs, this.#linger.signal);
-      const added: Batch = { parts: new Map(), count: 0, size: 0, stored: turn.then(() => this.#send(added)) };
+      const added: Batch = { link, parts: new Map(), count: 0, size: 0, stored: turn.then(() => this.#send(added)) };
       added.stored.catch(() => {}); // send() and flush() report it
       this.#queue.push((this.#open = batch = added));
     }
@@ -142,7 +145,7 @@ export class Producer<T = unknown> {
         const details = { outcome: "rejected", cause: this.#failure.error } as const;
         throw new CairnError("producer-stopped", "not sent, because an earlier batch failed", details);
       }
-      const receipts = await this.#store(batch.parts);
+      const receipts = await this.#store(batch.parts, batch.link);
       this.#storedCount += batch.count;
       return new Map(receipts.map(({ stream, offset }) => [stream, offset]));
     } catch (error) {
@@ -164,12 +167,12 @@ export class LogProducer<T = unknown> {
 
   /** @internal */
   constructor(link: Link, options: ProducerOptions) {
-    const store: Store = async (parts) => {
+    const store: Store = async (parts, pinned) => {
       const appends = [...parts].map(([name, all]) => `{"stream":${stringify(name)},"records":[${all.join()}]}`);
       const call = keyedCall("/v1/append", `{"appends":[${appends.join()}]}`, { signal: options.signal });
-      return (await link.call<{ appends: object[] }>(call)).body.appends.map(fromApi<Receipt>);
+      return (await pinned.call<{ appends: object[] }>(call)).body.appends.map(fromApi<Receipt>);
     };
-    this.#producer = new Producer("", store, options, link.strict);
+    this.#producer = new Producer("", store, options, link);
   }
 
   get stored(): number {

@@ -113,7 +113,7 @@ export class Stream<T = unknown> {
    * this reports success, whatever `decide` would say now. Each new record gets the key as its header `cairn-request`.
    */
   async decide(decide: Decide<T>, options: DecideOptions): Promise<Decision> {
-    return new Decider<T>(this.#link, this.name, options).run(decide);
+    return new Decider<T>(this.#link.pinned(), this.name, options).run(decide);
   }
 
   #storeBatch(encoded: string[], options: AppendOptions): Promise<Receipt> {
@@ -129,10 +129,10 @@ export class Stream<T = unknown> {
   }
 
   producer(options: ProducerOptions = {}): Producer<T> {
-    const store = async (parts: Map<string, string[]>) => [
-      await this.#storeBatch(parts.get(this.name)!, { signal: options.signal }),
+    const store = async (parts: Map<string, string[]>, link: Link) => [
+      await new Stream(link, this.name).#storeBatch(parts.get(this.name)!, { signal: options.signal }),
     ];
-    return new Producer(this.name, store, options, this.#link.strict);
+    return new Producer(this.name, store, options, this.#link);
   }
 
   async get(offset: number, options: QueryOptions = {}): Promise<StreamRecord<T>> {
@@ -153,11 +153,12 @@ export class Stream<T = unknown> {
 
   async *#records(options: StreamReadOptions, follows: boolean): AsyncGenerator<StreamRecord<T>, void> {
     checkFields("options", options, [...READ_OPTIONS, "streamId"]);
-    const cursor = options.cursor === undefined ? undefined : this.cursor(options.cursor);
+    const link = this.#link.pinned();
+    const cursor = options.cursor === undefined ? undefined : new Stream(link, this.name).cursor(options.cursor);
     const place = await cursor?.place(options);
     const query = { stream_id: options.streamId ?? place?.streamId, create: follows ? "wait" : undefined };
     yield* readPages(
-      this.#link,
+      link,
       { path: `${this.#path}/records`, query, follows, cursor, saved: place?.next },
       { ...options, from: place?.next ?? options.from },
       (item, streamId) => Object.assign(decodeRecord<T>(this.name, item), { streamId }),

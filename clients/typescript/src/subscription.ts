@@ -200,7 +200,7 @@ export class Subscription<T = unknown> {
    * outage. It rejects, after the same steps, if a node refuses to give it leases.
    */
   async work(handler: Handler<T>, options: WorkOptions = {}): Promise<void> {
-    return new Worker(this, handler, options).run();
+    return new Worker(new Subscription<T>(this.#link.pinned(), this.name), handler, options).run();
   }
 
   /** Empty if the wait ends. If an answer is lost or aborted, its leases return when their time is over. */

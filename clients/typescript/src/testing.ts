@@ -1,6 +1,7 @@
 // For the tests of an application: a throwaway node, and the arguments of a handler.
 import { Cairn } from "./client.js";
 import { CairnError, checkFields } from "./errors.js";
+import { addTarget } from "./routing.js";
 import type { StreamRecord } from "./stream.js";
 import type { Delivery } from "./worker.js";
 
@@ -20,6 +21,7 @@ export interface DevNodeOptions {
 export interface DevNode {
   /** It ignores the CAIRN_ variables. */
   client: Cairn;
+  /** While CAIRN_SERVER is this, all clients that were given no servers use the node, also those that exist already. */
   url: string;
   /** These three are HOST:PORT. */
   http: string;
@@ -87,7 +89,9 @@ export async function startDevNode(options: DevNodeOptions = {}): Promise<DevNod
     });
     const { http, grpc, kafka } = JSON.parse(line) as DevNode;
     for (const handle of handles) handle.unref();
-    const url = `http://${http}`;
+    const target = addTarget(http);
+    void ended.then(() => (target.isRunning = false));
+    const { url } = target;
     const client = new Cairn({ servers: url, token: "" });
     return { client, url, http, grpc, kafka, stop, [Symbol.asyncDispose]: stop };
   } catch (error) {
