@@ -18,7 +18,7 @@ add_dependencies(cairn cairn_client)
 
 install(TARGETS cairnd cairn DESTINATION bin)
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs/ DESTINATION share/doc/cairn
-  FILES_MATCHING PATTERN *.md PATTERN *.yml PATTERN examples EXCLUDE PATTERN images EXCLUDE)
+  FILES_MATCHING PATTERN *.md PATTERN *.yml PATTERN images EXCLUDE)
 install(FILES ${PROJECT_SOURCE_DIR}/UPGRADING.md ${PROJECT_SOURCE_DIR}/deploy/helm/cairn/files/dashboard.json
   DESTINATION share/doc/cairn)
 install(CODE "execute_process(COMMAND_ERROR_IS_FATAL ANY COMMAND \"${Python3_EXECUTABLE}\"

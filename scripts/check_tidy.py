@@ -22,7 +22,7 @@ TEST_FUNCTION_LINES_MAX = 120
 COLUMNS_MAX = {".hpp": 100, ".cpp": 100, ".cmake": 110, ".txt": 110, ".py": 120, ".sh": 120, "": 120}
 
 TOPS = ["proto", "storage", "actors", "net", "apps", "tests", "bench", "clients", "deploy", "docs", "scripts", "cmake",
-        ".ci", ".githooks"]
+        "examples", ".ci", ".githooks"]
 SKIP = re.compile(r"(^|/)(__pycache__|node_modules|(?<!docs/)build)/|^tests/data/|^tests/fuzz/corpus/|^net/ui/dist/")
 CODE = {".hpp", ".cpp"}
 TEXT = CODE | {".py", ".sh", ".cmake", ".txt", ".md", ".json", ".toml", ".yml", ".yaml", ".proto", ".js", ".html",

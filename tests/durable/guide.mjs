@@ -1,12 +1,13 @@
 // The example of docs/build/browsers.md in chromium. Run by tests/cluster/durable_test.py.
 import assert from "node:assert/strict";
 import { chromium } from "playwright-core";
-import { server } from "../../docs/examples/resumable/server.mjs";
+import { server } from "../../examples/resumable/server.mjs";
 
 // Holds the server's tokens back, so that reload and kill come in the middle on any machine.
 const gates = { 20: Promise.withResolvers(), 60: Promise.withResolvers() };
 const direct = fetch;
 globalThis.fetch = async (url, options) => {
+  if (!options.headers) return direct(url, options); // a read for the page
   await gates[options.headers["Producer-Seq"]]?.promise;
   return direct(url, { ...options, signal: AbortSignal.timeout(15_000) });
 };
@@ -48,7 +49,7 @@ globalThis.fetch = async (url, options) => {
     if (tried.length === 3) together.reject(new Error("silent"));
     await together.promise;
   }
-  return options.headers["Producer-Seq"] === 2 ? new Response("a planned failure", { status: 400 }) : direct(url, options);
+  return options.headers?.["Producer-Seq"] === 2 ? new Response("a planned failure", { status: 400 }) : direct(url, options);
 };
 const [failed] = await Promise.all([1, 2, 3].map(async () => (await direct(`${home}/ask`, { method: "POST" })).text()));
 assert.notEqual(tried[3], tried[0]);

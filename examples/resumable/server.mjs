@@ -2,6 +2,7 @@
 import { randomUUID } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { createServer } from "node:http";
+import { pipeline } from "node:stream/promises";
 import { setTimeout } from "node:timers/promises";
 
 const nodes = (process.env.NODES ?? "http://localhost:8081,http://localhost:8082,http://localhost:8083").split(",");
@@ -46,9 +47,23 @@ async function writeAnswer(path, question) {
   }
 }
 
+// The page reads through this server, so the nodes need no --cors-origin. If a node fails, the page asks for the next.
+const readNodes = [...nodes];
+async function relay(method, target, response) {
+  const left = new AbortController();
+  response.on("close", () => left.abort());
+  const answer = await fetch(target, { method, signal: left.signal });
+  response.writeHead(answer.status, { "Content-Type": answer.headers.get("Content-Type") ?? "text/plain" });
+  await pipeline(answer.body ?? [], response);
+}
+
 async function respond(request, response) {
   const url = new URL(request.url, "http://localhost");
-  if (url.pathname === "/nodes") return response.end(JSON.stringify(nodes));
+  if (url.pathname === "/nodes") return response.end(JSON.stringify(readNodes.map((_, n) => `/nodes/${n}`)));
+  const read = /^\/nodes\/(\d)(\/v1\/stream\/answers\/[\w-]+)$/.exec(url.pathname);
+  if (read && ["GET", "HEAD"].includes(request.method)) {
+    return relay(request.method, readNodes[read[1]] + read[2] + url.search, response).catch(() => response.destroy());
+  }
   if (request.method !== "POST") {
     return response.setHeader("Content-Type", "text/html").end(await readFile(new URL("index.html", import.meta.url)));
   }
