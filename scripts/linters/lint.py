@@ -106,7 +106,10 @@ def tsc(run: Run, paths: list[str]) -> Iterator[Job]:
         projects[next(filter(Path.exists, above), HERE / "tsconfig.json")].append(str(run.root / path))
     for number, (base, files) in enumerate(projects.items()):
         project = run.scratch / f"tsconfig{number}.json"
-        options = dict.fromkeys(("strict", "noEmit", "allowJs", "checkJs"), True)
+        options: dict[str, object] = dict.fromkeys(("strict", "noEmit", "allowJs", "checkJs"), True)
+        if base.is_relative_to(run.root / "examples"):  # their packages are not installed
+            options["paths"] = {"cairn-client": [str(run.root / "clients/typescript/src/index.ts")]}
+            options["typeRoots"] = [str(HERE / "node_modules/@types")]
         project.write_text(json.dumps({"extends": str(base), "compilerOptions": options, "files": files}))
         yield Job("tsc", [NPM_PROGRAMS / "tsc", "--pretty", "false", "--project", project], run.root, select_tsc)
 

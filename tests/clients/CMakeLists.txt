@@ -1,5 +1,5 @@
 # The clients for Python and TypeScript, against real nodes.
-cairn_script_test(bank_test.py TIMEOUT 900 COST 20 TIER ci)
+cairn_script_test(bank_test.py TIMEOUT 900 COST 60 TIER ci)
 cairn_script_test(python_older_test.py TIMEOUT 400 TIER long)
 cairn_script_test(python_cluster_test.py TIMEOUT 600)
 cairn_script_test(python_decide_test.py TIMEOUT 400)
@@ -22,5 +22,6 @@ endfunction()
 foreach(name browser client cluster everyday kafka retired worker)
   cairn_typescript_test(${name})
 endforeach()
+cairn_typescript_test(pages TIER ci COST 40)
 cairn_typescript_test(older TIER long)
 cairn_typescript_test(package TIER long)

@@ -1,6 +1,6 @@
-"""The bank of the guides, as printed, with the libraries installed outside the checkout."""
+"""The two banks of examples/, copied out of the checkout, and the guides that quote the examples."""
 
-from python_support import CLIENT, LIMIT_S, SMALL, values
+from python_support import LIMIT_S, SMALL, values
 
 import importlib.util
 import json
@@ -19,9 +19,9 @@ import cairn
 from harness.case import REPOSITORY, Case, bin_dir, long, main, wait_until
 from harness.cluster import Cluster
 from harness.node import Node, clean_environment, have
-from harness.pages import all_blocks
+from harness.pages import all_blocks, blocks, check_output, steps
 
-TOOLS = REPOSITORY / "scripts/linters/node_modules"
+EXAMPLES = REPOSITORY / "examples"
 BLOCKS = [*all_blocks("build/payment"), *all_blocks("build/testing")]
 
 # Sixteen callers. Each sends a request twice at once, and then again. The amount names the request.
@@ -50,7 +50,7 @@ print(json.dumps(answers))
 JAVASCRIPT_CALLERS = """
 import { existsSync } from "node:fs";
 import { Cairn } from "cairn-client";
-import { book, statement } from "./bank.js";
+import { book, statement } from "./build/bank.js";
 
 const [cairn, answers] = [new Cairn({ retryForMs: 120_000 }), {}];
 const deposit = async (amount) => (await book(cairn, "ada", amount, `deposit-${amount}`)).offset;
@@ -75,24 +75,46 @@ def processes_with(variable):
     return found
 
 
+class Guides(Case):
+    def test_the_code_of_the_guides_is_quoted_from_the_examples(self):
+        quotes = [one.text for one in (*BLOCKS, *all_blocks("build/browsers")) if one.language in ("python", "ts")]
+        self.assertTrue(quotes)
+        for quote in quotes:
+            name, code = re.fullmatch(r"(?:#|//) ([\w.]+)\n(.*)", quote, re.S).groups()
+            [file] = [*EXAMPLES.glob(f"*/{name}"), *EXAMPLES.glob(f"*/tests/{name}")]
+            self.assertIn(code, file.read_text(), name)
+        [(_, shown)] = steps(*blocks("../examples/bank-python/README", language="console"))
+        self.assertEqual("".join(one.text for one in BLOCKS if one.language == "text"), shown)
+
+    def test_other_pages_leave_the_accounts_of_the_bank_alone(self):
+        for page in ("README.md", "clients/python/README.md", "clients/typescript/README.md",
+                     "docs/build/modelling.md"):
+            self.assertNotIn("accounts/", (REPOSITORY / page).read_text(), page)
+
+
 class Bank:
-    """A subclass installs its library in `app`, and names the commands `callers`, `unit_tests` and `holder`."""
+    """A subclass names its `example`, and the commands `callers`, `unit_tests` and `holder`."""
 
     @classmethod
-    def make_app(cls, language):
-        cls.app = Path(cls.enterClassContext(tempfile.TemporaryDirectory(prefix="cairn-bank-")))
-        for block in BLOCKS:
-            if block.language == language:
-                (cls.app / re.match(r"(?:#|//) ([\w.]+)\n", block.text)[1]).write_text(block.text)
+    def copy_and_start(cls, **variables):
+        """The first start installs the library in `app`."""
+        folder = Path(cls.enterClassContext(tempfile.TemporaryDirectory(prefix="cairn-bank-")))
+        cls.app = shutil.copytree(EXAMPLES / cls.example, folder / "my bank",
+                                  ignore=shutil.ignore_patterns("build", "node_modules"))
+        [(command, cls.shown)] = steps(*blocks(f"../examples/{cls.example}/README", language="console"))
+        with Node(folder / "n1", args=SMALL) as node:
+            cls.printed = cls.call(*command.split(), CAIRN_SERVER=node.start().url, CAIRN_SOURCE=str(REPOSITORY),
+                                   **variables)
 
     @staticmethod
     def variables(**more):
         inherited = {name: value for name, value in clean_environment().items() if name not in ("PYTHONPATH", "CAIRND")}
-        return {**inherited, "PATH": f"{bin_dir().resolve()}:{TOOLS}/.bin:{os.environ['PATH']}", **more}
+        inherited["NODE_DISABLE_COMPILE_CACHE"] = "1"  # from Node 22 on, npm and tsc would leave it in TMPDIR
+        return {**inherited, "PATH": f"{bin_dir().resolve()}:{os.environ['PATH']}", **more}
 
     @classmethod
-    def call(cls, *command, cwd=".", **variables):
-        done = subprocess.run(command, cwd=cls.app / cwd, env=cls.variables(**variables), text=True,
+    def call(cls, *command, **variables):
+        done = subprocess.run(command, cwd=cls.app, env=cls.variables(**variables), text=True,
                               capture_output=True, timeout=3 * LIMIT_S)
         assert done.returncode == 0, f"{command}: {done.stdout}{done.stderr}"
         return done.stdout
@@ -107,6 +129,9 @@ class Bank:
         folder = self.dir.resolve() / "tmp"
         folder.mkdir()
         return folder
+
+    def test_it_prints_what_its_readme_shows(self):
+        check_output(self.printed, self.shown)
 
     def test_each_deposit_is_stored_once_while_the_leader_is_killed(self):
         cluster = self.enterContext(Cluster(self.dir, 3, SMALL)).start()
@@ -160,59 +185,39 @@ class Bank:
 
 
 class Python(Bank, Case):
-    callers = ["venv/bin/python", "-c", PYTHON_CALLERS]
-    unit_tests, passed = ["venv/bin/python", "-m", "pytest", "test_bank.py"], "3 passed"
-    holder = ["venv/bin/python", "-c",
+    example = "bank-python"
+    callers = ["build/venv/bin/python", "-c", PYTHON_CALLERS]
+    unit_tests, passed = ["./run", "test"], "3 passed"
+    holder = ["build/venv/bin/python", "-c",
               "import cairn, time; node = cairn.DevNode(); print('ready', flush=True); time.sleep(600)"]
 
     @classmethod
     def setUpClass(cls):
         if not all(map(importlib.util.find_spec, ("pip", "setuptools", "wheel", "pytest"))):
             raise unittest.SkipTest("pip, setuptools, wheel or pytest is missing: scripts/test installs them")
-        cls.make_app("python")
-        source = shutil.copytree(CLIENT, cls.app / "source",
-                                 ignore=shutil.ignore_patterns("build", "*.egg-info", "__pycache__"))
-        cls.call(sys.executable, "-m", "venv", "--system-site-packages", "--without-pip", "venv")
-        cls.call("venv/bin/python", "-m", "pip", "install", "--no-index", "--no-build-isolation", "--no-cache-dir",
-                 "--disable-pip-version-check", source)
-        shutil.rmtree(source)
-
-    def test_the_programs_print_what_the_guide_shows(self):
-        node = self.enterContext(Node(self.dir / "n1", args=SMALL)).start()
-        printed = [self.call("venv/bin/python", name, CAIRN_SERVER=node.url) for name in ("pay.py", "project.py")]
-        self.assertEqual(printed, [block.text for block in BLOCKS if block.language == "text"])
+        # The packages of this Python replace the network.
+        cls.copy_and_start(PATH=f"{Path(sys.executable).parent}:{os.environ['PATH']}", PIP_NO_INDEX="1",
+                           PIP_NO_CACHE_DIR="1", PIP_DISABLE_PIP_VERSION_CHECK="1")
 
 
 class TypeScript(Bank, Case):
+    example = "bank-typescript"
     callers = ["node", "--input-type=module", "-e", JAVASCRIPT_CALLERS]
-    unit_tests, passed = ["node", "--test", "--test-reporter=tap", "bank.test.js"], "# pass 2"
+    unit_tests, passed = ["npm", "test"], " pass 2"
     holder = ["node", "--input-type=commonjs", "-e", "require('cairn-client').startDevNode().then(() => "
               "{ console.log('ready'); setTimeout(() => {}, 600_000); })"]
 
     @classmethod
     def setUpClass(cls):
-        if not (TOOLS / ".bin/tsc").exists() or not have("npm"):
-            raise unittest.SkipTest("tsc or npm is missing: scripts/test fetches them")
-        cls.make_app("ts")
-        source = shutil.copytree(CLIENT.parent / "typescript", cls.app / "source",
-                                 ignore=shutil.ignore_patterns("dist", "node_modules"))
-        offline = {"npm_config_offline": "true", "npm_config_audit": "false", "npm_config_update_notifier": "false"}
-        cls.call("npm", "pack", cwd="source", **offline)
-        (cls.app / "package.json").write_text('{"type":"module"}')
-        cls.call("npm", "install", *source.glob("*.tgz"), **offline)
-        shutil.rmtree(source)
-        cls.call(TOOLS / ".bin/tsc", "--strict", "--target", "es2022", "--module", "nodenext", "--lib", "es2022",
-                 "--types", "node", "--typeRoots", TOOLS / "@types", "--skipLibCheck", "bank.test.ts")
-
-    # Building the package takes long.
+        if not have("npm"):
+            raise unittest.SkipTest("npm is missing: scripts/test installs it")
+        # The compiler is in npm's cache since the linters were fetched.
+        cls.copy_and_start(npm_config_prefer_offline="true", npm_config_audit="false",
+                           npm_config_update_notifier="false")
 
     @long
     def test_each_deposit_is_stored_once_while_the_leader_is_killed(self):
         super().test_each_deposit_is_stored_once_while_the_leader_is_killed()
-
-    @long
-    def test_the_unit_tests_pass_and_leave_nothing(self):
-        super().test_the_unit_tests_pass_and_leave_nothing()
 
     @long
     def test_killed_tests_leave_nothing(self):

@@ -39,7 +39,7 @@ class Build(Developer):
         for command, shown in steps(*blocks("../README", "Cairn", "console")):
             check_output(self.sh(command.removeprefix("docker compose exec n1 ")), shown)
         self.follow("build/modelling")
-        self.wait_values("accounts/bob", """echo '{"amount":5}'""")
+        self.wait_values("credits/bob", """echo '{"amount":5}'""")
         self.wait_values("reports", """echo '"done"'""")
         self.follow("build/write")
         self.wait_values("people", """echo '{"name":"Ada","city":"London"}'""")

@@ -117,7 +117,7 @@ class Developer(Reader):
 
     def setUp(self):
         super().setUp()
-        for name in ("docs", "proto"):
+        for name in ("docs", "examples", "proto"):
             (self.dir / name).symlink_to(REPOSITORY / name)
         up = self.dir / "scripts/up"
         up.parent.mkdir()

@@ -38,7 +38,7 @@ interface NodeProcess {
   env: Record<string, string | undefined>;
   getBuiltinModule(name: "node:fs"): { readFileSync(path: string): Uint8Array };
 }
-const host = globalThis as { process?: NodeProcess; location?: { origin: string } };
+const host = globalThis as unknown as { process?: NodeProcess; location?: { origin: string } };
 
 /** `docker run --env-file`, `jq` and the `echo` of Windows keep the quotes around a value. */
 const unquoted = (text: string) => text.trim().replace(/^(["'])(.*)\1$/, "$2");
