@@ -68,7 +68,7 @@ MEANINGS = {
     "unavailable": "The node cannot serve this now, for example because it has no leader or is stopping. Wait for "
                    "`Retry-After`, or try another node.",
     "unsupported": "The node does not offer this. If `detail` names a cluster version, "
-                   "[finish the upgrade](../operate/upgrade.md#finish-or-downgrade).",
+                   "[finish the upgrade](../../UPGRADING.md#finish).",
     "unsupported-media-type": "The route does not take this `Content-Type` or `Content-Encoding`. See "
                               "[those of appends](input.md#content-types).",
     "uri-too-long": "The URL is too long. `detail` has the limit.",

@@ -29,7 +29,7 @@ def code_in(preview):
 class Contents(unittest.TestCase):
     def test_every_guide_with_commands_has_a_test(self):
         pages = {f"{path.parent.name}/{path.stem}" for path in DOCS.glob("*/*.md")
-                 if path.parent.name not in ("reference", "internals")}
+                 if path.parent.name not in ("reference", "internals")} | {"../UPGRADING"}
         self.assertEqual(set(filter(commands_of, pages)), covered | ELSEWHERE.keys())
 
 
@@ -169,12 +169,12 @@ class Operate(Operator):
                    ! cairn subscriptions create mailer --stream default""")
 
     @long
-    @covers("runbooks/node_down", "operate/upgrade", "operate/members", "runbooks/majority_lost")
+    @covers("runbooks/node_down", "../UPGRADING", "operate/members", "runbooks/majority_lost")
     def test_nodes_are_replaced_upgraded_and_lost(self):
         self.power_off(2)
         self.follow("runbooks/node_down")
         self.wait_in_sync(1, 2, 3)
-        self.assertNotIn("STOPPED", self.follow("operate/upgrade"))
+        self.assertNotIn("STOPPED", self.follow("../UPGRADING"))
         ten = ten_commands()
         self.sh("\n".join([*ten[3:7], ten[8]]).replace("in 1 2 3", "in 4"))
         self.follow("operate/members")

@@ -129,7 +129,7 @@ class Machines(Case):
         self.assertEqual(n3.run(PID), before)
         # The old package is still there, and the old command line has no doctor.
         run("touch cairn_0.1.0_old.deb; cp /bin/false /usr/bin/cairn")
-        run(*blocks("operate/upgrade", "Rolling upgrade"))
+        run(*blocks("../UPGRADING", "Rolling upgrade"))
         self.assertNotEqual(n3.run(PID), before)
         run("rm cairn_0.1.0_old.deb")
         wait_healthy()
