@@ -22,6 +22,7 @@ def page(root: Path) -> Iterator[str]:
     for source in sorted((root / "net").rglob("*.cpp")):
         for status, code in re.findall(r'make_problem\(\s*(\d+),\s*"([a-z-]+)"', source.read_text()):
             rows.setdefault(code, (status, ""))
+    rows["wrong-port"] = ("400", "")  # the ports that are not for HTTP send it
     assert rows.keys() == MEANINGS.keys(), f"update error_meanings.py: {sorted(rows.keys() ^ MEANINGS.keys())}"
     yield "# Error codes"
     yield ("An HTTP error is a [problem document](routes.md#problem-object), with a `code` for programs and a `detail` "

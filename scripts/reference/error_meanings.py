@@ -75,4 +75,5 @@ MEANINGS = {
     "would-block": "The node could not answer at once. Send the request again.",
     "wrong-cluster": "The node is not in the cluster that `Cairn-Cluster` names. Check the address; after a recovery, "
                      "restart the client.",
+    "wrong-port": "An HTTP request reached the port for gRPC, Kafka or other nodes. Use the node's HTTP port.",
 }
