@@ -123,7 +123,11 @@ status prefix_scan::merge() {
     CAIRN_CHECK(next >= at, "stream {} goes back from position {} to {}", s.id, at, next);
     if (next <= s.last_position) turns_.emplace(next, number);
   }
-  position_ = turns_.empty() ? wanted_.end : std::min(turns_.top().first, wanted_.end);
+  // A turn is only a lower bound. For example, all tracks that have finished one table wait at the
+  // first position of the next, even after the run at that position has been merged.
+  if (!merged.empty()) position_ = merged.back().end_position();
+  position_ = std::max(position_, turns_.empty() ? wanted_.end : turns_.top().first);
+  position_ = std::min(position_, wanted_.end);
   runs_ = std::move(merged);
   return {};
 }

@@ -12,7 +12,7 @@ namespace cairn::actors {
 /// Owner: one read. Errors as in stream_reader::read(); take no step after one.
 ///
 /// Invariant: the steps have given each live run that the prefix selects and that starts below
-/// position(), once. They may give any other run too.
+/// position(), once. They may give other runs too, but none that starts at or above position().
 class prefix_scan : run_search {
 public:
   struct options {

@@ -216,6 +216,25 @@ TEST_CASE("prefix: a jump finds what a scan finds, on the disk and in the bucket
   }
 }
 
+TEST_CASE("prefix: a jump that runs out of work resumes after the last run that it gave") {
+  crowded_log node;
+  positions expected;
+  for (int table = 0; table < 12; ++table) {
+    for (int stream = 0; stream < 3; ++stream) {
+      expected.push_back(node.size());
+      node.write(append_of("x", fmt::format("s/{}", stream)));
+    }
+    node.crowd(2);
+    REQUIRE(node.store->save().ok());
+  }
+  for (std::uint64_t work = 600; work < 720; ++work) {
+    CAPTURE(work);
+    const passage got = node.pass({.prefix = "s/", .work_max = work});
+    REQUIRE(got.jumped);
+    REQUIRE(got.found == expected);
+  }
+}
+
 TEST_CASE("last: it starts where a read of everything has that many records left") {
   for (std::uint64_t seed = 1; seed <= 6; ++seed) {
     CAPTURE(seed);
