@@ -62,6 +62,22 @@ class Seeks(OneNode):
         for n in range(4):
             self.assertEqual(Subscription(self.node, f"w{n}").drain(), {"a/leased": [0, 1], "a/done": [1]})
 
+    def test_a_repeated_seek_back_keeps_them_whatever_a_worker_has_done_in_between(self):
+        self.api.append_many({"a/old": [0, 1]})
+        starts = self.mark()
+        self.api.append_many({"a/new": [0, 1]})
+        actions = (None, "retry", "delay", "dead", "done")
+        for n, case in enumerate(itertools.product(("stream", "none"), starts, actions)):
+            order, start, action = case
+            work = Subscription(self.node, f"w{n}").create(prefix="a/", order=order)
+            for step in ("done", action, action):
+                held = {one["stream"]: one for one in work.pull(leases=9, records=9)}
+                if step:
+                    pause = {"delay_ms": NEVER_MS} if step in ("retry", "delay") else {}
+                    work.ack(held["a/new"], action=step, **pause)
+                self.assertEqual(work.call("POST", "/seek", start)["skipped"], 0, case)
+            self.assertEqual(work.drain(), {"a/old": [0, 1], "a/new": [0, 1]}, case)
+
     def test_waiting_jobs_stay_although_nothing_is_repeated(self):
         self.store("a", {"value": 0, "headers": FUTURE}, {"value": 1})
         self.work.create(stream="a", order="none", due_header="due")

@@ -29,6 +29,7 @@ private:
   struct held_range {
     std::uint64_t next = 0;
     bool is_scheduled = false;
+    bool is_redriven = false;  ///< or an earlier seek has kept it
   };
   struct held_stream {
     std::uint64_t cut = 0;
@@ -52,6 +53,7 @@ private:
     is_earliest_ = wanted_.from == lowest && wanted_.from_ms == 0;
     unscanned_ = s.is_behind() ? unscanned_of(s) : log_stretch{end};
     unscanned_.end = end;
+    may_be_repeat_ = s.seeks() != 0;
     plan_.set_seeks(s.seeks());
     plan_.set_redrives(s.saved().redrives());
     if (s.is_counted())
@@ -59,7 +61,7 @@ private:
     if (is_earliest_) return;
     for (const auto& [time_ms, id] : s.ranges().by_time()) {
       const range& r = *s.ranges().find(id);
-      held_[r.stream].ranges[r.end] = {r.next, is_scheduled(r)};
+      held_[r.stream].ranges[r.end] = {r.next, is_scheduled(r), r.redriven};
       has_backlog_ |= !r.redriven && !is_scheduled(r) &&
                       (r.state != v1::PendingRow::DELAYED || r.end > r.next + 1);
     }
@@ -103,10 +105,15 @@ private:
 
   status find_cuts() {
     for (auto& [id, stream] : held_) {
-      const auto cut = first_in(view_of(search_.streams(), id), wanted_);
+      const stream_view s = view_of(search_.streams(), id);
+      const auto cut = first_in(s, wanted_);
       if (!cut) return cut.error();
       stream.cut = *cut;
       plan_.set_in_ranges(plan_.in_ranges() + before_cut(stream, true));
+      for (const auto& [end, r] : stream.ranges) {
+        // In a gap, two nodes may choose different cuts for the same start.
+        if (r.next < *cut) may_be_repeat_ &= r.is_redriven && (end <= *cut || s.may_have_gaps);
+      }
     }
     return {};
   }
@@ -147,7 +154,7 @@ private:
   // The position does not tell the direction: it is ahead of the workers by all ready ranges.
   status find_direction() {
     if (plan_.in_ranges() == 0 || wanted_.from == wanted_.end) return {};
-    plan_.set_goes_back(!has_backlog_ && plan_.unreached() == 0);
+    plan_.set_goes_back((may_be_repeat_ || !has_backlog_) && plan_.unreached() == 0);
     if (plan_.goes_back()) return {};
     const auto repeats_none =
         visit_between(wanted_, unscanned_, [this](auto id, auto first, auto end) {
@@ -204,6 +211,9 @@ private:
   bool has_plans_ = false;
   bool is_earliest_ = false;
   bool has_backlog_ = false;  // there is work that somebody may want to skip
+  // All ranges before the start are as the same seek would have left them. Workers may have pulled
+  // later records since then, and that backlog must not turn a repeat into a seek forward.
+  bool may_be_repeat_ = false;
   bool is_exact_ = true;
 };
 
