@@ -19,8 +19,10 @@ bool frees_much(const state_tables& state, const stream_row& s, const storage::r
   if (to.offset == s.next_offset || to.bytes >= from.bytes + k_much_bytes) return true;
   if (to.offset > from.offset && to.offset < s.next_offset)
     return (to.offset - from.offset) * (s.total_bytes / s.next_offset) >= k_much_bytes;
-  // By time: if at least the older half of what is left goes.
-  const std::uint64_t oldest_ms = std::max(from.time_ms, static_cast<std::uint64_t>(s.created_ms));
+  // By time: if at least the older half of what is left goes. Imported records are older than
+  // their stream, by a time that the state does not know.
+  const auto created_ms = static_cast<std::uint64_t>(s.created_ms);
+  const std::uint64_t oldest_ms = std::max(from.time_ms, created_ms <= newest_ms ? created_ms : 0);
   return to.time_ms > oldest_ms && 2 * to.time_ms > oldest_ms + newest_ms;
 }
 

@@ -58,13 +58,17 @@ std::uint64_t passed_end_in(const stream_state& state, const log_stretch& where,
 /// lag that is too low would hide that retention is near.
 std::uint64_t earliest_ms(const stream_view& s, const storage::run_floor& from) {
   const table_view tables(*s.tables);
-  const auto known_ms = std::max(from.time_ms, static_cast<std::uint64_t>(s.info.created_ms));
+  const auto known_ms = std::max(
+      from.time_ms, static_cast<std::uint64_t>(std::min(s.info.created_ms, s.info.last_append_ms)));
   // Each record before it has taken a position.
   const std::size_t first = tables.number_of(std::max(from.position, from.offset - s.floor.offset));
   if (first >= tables.pack_count()) return known_ms;
   const std::uint64_t pack_ms = tables.cleaned(first)->info.first_ms;
   // Restored records keep their time, so they can be older than the packs before them.
   const bool is_sorted = pack_ms <= static_cast<std::uint64_t>(s.info.last_append_ms);
+  // An imported stream is newer than its records, so its creation is no bound for them.
+  if (is_sorted && pack_ms != 0 && s.info.last_append_ms < s.info.created_ms)
+    return std::max(from.time_ms, pack_ms);
   return std::max(known_ms, is_sorted ? pack_ms : 0);
 }
 

@@ -68,13 +68,18 @@ bool is_still_first(const first_run& known, const stream_view& s, const run_floo
          from.time_ms >= known.from.time_ms && from.position >= known.from.position;
 }
 
-/// True if the stream's row shows that it has all its records. The default stream may have migrated
-/// records that are older than itself, and a pack may have holes.
+/// True if it takes no search to see that the stream has all its records. The time of its creation
+/// does not show that, because imported and migrated records are older than their stream.
 bool is_above_floor(const stream_view& s) {
   if (s.floor != run_floor{.time_ms = s.floor.time_ms}) return false;
-  return s.floor.time_ms == 0 ||
-         (std::cmp_less_equal(s.floor.time_ms, s.info.created_ms) &&
-          s.info.name != k_default_stream && table_view(*s.tables).pack_count() == 0);
+  if (s.floor.time_ms == 0) return true;
+  // Packs and cleaned segments do not tell how old the records were that they have dropped.
+  if (table_view(*s.tables).pack_count() != 0) return false;
+  for (const auto& file : s.tables->files) {
+    if (file->info.cleaned || file->info.first_ms < s.floor.time_ms) return false;
+    if (file->info.end > s.last_position) return true;
+  }
+  return false;
 }
 
 }  // namespace

@@ -82,13 +82,16 @@ public:
     if (moved.bytes == 0) return 0;
     const storage::run_floor floor = state.floor_of(s);
     if (floor.position >= local_from_ || floor.position > s.last_position) return 0;
-    const auto created_ms = static_cast<std::uint64_t>(s.created_ms);
     const std::uint64_t end_ms =
         std::min(last_ms_, static_cast<std::uint64_t>(s.last_append_ms)) + 1;
+    // Imported records are older than their stream.
+    auto begin_ms = static_cast<std::uint64_t>(s.created_ms);
+    if (begin_ms >= end_ms)
+      begin_ms = first_ms_ == 0 ? end_ms - 1 : std::min(first_ms_, end_ms - 1);
     const std::uint64_t from_ms = std::max(floor.time_ms, floor.position == 0 ? 0 : first_ms_);
-    const double share = std::min({share_from(floor.offset, 0, moved.records),
-                                   share_from(floor.bytes, 0, moved.bytes),
-                                   share_from(from_ms, created_ms, end_ms)});
+    const double share =
+        std::min({share_from(floor.offset, 0, moved.records),
+                  share_from(floor.bytes, 0, moved.bytes), share_from(from_ms, begin_ms, end_ms)});
     const std::uint64_t local_bytes = state.usage().of(s).bytes;
     const std::uint64_t compacted_bytes =
         state.compaction().stored_bytes(s.id).value_or(UINT64_MAX);

@@ -1,6 +1,8 @@
 // Restore commands in the applied state. Each step also goes through a checkpoint.
 #include "actors/state/streams/stream_ids.hpp"
+#include "proto/subscriptions.hpp"
 #include "tests/unit/streams/checked_state.hpp"
+#include "tests/unit/streams/tiered_streams.hpp"
 
 namespace cairn::testing {
 namespace {
@@ -25,6 +27,82 @@ proto::backup_page page_for(restore_step step) {
 
 errc import_bytes(checked_state& s, std::string_view bytes) {
   return s({.what = proto::op::restore{as_byte_span(bytes), 1}}).code;
+}
+
+/// Has imported "s" just now. Its four records are 40, 30, 20 and 10 minutes old.
+struct imported_topic : bucket_test::tiered {
+  static constexpr unix_ms k_minute_ms = 60'000;
+
+  imported_topic() {
+    env.advance_ms(60 * k_minute_ms);
+    proto::backup_page page = page_for(restore_step::open);
+    page.streams[0].bounds = {};
+    page.streams[0].created_ms = env.now_ms();
+    send(page);
+    page = page_for(restore_step::fill);
+    for (unix_ms i = 0; i < 4; ++i) {
+      page.runs[0].offset = static_cast<std::uint64_t>(i);
+      page.runs[0].time_ms = env.now_ms() - (40 - 10 * i) * k_minute_ms;
+      send(page);
+    }
+    page = page_for(restore_step::finish);
+    page.streams[0].bounds = {{}, record_offset(4)};
+    page.streams[0].settings = {};
+    send(page);
+  }
+
+  void send(const proto::backup_page& page) {
+    const std::string bytes = encode_page(page);
+    write({.what = proto::op::restore{as_byte_span(bytes), 1}});
+  }
+  [[nodiscard]] static proto::command keeping(std::uint64_t minutes) {
+    return {.stream = "s", .what = proto::op::configure{{minutes * k_minute_ms}}};
+  }
+  void check_lowest(std::uint64_t expected) const {
+    CHECK(ask({stream_query{"s"}}).as<stream_reply>().info.bounds.lowest.value() == expected);
+    const actors::read_outcome got = ask({records_query{"s"}});
+    CHECK_MESSAGE(got.code == errc::none, got.detail);
+    CHECK(got.as<records_reply>().start.value() == expected);
+    const auto saved = proto::decode_page(ask({saved_streams_query{"s"}}).as<backup_reply>().page);
+    CHECK(saved->streams.at(0).bounds.lowest.value() == expected);
+  }
+};
+
+TEST_CASE_FIXTURE(imported_topic, "import: records expire although their stream is young") {
+  write(append_of("\x0a\x03\x0a\x01x", "s"));
+  write(keeping(45));
+  write_control();
+  check_lowest(0);
+  for (std::uint64_t expired = 1; expired <= 4; ++expired) {
+    env.advance_ms(10 * k_minute_ms);
+    write_control();
+    check_lowest(expired);
+    seal();
+    REQUIRE(store->save().ok());
+    work(20);
+    restart();
+    check_lowest(expired);
+  }
+}
+
+TEST_CASE_FIXTURE(imported_topic, "import: a full disk accepts a retention that removes it") {
+  const auto use = log->streams()->with_state(
+      [](const actors::stream_state& state, const auto&) { return state.use_of(keeping(5)); });
+  CHECK(use == actors::room_use::frees);
+}
+
+TEST_CASE_FIXTURE(imported_topic, "import: estimates for the bucket use the age of the records") {
+  write(keeping(60));
+  fill(80, 1);
+  run();
+  REQUIRE(log->streams()->tables()->local_from > 5);
+  const auto cursors = ask({stream_cursors_query{}, false, env.now_ms()});
+  CHECK(cursors.as<consumers_reply>().consumers->stream_cursors().cursors(0).lag_ms() >=
+        40 * k_minute_ms);
+  CHECK(ask({usage_query{"s"}}).as<usage_reply>().all.bucket_bytes > 0);
+  env.advance_ms(55 * k_minute_ms);
+  write_control();
+  CHECK(ask({usage_query{"s"}}).as<usage_reply>().all.bucket_bytes == 0);
 }
 
 TEST_CASE("import: each step can be repeated, and resets the idle time") {
