@@ -1,6 +1,7 @@
 #include "actors/history/loss_search.hpp"
 
 #include "actors/state/upkeep/removal_table.hpp"
+#include "actors/streams/live/search_budget.hpp"
 #include "actors/streams/live/stream_holes.hpp"
 
 #include <fmt/ranges.h>
@@ -53,7 +54,7 @@ void loss_search::visit_removals(const auto& look) const {
     node_.with_state([&](const stream_state& state) {
       const removal_table::by_number& rows = state.kept().all();
       auto row = rows.lower_bound(number);
-      for (std::size_t i = 0; i < k_look_rows && row != rows.end(); ++i, ++row)
+      for (std::size_t i = 0; i < search_budget(k_look_rows) && row != rows.end(); ++i, ++row)
         look(state, *row->second);
       number = row == rows.end() ? UINT64_MAX : row->first;
     });
@@ -124,7 +125,7 @@ status loss_search::look_at_pack(const v1::PackRow& pack) {
 void loss_search::look_at_newest_runs() {
   for (std::uint64_t id = 0; id != UINT64_MAX;) {
     node_.with_state([&](const stream_state& state) {
-      for (std::size_t i = 0; i < k_look_rows && id != UINT64_MAX; ++i) {
+      for (std::size_t i = 0; i < search_budget(k_look_rows) && id != UINT64_MAX; ++i) {
         const auto* const s = state.find(state.first_id_from(id));
         id = s == nullptr ? UINT64_MAX : s->id + 1;
         if (s == nullptr || s->last_position >= next_) continue;

@@ -3,6 +3,7 @@
 #include "actors/state/stream_state.hpp"
 #include "actors/state/streams/topic_table.hpp"
 #include "actors/state/upkeep/removal_table.hpp"
+#include "actors/streams/live/search_budget.hpp"
 
 namespace cairn::actors {
 namespace {
@@ -83,13 +84,14 @@ status live_scan::finish(std::uint64_t bytes_max) {
 
 status live_scan::find_open_gaps() {
   std::vector<storage::run> some;
+  const std::size_t count = search_budget(k_look_rows);
   for (std::uint64_t at = next_; packs_ != nullptr || at - next_ < file_->info.gap_span;
        some.clear()) {
-    if (auto found = file_->scan_rows(at, k_look_rows, some); !found) return found;
+    if (auto found = file_->scan_rows(at, count, some); !found) return found;
     for (const storage::run& r : some) {
       if (r.is_gap() && r.first_position() < next_) rows_.push_back(r);
     }
-    if (some.size() < k_look_rows) break;
+    if (some.size() < count) break;
     at = some.back().end_position();
   }
   owes_gaps_ = false;
@@ -113,10 +115,10 @@ status live_scan::find_rows(std::uint64_t& end) {
     table = &(*tables)[i];
     file_ = tables->cleaned(i);
   }
-  if (auto found = table->scan_rows(next_, k_look_rows, rows_); !found || rows_.empty())
-    return found;
+  const std::size_t count = search_budget(k_look_rows, 2);  // the last row may be left over
+  if (auto found = table->scan_rows(next_, count, rows_); !found || rows_.empty()) return found;
   const storage::run& last = rows_.back();
-  const bool has_more = rows_.size() == k_look_rows;
+  const bool has_more = rows_.size() == count;
   if (has_more) end = std::min(end, last.is_gap() ? last.position : last.end_position());
   owes_gaps_ = packs_ != nullptr ? has_more || std::ranges::any_of(rows_, &storage::run::is_gap)
                                  : file_ && file_->info.gap_span > 1;

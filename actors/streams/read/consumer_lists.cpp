@@ -254,7 +254,8 @@ status answer_query(consumer_search& search, const stream_cursors_query& query) 
   for (bool more = true; more;) {
     more = search.with_state([&](const stream_state& state) {
       auto it = state.all_cursors().upper_bound(after);
-      for (std::size_t i = 0; i < k_look_rows && it != state.all_cursors().end(); ++i, ++it) {
+      for (std::size_t i = 0; i < search_budget(k_look_rows) && it != state.all_cursors().end();
+           ++i, ++it) {
         if (streams.size() == query.page.limit) {
           list.set_next(fmt::format("{}.{}", after.first, after.second));
           return false;

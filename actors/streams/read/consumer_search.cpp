@@ -118,6 +118,7 @@ result<std::uint64_t> consumer_search::scan(const v1::SubscriptionSettings& sele
   if (!start) return start.error();
   std::uint64_t next = *start;
   const std::size_t first_table = tables.number_of(next);
+  const std::uint64_t begun_at = std::min(where.begun_at, where.from);
   std::size_t fetched_to = first_table + 1;
   prefix_scan rows(streams_, tables,
                    {.prefix = selection.prefix(),
@@ -132,7 +133,7 @@ result<std::uint64_t> consumer_search::scan(const v1::SubscriptionSettings& sele
     const std::size_t seen = rows.work();
     if (disk_ == disk_use::bucket && !rows.jumps() && table >= fetched_to &&
         table < tables.pack_count()) {
-      if (table >= first_table + k_scan_packs_max) break;
+      if (table >= first_table + search_budget(k_scan_packs_max)) break;
       // As many as the rest of this scan can take, if they are like those before.
       const std::size_t more =
           (table - first_table) * (runs_max - seen) / std::max<std::size_t>(seen, 1);
@@ -151,7 +152,7 @@ result<std::uint64_t> consumer_search::scan(const v1::SubscriptionSettings& sele
         const stream_state::stream* const s = state.find(r.stream);
         if (s == nullptr || !proto::selects(selection, s->name)) continue;
         live_range live = liveness(state).of(r);
-        if (!live && !(where.with_gaps && live.needs_row() && r.first_position() >= where.from))
+        if (!live && !(where.with_gaps && live.needs_row() && r.first_position() >= begun_at))
           continue;
         rows.count_match();
         const std::uint64_t passed = passed_end_in(state, where, r.stream);

@@ -20,6 +20,9 @@ struct log_stretch {
   bool committed = false;     ///< it ends at the first selected record of an open transaction
   bool with_gaps = false;     ///< removed offsets count too; needs the disk, and no `from_ms`
   std::uint64_t passer = 0;   ///< without the copies that this subscription passes over
+  /// If it continues an earlier stretch, where that began. A gap row lies at the end of its gap, so
+  /// it may come long after the scan has entered the gap.
+  std::uint64_t begun_at = UINT64_MAX;
 };
 
 [[nodiscard]] inline log_stretch unscanned_of(const subscription& s) {

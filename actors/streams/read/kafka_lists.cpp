@@ -254,7 +254,7 @@ struct transaction_lister {
   bool add_page(const stream_state& state, const auto& index, auto& after) {
     constexpr std::uint64_t k_page_bytes = 4 * k_mib_bytes;
     auto it = index.upper_bound(after);
-    for (std::size_t i = 0; i < k_look_rows; ++i, ++it) {
+    for (std::size_t i = 0; i < search_budget(k_look_rows); ++i, ++it) {
       if (it == index.end() || !listed) return false;
       if (list->transactions_size() >= std::int64_t{query.page.limit} ||
           claim.taken_bytes >= k_page_bytes) {
@@ -339,7 +339,7 @@ status answer_query(consumer_search& search, const topics_query& query) {
     return has_memory.ok();
   };
   const auto add_streams = [&](const stream_state& state) {
-    for (std::size_t i = 0; i < k_look_rows; ++i) {
+    for (std::size_t i = 0; i < search_budget(k_look_rows); ++i) {
       const auto found = state.streams().lower_bound(std::string_view(from));
       if (found == state.streams().end() || !add(state, **found)) return false;
       from = next_candidate((*found)->name);
@@ -355,7 +355,7 @@ status answer_query(consumer_search& search, const topics_query& query) {
   std::uint64_t after = 0;
   const auto add_rows = [&](const stream_state& state) {
     auto it = state.topics().all().upper_bound(after);
-    for (std::size_t i = 0; i < k_look_rows; ++i, ++it) {
+    for (std::size_t i = 0; i < search_budget(k_look_rows); ++i, ++it) {
       if (it == state.topics().all().end() || topics.size() == topics_query::k_topics_max)
         return false;
       after = it->first;

@@ -111,7 +111,7 @@ private:
     std::uint64_t bytes = 0;  // estimated
     std::string_view passed;
     const auto choose = [&](const stream_state::stream& s) {
-      if (seen++ == k_look_rows) return false;
+      if (seen++ >= search_budget(k_look_rows)) return false;
       // All its records, as if they had come with the last one.
       const storage::run all{.count = s.next_offset,
                              .position = s.last_position,
@@ -119,7 +119,7 @@ private:
                              .size = UINT64_MAX};
       if (liveness::of(all, state.floor_of(s))) {
         if (wanted_.size() == query_.max_records || bytes > query_.max_bytes ||
-            remote == k_remote_streams_max)
+            remote >= search_budget(k_remote_streams_max))
           return false;
         wanted_.push_back({view_of(state, s, tables_), {.position = s.last_position}});
         wanted_.back().is_compacted = state.compaction().of(s.id).compact_to != 0;

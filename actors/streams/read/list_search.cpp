@@ -37,7 +37,7 @@ status answer_query(const read_source& source, const list_query& query, read_out
       std::max(query.prefix, passed.empty() ? query.after + '\x01' : std::string(passed) + '\x7f');
   std::string last;
   // The views after the first of a group are wasted, so the steps start small again there.
-  for (std::size_t step = 32;;) {
+  for (std::size_t step = search_budget(32);;) {
     std::vector<stream_view> views;
     source.streams.with_state([&](const stream_state& state, const auto& tables) {
       for (auto it = state.streams().lower_bound(std::string_view(from));
@@ -47,7 +47,7 @@ status answer_query(const read_source& source, const list_query& query, read_out
       }
     });
     if (views.empty()) return {};
-    step = std::min<std::size_t>(2 * step, 32);
+    step = std::min<std::size_t>(2 * step, search_budget(32));
     for (stream_view& s : views) {
       if (s.info.name < from) continue;
       from = s.info.name + '\x01';
@@ -88,7 +88,7 @@ status answer_query(const read_source& source, const removals_query& query, read
     std::uint64_t added = 0;
     const auto rows = source.streams.with_state([&](const stream_state& state, const auto&) {
       added = state.breaks().head().added();
-      return state.kept().newest_below(below, k_look_rows);
+      return state.kept().newest_below(below, search_budget(k_look_rows));
     });
     if (rows.empty()) return {};
     below = rows.back().row->position();

@@ -81,15 +81,15 @@ private:
                       .from_ms = wanted_ms(query_.page),
                       .with_events = true,
                       .runs_wanted = std::max(query_.page.max_records, 1U),
-                      .work_max = cached_only_ ? k_quick_work : k_slow_work,
+                      .work_max = search_budget(cached_only_ ? k_quick_work : k_slow_work),
                       .quiet = query_.quiet.get()},
                      disk_, out_);
-    while (rows.goes_on() && spent_bytes_ < k_spent_bytes_max) {
+    while (rows.goes_on() && spent_bytes_ < search_budget(k_spent_bytes_max)) {
       if (auto stepped = rows.step(); !stepped) return stepped;
       jumps_ = rows.jumps();
       if (auto taken = take_step(rows); !taken || is_over_) return taken;
       // A scan gains nothing from a longer page. A jump would have to find its streams again.
-      const bool is_long = (jumps_ ? rows_seen_ : rows.work()) >= k_look_rows;
+      const bool is_long = (jumps_ ? rows_seen_ : rows.work()) >= search_budget(k_look_rows);
       const bool ends_pack =
           !jumps_ && table_ < tables.pack_count() && rows.position() >= tables.begin_of(table_ + 1);
       if (!is_long && !ends_pack) continue;
@@ -123,7 +123,8 @@ private:
       if (is_over_) return is_stale_ ? status(stale_files()) : status();
       while (!take(query_.page, *one.row, one.label.wanted.end - one.label.wanted.first)) {
         status read = read_chosen();
-        is_over_ = !read || !reply_.frames.empty() || spent_bytes_ >= k_spent_bytes_max;
+        is_over_ =
+            !read || !reply_.frames.empty() || spent_bytes_ >= search_budget(k_spent_bytes_max);
         if (is_over_) return read;
       }
       chosen_.push_back(*one.row);

@@ -24,7 +24,7 @@ status prefix_scan::step() {
         [&](const stream_state& state, const auto&) { return choose_tracks(state, count); });
   }
   status done = jumps_ ? merge() : scan();
-  step_rows_ = std::min(4 * step_rows_, k_look_rows);
+  step_rows_ = std::min(4 * step_rows_, search_budget(k_look_rows));
   return done;
 }
 
@@ -56,7 +56,8 @@ status prefix_scan::pass_quiet(std::uint64_t end) {
       [](const stream_state& state, const auto&) { return state.floor_of_events(); });
   events.from.position = position_;
   if (auto searched = search(events); !searched) return searched;
-  if (events.found.size() == step_rows_) step_rows_ = std::min(4 * step_rows_, k_look_rows);
+  if (events.found.size() == step_rows_)
+    step_rows_ = std::min(4 * step_rows_, search_budget(k_look_rows));
   position_ = std::min(events.from.position, end);
   runs_.assign(events.found.rbegin(), events.found.rend());
   std::erase_if(runs_, [this](const storage::run& r) { return r.position >= position_; });
@@ -64,6 +65,8 @@ status prefix_scan::pass_quiet(std::uint64_t end) {
 }
 
 std::uint64_t prefix_scan::affordable_streams() const {
+  // The logs of most tests are too short for a jump to pay, so a lowered budget forces one.
+  if (scanned_ >= search_budget(UINT64_MAX)) return k_look_rows;
   // A reader near the end gains nothing. Nor does one of small packs, which are downloaded whole.
   const bool is_pack = table_ < tables_.pack_count();
   const std::uint64_t reach = is_pack ? tables_.end_of(table_, wanted_.end) : wanted_.end;
@@ -144,12 +147,12 @@ status prefix_scan::search(track& s) {
       return read;
   }
   // Events are a table's first rows by stream, so its directory shows that it has none.
-  work_ += s.found.size() + (of_events ? 1 : k_search_work);
+  work_ += s.found.size() + (of_events ? 1 : search_budget(k_search_work));
   s.from.position = tables_.end_of(table, wanted_.end);
   if (s.found.size() == s.search_rows) {
     const storage::run& last = s.found.back();
     s.from.position = std::min(s.from.position, last.position + (last.is_gap() ? 0 : last.count));
-    s.search_rows = std::min(4 * s.search_rows, k_look_rows);
+    s.search_rows = std::min(4 * s.search_rows, search_budget(k_look_rows));
   }
   if (!s.found.empty() && !of_events) s.from.offset = s.found.back().end_offset();
   // The links lead back from the stream's end, so the next tables are a better bet for a while.

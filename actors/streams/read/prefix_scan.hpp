@@ -56,7 +56,7 @@ private:
     std::vector<storage::run> found{};
     /// The positions [first, second) of the next tables that have it, as far as they are known.
     std::vector<std::pair<std::uint64_t, std::uint64_t>> places{};
-    std::size_t search_rows = 4;
+    std::size_t search_rows = search_budget(4);
     std::uint64_t misses = 0;  ///< tables without it
     bool has_links = true;     ///< its runs lead to each other
   };
@@ -81,7 +81,8 @@ private:
   const options wanted_;
   std::uint64_t position_ = wanted_.from;
   std::size_t table_ = 0;
-  std::size_t step_rows_ = 16;  // starts small, because the first run is often enough
+  std::size_t step_rows_ =
+      search_budget(16);  // starts small, because the first run is often enough
   std::uint64_t work_ = 0;
   std::uint64_t scanned_ = 0;
   std::uint64_t matches_ = 0;

@@ -140,7 +140,7 @@ public:
 
 private:
   [[nodiscard]] bool is_full() const {
-    return bytes_ >= proto::k_page_bytes || page_.runs.size() >= proto::k_page_rows;
+    return bytes_ >= proto::k_page_bytes || page_.runs.size() >= rows_max_;
   }
 
   void list(std::string_view prefix, std::uint64_t from) {
@@ -148,7 +148,8 @@ private:
     const auto look = [&](const stream_state& state, const auto&) {
       const auto& all = state.kept().all();
       auto next = all.lower_bound(from);
-      for (std::size_t i = 0; next != all.end() && i < k_look_rows && !is_full(); ++next, ++i) {
+      for (std::size_t i = 0; next != all.end() && i < search_budget(k_look_rows) && !is_full();
+           ++next, ++i) {
         const v1::RemovalRow& row = *next->second;
         if (next->first > 1 && !all.contains(next->first - 1)) page_.time_ms = row.time_ms();
         if (!row.streams().empty() && !row.streams(0).name().starts_with(prefix)) continue;
@@ -365,6 +366,7 @@ private:
   }
 
   const read_source& source_;
+  const std::size_t rows_max_ = search_budget(proto::k_page_rows);
   proto::backup_page page_;
   std::vector<proto::compaction_mark> marks_;  // one for each place that was begun
   std::string attached_;                       // a v1::SavedKafka, and v1::SavedPlaces

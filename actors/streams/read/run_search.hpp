@@ -3,6 +3,7 @@
 
 #include "actors/state/stream_state.hpp"
 #include "actors/streams/files/table_view.hpp"
+#include "actors/streams/live/search_budget.hpp"
 #include "actors/streams/read/stream_reader.hpp"
 
 #include <map>

@@ -176,9 +176,7 @@ private:
     std::uint64_t id = query.from;
     std::vector<stream_view> views;
     std::vector<std::uint64_t> bytes_max;  // a backup compares its size with what is stored
-    const auto has_room = [&] {
-      return bytes_ < proto::k_page_bytes && views.size() < proto::k_page_rows;
-    };
+    const auto has_room = [&] { return bytes_ < bytes_max_ && views.size() < rows_max_; };
     for (int look = 0; look == 0 || (look < 1024 && page.next_id != 0 && has_room()); ++look) {
       streams_.with_state([&](const stream_state& state, const auto& tables) {
         page.end = state.applied().next_position.value();
@@ -188,7 +186,8 @@ private:
         page.streams_max = state.streams_max();
         if (id == 0) page.defaults.assign(state.defaults().begin(), state.defaults().end());
         id = state.first_id_from(id);
-        for (std::size_t i = 0; i < k_look_rows && id <= page.last_stream_id && has_room();
+        for (std::size_t i = 0;
+             i < search_budget(k_look_rows) && id <= page.last_stream_id && has_room();
              ++i, id = state.first_id_from(id + 1)) {
           const auto* const s = state.find(id);
           CAIRN_CHECK(s != nullptr, "the listed stream {} has no row", id);
@@ -304,15 +303,15 @@ private:
   status choose(const table_view& tables, std::size_t table, std::uint64_t from,
                 std::uint64_t first, std::string_view prefix, chosen_runs& chosen,
                 proto::backup_page& page) {
-    if (auto found = scan_rows(tables, table, from, proto::k_page_rows); !found) return found;
-    if (runs_.size() == proto::k_page_rows) page.end = std::min(page.end, runs_.back().position);
+    if (auto found = scan_rows(tables, table, from, rows_max_); !found) return found;
+    if (runs_.size() == rows_max_) page.end = std::min(page.end, runs_.back().position);
     bool has_gaps = false;
     const auto take = [&](std::span<const run> rows) {
       for (; !rows.empty(); rows = rows.subspan(std::min(rows.size(), k_look_rows))) {
         streams_.with_state([&](const stream_state& state, const auto&) {
           has_gaps = state.compaction().any_may_have_gaps();
           for (const run& r : rows.first(std::min(rows.size(), k_look_rows))) {
-            if (bytes_ >= proto::k_page_bytes) page.end = std::min(page.end, r.position);
+            if (bytes_ >= bytes_max_) page.end = std::min(page.end, r.position);
             if (r.first_position() >= page.end) continue;
             if (r.position < first && !liveness(state).kept(r).needs_row()) continue;
             if (const auto* const s = state.find(r.stream); s == nullptr || is_saved(*s, prefix))
@@ -325,12 +324,11 @@ private:
     // A later gap row may begin in this page. The next page may come from a node without that row.
     const auto file = has_gaps ? tables.cleaned(table) : nullptr;
     std::vector<run> later;
-    for (const auto* rows = &runs_; file && rows->size() == proto::k_page_rows; rows = &later) {
+    for (const auto* rows = &runs_; file && rows->size() == rows_max_; rows = &later) {
       const std::uint64_t next = rows->back().end_position();
       if (table >= tables.pack_count() && next >= page.end + file->info.gap_span) break;
       later.clear();
-      if (auto found = tables.scan_rows(table, next, proto::k_page_rows, later); !found)
-        return found;
+      if (auto found = tables.scan_rows(table, next, rows_max_, later); !found) return found;
       take(later);
     }
     return {};
@@ -380,6 +378,8 @@ private:
 
   const applied_streams& streams_;
   const storage::log_reader& log_;
+  const std::size_t rows_max_ = search_budget(proto::k_page_rows, 2);  // the last may be left over
+  const std::uint64_t bytes_max_ = search_budget(proto::k_page_bytes);
 };
 
 }  // namespace

@@ -5,6 +5,7 @@
 #include "actors/state/streams/topic_table.hpp"
 #include "actors/state/upkeep/compaction_table.hpp"
 #include "actors/state/upkeep/history_table.hpp"
+#include "actors/streams/live/search_budget.hpp"
 #include "actors/streams/read/run_search.hpp"
 #include "proto/cairn/v1/cluster_backup.pb.h"
 #include "proto/cairn/v1/kafka_backup.pb.h"
@@ -136,7 +137,8 @@ std::string encode_stream_list(const applied_streams& streams) {
       }
       part.page.streams_max = state.streams_max();
       if (id == 0) part.page.defaults.assign(state.defaults().begin(), state.defaults().end());
-      for (id = state.first_id_from(id); id <= last_id && part.floors.size() < k_look_rows;
+      for (id = state.first_id_from(id);
+           id <= last_id && part.floors.size() < search_budget(k_look_rows);
            id = state.first_id_from(id + 1)) {
         const stream_state::stream& s = *state.find(id);
         if (s.name.starts_with('_')) continue;

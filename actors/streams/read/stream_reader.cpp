@@ -199,7 +199,7 @@ private:
     const bool is_wide =
         std::min<std::size_t>(chain.size(), page.max_records) >= k_scattered_tables_min;
     if (is_wide && !cached_only_) announce(tables, found, page);
-    for (bool goes_on = true; goes_on && !chain.empty() && rows < k_look_rows;) {
+    for (bool goes_on = true; goes_on && !chain.empty() && rows < search_budget(k_look_rows);) {
       const std::size_t table = chain.front();
       const auto has_all = find_page(s, found, table, next, page);
       if (!has_all) return has_all.error();
@@ -275,7 +275,8 @@ status answer_query(const read_source& source, const set_query& query, read_outc
   std::size_t i = 0;
   const auto look = [&](const stream_state& state, const auto&) {
     if (i == 0) out.applied_to = state.applied().next_position;
-    for (const auto end = std::min(i + k_look_rows, query.places.size()); i < end; ++i) {
+    for (const auto end = std::min(i + search_budget(k_look_rows), query.places.size()); i < end;
+         ++i) {
       const stream_place& place = query.places[i];
       const auto* const s = state.find(place.stream);
       log_range& bounds = reply.ends.emplace_back();

@@ -57,7 +57,7 @@ private:
 
   [[nodiscard]] bool goes_on() const {
     return end_ > lowest_ && reply_.records < query_.records && !is_outdated_ &&
-           (work_ < k_step_work || !has_advanced_);
+           (work_ < work_max_ || !has_advanced_);
   }
 
   status search() {
@@ -74,7 +74,7 @@ private:
         if (8 * (selected_runs_ - runs_before) >= std::max<std::size_t>(runs_.size(), 1)) continue;
         names = std::clamp<std::uint64_t>(4 * (work_ - work_before), 64, k_look_rows);
       }
-      if (goes_on() && list_streams(names)) return follow_tracks();
+      if (goes_on() && list_streams(search_budget(names))) return follow_tracks();
     }
     return {};
   }
@@ -83,15 +83,15 @@ private:
   status scan_window(const table_view& tables) {
     const std::size_t table = tables.number_of(end_ - 1);
     const std::uint64_t from = std::max(tables.begin_of(table), end_ - std::min(end_, width_));
-    const std::size_t count = std::min(end_ - from, k_window_rows_max);
+    const std::size_t count = std::min(end_ - from, window_rows_max_);
     if (auto scanned = scan_table(tables, table, from, 0, count); !scanned) return scanned;
     work_ += runs_.size() + (table < tables.pack_count() ? k_remote_work : 1);
     if (runs_.size() == count && runs_.back().end_position() < end_) {
-      width_ = std::max(width_ / 4, k_window_rows_max);
+      width_ = std::max(width_ / 4, window_rows_max_);
       return {};
     }
     std::erase_if(runs_, [this](const storage::run& r) { return r.position >= end_; });
-    if (2 * runs_.size() <= k_window_rows_max && width_ < end_) width_ *= 2;
+    if (2 * runs_.size() <= window_rows_max_ && width_ < end_) width_ *= 2;
     const auto passed = count_runs(runs_);
     if (passed && *passed) end_ = std::min(end_, from);
     return passed ? status() : passed.error();
@@ -114,15 +114,15 @@ private:
       listed_to_ = std::string(passed);
       return ended;
     });
-    if (tracks_.size() >= kept_tracks_ + 2 * k_tracks_max) drop_old_tracks();
+    if (tracks_.size() >= kept_tracks_ + 2 * tracks_max_) drop_old_tracks();
     return has_all;
   }
 
   void drop_old_tracks() {
     const auto older =
         std::ranges::partition(tracks_, [this](const track& t) { return t.position >= end_; });
-    if (older.size() > k_tracks_max) {
-      const auto first_dropped = older.begin() + k_tracks_max;
+    if (older.size() > tracks_max_) {
+      const auto first_dropped = older.begin() + static_cast<std::ptrdiff_t>(tracks_max_);
       std::ranges::nth_element(older, first_dropped, std::greater{}, &track::position);
       horizon_ = std::max(horizon_, first_dropped->position + 1);
       tracks_.erase(first_dropped, tracks_.end());
@@ -250,6 +250,9 @@ private:
 
   const read_source& source_;
   const tail_query& query_;
+  const std::uint64_t work_max_ = search_budget(k_step_work);
+  const std::uint64_t window_rows_max_ = search_budget(k_window_rows_max);
+  const std::size_t tracks_max_ = search_budget(k_tracks_max);
   tail_reply& reply_ = out_.reply.emplace<tail_reply>(query_.so_far);
   std::shared_ptr<const run_tables> held_;
   // The finished round and the files when it took the tables.

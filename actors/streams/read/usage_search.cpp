@@ -125,7 +125,8 @@ status answer_query(const read_source& source, const usage_query& query, read_ou
   const std::string_view shared = stem_of_prefix(query.prefix);
   usage_ranking ranking(query);
   const bucket_estimate in_bucket(*source.streams.tables());
-  std::vector<usage_part> some(k_look_rows / 4);  // reused, so that the lock sees no allocation
+  // It is reused, so that the lock sees no allocation.
+  std::vector<usage_part> some(search_budget(k_look_rows / 4));
   for (std::string from(shared);; from = some.back().name + '\x01') {
     std::size_t count = 0;
     const auto look = [&](const stream_state& state, const auto& tables) {

@@ -59,6 +59,7 @@ status find_advance(consumer_search& search, const subscription_key& key,
                     const v1::SubscriptionSettings& settings, log_stretch where, found_work& work) {
   v1::Advance advance;
   boost::unordered_flat_map<std::uint64_t, v1::Advance::Records*> by_stream;
+  const auto streams_max = static_cast<int>(search_budget(k_advance_streams_max));
   std::size_t new_ranges = 0;
   std::uint64_t ready = 0;  // records or new ranges that can be leased at once
   const auto take = [&](const stream_state& state, const storage::run& r, live_range live) {
@@ -67,7 +68,7 @@ status find_advance(consumer_search& search, const subscription_key& key,
     v1::Advance::Records*& known = by_stream[r.stream];
     if (known == nullptr) {
       const subscription* const s = state.subscriptions().find(key);
-      if (s == nullptr || advance.records_size() == k_advance_streams_max) return false;
+      if (s == nullptr || advance.records_size() == streams_max) return false;
       const range* const last = s->ranges().last_of(r.stream);
       if (!s->keeps_order() || last == nullptr || last->redriven) {
         if (new_ranges >= s->ranges().room()) return false;
@@ -86,7 +87,8 @@ status find_advance(consumer_search& search, const subscription_key& key,
     return true;
   };
   const auto next = search.scan(
-      settings, where, search.must_be_quick() ? k_quick_scan_runs : k_slow_scan_runs, take);
+      settings, where, search_budget(search.must_be_quick() ? k_quick_scan_runs : k_slow_scan_runs),
+      take);
   if (!next) return next.error();
   if (*next <= where.from) return {};  // no room for another range, or a transaction is open
   // Without this, passing a long stretch of other streams would take many small commands.
@@ -159,6 +161,7 @@ status answer_query(consumer_search& search, const backlog_query& query) {
     settings = s.settings();
     where.from_ms = s.from_ms();
     where.passer = s.id;
+    where.begun_at = s.position();
     if (query.end != 0) return status();
     where = unscanned_of(s);
     where.end = state.applied().next_position.value();
@@ -177,7 +180,7 @@ status answer_query(consumer_search& search, const backlog_query& query) {
     backlog.set_records(backlog.records() + end - std::min(end, live.first));
     return true;
   };
-  const auto next = search.scan(settings, where, k_slow_scan_runs, count);
+  const auto next = search.scan(settings, where, search_budget(k_slow_scan_runs), count);
   if (!next) return next.error();
   backlog.set_next(std::min(*next, backlog.end()));
   return {};

@@ -2,6 +2,7 @@
 
 #include "actors/state/stream_state.hpp"
 #include "actors/state/upkeep/compaction_table.hpp"
+#include "actors/streams/live/search_budget.hpp"
 
 namespace cairn::actors {
 namespace {
@@ -132,7 +133,8 @@ void usage_meter::choose_some(pass& now) const {
   if (now.streams.capacity() < now.streams.size() + k_look_rows && !now.streams.empty())
     now.streams.reserve(2 * now.streams.size() + k_look_rows);  // not under the lock
   store_.streams->with_state([&](const stream_state& state, const auto& tables) {
-    for (std::size_t i = 0; i < k_look_rows && now.next_id <= now.begun.last_id; ++i) {
+    for (std::size_t i = 0; i < search_budget(k_look_rows) && now.next_id <= now.begun.last_id;
+         ++i) {
       now.next_id = state.first_id_from(now.next_id);
       const stream_row* const s = state.find(now.next_id++);
       if (s == nullptr) continue;
@@ -295,7 +297,7 @@ void usage_meter::store_some(pass& now) {
   const bool has_bucket = store_.streams->tables()->local_from != 0;
   store_.streams->edit_usage([&](const stream_state& state, usage_table& usage,
                                  quota_table& quotas) {
-    for (std::size_t i = 0; i < k_look_rows / 2 && !now.streams.empty(); ++i) {
+    for (std::size_t i = 0; i < search_budget(k_look_rows / 2) && !now.streams.empty(); ++i) {
       if (const stream_row* const s = state.find(now.streams.back().id)) {
         stream_measure found{now.streams.back().absent};
         if (has_bucket) found.moved = now.streams.back().moved;

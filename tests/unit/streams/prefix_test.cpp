@@ -1,4 +1,5 @@
 // A reader of a rare prefix jumps, and gets what a scan would have found.
+#include "actors/streams/live/live_scan.hpp"
 #include "actors/streams/read/prefix_scan.hpp"
 #include "proto/record_filter.hpp"
 #include "tests/unit/streams/modelled_stream.hpp"
@@ -149,7 +150,7 @@ struct crowded_log : gap_reads_test::modelled_stream {
 
   [[nodiscard]] tail_reply tail(tail_query query) const {
     for (int steps = 0; !query.so_far.is_complete; ++steps) {
-      REQUIRE(steps < 100);
+      REQUIRE(steps < (actors::budget_override::next() == UINT64_MAX ? 100 : 1000));
       const read_outcome got = ask_cold({query});
       REQUIRE_MESSAGE(got.code == errc::none, got.detail);
       query.so_far = got.as<tail_reply>();
@@ -257,6 +258,179 @@ TEST_CASE("last: it starts where a read of everything has that many records left
       compare();
     }
     CHECK(node.target->packs().empty() == (seed % 2 == 1));
+  }
+}
+
+/// Each function pages through one kind of search, and returns all that it has found.
+struct paged_log : crowded_log {
+  using names = std::vector<std::string>;
+
+  template <class Query>
+  [[nodiscard]] typename Query::reply reply_to(const Query& query) const {
+    const read_outcome got = ask_cold({query});
+    REQUIRE_MESSAGE(got.code == errc::none, got.detail);
+    return got.as<typename Query::reply>();
+  }
+  void command(const v1::ConsumerCommand& c) {
+    const std::string body = c.SerializeAsString();
+    write({.what = proto::op::consumer{body}});
+  }
+
+  [[nodiscard]] positions last_records() const {
+    positions all;
+    for (last_query query{"s"};;) {
+      const last_reply got = reply_to(query);
+      for (const record_frame& frame : got.frames)
+        all.push_back(frame.position.value());
+      if (got.resume_after.empty()) return all;
+      REQUIRE(got.resume_after > query.after);
+      query.after = got.resume_after;
+    }
+  }
+
+  [[nodiscard]] std::uint64_t backlog() const {
+    std::uint64_t records = 0;
+    for (backlog_query query{{"idle"}};;) {
+      const v1::ConsumerReply::Backlog got = reply_to(query).consumers->backlog();
+      records += got.records();
+      if (got.next() == got.end()) return records;
+      REQUIRE(got.next() > query.from);
+      query = {query.of, got.next(), got.end()};
+    }
+  }
+
+  /// The offsets from the first to the last that a new subscription gets, for each stream.
+  [[nodiscard]] auto advances() {
+    const std::string name = fmt::format("sub{}", size());
+    command(creation_of(name, to_prefix_s()));
+    std::map<std::uint64_t, std::pair<std::uint64_t, std::uint64_t>> all;
+    for (;;) {
+      const v1::ConsumerReply::Work got = reply_to(work_query{{name}}).consumers->work();
+      if (!got.has_advance()) return all;
+      for (const v1::Advance::Records& some : got.advance().records()) {
+        auto& span = all.try_emplace(some.stream_id(), some.offset(), some.offset()).first->second;
+        REQUIRE(some.offset() >= span.second);
+        span.second = some.offset() + some.count();
+      }
+      v1::ConsumerCommand c = proto::command_for({name});
+      *c.mutable_advance() = got.advance();
+      command(c);
+    }
+  }
+
+  /// Here and in live_runs(), a gap row may come more than once.
+  [[nodiscard]] auto saved_runs() const {
+    std::pair<positions, std::set<std::uint64_t>> all;
+    for (saved_runs_query query{"s", 0, size()}; query.from < query.to;) {
+      const auto got = proto::decode_page(reply_to(query).page);
+      REQUIRE(got.ok());
+      for (const proto::saved_run& r : got->runs)
+        r.is_gap() ? void(all.second.insert(r.position)) : all.first.push_back(r.position);
+      REQUIRE(got->end > query.from);
+      query.from = got->end;
+    }
+    return all;
+  }
+
+  [[nodiscard]] auto live_runs() const {
+    std::pair<positions, std::set<std::uint64_t>> all;
+    actors::live_scan scan(*log->streams(), 0, size());
+    while (scan.next()) {
+      for (const actors::live_run& r : scan.runs())
+        r.is_gap() ? void(all.second.insert(r.position)) : all.first.push_back(r.position);
+    }
+    REQUIRE(scan.outcome().ok());
+    return all;
+  }
+
+  [[nodiscard]] names lists() const {
+    names all;
+    set_query every;
+    saved_streams_query saved{"s"};
+    do {
+      const auto got = proto::decode_page(reply_to(saved).page);
+      REQUIRE(got.ok());
+      for (const proto::saved_stream& s : got->streams)
+        every.places.push_back({all.emplace_back(s.name)});
+      saved.from = got->next_id;
+    } while (saved.from != 0);
+    for (const std::size_t ready : reply_to(every).ready)
+      all.push_back(every.places[ready].stream);
+    for (const stream_info& s : reply_to(list_query{"s"}).streams)
+      all.push_back(s.name);
+    for (const topic_info& topic : reply_to(topics_query{}).topics)
+      all.push_back(topic.stream);
+    for (const removal_info& removal : reply_to(removals_query{}).removals)
+      all.push_back(std::to_string(removal.position));
+    for (const usage_part& part : reply_to(usage_query{"other/"}).parts)
+      all.push_back(part.name);
+    all.push_back(reply_to(stream_cursors_query{}).consumers->SerializeAsString());
+    return all;
+  }
+
+  /// The model is the same search with its real budget, which a log of this size does not use up.
+  static void check_budgets(sim_random& dice, const std::string& what, const auto& search) {
+    const auto expected = search();
+    for (const std::uint64_t fixed : {1U, 2U, 3U, 0U, 0U, 0U}) {
+      INFO(what, " with the budget ", fixed, " (0: random)");
+      const actors::budget_override lowered(
+          [&] { return fixed != 0 ? fixed : 1 + dice.below(std::uint64_t{2} << dice.below(8)); });
+      CHECK((search() == expected));
+    }
+  }
+
+  void check_searches(sim_random& dice) {
+    for (const std::uint64_t work : {2U, 5U, 11U, 23U, 47U})
+      check_budgets(dice, "jumps", [&] { return pass({.prefix = "s", .work_max = work}).found; });
+    check_budgets(dice, "the log", [&] { return pages({"s"}, "", dice.coin()); });
+    for (const std::uint64_t count : {1U, 7U, 1000U}) {
+      check_budgets(dice, "last=N", [&] {
+        const tail_reply got = tail({"s", count});
+        return std::pair(got.start, got.records);
+      });
+    }
+    check_budgets(dice, "a stream", [&] {
+      positions all;
+      for (std::uint64_t at = 0; at < stable();) {
+        const records_query query = gap_reads_test::query_from(at);
+        const read_outcome got = ask_cold({query});
+        check_page(query, got);
+        std::ranges::copy(gap_reads_test::offsets_of(got.as<records_reply>()),
+                          std::back_inserter(all));
+        at = got.as<records_reply>().searched_to.value();
+      }
+      return all;
+    });
+    check_budgets(dice, "last records", [&] { return last_records(); });
+    check_budgets(dice, "the backlog", [&] { return backlog(); });
+    check_budgets(dice, "a backup", [&] { return saved_runs(); });
+    check_budgets(dice, "live runs", [&] { return live_runs(); });
+    check_budgets(dice, "lists", [&] { return lists(); });
+    check_budgets(dice, "a subscription", [&] { return advances(); });
+  }
+};
+
+TEST_CASE("budgets: no result depends on where its search stops and resumes") {
+  for (std::uint64_t seed = 1; seed <= 4; ++seed) {
+    CAPTURE(seed);
+    sim_random dice(seed);
+    paged_log node;
+    for (int i = 0; i < 45; ++i) {
+      node.change(dice);
+      if (i % 20 == 10) node.crowd(1);
+      if (!dice.one_in(5)) continue;
+      const std::string cursor = std::to_string(i);
+      node.write({.stream = "s", .what = proto::op::set_cursor{cursor, 0}});
+      REQUIRE(node.store->save().ok());
+    }
+    node.command(creation_of("idle", to_prefix_s()));
+    node.end(true);
+    node.work(5);
+    if (seed > 1) {
+      node.begin_round();
+      node.finish_round(seed % 2 == 0);
+    }
+    node.check_searches(dice);
   }
 }
 
