@@ -1,6 +1,9 @@
 #!/usr/bin/env python3
 """Readers that page or reconnect miss no record and mix no streams."""
 
+import contextlib
+import http.client
+import itertools
 import json
 import os
 import re
@@ -348,6 +351,23 @@ class Tokens(SecureCase):
         for n in (1, 2, 3):
             api.append("default", n)
             self.assertEqual(reader.stdout.readline(), b"%d\n" % n)
+
+
+class RarePrefix(Case):
+    def test_a_read_from_any_position_has_each_record_once(self):
+        node = self.enterContext(Node(self.dir / "node", args=["--segment-bytes", "65536"])).start()
+        api = Streams(node)
+        streams = {f"t/{n}": [n] for n in range(20)} | {f"other/{n}": ["x" * 200] for n in range(400)}
+        for _ in range(80):
+            api.append_many(streams)
+        expected = [record["position"] for record in api.log() if record["stream"].startswith("t/")]
+        self.assertEqual(len(expected), 1600)
+        for first in range(0, 1600, 157):
+            with contextlib.closing(http.client.HTTPConnection(*node.http_address, timeout=60)) as link:
+                link.request("GET", f"/v1/log/records?prefix=t/&limit=all&from={expected[first]}",
+                             headers={"Accept": NDJSON})
+                found = [json.loads(line)["position"] for line in itertools.islice(link.getresponse(), 1601)]
+            self.assertTrue(found == expected[first:], f"{len(found)} records from position {expected[first]}")
 
 
 if __name__ == "__main__":

@@ -16,6 +16,14 @@ constexpr std::uint64_t k_rare_rows = 8;
 
 status prefix_scan::step() {
   CAIRN_CHECK(goes_on(), "a scan goes on after its end at position {}", position_);
+  const std::uint64_t from = position_;
+  if (auto moved = advance(); !moved) return moved;
+  const bool has_stray_run = !runs_.empty() && (runs_.front().end_position() <= from ||
+                                                runs_.back().position >= position_);
+  return position_ < from || has_stray_run ? status(would_repeat(from)) : status();
+}
+
+status prefix_scan::advance() {
   table_ = tables_.number_of(position_);
   if (const std::uint64_t end = quiet_end(); end > position_ && !jumps_) return pass_quiet(end);
   if (const std::uint64_t count = jumps_ ? 0 : affordable_streams(); count > 2 * tried_streams_) {

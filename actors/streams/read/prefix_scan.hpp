@@ -34,7 +34,8 @@ public:
 
   /// False: it is at the end, or has done as much work as it may.
   [[nodiscard]] bool goes_on() const { return position_ < wanted_.end && work_ < wanted_.work_max; }
-  /// Replaces runs() with up to k_look_rows runs of table(), or with none. @pre goes_on()
+  /// Replaces runs() with up to k_look_rows runs of table(), or with none. internal: the step
+  /// has broken the invariant. @pre goes_on()
   [[nodiscard]] status step();
   /// Call it for each run that the reader has a use for.
   void count_match() { ++matches_; }
@@ -63,6 +64,7 @@ private:
   /// A position below which a track has nothing left, and the track's number.
   using turn = std::pair<std::uint64_t, std::size_t>;
 
+  status advance();
   status scan();
   /// The end of the quiet range that it is in, or else position().
   [[nodiscard]] std::uint64_t quiet_end() const;
@@ -81,8 +83,8 @@ private:
   const options wanted_;
   std::uint64_t position_ = wanted_.from;
   std::size_t table_ = 0;
-  std::size_t step_rows_ =
-      search_budget(16);  // starts small, because the first run is often enough
+  // It starts small, because the first run is often enough.
+  std::size_t step_rows_ = search_budget(16);
   std::uint64_t work_ = 0;
   std::uint64_t scanned_ = 0;
   std::uint64_t matches_ = 0;

@@ -131,6 +131,13 @@ error files_ahead() {
           "this node is still catching up, and may lack records; try another node"};
 }
 
+error would_repeat(std::uint64_t from) {
+  return {errc::internal,
+          fmt::format("the read from {} was stopped, because it would repeat records or go back; "
+                      "this is a bug in Cairn, so please report it",
+                      from)};
+}
+
 error hole_at(std::uint64_t offset) {
   return {
       errc::unavailable,

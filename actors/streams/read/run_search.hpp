@@ -43,6 +43,8 @@ struct run_chain {
 [[nodiscard]] error stale_files();
 /// The error of a node whose files may lack records that its state takes for live: unavailable.
 [[nodiscard]] error files_ahead();
+/// The error of a search from this offset or position that would repeat or go back: internal.
+[[nodiscard]] error would_repeat(std::uint64_t from);
 
 [[nodiscard]] stream_view view_of(const stream_state& state, const stream_state::stream& s,
                                   std::shared_ptr<const run_tables> tables);

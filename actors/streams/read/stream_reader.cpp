@@ -34,9 +34,27 @@ void stop_at_loss(records_reply& reply, read_outcome& out) {
   frames.erase(lost, frames.end());
 }
 
+/// False if a reader of this page and the next one would get a record twice, or out of order.
+bool leads_forward(const records_reply& page) {
+  record_offset passed;
+  for (const record_frame& frame : page.frames) {
+    const record_offset first = frame.stream.empty() ? frame.base_offset : frame.position;
+    if (first < passed) return false;
+    passed = first.plus(std::max(frame.record_count, 1U));  // an event takes one position
+    if (passed <= page.start) return false;
+  }
+  return page.searched_to >= std::max(passed, page.start);
+}
+
 /// The last step of a read that has found frames, or has not failed.
 void finish_page(records_reply& reply, bool needs_record, read_outcome& out) {
   stop_at_loss(reply, out);
+  if (!out.lost && !leads_forward(reply)) {
+    out.code = errc::internal;
+    out.detail = would_repeat(reply.start.value()).detail;
+    reply.frames.clear();
+    return;
+  }
   if (!needs_record || reply.first_offset() == reply.start) return;
   out.code = errc::offset_removed;
   out.bounds.lowest = reply.first_offset();
@@ -101,8 +119,6 @@ public:
     reply_.uses_bucket = !tables.empty() && tables.front() < table_view(*s.tables).pack_count();
     const status read = reply_.uses_bucket ? read_packs(source_.log, s, tables, query.page)
                                            : read_own(s, *chain, query.page);
-    CAIRN_CHECK(reply_.frames.empty() || proto::end_of(reply_.frames.back()) <= reply_.searched_to,
-                "a page has records beyond its end at offset {}", reply_.searched_to.value());
     if (!read || reply_.searched_to > reply_.start) return read;
     if (!chain->beyond) return chain->beyond;
     if (s.may_have_holes) return hole_at(reply_.start.value());

@@ -482,6 +482,29 @@ TEST_CASE("prefix: the work for a rare one does not grow with the other streams"
   }
 }
 
+TEST_CASE("reads: a page that would repeat or go back is an error") {
+  bucket_test::tiered node;
+  for (int i = 0; i < 3; ++i)
+    node.write(append_of("\x0a\x03\x0a\x01x", "s"));
+  const actors::stream_reader reader(node.log->streams(), node.log->reader());
+  for (const read_request& request :
+       {read_request{log_query{"s"}}, read_request{records_query{"s"}}}) {
+    for (const std::string_view fault : {"none", "ends early", "starts early", "repeats"}) {
+      CAPTURE(std::string(fault));
+      read_outcome got = reader.find(request);
+      REQUIRE(got.unread != nullptr);
+      auto& page = reply_as<records_reply>(got.reply);
+      const record_offset last(page.searched_to.value() - 1);
+      if (fault == "ends early") page.searched_to = last;
+      if (fault == "starts early") page.start = last;
+      if (fault == "repeats") page.frames = node.ask(request).as<records_reply>().frames;
+      actors::add_records(got, reader.fetch(got.unread->read));
+      CHECK(got.code == (fault == "none" ? errc::none : errc::internal));
+      CHECK(page.frames.empty() == (fault != "none"));
+    }
+  }
+}
+
 TEST_CASE("prefix: cold records of a rare one take one step") {
   crowded_log node;
   for (int i = 0; i < 5; ++i) {
