@@ -1,13 +1,15 @@
-"""The cluster's retention spares topics with cleanup.policy=compact."""
+"""The cluster's retention spares topics with cleanup.policy=compact. Imported records keep their age."""
 
 from harness.kafka.clients import LIMIT_S, Rdkafka, results
+from harness.kafka.moving import MoveCase, now_ms
 
 from confluent_kafka.admin import ConfigResource, NewPartitions
 from harness.backups import BackupCase
 from harness.case import main, wait_until
+from harness.kafka.batch import Record
 from harness.kafka.brokers import ANY_PORT
 from harness.node import address_of, cairn
-from harness.streams import path
+from harness.streams import Streams, path
 from harness.subscriptions import Subscription
 
 AT_ONCE = ("--retention-ms", "1", "--segment-ms", "100", "--retention-check-ms", "100")
@@ -69,6 +71,32 @@ class Spared(BackupCase):
         self.node.kill()
         self.api = self.start()
         self.assert_kept()
+
+
+class Imported(MoveCase):
+    def test_the_first_records_expire_and_the_rest_is_read_and_backed_up(self):
+        self.kafka.create("t")
+        self.kafka.put("t", Record(b"0", time=now_ms() - 7_200_000), 1)
+        self.move_in("--finish")
+        self.cairn.configure("t", {"retention.ms": "3600000"})
+        wait_until(lambda: self.cairn.bounds("t") == [1, 2], LIMIT_S, "expiry")
+        self.assertEqual(self.cairn.numbers("t"), [1])
+        self.command("backup", self.dir / "backup")
+
+    def test_a_restore_to_a_time_before_the_import_has_none_of_it(self):
+        api = Streams(self.node)
+        api.append("own", 0)
+        self.command("backup", self.dir / "backup")
+        self.kafka.create("t", 2)
+        self.kafka.put("t", 0, partition=1)
+        before = now_ms()
+        wait_until(lambda: now_ms() > before + 500, LIMIT_S, "a later time on the node's clock too")
+        self.move_in("--finish")
+        self.command("backup", self.dir / "backup")
+        self.cairn.delete("t")
+        self.command("streams", "delete", "own", "--yes")
+        self.command("restore", self.dir / "backup", "--time", str(before))
+        self.assertEqual([each["stream"] for each in api.get("/v1/streams")["streams"]], ["default", "own"])
 
 
 if __name__ == "__main__":

@@ -95,6 +95,14 @@ bool is_next_partition(const proto::saved_stream& s, bool is_unlisted,
          (is_unlisted || s.created_ms == before.created_ms);
 }
 
+/// True if the point is a time, and the stream is known to be newer. It may still have records with
+/// earlier times, because an import from Kafka keeps those.
+bool is_created_later(const evidence& known, const proto::saved_stream& s) {
+  const stream_evidence& seen = known.of(s.id);
+  return known.point.time_ms && s.created_ms > *known.point.time_ms && !seen.is_unlisted &&
+         !seen.is_listed_earlier && s.name != k_default_stream;
+}
+
 /// True if each id that was given out between the backups is that of a listed stream, or of one
 /// whose deletion was seen. Where ids jump, this cannot tell.
 bool knows_all_ids(const evidence& known) {
@@ -138,6 +146,7 @@ verdict stream_judge::by_records(const proto::saved_stream& s) {
   last_.created_ms = s.created_ms;
   verdict absent{.is = verdict::finding::absent};
   if (!seen.trail && seen.is_restored_later) return absent;
+  if (s.id <= newest_seen_ && is_created_later(known_, s)) return absent;
 
   // Ids also date the streams whose time of creation no list has.
   const bool is_created =
@@ -170,6 +179,7 @@ verdict stream_judge::by_records(const proto::saved_stream& s) {
 
 verdict stream_judge::judge(const proto::saved_stream& s) {
   verdict found = by_records(s);
+  if (found.is == verdict::finding::absent && is_created_later(known_, s)) return found;
   if (found.is != verdict::finding::doubtful && known_.of(s.id).restored_at == known_.reached) {
     found.is = verdict::finding::doubtful;
     found.reason = k_undated;
