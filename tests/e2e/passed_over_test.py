@@ -78,6 +78,17 @@ class Seeks(OneNode):
                 self.assertEqual(work.call("POST", "/seek", start)["skipped"], 0, case)
             self.assertEqual(work.drain(), {"a/old": [0, 1], "a/new": [0, 1]}, case)
 
+    def test_a_seek_forward_skips_what_a_seek_back_has_kept(self):
+        self.api.append_many({"a/old": [0, 1], "a/new": [0, 1]})
+        positions = [record["position"] for record in self.api.log("a/")]
+        for skipped, left in ((1, {"a/old": [1], "a/new": [0, 1]}), (3, {"a/new": [1]})):
+            work = Subscription(self.node, f"w{skipped}").create(prefix="a/")
+            work.ack(next(one for one in work.pull(leases=9, records=9) if one["stream"] == "a/new"))
+            self.assertEqual(work.call("POST", "/seek", {"from_position": positions[2]})["skipped"], 0)
+            work.pull(leases=9, records=9)
+            self.assertEqual(work.call("POST", "/seek", {"from_position": positions[skipped]})["skipped"], skipped)
+            self.assertEqual(work.drain(), left)
+
     def test_waiting_jobs_stay_although_nothing_is_repeated(self):
         self.store("a", {"value": 0, "headers": FUTURE}, {"value": 1})
         self.work.create(stream="a", order="none", due_header="due")
