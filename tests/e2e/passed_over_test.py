@@ -14,6 +14,11 @@ from harness.subscriptions import NEVER_MS, PATIENCE_S, Subscription
 FUTURE = {"due": "2999-01-01T00:00:00Z"}
 
 
+def lease_of(work, stream):
+    """Pulls all that is ready, and returns the lease of this stream, or None."""
+    return next((one for one in work.pull(leases=9, records=9) if one["stream"] == stream), None)
+
+
 class OneNode(RpcCase):
     FLAGS = ()
 
@@ -71,10 +76,11 @@ class Seeks(OneNode):
             order, start, action = case
             work = Subscription(self.node, f"w{n}").create(prefix="a/", order=order)
             for step in ("done", action, action):
-                held = {one["stream"]: one for one in work.pull(leases=9, records=9)}
+                # The first pull after a seek may get only the rows that it has kept.
+                lease = wait_until(lambda work=work: lease_of(work, "a/new"), PATIENCE_S, "the later records")
                 if step:
                     pause = {"delay_ms": NEVER_MS} if step in ("retry", "delay") else {}
-                    work.ack(held["a/new"], action=step, **pause)
+                    work.ack(lease, action=step, **pause)
                 self.assertEqual(work.call("POST", "/seek", start)["skipped"], 0, case)
             self.assertEqual(work.drain(), {"a/old": [0, 1], "a/new": [0, 1]}, case)
 
@@ -83,9 +89,9 @@ class Seeks(OneNode):
         positions = [record["position"] for record in self.api.log("a/")]
         for skipped, left in ((1, {"a/old": [1], "a/new": [0, 1]}), (3, {"a/new": [1]})):
             work = Subscription(self.node, f"w{skipped}").create(prefix="a/")
-            work.ack(next(one for one in work.pull(leases=9, records=9) if one["stream"] == "a/new"))
+            work.ack(wait_until(lambda work=work: lease_of(work, "a/new"), PATIENCE_S, "the later records"))
             self.assertEqual(work.call("POST", "/seek", {"from_position": positions[2]})["skipped"], 0)
-            work.pull(leases=9, records=9)
+            wait_until(lambda work=work: lease_of(work, "a/new"), PATIENCE_S, "the later records")
             self.assertEqual(work.call("POST", "/seek", {"from_position": positions[skipped]})["skipped"], skipped)
             self.assertEqual(work.drain(), left)
 
