@@ -84,6 +84,19 @@ class Seeks(OneNode):
                 self.assertEqual(work.call("POST", "/seek", start)["skipped"], 0, case)
             self.assertEqual(work.drain(), {"a/old": [0, 1], "a/new": [0, 1]}, case)
 
+    def test_a_repeated_seek_back_keeps_them_after_retention_has_removed_a_pulled_record(self):
+        self.api.append_many({"a/old": [0, 1]})
+        start, _ = self.mark()
+        self.api.call("PUT", "/v1/streams/a/new", {"retention_records": 2}, 201)
+        self.api.append_many({"a/new": [0, 1]})
+        work = self.work.create(prefix="a/")
+        work.ack(wait_until(lambda: lease_of(work, "a/new"), PATIENCE_S, "the later records"))
+        work.call("POST", "/seek", start)
+        wait_until(lambda: lease_of(work, "a/new"), PATIENCE_S, "the later records")
+        self.api.append_many({"a/new": [2]})
+        self.assertEqual(work.call("POST", "/seek", start)["skipped"], 0)
+        self.assertEqual(work.drain(), {"a/old": [0, 1], "a/new": [1, 2]})
+
     def test_a_seek_forward_skips_what_a_seek_back_has_kept(self):
         self.api.append_many({"a/old": [0, 1], "a/new": [0, 1]})
         positions = [record["position"] for record in self.api.log("a/")]
@@ -92,7 +105,9 @@ class Seeks(OneNode):
             work.ack(wait_until(lambda work=work: lease_of(work, "a/new"), PATIENCE_S, "the later records"))
             self.assertEqual(work.call("POST", "/seek", {"from_position": positions[2]})["skipped"], 0)
             wait_until(lambda work=work: lease_of(work, "a/new"), PATIENCE_S, "the later records")
-            self.assertEqual(work.call("POST", "/seek", {"from_position": positions[skipped]})["skipped"], skipped)
+            about = work.call("POST", "/seek", {"from_position": positions[skipped]})
+            self.assertEqual(about["skipped"], skipped)
+            self.assertIn(f"had kept ({min(skipped, 2)})", about["warning"])
             self.assertEqual(work.drain(), left)
 
     def test_waiting_jobs_stay_although_nothing_is_repeated(self):

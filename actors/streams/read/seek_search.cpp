@@ -111,8 +111,14 @@ private:
       stream.cut = *cut;
       plan_.set_in_ranges(plan_.in_ranges() + before_cut(stream, true));
       for (const auto& [end, r] : stream.ranges) {
+        if (r.next >= *cut) continue;
+        if (r.is_redriven && !r.is_scheduled) redriven_before_ += std::min(end, *cut) - r.next;
         // In a gap, two nodes may choose different cuts for the same start.
-        if (r.next < *cut) may_be_repeat_ &= r.is_redriven && (end <= *cut || s.may_have_gaps);
+        if (!may_be_repeat_ || (r.is_redriven && (end <= *cut || s.may_have_gaps))) continue;
+        // Retention and compaction move the cut past a pulled record that they remove.
+        const auto passed = search_.first_live(id, r.next, std::min(end, *cut));
+        if (passed.code() == errc::would_block) return passed.error();
+        may_be_repeat_ = passed && !passed->has_value();
       }
     }
     return {};
@@ -194,6 +200,13 @@ private:
       reply.set_warning(
           "The seek has skipped records that no worker had reached or finished. Some may not have "
           "been due yet; a seek to an earlier place brings them back.");
+    } else if (keeps && !plan_.goes_back() && redriven_before_ > 0) {
+      // A start such as "10 minutes ago" is later each time, so its repeat can go forward.
+      reply.set_warning(
+          fmt::format("The seek went forward, and has skipped unfinished records that an earlier "
+                      "seek or a redrive had kept ({}). A seek to an earlier start brings them "
+                      "back.",
+                      redriven_before_));
     }
     v1::ConsumerCommand& c = *reply.mutable_seek() = proto::command_for(key_);
     *c.mutable_seek() = *query_.to;
@@ -208,6 +221,7 @@ private:
   log_stretch unscanned_;
   std::map<std::uint64_t, held_stream> held_;  // by id
   v1::SeekPlan plan_;
+  std::uint64_t redriven_before_ = 0;  // records before the start that a seek forward skips
   bool has_plans_ = false;
   bool is_earliest_ = false;
   bool has_backlog_ = false;  // there is work that somebody may want to skip
