@@ -94,7 +94,9 @@ class Seeks(OneNode):
         work.call("POST", "/seek", start)
         wait_until(lambda: lease_of(work, "a/new"), PATIENCE_S, "the later records")
         self.api.append_many({"a/new": [2]})
-        self.assertEqual(work.call("POST", "/seek", start)["skipped"], 0)
+        about = work.call("POST", "/seek", start)
+        self.assertEqual(about["skipped"], 0)
+        self.assertIn("before its start (2)", about["warning"])
         self.assertEqual(work.drain(), {"a/old": [0, 1], "a/new": [1, 2]})
 
     def test_a_seek_forward_skips_what_a_seek_back_has_kept(self):
@@ -109,6 +111,19 @@ class Seeks(OneNode):
             self.assertEqual(about["skipped"], skipped)
             self.assertIn(f"had kept ({min(skipped, 2)})", about["warning"])
             self.assertEqual(work.drain(), left)
+
+    def test_a_seek_forward_also_skips_kept_records_of_a_stream_with_a_gap(self):
+        self.api.call("PUT", "/v1/streams/a/old", {"compact": True, "compact_within_ms": 1000}, 201)
+        self.store("a/old", *({"key": key, "value": key} for key in "xxyz"))
+        wait_until(lambda: len(self.api.log("a/")) == 3, PATIENCE_S, "compaction")
+        self.api.append_many({"a/new": [0]})
+        *_, at_z, at_new = [{"from_position": record["position"]} for record in self.api.log("a/")]
+        work = self.work.create(prefix="a/")
+        work.ack(wait_until(lambda: lease_of(work, "a/new"), PATIENCE_S, "the later record"))
+        work.call("POST", "/seek", at_new)
+        wait_until(lambda: lease_of(work, "a/new"), PATIENCE_S, "the later record")
+        work.call("POST", "/seek", at_z)
+        self.assertEqual(work.drain(), {"a/old": ["z"], "a/new": [0]})
 
     def test_waiting_jobs_stay_although_nothing_is_repeated(self):
         self.store("a", {"value": 0, "headers": FUTURE}, {"value": 1})

@@ -105,20 +105,20 @@ private:
 
   status find_cuts() {
     for (auto& [id, stream] : held_) {
-      const stream_view s = view_of(search_.streams(), id);
-      const auto cut = first_in(s, wanted_);
+      const auto cut = first_in(view_of(search_.streams(), id), wanted_);
       if (!cut) return cut.error();
       stream.cut = *cut;
       plan_.set_in_ranges(plan_.in_ranges() + before_cut(stream, true));
       for (const auto& [end, r] : stream.ranges) {
         if (r.next >= *cut) continue;
         if (r.is_redriven && !r.is_scheduled) redriven_before_ += std::min(end, *cut) - r.next;
-        // In a gap, two nodes may choose different cuts for the same start.
-        if (!may_be_repeat_ || (r.is_redriven && (end <= *cut || s.may_have_gaps))) continue;
-        // Retention and compaction move the cut past a pulled record that they remove.
-        const auto passed = search_.first_live(id, r.next, std::min(end, *cut));
-        if (passed.code() == errc::would_block) return passed.error();
-        may_be_repeat_ = passed && !passed->has_value();
+        if (!may_be_repeat_ || (r.is_redriven && end <= *cut)) continue;
+        // In a repeat, kept ranges lie before the cut, and all others after it. Only live records
+        // count, because removed ones and gaps move the cut.
+        const auto misplaced = r.is_redriven ? search_.first_live(id, *cut, end)
+                                             : search_.first_live(id, r.next, std::min(end, *cut));
+        if (misplaced.code() == errc::would_block) return misplaced.error();
+        may_be_repeat_ = misplaced && !misplaced->has_value();
       }
     }
     return {};
@@ -206,6 +206,11 @@ private:
           fmt::format("The seek went forward, and has skipped unfinished records that an earlier "
                       "seek or a redrive had kept ({}). A seek to an earlier start brings them "
                       "back.",
+                      redriven_before_));
+    } else if (keeps && may_be_repeat_ && has_backlog_ && redriven_before_ > 0) {
+      reply.set_warning(
+          fmt::format("The seek may repeat an earlier one, so it has kept the unfinished records "
+                      "before its start ({}). To skip them, seek further forward.",
                       redriven_before_));
     }
     v1::ConsumerCommand& c = *reply.mutable_seek() = proto::command_for(key_);
