@@ -21,6 +21,7 @@ constexpr std::string_view k_from_last = "last";
 struct read_options : reading_plan {
   std::string from;
   std::string from_time;
+  std::string since_text;
   std::optional<std::uint64_t> count;  // of tail
   bool all = false;
 
@@ -126,9 +127,24 @@ void mention_empty_choice(net::log_client& client, const read_options& options) 
   }
 }
 
+/// A new cursor would stay at a misread time. One that exists ignores the time.
+void check_start_time(net::log_client& client, const read_options& options) {
+  if (!options.start.from.time) return;
+  // At most one of these three options is given.
+  const std::string wrong =
+      check_typed_time(options.from + options.from_time + options.since_text,
+                       options.cursor.empty() ? time_use::read_from : time_use::change);
+  if (wrong.empty()) return;
+  const bool exists = options.reads_log()
+                          ? client.log_cursor(options.cursor).ok()
+                          : client.cursor(options.stream.value_or("default"), options.cursor).ok();
+  if (!exists) throw CLI::ValidationError(wrong);
+}
+
 int print_chosen(const read_options& options, const global_options& global) {
   const auto client = open_client(global);
   if (!client) return exit_usage;
+  check_start_time(*client, options);
   // A reader that leaves after its N records must not end this before the cursor is saved.
   if (options.follow && (options.cursor.empty() || options.limit == k_no_limit))
     end_without_reader();
@@ -221,6 +237,7 @@ void add_start(CLI::App& command, read_options& options) {
       ->excludes("--from");
   add_moment(command, "--since", options.since,
              "Only records from this time on, or of at most this age: 90s, 30m, 1h, 7d")
+      ->each([&options](const std::string& word) { options.since_text = word; })
       ->excludes("--from", "--from-time");
 }
 
@@ -295,6 +312,7 @@ void add_read_command(CLI::App& app, const global_options& global, int& code) {
   add_moment(*command, "--until", options->until,
              "Only records before this time or age. For several streams it still reads to the end "
              "of the log, where an undo may have put old records")
+      ->each([](const std::string& word) { check_typed_time(word, time_use::read_until); })
       ->excludes("--follow", "--cursor");
   add_where(*command, options->where);
   add_format(*command, options->format);

@@ -1,5 +1,6 @@
 #include "apps/cairn/read_start.hpp"
 
+#include "apps/cairn/context.hpp"
 #include "net/client/record_json.hpp"
 #include "net/client/server_address.hpp"
 #include "net/text/rfc3339.hpp"
@@ -8,6 +9,8 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstdlib>
+#include <ctime>
 #include <fmt/format.h>
 
 namespace cairn::cli {
@@ -62,6 +65,19 @@ std::string zone_at(time_scanner& in) {
   return fmt::format("{}{}:{}", sign, hours, in.rest().empty() ? "00" : in.rest());
 }
 
+/// How many minutes this machine's zone is ahead of UTC when its clocks show `shown_ms`. If they
+/// show it twice, at the end of summer time, the first counts.
+long zone_minutes_at(unix_ms shown_ms) {
+  const std::time_t shown_s = shown_ms / 1000;
+  std::tm fields{};
+  for (const int is_summer : {1, -1}) {
+    ::gmtime_r(&shown_s, &fields);
+    fields.tm_isdst = is_summer;
+    if (std::mktime(&fields) != -1 && fields.tm_isdst > 0) break;
+  }
+  return fields.tm_gmtoff / 60;
+}
+
 }  // namespace
 
 std::optional<std::string> http_time_of(std::string_view text) {
@@ -93,6 +109,34 @@ std::optional<unix_ms> moment_of(std::string_view text) {
     text.remove_prefix(part.size());
   } while (!text.empty());
   return static_cast<unix_ms>(left);
+}
+
+std::string check_typed_time(const std::string& text, time_use use) {
+  const auto time_ms = net::parse_time(http_time_of(text).value_or(""));
+  if (!time_ms) return {};
+  constexpr unix_ms k_rounding_ms = 1000;
+  const unix_ms now_ms = moment_of("now").value_or(0);
+  const bool lacks_zone = http_time_of(text + 'Z').has_value();
+  const bool has_hour = text.find(':') != std::string::npos;
+  const long minutes = lacks_zone ? zone_minutes_at(*time_ms) : 0;
+  const std::string advice =
+      fmt::format("For local time write '{0}{1}{2}{3:02}:{4:02}', and for UTC '{0}{1}Z'", text,
+                  has_hour ? "" : " 00:00", minutes < 0 ? '-' : '+', std::abs(minutes) / 60,
+                  std::abs(minutes) % 60);
+  if (*time_ms <= now_ms + k_rounding_ms) {
+    if (use == time_use::change && minutes != 0 && has_hour)
+      print_error(fmt::format("note: '{}' is read as UTC. {}", text, advice));
+    return {};
+  }
+  std::string message = fmt::format("'{}' is {} in the future", text,
+                                    duration_text(static_cast<std::uint64_t>(*time_ms - now_ms)));
+  if (use != time_use::read_until) message += ", after all records so far";
+  if (lacks_zone) message += ". A time without a zone is UTC";
+  if (minutes != 0) message += ". " + advice;
+  const bool is_past_locally = *time_ms - minutes * 60'000 <= now_ms;
+  if (is_past_locally && use == time_use::change) return message;
+  if (is_past_locally || use != time_use::read_until) print_error("warning: " + message);
+  return {};
 }
 
 result<start_option> parse_start_option(std::string_view from, std::string_view time) {

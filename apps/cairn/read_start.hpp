@@ -29,6 +29,13 @@ inline constexpr std::string_view k_moments_expected =
 /// What http_time_of() takes, "now", or an age such as "1h" or "1h30m", by this machine's clock.
 [[nodiscard]] std::optional<unix_ms> moment_of(std::string_view text);
 
+enum class time_use : std::uint8_t { read_from, read_until, change };
+
+/// A time without a zone is UTC, but people type what their clock shows. Prints a warning if `text`
+/// is in the future. For a change, it returns an error message instead if `text` would be past in
+/// this machine's zone. Empty: go on, also if `text` is no date.
+std::string check_typed_time(const std::string& text, time_use use);
+
 /// `time` is used unless it is empty. invalid_argument: the message names the option.
 [[nodiscard]] result<start_option> parse_start_option(std::string_view from, std::string_view time);
 

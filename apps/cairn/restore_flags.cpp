@@ -16,6 +16,8 @@ void add_restore_flags(CLI::App& command, backup_flags& flags) {
     if (!flags.point.time_ms)
       throw CLI::ValidationError(
           "--time", fmt::format("'{}': expected a time such as 2026-12-24T18:00:00Z", word));
+    if (const std::string wrong = check_typed_time(word, time_use::change); !wrong.empty())
+      throw CLI::ValidationError("--time", wrong);
     constexpr unix_ms k_year_ms = unix_ms{365} * 86'400'000;
     if (*flags.point.time_ms < k_year_ms) {
       print_error(fmt::format("warning: --time {} means {}: a number counts milliseconds", word,

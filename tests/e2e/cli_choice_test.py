@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """`cairn read`, `tail` and `append` take a stream, a prefix or a topic, and say what a form really means."""
 
+import datetime
 import json
 import subprocess
 
@@ -141,6 +142,48 @@ class Reading(Command):
         for choice in ("o/1", "o/"):
             for condition, count in (("value.rare=1", 1), ("value.rare=3", 0)):
                 self.assertEqual((len(self.values("read", choice, "--where", condition)), self.said), (count, ""))
+
+
+class Times(Command):
+    EAST = {"TZ": "IST-5:30"}
+    CHANGES = ("groups reset g --topic s --to", "streams cursors s --set c --to", "streams cursors --all --set c --to",
+               "subscriptions create w --stream s --from", "subscriptions seek w --from", "tail s --cursor d --since",
+               "read s --cursor e --from", "read s --cursor f --from-time")
+
+    def setUp(self):
+        super().setUp()
+        self.append("s", 1, 2)
+        zone = datetime.timezone(datetime.timedelta(hours=5, minutes=30))
+        self.recently = f"{datetime.datetime.now(zone) - datetime.timedelta(minutes=10):%Y-%m-%d %H:%M}"
+
+    def test_a_recent_local_time_moves_nothing_and_the_advice_keeps_the_backlog(self):
+        for words in (*self.CHANGES, "restore backups --time"):
+            with self.subTest(words):
+                self.run_cairn(*words.split(), self.recently, env=self.EAST, code=2)
+                self.assertIn(f"'{self.recently}+05:30'", self.said)
+        self.assertEqual(self.records("streams", "cursors", "s", "-o", "json"), [{}])
+        for words in self.CHANGES[:2]:
+            self.run_cairn(*words.split(), self.recently + "+05:30", env=self.EAST)
+            self.assertNotIn("UTC", self.said)
+        self.assertEqual(self.records("streams", "cursors", "s", "-o", "json"), [{"c": 0, "g": 0}])
+        self.assertEqual(self.values("read", "s", "--cursor", "c", "--from", self.recently, env=self.EAST), [1, 2])
+
+    def test_other_future_times_and_reads_get_one_warning(self):
+        self.run_cairn(*self.CHANGES[3].split(), self.recently + "Z", code=1)  # the node refuses it for subscriptions
+        cases = [(words, self.recently + "Z") for words in self.CHANGES if "subscriptions" not in words]
+        cases += [(self.CHANGES[0], "2200-01-01"), ("read s --since", self.recently), ("read s --until", self.recently)]
+        for words, time in cases:
+            with self.subTest(words=words, time=time):
+                self.run_cairn(*words.split(), time, env=self.EAST)
+                self.assertEqual(self.said.count("in the future"), 1, self.said)
+
+    def test_a_past_time_gets_a_note_with_the_offset_of_its_own_season(self):
+        for time, offset in (("2020-01-15 12:00", "-05:00"), ("2020-07-15 12:00", "-04:00"),
+                             ("2020-11-01 01:30", "-04:00")):
+            self.run_cairn(*self.CHANGES[1].split(), time, env={"TZ": "EST5EDT,M3.2.0,M11.1.0"})
+            self.assertIn(f"'{time}{offset}'", self.said)
+        self.run_cairn(*self.CHANGES[1].split(), "2020-01-15 12:00", env={"TZ": "UTC0"})
+        self.assertEqual(self.said, "")
 
 
 class Appending(Command):

@@ -134,6 +134,8 @@ int run_cursors(const cursors_options& options, const global_options& global) {
     print_error("--to" + to.error().detail.substr(std::string_view("--from").size()));
     return exit_usage;
   }
+  const std::string wrong = to->from.time ? check_typed_time(options.to, time_use::change) : "";
+  if (!wrong.empty()) throw CLI::ValidationError("--to", wrong);
   const auto client = open_client(global);
   if (!client) return exit_usage;
   status done;

@@ -196,6 +196,8 @@ std::string target_of_reset(const std::string& word) {
                             "OFFSET'",
                             word));
   }
+  if (const std::string wrong = check_typed_time(word, time_use::change); !wrong.empty())
+    throw CLI::ValidationError("--to", wrong);
   if (const auto time_ms = moment_of(word)) return utc_text(*time_ms);
   throw CLI::ValidationError(
       "--to", fmt::format("'{}': expected earliest, latest, {}", word, k_moments_expected));

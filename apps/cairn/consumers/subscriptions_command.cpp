@@ -316,7 +316,7 @@ CLI::Option* add_subscription_start(CLI::App& command, subscriptions_options& op
     to.from_time = http_time_of(word);
     if (const auto time_ms = moment_of(word); time_ms && !to.from_time)
       to.from_time = utc_text(*time_ms);
-    if (to.from_time) return std::string();
+    if (to.from_time) return check_typed_time(word, time_use::change);
     return fmt::format("'{}': expected earliest, latest, offset:N, position:N, {}", word,
                        k_moments_expected);
   };
