@@ -4,6 +4,7 @@
 #include "proto/record_filter.hpp"
 #include "storage/base/text.hpp"
 
+#include <bit>
 #include <fmt/format.h>
 
 namespace cairn::proto {
@@ -14,6 +15,9 @@ constexpr std::uint64_t k_studied_records = 8;
 constexpr std::size_t k_studied_bytes_max = 256 * 1024;
 constexpr std::size_t k_studied_depth_max = 24;
 constexpr std::size_t k_shown_bytes_max = 100;
+
+/// The weight of a cause for has_second_condition(). No record is studied for such a condition.
+constexpr std::size_t k_joined_weight = SIZE_MAX - 1;
 
 std::string shown_text(std::string_view text) {
   return clean_text(text, k_shown_bytes_max) + (text.size() > k_shown_bytes_max ? "..." : "");
@@ -156,22 +160,45 @@ private:
 
 }  // namespace
 
+bool has_second_condition(std::string_view text) {
+  constexpr std::string_view k_separators = " \t\n,;&|";
+  for (std::size_t at = text.find_first_of(k_separators); at != text.npos;
+       at = text.find_first_of(k_separators, at + 1)) {
+    const std::size_t equals = text.find('=', at);
+    if (equals == text.npos) break;
+    std::string_view field = text.substr(at + 1, equals - at - 1);
+    field = field.substr(0, field.find_last_not_of("!^* ") + 1);
+    if (field == "key" || field == "value" || field.starts_with("header.") ||
+        field.starts_with("value.") || field.starts_with("value["))
+      return true;
+  }
+  return false;
+}
+
 field_survey::field_survey(const record_filter& filter)
     : filter_(&filter),
       missing_((1U << filter.conditions().size()) - 1),
-      causes_(filter.conditions().size()) {}
+      causes_(filter.conditions().size()) {
+  for (std::size_t n = 0; n < causes_.size(); ++n) {
+    if (has_second_condition(filter.parsed(n).text)) causes_[n].weight = k_joined_weight;
+  }
+}
 
 // A scan spends most of its time here, so the first tests of the filter are inlined.
 [[gnu::flatten]] bool field_survey::examine(const record_view& record) {
   const record_filter::verdict got = filter_->examine(record, missing_);
   if (missing_ == 0) return got.matches;
-  missing_ &= ~got.found;
+  for (std::uint32_t found = missing_ & got.found; found != 0; found &= found - 1) {
+    const auto n = static_cast<unsigned>(std::countr_zero(found));
+    const bool is_negated = filter_->parsed(n).how == record_filter::test::differs;
+    if (causes_[n].weight != k_joined_weight || got.matches != is_negated) missing_ &= ~(1U << n);
+  }
   const std::uint32_t studied = missing_ & (records_++ < k_studied_records ? ~0U : got.parsed);
   if (studied == 0 || studied_bytes_ >= k_studied_bytes_max) return got.matches;
   // One large value must leave some of the limit to others.
   const std::size_t bytes = std::min(record.value.size(), k_studied_bytes_max / 4);
   for (std::size_t n = 0; n < causes_.size() && studied_bytes_ < k_studied_bytes_max; ++n) {
-    if (((studied >> n) & 1U) == 0 || causes_[n].weight == SIZE_MAX) continue;
+    if (((studied >> n) & 1U) == 0 || causes_[n].weight >= k_joined_weight) continue;
     studied_bytes_ += bytes;
     study_record(filter_->parsed(n), record, bytes, causes_[n]);
   }
@@ -184,6 +211,11 @@ std::string field_survey::warning() const {
   std::vector<std::string> told;
   for (std::size_t n = 0; records_ > 0 && n < causes_.size(); ++n) {
     if (((missing_ >> n) & 1U) == 0 || text.size() > k_warning_bytes_max) continue;
+    if (causes_[n].weight == k_joined_weight) {
+      return fmt::format(
+          "where[{}] is one condition, with the text '{}'; repeat where for each condition", n,
+          shown_text(filter_->parsed(n).text));
+    }
     std::string field = shown_text(field_of(filter_->parsed(n)));
     if (std::ranges::find(told, field) != told.end()) continue;
     text += fmt::format("{}no examined record has the field {}{}{}", text.empty() ? "" : " | ",

@@ -4,12 +4,18 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <vector>
 
 namespace cairn::proto {
 
 class record_filter;
 struct record_view;
+
+/// True if the text of a condition seems to go on with another one, as in `value.a=1 value.b=2`.
+/// It is still compared literally. A survey counts its field as missing until a record has the
+/// text.
+[[nodiscard]] bool has_second_condition(std::string_view text);
 
 /// Owner: one reader. Its work beyond the filter's own is bounded, whatever the records are.
 class field_survey {

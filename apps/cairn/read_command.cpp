@@ -4,6 +4,7 @@
 #include "apps/cairn/numbers.hpp"
 #include "apps/cairn/reading.hpp"
 #include "apps/cairn/stream_choice.hpp"
+#include "proto/field_survey.hpp"
 #include "proto/record_filter.hpp"
 #include "storage/base/amount.hpp"
 #include "storage/base/text.hpp"
@@ -49,6 +50,8 @@ std::string read_conflict(const read_options& options) {
 std::string_view slip_in(std::string_view condition) {
   const std::string_view field = condition.substr(0, condition.find('='));
   const std::string_view text = condition.substr(field.size() + 1);
+  if (proto::has_second_condition(text) || text.find(" AND ") != std::string_view::npos)
+    return "this is one condition; repeat --where for each";
   if (text.starts_with('=')) return "the second '=' is part of the text";
   if (field.ends_with(' ') || text.starts_with(' ')) return "spaces around '=' are compared too";
   if (text.starts_with('"') || text.starts_with('\'')) return "the quotes are part of the text";
@@ -59,9 +62,6 @@ std::string_view slip_in(std::string_view condition) {
   for (const std::string_view unknown : {"!^", "^!", "!*", "*!", "$"}) {
     if (field.ends_with(unknown)) return "the only operators are =, !=, ^= and *=";
   }
-  if (text.find(" AND ") != std::string_view::npos ||
-      text.find("&value.") != std::string_view::npos)
-    return "this is one condition; repeat --where for each";
   return {};
 }
 

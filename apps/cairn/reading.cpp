@@ -25,7 +25,8 @@ void mention_unused_start(const reading_plan& plan, const global_options& global
 
 void filter_warning::add_page(const std::string& warning, bool fields_found) {
   is_settled_ = is_settled_ || fields_found;
-  if (warning.starts_with("last=")) {  // the search for the start has ended early
+  if (warning.starts_with("where[")) return;  // the check of --where has said the same
+  if (warning.starts_with("last=")) {         // the search for the start has ended early
     print_error("warning: " + warning);
   } else if (text_.empty()) {
     text_ = warning;

@@ -4,6 +4,7 @@
 import datetime
 import json
 import subprocess
+import urllib.parse
 
 from harness.case import Case, bin_dir, main, wait_until
 from harness.node import Node, cairn, clean_environment
@@ -135,6 +136,23 @@ class Reading(Command):
         for condition, count in (("value.tags[]=paid", 1), ("value.log.level=WARN", 1), ("value*=INFO", 1),
                                  ("value.after.id=3", 0)):
             self.assertEqual((len(self.values("read", "o/1", "--where", condition)), self.said), (count, ""))
+
+    def test_two_conditions_in_one_stay_literal_and_every_reader_is_told(self):
+        self.append("s", {"a": 1, "b": 2}, {"a": "bad key=7"})
+
+        def page(condition):
+            with self.node.client() as client:
+                return client.get("/v1/streams/s/records?where=" + urllib.parse.quote(condition)).json()
+
+        for condition in ("value.a=1 value.b=2", "value.a=1,value.b!=3", "value.a^=1 && key=k", "value.a!=1 value*=2",
+                          "value.a=1 or header.type=paid"):
+            with self.subTest(condition):
+                self.run_cairn("read", "s", "--where", condition)
+                self.assertRegex(self.said, r"\A.*repeat --where.*\n\Z")
+                self.assertIn("repeat where", page(condition)["warning"])
+        self.assertEqual(self.values("read", "s", "--where", "value.a=bad key=7"), [{"a": "bad key=7"}])
+        for condition in ("value.a=bad key=7", "value.a=a monkey=1", "value.a=no value. Sorry"):
+            self.assertNotIn("warning", page(condition))
 
     def test_a_field_that_only_an_earlier_page_has_gets_no_warning(self):
         self.append("o/1", {"rare": 1}, {"rare": 2})
