@@ -93,6 +93,17 @@ std::optional<std::string_view> query_reader::take(std::string_view name) {
   return std::nullopt;
 }
 
+std::vector<std::string> query_reader::take_conditions() {
+  if (known_count_ < known_.size()) known_[known_count_++] = "where";
+  return std::exchange(conditions_, {});
+}
+
+bool query_reader::has_unsupported(std::string_view name) {
+  const bool is_given = take(name).has_value();
+  known_count_ -= std::ranges::remove(std::span(known_).first(known_count_), name).size();
+  return is_given;
+}
+
 std::optional<problem> query_reader::take_number(std::string_view name, std::uint64_t low,
                                                  std::uint64_t high, std::uint64_t& out) {
   const auto text = take(name);

@@ -40,9 +40,11 @@ public:
 
   /// The values of `where`, in their order. Only in these does a plus mean a space, as URL builders
   /// write it: names and times have real ones.
-  [[nodiscard]] std::vector<std::string> take_conditions() {
-    return std::exchange(conditions_, {});
-  }
+  [[nodiscard]] std::vector<std::string> take_conditions();
+
+  /// For a parameter that the caller refuses with a message of its own: true if it is given.
+  /// refuse_unknown() then does not offer it.
+  [[nodiscard]] bool has_unsupported(std::string_view name);
 
   /// 400 if a parameter was not taken, naming it and what may have been meant.
   [[nodiscard]] std::optional<problem> refuse_unknown() const;

@@ -72,6 +72,14 @@ class Mistakes(BrokerCase):
                 self.assertRegex(node.output(), r"(?s)is stopping.*: stopped")
                 self.assertNotIn("certificates", node.output())
 
+    def test_an_unknown_parameter_gets_a_list_of_those_that_work(self):
+        for path, accept, wanted in (("streams/default", "application/json", {"where", "limit", "wait_ms"}),
+                                     ("log", "application/json", {"where", "last", "limit", "wait_ms"}),
+                                     ("streams/default", "text/event-stream", {"where"})):
+            with self.subTest(path=path, accept=accept), self.node.client() as client:
+                detail = client.get(f"/v1/{path}/records?zzzzzz=1", {"Accept": accept}).json()["detail"]
+                self.assertEqual(set(re.findall(r"\w+", detail)) & {"where", "last", "limit", "wait_ms"}, wanted)
+
     def test_a_wrong_path_names_the_right_one(self):
         api, records = Streams(self.node), "/v1/streams/a/records"
         for wrong, right in (("/streams/a/records", records), ("/api" + records, records), (records + "/", records),

@@ -54,9 +54,6 @@ records_query* of_stream(exchange& x) {
 }
 
 std::optional<problem> take_last(exchange& x, query_reader& query) {
-  if (of_stream(x) != nullptr)
-    return bad_argument(
-        "query parameter 'last' is for /v1/log/records; for one stream use from=-N");
   if (query.take("from") || query.take("from_time"))
     return bad_argument(
         "query parameter 'last' excludes 'from' and 'from_time'; to go on after a page, send only "
@@ -67,7 +64,10 @@ std::optional<problem> take_last(exchange& x, query_reader& query) {
 
 /// Parses `from`, `from_time` or `last`, which exclude each other.
 std::optional<problem> take_start(exchange& x, query_reader& query) {
-  if (query.take("last")) return take_last(x, query);
+  if (of_stream(x) != nullptr && query.has_unsupported("last"))
+    return bad_argument(
+        "query parameter 'last' is for /v1/log/records; for one stream use from=-N");
+  if (of_stream(x) == nullptr && query.take("last")) return take_last(x, query);
   read_start& start = x.parameters.read.page()->start;
   if (of_stream(x) != nullptr) query.accept_number_as("from", "offset");
   const auto from = query.take("from");
@@ -190,7 +190,7 @@ std::optional<problem> check_read_range(exchange& x, check_input& in) {
   }
   if (x.parameters.format != read_format::events) return take_amounts(x, in.query);
   for (const std::string_view name : {"limit", "max_bytes", "wait_ms"}) {
-    if (in.query.take(name)) {
+    if (in.query.has_unsupported(name)) {
       return bad_argument(
           fmt::format("query parameter '{}' is not supported with text/event-stream", name));
     }
