@@ -45,6 +45,7 @@ struct append_options : append_settings {
   std::uint64_t from_line = 1;
   std::string output = "text";
   bool atomic = false;
+  bool keeps_partitions = false;
 };
 
 class input_file {
@@ -143,6 +144,7 @@ append_invocation invocation_of(const append_options& options, const global_opti
   if (delimiter != 0) add("--delimiter", delimiter == '\t' ? "tab" : std::string{delimiter});
   add("--header-line", std::to_string(options.csv.header_line), "0");
   add("--encoding", options.csv.is_windows_1252 ? "windows-1252" : "");
+  if (options.keeps_partitions) made.words.emplace_back("--keep-partitions");
   if (options.csv.has_no_header) made.words.emplace_back("--no-header");
   if (options.csv.renames_columns) made.words.emplace_back("--rename-columns");
   add("--columns", fmt::format("{}", fmt::join(options.csv.columns, ",")));
@@ -172,6 +174,8 @@ line_source_options source_options_of(const append_options& options, bool is_fil
   made.name = options.file == "-" ? "standard input" : options.file;
   made.format = options.format;
   made.strings = options.strings;
+  made.partitions = options.topic_prefix ? options.topic.partitions : 0;
+  made.keeps_partitions = options.keeps_partitions;
   made.csv = options.csv;
   made.csv.is_named_tsv = extension_of(options.file) == "tsv";
   made.labels = options.labels;
@@ -309,8 +313,11 @@ void settle_format(const CLI::App& command, append_options& options) {
   }
   if (!for_csv.empty() && options.format != line_format::csv)
     throw CLI::ValidationError(for_csv.front()->get_name(), "needs --format csv");
-  if (options.strings != string_kind::unknown && options.format != line_format::records)
-    throw CLI::ValidationError("--strings", "needs --format records");
+  if (options.strings != string_kind::unknown && options.format != line_format::records &&
+      options.format != line_format::text)
+    throw CLI::ValidationError("--strings", "needs --format records or --format text");
+  if (options.keeps_partitions && options.format != line_format::records)
+    throw CLI::ValidationError("--keep-partitions", "needs --format records");
   if (options.format == line_format::records && (!options.labels.empty() || options.skip_stored))
     throw CLI::ValidationError(
         "--format records",
@@ -324,6 +331,11 @@ int settle_target(const CLI::App& command, append_options& options, const global
   if (options.atomic) return exit_ok;
   if (options.topic_prefix) {
     options.stream = topic_of_prefix(*options.topic_prefix);
+    if (options.format == line_format::text && options.strings == string_kind::unknown) {
+      print_error(
+          "warning: lines are stored as JSON strings, so Kafka consumers get them in quotes. "
+          "For plain text, use --strings text");
+    }
     return find_topic_layout(options, global);
   }
   options.stream = options.named_stream.value_or(options.stream);
@@ -499,10 +511,14 @@ void add_append_command(CLI::App& app, const global_options& global, int& code) 
                                                    {"text", string_kind::text}};
   command
       ->add_option("--strings", options->strings,
-                   "With --format records: store values that are strings as JSON, or as plain "
-                   "text. 'cairn read' prints both alike")
+                   "With --format text or records: store strings as JSON, or as plain text. "
+                   "'cairn read' prints both alike, but Kafka consumers get JSON in quotes")
       ->transform(choice_of(strings))
       ->option_text("json|text [json]");
+  command
+      ->add_flag("--keep-partitions", options->keeps_partitions,
+                 "With --format records: put each record into the partition that it came from")
+      ->needs("--topic");
   add_csv_options(*command, *options);
   command->add_option("--batch-records", options->batch_records, "Maximum lines per request")
       ->transform(whole_number(1, 100'000))

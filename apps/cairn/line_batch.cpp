@@ -27,7 +27,8 @@ line_batch line_batch::take_front(std::size_t front_count) {
     return lines;
   };
   const auto end = records.begin() + static_cast<std::ptrdiff_t>(front_count);
-  line_batch front{{records.begin(), end}, take_lines(body), take_lines(labels), has_objects};
+  line_batch front{
+      {records.begin(), end}, take_lines(body), take_lines(labels), has_objects, has_text};
   records.erase(records.begin(), end);
   return front;
 }
@@ -48,7 +49,7 @@ void line_batch::for_each_object(
       net::append_base64(out += R"("value_base64":")", as_byte_span(line));
       out += "\"}";
     } else if (!has_objects) {
-      out.append(R"("value":)").append(line) += '}';
+      out.append(has_text ? R"("value_text":)" : R"("value":)").append(line) += '}';
     }
     take(record, has_objects ? line : out);
   }

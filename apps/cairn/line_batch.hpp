@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -12,9 +13,10 @@ namespace cairn::cli {
 /// Where a record is in the input. Lines count from 1.
 struct line_record {
   std::uint64_t first_line = 1;
-  std::uint64_t next_line = 1;    ///< after its last line
-  std::uint64_t input_bytes = 0;  ///< with the blank lines before it
-  bool is_bytes = false;          ///< not JSON, but a line of text that is not UTF-8
+  std::uint64_t next_line = 1;               ///< after its last line
+  std::uint64_t input_bytes = 0;             ///< with the blank lines before it
+  bool is_bytes = false;                     ///< not JSON, but a line of text that is not UTF-8
+  std::optional<std::uint16_t> partition{};  ///< nothing: its key chooses one
 };
 
 struct line_batch {
@@ -24,6 +26,7 @@ struct line_batch {
   /// Empty, or a line for each record: record_labels::members_for().
   std::string labels{};
   bool has_objects = false;  ///< the lines of `body` are whole records: printed_record::object
+  bool has_text = false;     ///< the JSON strings in `body` are stored as plain text
 
   [[nodiscard]] std::uint64_t count() const { return records.size(); }
   [[nodiscard]] std::uint64_t input_bytes() const;
@@ -35,7 +38,9 @@ struct line_batch {
   [[nodiscard]] line_batch take_front(std::size_t front_count);
 
   [[nodiscard]] bool has_bytes() const;
-  [[nodiscard]] bool is_ndjson() const { return !has_objects && labels.empty() && !has_bytes(); }
+  [[nodiscard]] bool is_ndjson() const {
+    return !has_objects && !has_text && labels.empty() && !has_bytes();
+  }
   /// Passes on each record of records_body(). A key is its first member.
   void for_each_object(const std::function<void(const line_record&, std::string_view)>& take) const;
   /// The records as application/vnd.cairn.records+json, which can carry bytes and labels.

@@ -3,6 +3,7 @@
 #include "apps/cairn/context.hpp"
 #include "apps/cairn/printed_record.hpp"
 #include "apps/cairn/raw_json.hpp"
+#include "apps/cairn/topic_batch.hpp"
 #include "apps/cairn/visible_text.hpp"
 #include "net/text/file_kind.hpp"
 #include "net/text/json_out.hpp"
@@ -83,6 +84,7 @@ line_source::line_source(int descriptor, line_source_options options)
 result<std::optional<line_batch>> line_source::next() {
   if (interrupted().load()) return error{errc::unavailable, "interrupted"};
   line_batch batch;
+  batch.has_text = options_.format == line_format::text && options_.strings == string_kind::text;
   batch.has_objects = options_.format == line_format::records;
   // Batches are alike, and growing one costs as much as filling it.
   batch.records.reserve(previous_count_);
@@ -388,7 +390,38 @@ void line_source::take_printed(std::string_view line) {
     source_topic_->clear();
   }
   object_ = std::move(record->object);
+  place_printed(stream);
+}
+
+// Makes object_ the pending record. `stream` is where it was read, or empty.
+void line_source::place_printed(std::string_view stream) {
+  const std::string_view suffix = stream.substr(first_partition_of(stream).size());
+  const auto partition = static_cast<std::uint16_t>(
+      suffix.empty() ? 0 : net::parse_exact_u64(suffix.substr(1)).value_or(0));
+  if (options_.keeps_partitions) {
+    if (stream.empty())
+      return refuse(
+          "--keep-partitions needs the member 'stream', which 'cairn read --topic' prints",
+          std::nullopt);
+    if (partition >= options_.partitions)
+      return refuse(fmt::format("the record is from partition {}, but the topic has only {}",
+                                partition, count_of(options_.partitions, "partition")),
+                    std::nullopt);
+    pending_ = {object_, false, partition};
+    return;
+  }
   pending_ = {object_, false};
+  if (options_.partitions == 0 || stream.empty() || has_moved_partition_) return;
+  has_moved_partition_ =
+      options_.partitions == 1
+          ? partition != 0
+          : partition_of_object(object_, options_.partitions) != std::uint32_t{partition};
+  if (has_moved_partition_ && options_.warn) {
+    options_.warn(
+        fmt::format("{}, line {} is from partition {}, but records are spread again by their keys. "
+                    "To keep their partitions and their order, use --keep-partitions",
+                    options_.name, next_line_, partition));
+  }
 }
 
 void line_source::join_json(std::string_view line) {
@@ -446,7 +479,8 @@ void line_source::add_pending(line_batch& batch) {
   }
   batch.body += '\n';
   if (!labels_.empty()) batch.labels += labels_;
-  batch.records.push_back({next_line_, line_, std::exchange(input_bytes_, 0), pending_->is_bytes});
+  batch.records.push_back(
+      {next_line_, line_, std::exchange(input_bytes_, 0), pending_->is_bytes, pending_->partition});
   next_line_ = line_;
   is_one_array_ =
       !any_record_ && options_.format == line_format::json && pending_->text.starts_with('[');

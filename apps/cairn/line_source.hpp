@@ -43,7 +43,9 @@ struct line_source_options {
   bool full_batches = false;
   csv_options csv{};
   record_labels labels{};                      ///< none with line_format::records
-  string_kind strings = string_kind::unknown;  ///< for line_format::records
+  string_kind strings = string_kind::unknown;  ///< for line_format::records and text
+  std::uint32_t partitions = 0;   ///< of the topic that gets the records; 0: it is a stream
+  bool keeps_partitions = false;  ///< printed records stay in the partition that they name
   /// Called once for each kind of thing that is skipped, guessed or stored as bytes.
   std::function<void(const std::string&)> warn{};
 };
@@ -91,6 +93,7 @@ private:
   struct pending_record {
     std::string_view text;  // in buffer_, joiner_ or object_, which do not change while it waits
     bool is_bytes = false;
+    std::optional<std::uint16_t> partition{};
   };
 
   [[nodiscard]] result<input_state> fill(bool wait);
@@ -111,6 +114,7 @@ private:
   void take_text(std::string_view line);
   void take_json(std::string_view line);
   void take_printed(std::string_view line);
+  void place_printed(std::string_view stream);
   void join_json(std::string_view line);
   void label_pending(std::string_view text);
   void add_pending(line_batch& batch);
@@ -140,6 +144,7 @@ private:
   bool is_printed_ = false;
   bool has_skipped_event_ = false;
   bool has_doubted_string_ = false;
+  bool has_moved_partition_ = false;
   bool has_header_ = false;
   // Invariant: next_line_ <= line_. The lines between them are those of the current record.
   std::uint64_t next_line_ = 1;

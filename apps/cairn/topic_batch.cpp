@@ -55,15 +55,22 @@ std::uint32_t partition_of_key(std::string_view key, std::uint32_t partitions) {
   return (murmur2(key) & 0x7fffffffU) % partitions;
 }
 
+std::optional<std::uint32_t> partition_of_object(std::string_view object,
+                                                 std::uint32_t partitions) {
+  const auto key = key_of_object(object);
+  return key ? std::optional(partition_of_key(*key, partitions)) : std::nullopt;
+}
+
 std::string topic_body(const line_batch& batch, std::string_view stream, const topic_layout& topic,
                        std::string_view identity) {
   const std::uint64_t first = partition_of_key(identity, topic.partitions);
   std::map<std::uint32_t, std::string> parts{{0, ""}};
   batch.for_each_object([&](const line_record& record, std::string_view object) {
-    const auto key = key_of_object(object);
+    std::optional<std::uint32_t> chosen = record.partition;
+    if (!chosen) chosen = partition_of_object(object, topic.partitions);
     const std::uint64_t run = first + (record.first_line - 1) / k_keyless_run_lines;
-    std::string& records = parts[key ? partition_of_key(*key, topic.partitions)
-                                     : static_cast<std::uint32_t>(run % topic.partitions)];
+    std::string& records =
+        parts[chosen.value_or(static_cast<std::uint32_t>(run % topic.partitions))];
     records.append(records.empty() ? "" : ",").append(object);
   });
   std::string body = R"({"appends":[)";

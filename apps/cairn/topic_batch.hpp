@@ -5,6 +5,7 @@
 #include "apps/cairn/line_batch.hpp"
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -17,6 +18,10 @@ struct topic_layout {
 
 /// The partition that Java's producer chooses for this key. @pre `partitions` > 0
 [[nodiscard]] std::uint32_t partition_of_key(std::string_view key, std::uint32_t partitions);
+
+/// The same for an object of line_batch::for_each_object(). Nothing: it has no key.
+[[nodiscard]] std::optional<std::uint32_t> partition_of_object(std::string_view object,
+                                                               std::uint32_t partitions);
 
 /// The body of POST /v1/append. Its first part is always `stream`, partition 0, to which the
 /// append's identity belongs. Records without a key go to one partition after another, in runs.

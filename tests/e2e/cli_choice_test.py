@@ -256,6 +256,34 @@ class Appending(Command):
                 answer = client.request("GET", f"/v1/streams/{kind}/records/0", {"Accept": "application/octet-stream"})
             self.assertEqual(answer.body, stored)
 
+    def test_lines_for_a_topic_get_a_warning_unless_their_kind_is_named(self):
+        for number, (words, partitions, stored) in enumerate((
+                ("", 1, b'"a b"'), ("--strings json", 1, b'"a b"'), ("--strings text", 1, b"a b"),
+                ("--strings text", 3, b"a b"))):
+            self.run_cairn("streams", "create", number, "--partitions", partitions)
+            self.run_cairn("append", "--topic", number, "--format", "text", *words.split(), data=b"a b\n")
+            self.assertEqual("--strings text" in self.said, not words)
+            [record] = self.records("read", "--topic", number)
+            with self.node.client() as client:
+                answer = client.get(f"/v1/streams/{record['stream']}/records/0", {"Accept": "application/octet-stream"})
+            self.assertEqual(answer.body, stored)
+
+    def test_a_copy_of_a_topic_keeps_its_partitions_or_warns(self):
+        dump = (b'{"stream":"users~3","key":"user-4","value":1}\n{"stream":"users~3","key":"user-5","value":2}\n'
+                b'{"stream":"users","value":3}\n{"stream":"users~5","value":4}\n')
+
+        def load(topic, partitions, *words, data=dump, code=0):
+            self.run_cairn("streams", "create", topic, "--partitions", partitions)
+            self.run_cairn("-q", "append", "--topic", topic, "--format", "records", *words, data=data, code=code)
+            return self.said
+
+        self.assertEqual(load("spread", 6).count("--keep-partitions"), 1)
+        self.assertEqual(load("same", 6, data=self.run_cairn("read", "--topic", "spread", "--where", "key^=u")), "")
+        self.assertEqual(load("copy", 6, "--keep-partitions"), "")
+        self.assertEqual([self.values("read", stream) for stream in ("copy~3", "copy", "copy~5")], [[1, 2], [3], [4]])
+        self.assertIn("only 3 partitions", load("small", 3, "--keep-partitions", code=1))
+        self.assertIn("'stream'", load("bare", 6, "--keep-partitions", data=b'{"value":1}\n', code=1))
+
     def test_records_of_several_streams_and_deletions_are_mentioned(self):
         for number in range(3):
             self.append(f"o/{number}", number)
