@@ -80,6 +80,15 @@ class Mistakes(BrokerCase):
                 detail = client.get(f"/v1/{path}/records?zzzzzz=1", {"Accept": accept}).json()["detail"]
                 self.assertEqual(set(re.findall(r"\w+", detail)) & {"where", "last", "limit", "wait_ms"}, wanted)
 
+    def test_a_refused_kafka_property_gets_the_allowed_values(self):
+        for line, advice in (("ssl.endpoint.identification.algorithm=", "none"), ("security.protocol=TLS", "SASL_SSL"),
+                             ('security.protocol="SSL"', "quotes")):
+            (self.dir / "properties").write_text(line)
+            done = cairn("-s", self.node.url, "kafka", "import", "--from", self.node.ports["kafka"],
+                         "--config", self.dir / "properties")
+            self.assertEqual(done.returncode, 2)
+            self.assertIn(advice, done.stderr.decode())
+
     def test_a_wrong_path_names_the_right_one(self):
         api, records = Streams(self.node), "/v1/streams/a/records"
         for wrong, right in (("/streams/a/records", records), ("/api" + records, records), (records + "/", records),

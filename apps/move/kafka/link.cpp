@@ -51,6 +51,18 @@ bool may_pass(rd_kafka_resp_err_t code) {
   return std::ranges::count(k_passing, code) != 0;
 }
 
+/// librdkafka does not say which values it accepts. These are often copied from a Java client.
+std::string_view advice_for_property(std::string_view name, std::string_view value) {
+  if (name == "ssl.endpoint.identification.algorithm")
+    return ": expected https, or none to skip the check of the host name, as an empty value does "
+           "in Java";
+  if (value.starts_with('"') || value.starts_with('\'')) return ": remove the quotes";
+  if (name == "security.protocol") return ": expected PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL";
+  if (name == "compression.type" || name == "compression.codec")
+    return ": expected none, gzip, snappy, lz4 or zstd";
+  return value.empty() ? ": it is empty" : "; its CONFIGURATION.md lists the values";
+}
+
 }  // namespace
 
 owned_list list_of(const std::vector<partition_id>& partitions, std::int64_t offset) {
@@ -94,11 +106,12 @@ result<rd_kafka_t*> kafka_link::open(rd_kafka_type_t type, const properties& own
       const auto set =
           rd_kafka_conf_set(conf.get(), name.c_str(), value.c_str(), why.data(), why.size());
       if (set == RD_KAFKA_CONF_OK) continue;
-      return error{errc::invalid_argument,
-                   fmt::format("--config: librdkafka {} {} {}", rd_kafka_version_str(),
-                               set == RD_KAFKA_CONF_UNKNOWN ? "has no property"
-                                                            : "does not accept the value of",
-                               name)};
+      return error{
+          errc::invalid_argument,
+          fmt::format(
+              "--config: librdkafka {} {} {}{}", rd_kafka_version_str(),
+              set == RD_KAFKA_CONF_UNKNOWN ? "has no property" : "does not accept the value of",
+              name, set == RD_KAFKA_CONF_UNKNOWN ? ""sv : advice_for_property(name, value))};
     }
   }
   rd_kafka_conf_set_opaque(conf.get(), this);
