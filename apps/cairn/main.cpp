@@ -287,6 +287,8 @@ int main(int argc, char** argv) {
   }
   for (const std::string& warning : cairn::apps::unknown_variables({}, true))
     print_error("warning: " + warning);
+  for (const std::string& warning : cairn::apps::variables_with_shell_syntax(true))
+    print_error("warning: " + warning);
   install_interrupt_handler();
   try {
     if (argc > 1 && std::string_view(argv[1]) == "help") {

@@ -4,6 +4,7 @@
 #include "apps/config/node_options.hpp"
 #include "apps/config/variables.hpp"
 #include "apps/config/version.hpp"
+#include "net/text/saved_text.hpp"
 #include "net/text/scan.hpp"
 #include "net/text/spelling.hpp"
 #include "storage/base/invalid.hpp"
@@ -12,12 +13,12 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <cerrno>
 #include <cstdlib>
 #include <filesystem>
 #include <fmt/format.h>
 #include <fstream>
 #include <map>
-#include <sstream>
 #include <toml++/toml.h>
 
 namespace cairn::apps {
@@ -46,13 +47,67 @@ error bad(const std::string& where, const std::string& what) {
   return invalid("{}: {}", where, what);
 }
 
-/// Applies one setting; errors name `where` it came from.
-status apply(const node_option& option, node_config& config, const std::string& text,
-             const std::string& where) {
-  auto done = option.set(config, text);
-  if (!done) return bad(where, done.error().detail);
+/// The text of a setting, and the flag, variable or key that it came from.
+struct given_text {
+  std::string text;
+  std::string where;
+};
+/// By the option's name. A later source replaces an earlier one.
+using given_texts = std::map<std::string, given_text>;
+
+/// Adds the likely cause, which may be invisible in the value.
+error bad_value(const given_text& given, const std::string& what) {
+  const std::string_view syntax = shell_syntax_in(given.text);
+  if (syntax.empty()) return bad(given.where, what);
+  return invalid("{}: {}; the value {}", given.where, clean_text(what), syntax);
+}
+
+status apply(const node_option& option, node_config& config, const given_text& given,
+             given_texts& texts) {
+  auto done = option.set(config, given.text);
+  if (!done) return bad_value(given, done.error().detail);
   config.given.emplace(option.name);
+  texts[option.name] = given;
   return {};
+}
+
+/// Any text is a valid path, so `"/backups"` with its quotes would become a directory below the
+/// working directory. If that has happened already, the node must still start.
+status check_literal_texts(const given_texts& texts, node_config& config) {
+  for (const node_option& option : node_options()) {
+    const auto found = texts.find(option.name);
+    const bool is_path =
+        option.value == "DIR" || option.value == "TARGET" || option.value.starts_with("FILE");
+    if (found == texts.end() || !(is_path || option.value == "TEXT")) continue;
+    const auto& [text, where] = found->second;
+    const std::string_view syntax = shell_syntax_in(text);
+    if (syntax.empty() || (!is_path && where != option.variable())) continue;
+    const std::string what = fmt::format("{}: the value <{}> {}", where, clean_text(text), syntax);
+    if (!is_path) {
+      config.warnings.push_back(what + ", and is taken literally");
+      continue;
+    }
+    std::error_code ignored;
+    const bool is_bucket = text.starts_with("s3://");  // it may have objects under that name
+    if (!is_bucket && !std::filesystem::exists(text, ignored))
+      return invalid("{}, and would be taken literally. Write the plain value", what);
+    config.warnings.push_back(fmt::format(
+        "{}, so the node uses {}. Stop the node, move what is there to the right place, and "
+        "correct the value.",
+        what, clean_text(is_bucket ? text : std::filesystem::absolute(text, ignored).string())));
+  }
+  return {};
+}
+
+/// The container image sets these variables, so its users may not know that they override the file.
+void warn_if_file_is_overridden(const node_option& option, const std::string& value,
+                                const given_texts& texts, node_config& config) {
+  const auto in_file = texts.find(option.name);
+  if (in_file == texts.end() || in_file->second.text == value) return;
+  if (option.name != "data-dir" && option.value != "ADDR:PORT") return;
+  config.warnings.push_back(fmt::format("{} is ignored, because the variable {} is set to {}",
+                                        in_file->second.where, option.variable(),
+                                        clean_text(value)));
 }
 
 result<std::string> text_of(const toml::node& node, const node_option& option,
@@ -100,9 +155,11 @@ std::string explain_toml_error(const toml::parse_error& e, std::string_view text
   return fmt::format("the value is not valid TOML; put it in quotes: {} = \"{}\"", key, value);
 }
 
-status apply_file(const std::string& path, const config_sources& sources, node_config& config) {
+status apply_file(const given_text& file, const config_sources& sources, node_config& config,
+                  given_texts& texts) {
+  const std::string& path = file.text;
   auto text = sources.file(path);
-  if (!text) return bad("--config " + path, text.error().detail);
+  if (!text) return bad_value({path, file.where + ' ' + path}, text.error().detail);
   toml::table table;
   try {
     table = toml::parse(*text, path);
@@ -119,7 +176,7 @@ status apply_file(const std::string& path, const config_sources& sources, node_c
       return bad(where, "unknown setting" + advice_for_option(key.str(), &node_option::key));
     auto value = text_of(node, *option, where);
     if (!value) return value.error();
-    if (auto done = apply(*option, config, *value, where); !done) return done;
+    if (auto done = apply(*option, config, {*value, where}, texts); !done) return done;
   }
   return {};
 }
@@ -259,6 +316,17 @@ status check_kafka(const node_config& config) {
   return {};
 }
 
+bool is_in_data_dir(const std::string& target, const node_config& config) {
+  const auto resolved = [](const std::string& path) {
+    std::error_code ignored;
+    return (std::filesystem::weakly_canonical(std::filesystem::absolute(path, ignored), ignored) /
+            "")
+        .string();
+  };
+  return !target.empty() && !target.starts_with("s3://") &&
+         resolved(target).starts_with(resolved(config.data_dir));
+}
+
 status check_history(const node_config& config) {
   if (!config.history.target) return {};
   if (config.retention.bytes != 0) {
@@ -271,14 +339,7 @@ status check_history(const node_config& config) {
   };
   if (bare(config.history.target->name()) == bare(config.backup.target))
     return bad("--history-target and --backup-target", "give each its own path");
-  const auto resolved = [](const std::string& path) {
-    std::error_code ignored;
-    return (std::filesystem::weakly_canonical(std::filesystem::absolute(path, ignored), ignored) /
-            "")
-        .string();
-  };
-  if (!config.history.target->name().starts_with("s3://") &&
-      resolved(config.history.target->name()).starts_with(resolved(config.data_dir)))
+  if (is_in_data_dir(config.history.target->name(), config))
     return bad("--history-target", "it must be outside --data-dir, because it outlives each node");
   return {};
 }
@@ -328,11 +389,14 @@ config_sources config_sources::of_process() {
     return std::string(value);
   };
   sources.file = [](const std::string& path) -> result<std::string> {
-    std::ifstream file(path, std::ios::binary);
-    if (!file) return error{errc::not_found, "cannot read file"};
-    std::ostringstream text;
-    text << file.rdbuf();
-    return text.str();
+    std::ifstream file(path, std::ios::binary);  // may be a pipe
+    std::string text;
+    for (char c = 0; file.get(c);)
+      text += c;
+    if (file.eof()) return net::decode_saved_text(text);
+    if (errno == EISDIR)
+      return invalid("it is a directory, not a file (Docker mounts a missing file as a directory)");
+    return invalid("cannot read file: {}", std::generic_category().message(errno));
   };
   return sources;
 }
@@ -341,6 +405,8 @@ void warn_of_unknown_variables() {
   auto known = option_names(&node_option::variable);
   known.emplace_back("CAIRN_CONFIG");
   for (const std::string& warning : unknown_variables(std::move(known), false))
+    log_warning(log_component::node).say("{}", warning);
+  for (const std::string& warning : variables_with_shell_syntax(false))
     log_warning(log_component::node).say("{}", warning);
 }
 
@@ -372,16 +438,20 @@ result<command_line> read_command_line(const std::vector<std::string>& arguments
   const auto variable = [&](const std::string& name) {
     return given.dev.on ? std::nullopt : sources.variable(name);
   };
-  auto path = given.config_path;
-  if (path.empty()) path = variable("CAIRN_CONFIG").value_or("");
-  if (!path.empty()) {
-    if (auto done = apply_file(path, sources, line.config); !done) return done.error();
+  given_texts texts;
+  given_text file{given.config_path, "--config"};
+  if (file.text.empty()) file = {variable("CAIRN_CONFIG").value_or(""), "CAIRN_CONFIG"};
+  if (!file.text.empty()) {
+    if (auto done = apply_file(file, sources, line.config, texts); !done) return done.error();
+  } else if (app.count("--config") > 0) {
+    line.config.warnings.emplace_back("--config is empty, so no file with settings was read");
   }
   const auto& options = node_options();
   for (const auto& option : options) {
     const auto value = variable(option.variable());
     if (!value) continue;
-    auto done = apply(option, line.config, *value, option.variable());
+    warn_if_file_is_overridden(option, *value, texts, line.config);
+    auto done = apply(option, line.config, {*value, option.variable()}, texts);
     if (!done) return done.error();
   }
   for (std::size_t i = 0; i < options.size(); ++i) {
@@ -389,11 +459,15 @@ result<command_line> read_command_line(const std::vector<std::string>& arguments
     if (options[i].is_list()) {
       std::replace(given.values[i].begin(), given.values[i].end(), '\n', ',');
     }
-    auto done = apply(options[i], line.config, given.values[i], options[i].flag());
+    auto done = apply(options[i], line.config, {given.values[i], options[i].flag()}, texts);
     if (!done) return done.error();
   }
   if (auto done = given.dev.on ? apply_dev_defaults(line.config) : status(); !done)
     return done.error();
+  if (auto done = check_literal_texts(texts, line.config); !done) return done.error();
+  if (is_in_data_dir(line.config.backup.target, line.config))
+    line.config.warnings.emplace_back(
+        "--backup-target is inside --data-dir, so the backups would be lost with the data");
   apply_certs_dir(line.config);
   if (auto done = check_together(line.config); !done) return done.error();
   return line;

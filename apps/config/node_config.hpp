@@ -103,9 +103,10 @@ struct node_config {
   backup_config backup;
   net::webhook::config webhooks;
 
-  std::string log_level = "info";   ///< see parse_log_levels()
-  std::string log_format = "text";  ///< text or json
-  std::set<std::string> given;      ///< the options that a flag, a variable or the file has set
+  std::string log_level = "info";     ///< see parse_log_levels()
+  std::string log_format = "text";    ///< text or json
+  std::set<std::string> given;        ///< the options that a flag, a variable or the file has set
+  std::vector<std::string> warnings;  ///< about settings that were probably meant otherwise
 
   [[nodiscard]] bool has_tls() const { return !tls.cert_file.empty(); }
   [[nodiscard]] const char* scheme() const { return has_tls() ? "https" : "http"; }
@@ -134,7 +135,8 @@ struct config_sources {
   [[nodiscard]] static config_sources of_process();
 };
 
-/// Logs a warning for each CAIRN_ variable of this process that nothing reads.
+/// Logs a warning for each CAIRN_ variable of this process that nothing reads, and for quoted
+/// variables of AWS and OpenTelemetry.
 void warn_of_unknown_variables();
 
 /// Reads the settings. invalid_argument names the flag, variable or key and says what is wrong with

@@ -4,6 +4,8 @@
 #include "net/text/spelling.hpp"
 #include "storage/base/text.hpp"
 
+#include <algorithm>
+#include <array>
 #include <fmt/format.h>
 #include <unistd.h>
 
@@ -11,6 +13,13 @@ namespace cairn::apps {
 namespace {
 
 constexpr std::string_view k_variable_prefix = "CAIRN_";
+constexpr auto k_client_variables =
+    std::to_array<std::string_view>({"SERVER", "STREAM", "CA", "CERT", "KEY", "TOKEN", "TOKEN_FILE",
+                                     "CERTS_DIR", "AUTH_POLICY", "NODE"});
+
+bool starts_with_quote(std::string_view value) {
+  return value.starts_with('"') || value.starts_with('\'');
+}
 
 /// By `cairn work` for its jobs, or by Kubernetes for a Service whose name starts with "cairn".
 bool is_set_by_a_program(std::string_view name, std::string_view value) {
@@ -26,8 +35,7 @@ bool is_set_by_a_program(std::string_view name, std::string_view value) {
 std::vector<std::string> unknown_variables(std::vector<std::string> own, bool only_near) {
   for (std::string& name : own)
     name.erase(0, k_variable_prefix.size());
-  own.insert(own.end(), {"SERVER", "STREAM", "CA", "CERT", "KEY", "TOKEN", "TOKEN_FILE",
-                         "CERTS_DIR", "AUTH_POLICY", "NODE"});
+  own.insert(own.end(), k_client_variables.begin(), k_client_variables.end());
   std::vector<std::string> warnings;
   for (char* const* entry = environ; *entry != nullptr; ++entry) {
     std::string_view value = *entry;
@@ -40,6 +48,37 @@ std::vector<std::string> unknown_variables(std::vector<std::string> own, bool on
         fmt::format("ignoring the unknown variable {}: {}", clean_text(name, 80),
                     meant.empty() ? "see --help"
                                   : fmt::format("did you mean {}{}?", k_variable_prefix, meant)));
+  }
+  return warnings;
+}
+
+std::string_view shell_syntax_in(std::string_view value) {
+  if (starts_with_quote(value)) return "has quotes";
+  if (value.ends_with('\r')) return "ends with a carriage return (a Windows line end)";
+  if (value.ends_with('\n')) return "ends with a line feed";
+  if (trimmed(value) != value) return "starts or ends with a space";
+  if (value.find(" # ") != std::string_view::npos) return "ends with a comment";
+  if (value.starts_with("~/")) return "has an unexpanded ~";
+  if (value.starts_with('$') || value.find("${") != std::string_view::npos)
+    return "has an unexpanded variable";
+  return {};
+}
+
+std::vector<std::string> variables_with_shell_syntax(bool of_client) {
+  std::vector<std::string> warnings;
+  for (char* const* entry = environ; *entry != nullptr; ++entry) {
+    std::string_view value = *entry;
+    const std::string_view name = net::take_until(value, "=");
+    // A token is read without its quotes and white space, and the others' variables without the
+    // latter.
+    const bool is_checked =
+        name.starts_with(k_variable_prefix)
+            ? of_client && name != "CAIRN_TOKEN" &&
+                  std::ranges::count(k_client_variables, name.substr(k_variable_prefix.size())) > 0
+            : (name.starts_with("AWS_") || name.starts_with("OTEL_")) && starts_with_quote(value);
+    if (const std::string_view syntax = shell_syntax_in(value); is_checked && !syntax.empty())
+      warnings.push_back(
+          fmt::format("the value of {} {}, and is taken literally", clean_text(name, 80), syntax));
   }
   return warnings;
 }

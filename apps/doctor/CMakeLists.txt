@@ -2,7 +2,8 @@
 cairn_library(doctor KIND cold
   SRCS doctor_cluster.cpp doctor_directory.cpp doctor_kafka.cpp doctor_settings.cpp
     doctor_identity.cpp doctor_retirement.cpp doctor_tokens.cpp
-  DEPS cairn::backup cairn::cli cairn::first_release_data cairn::net_explain cairn::json fmt::fmt)
+  DEPS cairn::backup cairn::cli cairn::config_values
+    cairn::first_release_data cairn::net_explain cairn::json fmt::fmt)
 
 target_sources(cairn PRIVATE doctor_command.cpp)
 target_link_libraries(cairn PRIVATE cairn::doctor)

@@ -1,9 +1,11 @@
 // Checks that the members' flags fit together.
 #include "apps/cairn/json_fields.hpp"
+#include "apps/config/variables.hpp"
 #include "apps/doctor/doctor.hpp"
 #include "net/explain/advice.hpp"
 #include "net/text/scan.hpp"
 #include "storage/base/cluster_settings.hpp"
+#include "storage/base/text.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
@@ -22,6 +24,16 @@ const char* advice_for_flag(std::string_view flag) {
            "reload it. Keys from a provider can differ for a minute after it has changed them.";
   }
   return "Each node acts on its own value. Correct the wrong ones, and restart those nodes.";
+}
+
+void check_literal_path(const std::string& node, std::string_view setting, const std::string& path,
+                        std::vector<finding>& into) {
+  const std::string_view syntax = apps::shell_syntax_in(path);
+  if (syntax.empty()) return;
+  into.push_back({"flags", weight::note,
+                  fmt::format("On {}, {} {}, and is taken literally: {}.", node, setting, syntax,
+                              clean_text(path)),
+                  "Stop the node, move what is there to the right place, and correct the value."});
 }
 
 }  // namespace
@@ -88,6 +100,11 @@ void compare_flags(const std::map<std::string, boost::json::object>& facts, bool
   std::map<std::string, std::map<std::string, std::vector<std::string>>> nodes;  // by flag, value
   for (const auto& [node, told] : facts) {
     const auto& flags = net::object_of(told, "flags");
+    check_literal_path(node, "--data-dir (CAIRN_DATA_DIR)", net::text_of(told, "data_dir"), into);
+    check_literal_path(node, "--backup-target (CAIRN_BACKUP_TARGET)",
+                       net::text_of(flags, "backup-target"), into);
+    check_literal_path(node, "--history-target (CAIRN_HISTORY_TARGET)",
+                       net::text_of(flags, "history-target"), into);
     for (const auto& flag : flags)
       nodes["--" + std::string(flag.key())][net::text_of(flags, flag.key())].push_back(node);
   }

@@ -17,6 +17,8 @@ result<std::string> read_small_file(const std::string& path) {
   std::string cause;
   if (file < 0 || ::fstat(file, &facts) != 0) {
     cause = std::strerror(errno);
+  } else if (S_ISDIR(facts.st_mode)) {
+    cause = "it is a directory, not a regular file (Docker mounts a missing file as a directory)";
   } else if (!S_ISREG(facts.st_mode) || facts.st_size > k_bytes_max) {
     cause = "expected a regular file of at most 4 MiB";
   } else {
