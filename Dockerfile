@@ -40,6 +40,6 @@ ENV LANG=C.UTF-8
 # Kafka is off until you set CAIRN_KAFKA=0.0.0.0:9092, and CAIRN_KAFKA_ADVERTISE to the address that clients use.
 EXPOSE 8080 9080 7080 9092
 HEALTHCHECK --interval=2s --timeout=3s --start-period=30s --retries=5 \
-  CMD ["cairn", "--quiet", "--timeout", "2", "ready"]
+  CMD ["cairn", "--quiet", "--timeout", "2", "ready", "--local"]
 STOPSIGNAL SIGTERM
 ENTRYPOINT ["cairnd"]

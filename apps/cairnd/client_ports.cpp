@@ -1,11 +1,30 @@
 #include "apps/cairnd/client_ports.hpp"
 
+#include "net/text/json_out.hpp"
 #include "storage/base/log_line.hpp"
 
+#include <filesystem>
 #include <unistd.h>
 #include <utility>
 
 namespace cairn::apps {
+namespace {
+
+/// For `cairn ready --local`, which does not see the node's flags.
+std::string tls_files_json(const node_config& config) {
+  if (!config.has_tls()) return {};
+  std::string json;
+  const auto add = [&json](const char* start, const std::string& path) {
+    std::error_code ignored;
+    net::append_json_string(json += start, std::filesystem::absolute(path, ignored).string());
+  };
+  add(R"({"ca":)", config.tls.ca_file);
+  add(R"(,"cert":)", config.tls.cert_file);
+  if (config.tls.clients == net::client_certs::required) add(R"(,"key":)", config.tls.key_file);
+  return json + '}';
+}
+
+}  // namespace
 
 status client_ports::bind_grpc(node_config& config, const client_protocols& protocols) {
   const auto socket = net::listening_socket::open(config.grpc.host, config.grpc.port);
@@ -58,7 +77,8 @@ bool write_ports(const data_directory& data, const node_config& config, std::uin
                                       .grpc = to_text(config.grpc),
                                       .peer = to_text({config.peer.host, peer_port}),
                                       .process_id = static_cast<std::uint64_t>(getpid()),
-                                      .kafka = kafka.empty() ? "" : to_text(kafka.front())});
+                                      .kafka = kafka.empty() ? "" : to_text(kafka.front()),
+                                      .tls = tls_files_json(config)});
   if (!told) {
     log_warning(log_component::node)
         .sparsely()

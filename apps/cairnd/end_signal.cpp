@@ -83,6 +83,10 @@ std::optional<std::string> end_signal::wait() {
     [[maybe_unused]] const auto got = read(signals_, &info, sizeof info);
   }
   // From now on both signals end the process at once.
+  if (getpid() == 1) {  // the first process of a container gets only signals that it handles
+    for (const int number : {SIGTERM, SIGINT})
+      static_cast<void>(std::signal(number, [](int got) { _exit(128 + got); }));
+  }
   const auto set = end_signals();
   if (!patient_) pthread_sigmask(SIG_UNBLOCK, &set, nullptr);
   const std::lock_guard lock(mutex_);

@@ -60,6 +60,7 @@ struct listening_ports {
   std::string peer;
   std::uint64_t process_id = 0;
   std::string kafka{};  ///< the first listener
+  std::string tls{};    ///< a JSON object with the files for a health check; empty without TLS
 };
 
 class data_directory {

@@ -152,6 +152,32 @@ def follow_readme():
     say("the README's first lines print what it shows")
 
 
+def check_one_container():
+    """The manual's `docker run`, with other names and another address. Then the same volume with TLS."""
+    name, volume, image = container("one"), f"{PROJECT}-data", os.environ.get("CAIRN_IMAGE") or "cairn:local"
+    [script] = blocks("start/install", "One container")
+    for shown, ours in (("cairn-node", name), ("cairn-data", volume), ("cairn:local", image),
+                        ("127.0.0.1:8080", f"{PORTS_AT}:8080")):
+        script = script.replace(shown, ours)
+
+    def wait_healthy():
+        wait_until(lambda: state("one")["Health"]["Status"] == "healthy", READY_S, lambda: state("one"))
+
+    try:
+        run("bash", "-ec", script)
+        wait_healthy()
+        assert '"ada"' in inside("one", "cairn", "read").stdout
+        inside("one", "sh", "-ec", "cairn certs init; cairn certs node n1 log.example")
+        run("docker", "rm", "-f", name)
+        run("docker", "run", "-d", "--name", name, "-v", f"{volume}:/var/lib/cairn", image,
+            "--certs-dir", "certs", "--tls-client-certs", "required", "--advertise-host", "127.0.0.1")
+        wait_healthy()
+    finally:
+        run("docker", "rm", "-f", name, check=False)
+        run("docker", "volume", "rm", volume, check=False)
+    say("the manual's single container is healthy, also with TLS")
+
+
 def check_hardening():
     for node in NODES:
         assert inside(node, "id", "-u").stdout.strip() != "0", f"{node} runs as root"
@@ -262,6 +288,7 @@ def main():
         wait_until(all_are_voters, READY_S, "three healthy containers with a vote each")
         say("three healthy containers with a vote each")
         check_hardening()
+        check_one_container()
         check_kafka("before")
         load = Load()
         load.wait_progress("the first writes")

@@ -2,11 +2,14 @@
 """What a node meets in a container, with plain processes. tests/compose runs the real image."""
 
 import contextlib
+import json
+import os
 import re
+import signal
 import socket
 import subprocess
 
-from harness.case import Case, bin_dir, main, wait_until
+from harness.case import REPOSITORY, Case, bin_dir, main, wait_until
 from harness.node import Node, cairn, clean_environment
 from harness.secure import Certs
 
@@ -68,6 +71,44 @@ class Settings(Case):
         node = self.enterContext(Node(self.dir / "n1", env={
             "CAIRN_CONFIG": str(self.dir / "cairn.toml"), "CAIRN_DATA_DIR": str(self.dir / "n1")})).start()
         self.wait_warning(node, "data_dir is ignored.*CAIRN_DATA_DIR")
+
+
+class Process(Case):
+    def health(self, node):
+        """Runs the Dockerfile's command, with time for a busy machine. It never tries the default ports."""
+        _, *words = json.loads(re.search(r"HEALTHCHECK.*\n +CMD (.*)", (REPOSITORY / "Dockerfile").read_text())[1])
+        words[words.index("--timeout") + 1] = "30"
+        return cairn(*words, env={"CAIRN_DATA_DIR": str(node.directory), "CAIRN_SERVER": node.ports["grpc"]})
+
+    def test_the_health_check_finds_the_port_and_the_certificates(self):
+        certs = Certs(self.dir / "certs")
+        for name, host, clients in (("plain", None, None), ("a", "log.example", "optional"),
+                                    ("b", "192.0.2.1", "required"), ("c", "*.log.example", "off")):
+            flags = ["--certs-dir", str(certs.dir), "--tls-client-certs", clients] if host else []
+            with self.subTest(name), Node(self.dir / name, name, flags) as node:
+                if host:
+                    certs.run("certs", "node", name, host)
+                    node.http = "0.0.0.0:0"
+                node.spawn().wait_listening()
+                wait_until(lambda node=node: self.health(node).returncode == 0, 60, lambda node=node: self.health(node))
+
+    def test_a_node_that_waits_to_join_is_not_healthy(self):
+        node = self.enterContext(Node(self.dir / "n1", args=["--join", "none"]))
+        node.spawn([word for word in node.command() if word != "--bootstrap"]).wait_listening()
+        self.assertEqual(self.health(node).returncode, 1)
+
+    def test_a_second_signal_ends_process_1(self):
+        alone = ["unshare", "--pid", "--kill-child"]
+        if subprocess.run([*alone, "true"], capture_output=True).returncode != 0:
+            self.skipTest("needs root, for a namespace")
+        node = self.enterContext(Node(self.dir / "n1"))
+        node.spawn([*alone, *node.command()]).wait_ready()
+        with open(f"/proc/{node.process.pid}/task/{node.process.pid}/children") as children:
+            pid = int(children.read())
+        os.kill(pid, signal.SIGSTOP)  # so that it cannot finish between the two
+        for number in (signal.SIGINT, signal.SIGTERM, signal.SIGCONT):
+            os.kill(pid, number)
+        self.assertEqual(node.wait(60), 128 + signal.SIGTERM)
 
 
 if __name__ == "__main__":
