@@ -164,7 +164,7 @@ bool has_second_condition(std::string_view text) {
   constexpr std::string_view k_separators = " \t\n,;&|";
   for (std::size_t at = text.find_first_of(k_separators); at != text.npos;
        at = text.find_first_of(k_separators, at + 1)) {
-    const std::size_t equals = text.find('=', at);
+    const std::size_t equals = text.find_first_of("=<>", at);
     if (equals == text.npos) break;
     std::string_view field = text.substr(at + 1, equals - at - 1);
     field = field.substr(0, field.find_last_not_of("!^* ") + 1);

@@ -145,7 +145,7 @@ class Reading(Command):
                 return client.get("/v1/streams/s/records?where=" + urllib.parse.quote(condition)).json()
 
         for condition in ("value.a=1 value.b=2", "value.a=1,value.b!=3", "value.a^=1 && key=k", "value.a!=1 value*=2",
-                          "value.a=1 or header.type=paid"):
+                          "value.a=1 or header.type=paid", "value.a=1 value.b>1"):
             with self.subTest(condition):
                 self.run_cairn("read", "s", "--where", condition)
                 self.assertRegex(self.said, r"\A.*repeat --where.*\n\Z")
