@@ -19,6 +19,7 @@ set(state_sources
   state/rules/kafka_saver.cpp
   state/rules/life_rules.cpp
   state/rules/manage_rules.cpp
+  state/rules/memory_rules.cpp
   state/rules/merge_rules.cpp
   state/rules/place_rules.cpp
   state/rules/removal_rules.cpp
@@ -83,6 +84,7 @@ cairn_library(streams
     streams/recovery_writes.cpp
     streams/removal_driver.cpp
     streams/gone_watch.cpp
+    streams/memory_guard.cpp
     streams/round_driver.cpp
     streams/stream_store.cpp
     streams/table_files.cpp

@@ -90,6 +90,13 @@ groups:
         annotations:
           summary: "The prefix '{{ $labels.prefix }}' has used 90 % of its quota; at 100 %, appends are refused"
           what_to_do: "`cairn usage PREFIX` shows what takes the space. Delete or limit streams, or raise the quota with `cairn quotas set PREFIX 10GB`."
+      - alert: CairnMemoryNearlyFull
+        expr: cairn_log_state_bytes > 0.9 * cairn_log_state_bytes_max
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Streams, cursors and idempotency keys take 90 % of their memory on {{ $labels.instance }}; at 100 %, new ones are refused"
+          what_to_do: "Give all nodes more memory, delete unused streams and cursors, or append in larger batches, which need fewer keys."
       - alert: CairnFenced
         expr: cairn_log_fenced == 1
         labels: {severity: critical}

@@ -1,5 +1,6 @@
 // Disk space on the leader: reserves it ahead, and decides what is still written on a full disk.
 // See docs/internals/adr/0061-a-way-out-of-a-full-disk.md. A quota is a full disk for one prefix.
+// The memory_guard is a quota for the size of the state, and refuses in the same way.
 
 #include "actors/raft/quorum.hpp"
 #include "actors/replica/replica.hpp"
@@ -124,25 +125,29 @@ void replica::refuse_for_room(const waiting_item& item, errc code, const std::st
 }
 
 void replica::answer_unwritten(const waiting_item& item, append_outcome outcome) {
-  if (outcome.code == errc::quota_exceeded) note_refusal(item.item);
+  if (outcome.code == errc::quota_exceeded || outcome.code == errc::overloaded)
+    note_refusal(item.item);
   outcome.id = item.item.id;
   answer({item.from, std::move(outcome), item.item.payload.size(), item.item.queue},
          facts_at(visible_));
 }
 
 bool replica::any_quota_is_reached() const {
-  return streams_->with_state(
-      [](const stream_state& state, const auto&) { return state.quotas().any_is_reached(); });
+  return streams_->with_state([this](const stream_state& state, const auto&) {
+    return state.quotas().any_is_reached() || streams_->memory.is_watching(state.tables());
+  });
 }
 
 bool replica::stop_at_quota(waiting_item& item) {
   byte_span rest = item.item.payload.span();
   CAIRN_CHECK(proto::next_write(rest, write_), "a malformed append was admitted");
   auto refusal = streams_->with_state([this](const stream_state& state, const auto&) {
-    return refuse_for_quota(state.tables(), write_);
+    auto over =
+        state.quotas().any_is_reached() ? refuse_for_quota(state.tables(), write_) : std::nullopt;
+    return over ? over : streams_->memory.admit(state.tables(), write_);
   });
   if (!refusal) return false;
-  if (may_be_retry(write_)) {
+  if (write_[0].is<proto::op::append>() && may_be_retry(write_)) {
     possible_retries_.push_back({std::move(item), *std::move(refusal)});
   } else {
     answer_unwritten(item, *std::move(refusal));
@@ -152,13 +157,15 @@ bool replica::stop_at_quota(waiting_item& item) {
 
 // They wait outside the queue, so that other prefixes go on. Call it after proposing.
 void replica::settle_possible_retries() {
+  streams_->memory.follow_log(core_.log().last_index(), visible_);
   std::erase_if(possible_retries_, [this](possible_retry& one) {
     if (!one.last) one.last = core_.log().last();
     const bool still_leads = leads() && fence_reason_.empty() && one.last->term == core_.term();
     if (!still_leads || one.last->index > visible_) {
       if (still_leads && one.waiting.item.deadline_ns >= now_.monotonic_ns) return false;
       refuse(one.waiting, errc::outcome_unknown,
-             "a quota is used up, and the leader could not tell if an earlier attempt is stored");
+             "a quota or the memory is used up, and the leader could not tell if an earlier "
+             "attempt is stored");
       return true;
     }
     byte_span rest = one.waiting.item.payload.span();

@@ -2,6 +2,7 @@
 
 #include "actors/state/kafka/group_table.hpp"
 #include "actors/state/kafka/transaction_table.hpp"
+#include "actors/state/rules/memory_rules.hpp"
 #include "actors/state/rules/removal_rules.hpp"
 #include "actors/state/rules/topic_rules.hpp"
 #include "actors/state/stream_state.hpp"
@@ -116,7 +117,8 @@ bool applied_streams::is_futile(std::span<const proto::command> write) const {
 
 bool applied_streams::wants_time(const expiry_time& now) const {
   const std::lock_guard lock(mutex_);
-  return state_->wants_time(now.log_ms) || state_->doubt_has_changed(now);
+  return state_->wants_time(now.log_ms) || state_->doubt_has_changed(now) ||
+         memory.wants_entry(state_->tables(), now.log_ms);
 }
 
 void applied_streams::take_due(due_commands& to, std::uint64_t now_ns) {
@@ -270,6 +272,11 @@ std::optional<record_offset> applied_streams::next_offset(std::string_view strea
   const std::lock_guard lock(mutex_);
   const auto* const found = state_->find(stream);
   return found == nullptr ? std::nullopt : std::optional(record_offset(found->next_offset));
+}
+
+std::uint64_t applied_streams::memory_bytes() const {
+  const std::lock_guard lock(mutex_);
+  return memory_of(state_->tables()).total();
 }
 
 log_jumps applied_streams::jumps() const {

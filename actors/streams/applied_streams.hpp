@@ -8,6 +8,7 @@
 #include "actors/state/subscriptions/subscription_tasks.hpp"
 #include "actors/streams/fair_mutex.hpp"
 #include "actors/streams/gone_watch.hpp"
+#include "actors/streams/memory_guard.hpp"
 #include "actors/streams/removal_driver.hpp"
 #include "actors/streams/round_driver.hpp"
 #include "actors/streams/table_files.hpp"
@@ -183,6 +184,8 @@ public:
   }
   [[nodiscard]] std::shared_ptr<const run_tables> tables() const;
   [[nodiscard]] streams_summary summary() const;
+  /// What counts towards the budget of the memory_guard.
+  [[nodiscard]] std::uint64_t memory_bytes() const;
   [[nodiscard]] std::optional<record_offset> next_offset(std::string_view stream) const;
   [[nodiscard]] log_jumps jumps() const;
   /// See break_table.
@@ -260,6 +263,7 @@ public:
   [[nodiscard]] bool replace(std::unique_ptr<stream_state> state, table_files files);
 
   round_driver rounds;
+  memory_guard memory;
 
 private:
   [[nodiscard]] std::tuple<const group_table&, const history_table&, const identity_table&>

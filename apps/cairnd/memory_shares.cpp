@@ -55,11 +55,11 @@ void log_budgets(const node_config& config, const memory_limit& limit) {
       .say(
           "{} allows {} MiB of memory; the budgets are {} MiB for requests, {} MiB for unread "
           "responses, {} MiB for the write queue, {} MiB for webhooks, {} MiB for Kafka groups, "
-          "and {} connections",
+          "{} MiB for the cluster's state, and {} connections",
           limit.source, limit.bytes / k_mib_bytes, ports.max_held_bytes / k_mib_bytes,
           ports.unsent_bytes / k_mib_bytes, config.limits.queued_bytes_max / k_mib_bytes,
           config.webhooks.body_bytes_max / k_mib_bytes, config.limits.group_bytes_max / k_mib_bytes,
-          ports.max_connections);
+          state_budget_bytes(limit) / k_mib_bytes, ports.max_connections);
   if (limit.bytes >= k_memory_bytes_min) return;
   log_warning(log_component::node)
       .say(
@@ -138,6 +138,10 @@ void fit_to_memory(node_config& config, const memory_limit& limit) {
   fit(config.history.key_table_bytes, 16 * k_mib_bytes);
   fit(config.webhooks.body_bytes_max, 64 * k_mib_bytes);
   log_budgets(config, limit);
+}
+
+std::uint64_t state_budget_bytes(const memory_limit& limit) {
+  return std::max(limit.bytes, 192 * k_mib_bytes) / 4 * 3 - 64 * k_mib_bytes;
 }
 
 void fit_thread_stacks() {

@@ -1,5 +1,5 @@
-// Finds how much memory the process may use, and lowers the node's own budgets to fit. Limits of
-// replicated state never depend on it. See docs/internals/memory.md.
+// Finds how much memory the process may use, and lowers the node's own budgets to fit. What
+// applying an entry does never depends on it. See docs/internals/memory.md.
 #pragma once
 
 #include "apps/config/node_config.hpp"
@@ -24,6 +24,8 @@ struct memory_limit {
 
 /// Lowers the budgets that no option has set, and logs them.
 void fit_to_memory(node_config& config, const memory_limit& limit);
+/// The budget of the replicated state; see actors/streams/memory_guard.hpp.
+[[nodiscard]] std::uint64_t state_budget_bytes(const memory_limit& limit);
 /// RLIMIT_DATA counts whole stacks, usually 8 MiB each. Call this before the first thread starts.
 void fit_thread_stacks();
 

@@ -455,6 +455,7 @@ int serve(running_node& node, data_directory& data) {
       data.identity().recovering, data.identity().replaces()};
   if (auto opened = actors.open_log(member, recovery); !opened)
     return failed("cannot open the log", opened.error());
+  actors.streams()->memory.set_budget(state_budget_bytes(process_memory_limit()));
   node.lifecycle.started(recovery, actors.reader()->end_offset().value());
   if (data.identity().number == 1 || member.recovering) {
     // This node has written the first configuration of its cluster.

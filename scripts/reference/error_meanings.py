@@ -41,7 +41,8 @@ MEANINGS = {
                           "[`--cors-origin`](security.md#host-names-and-web-pages).",
     "outcome-unknown": "The write may be stored. Repeat it only with the same "
                        "[idempotency key or sequence number](../build/write.md#retry-safely).",
-    "overloaded": "The node is busy, or your subject has used its [share](security.md#shares). Wait for `Retry-After`, "
+    "overloaded": "The node is busy, the leader's [memory](../internals/memory.md#the-replicated-state) is full, "
+                  "or your subject has used its [share](security.md#shares). Wait for `Retry-After`, "
                   "and send it again.",
     "producer-fenced": "A newer epoch of this [producer](appends.md#producers) has taken over. Stop this one.",
     "quota-exceeded": "The streams of `prefix` have used up their quota. Delete records there, or raise the quota.",

@@ -1,4 +1,4 @@
-"""Background work on many small records takes little memory. RLIMIT_DATA ends a node that takes over 512 MiB."""
+"""Background work and the replicated state fit a small node. RLIMIT_DATA ends a node that takes over 512 MiB."""
 
 import json
 import random
@@ -181,6 +181,52 @@ class ManyRows(Rows):
         fill(self.node, self.count)
         self.node.erase("s1")
         self.check("appends beside erasure", values=2 * list(range(self.count)))
+
+
+class FullState(Case):
+    def setUp(self):
+        super().setUp()
+        self.node = self.enterContext(SmallMember(self.dir / "n1", "n1")).start()
+
+    def append(self, names, key=None):
+        body = json.dumps({"appends": [{"stream": name, "records": [{"value": 1}]} for name in names]}).encode()
+        headers = {"Content-Type": "application/json", **({"Idempotency-Key": key} if key else {})}
+        with self.node.client(120) as client:
+            return client.request("POST", "/v1/append?timeout_ms=60000", headers, body)
+
+    def fill(self, append, cause):
+        """Returns the number of the first append that is refused. A restarted node refuses it too."""
+        count = 0
+        while (response := append(count)).status == 201:
+            count += 1
+        self.assertEqual(response.status, 429, response)
+        self.assertIn(f"memory is full: {cause}", response.json()["detail"])
+        self.note(f"{count} appends of {cause}: {self.node.peak_mib()} MiB")
+        self.node.kill()
+        self.node.start(PATIENCE_S)
+        self.assertEqual(append(count).status, 429)
+        return count
+
+    def test_the_budget_follows_the_memory(self):
+        self.node.wait_metric('cairn_log_state_bytes_max{log="default"}', 320 * MIB)
+        self.append([name * 20 for name in NAMES], "k")
+        Streams(self.node).call("PUT", path("default", "/cursors/" + "c" * 50), {"offset": 0}, 200)
+        used = self.node.metric('cairn_log_state_bytes{log="default"}')
+        self.assertGreater(used, 300 * len(NAMES))
+        self.node.stop()
+        self.node.start().wait_metric('cairn_log_state_bytes{log="default"}', used)
+
+    @long
+    def test_keys_are_refused_and_retries_answered(self):
+        first = self.append(NAMES, "first").json()
+        self.assertGreater(self.fill(lambda i: self.append(NAMES, f"k{i}"), "idempotency keys"), 2500)
+        self.assertEqual(self.append(NAMES, "first").json(), first)
+        self.assertEqual(self.append([*NAMES[1:], "new"]).status, 201)
+
+    @long
+    def test_a_million_streams_fit_and_more_are_refused(self):
+        self.assertGreater(self.fill(lambda i: self.append(f"{i:0100}/{name}" for name in NAMES), "streams"), 1000)
+        self.assertEqual(self.append(["default"], "k").status, 201)
 
 
 if __name__ == "__main__":

@@ -38,6 +38,10 @@ public:
         commits_(tables, row_subkind::commit) {}
 
   [[nodiscard]] const by_id& all() const { return by_id_; }
+  /// What counts towards proto::k_groups_bytes_max: of all groups, and of those of one subject.
+  [[nodiscard]] std::uint64_t bytes() const { return bytes_; }
+  [[nodiscard]] std::uint64_t held_by(subject_id who) const { return shares_.held_by(who); }
+  [[nodiscard]] std::size_t commit_count() const { return commits_.size(); }
   /// Null: there is none.
   [[nodiscard]] const group* find(std::string_view id) const;
   [[nodiscard]] const v1::CommitRow* commit_of(std::uint64_t cursor) const {

@@ -266,6 +266,14 @@ void identity_table::remember(std::span<const proto::command> write, std::uint64
   changed_producers_[p.row] = &p;
 }
 
+std::size_t identity_table::receipts_added_by(std::span<const proto::command> write) const {
+  if (!write[0].identity->producer) return takes_no_key(write) ? 0 : write.size();
+  const auto known = find_producer(write[0]);
+  if (!known || known->recent == nullptr || known->recent->writes.size() < k_producer_writes)
+    return write.size();
+  return write.size() - std::min(write.size(), known->recent->writes.front().size());
+}
+
 void identity_table::count_in(producer& p) {
   const std::uint64_t extra = p.extra_receipts();
   producer_receipts_ += p.writes.size() + extra;
@@ -282,6 +290,16 @@ void identity_table::count_out(const producer& p) {
   extra_receipts_ -= extra;
   extra_receipt_shares_.remove(producer_owners_.of(p.row), extra);
   wide_producers_.erase({p.last().position, p.row});
+}
+
+bool identity_table::has_expired(unix_ms now_ms) const {
+  const auto is_old = [&](const receipt& r) {
+    return now_ms - r.timestamp_ms >= limits_.guaranteed_ms;
+  };
+  return (keys_.size() > limits_.kept_longer && is_old(keys_.front())) ||
+         (producers_.size() > limits_.kept_longer && is_old(producers_.front().last())) ||
+         (safeguards_ && extra_receipts_ > k_producer_writes * limits_.kept_longer &&
+          !wide_producers_.empty() && is_old(wide_producers_.begin()->second->last()));
 }
 
 void identity_table::forget_old(unix_ms now_ms, unix_ms leapt_to_ms) {

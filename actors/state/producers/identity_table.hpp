@@ -77,6 +77,16 @@ public:
 
   [[nodiscard]] std::size_t key_count() const { return keys_.size(); }
   [[nodiscard]] std::size_t producer_count() const { return producers_.size(); }
+  [[nodiscard]] std::uint64_t producer_receipts() const { return producer_receipts_; }
+  [[nodiscard]] std::size_t fence_count() const { return fences_.size(); }
+  [[nodiscard]] std::uint64_t keys_of(subject_id who) const { return key_shares_.held_by(who); }
+  [[nodiscard]] std::uint64_t producers_of(subject_id who) const {
+    return producer_owners_.shares().held_by(who);
+  }
+  /// How many more receipts there would be after remember(). @pre the write has an identity.
+  [[nodiscard]] std::size_t receipts_added_by(std::span<const proto::command> write) const;
+  /// True if forget_old() would forget something that is kept only for `guaranteed_ms`.
+  [[nodiscard]] bool has_expired(unix_ms now_ms) const;
 
   void put_head(state_rows& to) const override;
   void mark_all_changed() override;

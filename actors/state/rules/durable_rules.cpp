@@ -129,6 +129,7 @@ append_outcome store_durable(state_tables& state, const write_step& at) {
     at.wake(s.name);
   }
   if (!c.durable->seq.empty()) s.durable->last_seq = c.durable->seq;
+  state.streams.measure(s);
   s.durable->closed = c.durable->closes;
   if (c.durable->closes) ++state.revisions;
   if (c.durable->closes && c.identity && c.identity->producer) s.durable->closed_by = c.identity;

@@ -1,5 +1,6 @@
 #include "actors/state/streams/cursor_table.hpp"
 
+#include "actors/state/rows/heap_bytes.hpp"
 #include "proto/backup_page.hpp"
 
 #include <fmt/format.h>
@@ -58,10 +59,12 @@ std::uint64_t cursor_table::put(const stream_row& s, std::string_view name, reco
   rows_.put(key, {++last_row_, offset});
   set_owner(s.id, last_row_, owner);
   ++s.cursor_count;
+  name_bytes_ += heap_bytes(name);
   return last_row_;
 }
 
 std::uint64_t cursor_table::erase(const stream_row& s, std::string_view name) {
+  name_bytes_ -= heap_bytes(name);
   const auto gone = rows_.erase({s.id, std::string(name)});
   CAIRN_CHECK(gone && s.cursor_count > 0, "stream {} loses a cursor that it lacks", s.id);
   set_owner(s.id, gone->row, k_no_subject);
@@ -90,6 +93,7 @@ status cursor_table::finish_restore() {
     const stream_row* const s = streams_.find(key.first);
     if (s == nullptr) return false;
     ++s->cursor_count;
+    name_bytes_ += heap_bytes(key.second);
     stream_shares_.add(subject_in(s->id, owners_.of(one.row)));
     s->importing |= key.second.starts_with(proto::k_restore_mark);
     return true;

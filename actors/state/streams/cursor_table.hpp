@@ -33,6 +33,11 @@ public:
         owners_(tables, row_subkind::cursor_owner, "cursors") {}
 
   [[nodiscard]] const cursor_map& all() const { return rows_.all(); }
+  /// The heap_bytes() of all names.
+  [[nodiscard]] std::uint64_t name_bytes() const { return name_bytes_; }
+  [[nodiscard]] std::uint64_t held_by(subject_id who) const {
+    return owners_.shares().held_by(who);
+  }
   /// Null: there is none.
   [[nodiscard]] const cursor* find(std::uint64_t stream_id, std::string_view name) const {
     return rows_.find({stream_id, std::string(name)});
@@ -68,6 +73,7 @@ private:
   row_table<format> rows_;
   row_owners owners_;
   shared_limit stream_shares_{"cursors of this stream"};
+  std::uint64_t name_bytes_ = 0;
 };
 
 }  // namespace cairn::actors

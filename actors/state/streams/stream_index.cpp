@@ -1,5 +1,6 @@
 #include "actors/state/streams/stream_index.hpp"
 
+#include "actors/state/rows/heap_bytes.hpp"
 #include "storage/base/planted_bug.hpp"
 
 namespace cairn::actors {
@@ -17,13 +18,32 @@ stream_row& stream_index::add(std::uint64_t id, std::string_view name) {
   by_name_.insert(&s);
   ordered_.insert(&s);
   CAIRN_CHECK(by_id_.size() == by_name_.size(), "stream {} is added twice", id);
+  measure(s);
   return edit(s);
+}
+
+void stream_index::measure(const stream_row& s) {
+  // Some settings give the stream a row in another table.
+  constexpr std::uint64_t k_expiry_bytes = 48;
+  constexpr std::uint64_t k_compaction_bytes = 256;
+  std::uint64_t bytes = k_row_bytes + heap_bytes(s.name);
+  if (s.limited) bytes += sizeof(stream_row::limits) + sizeof(void*);
+  if (s.settings().expire_ms != 0 || (s.durable && s.limited)) bytes += k_expiry_bytes;
+  if (s.settings().compact != 0) bytes += k_compaction_bytes;
+  if (s.durable) {
+    bytes += sizeof(stream_row::protocol) + heap_bytes(s.durable->content_type) +
+             heap_bytes(s.durable->last_seq);
+  }
+  memory_bytes_ -= s.memory_bytes;
+  s.memory_bytes = static_cast<std::uint16_t>(std::min<std::uint64_t>(bytes, UINT16_MAX));
+  memory_bytes_ += s.memory_bytes;
 }
 
 void stream_index::erase(const stream_row& s) {
   const std::uint64_t id = s.id;
   ordered_.erase(&edit(s));
   if (planted(63)) std::erase(changed_, id);
+  memory_bytes_ -= s.memory_bytes;
   by_name_.erase(s.name);
   by_id_.erase(id);
 }
@@ -40,6 +60,7 @@ void stream_index::take_slice(state_rows& to) {
     if (s != nullptr) {
       put_stream_row(value, *s);
       s->changed = false;
+      measure(*s);
     }
     to.add(row_kind::stream, id, value);
   };
@@ -86,8 +107,9 @@ status stream_index::finish_restore() {
   ordered_.load(all);
   ordered_.insert(first);
 
-  number([](auto& s) {
+  number([this](auto& s) {
     stream_row* const released = s.release();
+    measure(*released);
     return numbered<stream_row>{released->id, released};
   });
   restored_ = decltype(restored_)();

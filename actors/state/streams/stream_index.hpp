@@ -15,6 +15,8 @@ namespace cairn::actors {
 class stream_index {
 public:
   using in_order = name_index<stream_row>;
+  /// The memory of a stream with a short name and the usual settings, with its index entries.
+  static constexpr std::uint64_t k_row_bytes = sizeof(stream_row) + 48;
 
   [[nodiscard]] std::size_t size() const { return by_id_.size(); }
   /// Null: there is none.
@@ -44,6 +46,11 @@ public:
   }
   void erase(const stream_row& s);
 
+  /// An estimate for all streams. It is not replicated, so no outcome may depend on it.
+  [[nodiscard]] std::uint64_t memory_bytes() const { return memory_bytes_; }
+  /// Updates that estimate after the stream has grown. A checkpoint does so for all changed ones.
+  void measure(const stream_row& s);
+
   /// As in state_table.
   void mark_all_changed();
   void take_slice(state_rows& to);
@@ -64,6 +71,7 @@ private:
   std::vector<std::unique_ptr<stream_row>> restored_;
   std::vector<std::uint64_t> changed_;
   row_sweep<std::uint64_t> sweep_;
+  std::uint64_t memory_bytes_ = 0;
 };
 
 }  // namespace cairn::actors

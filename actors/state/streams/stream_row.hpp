@@ -38,8 +38,9 @@ struct stream_row {
   std::unique_ptr<limits> limited;
   std::unique_ptr<protocol> durable;
   mutable std::uint32_t cursor_count = 0;
-  mutable bool changed = false;    ///< see stream_index
-  mutable bool importing = false;  ///< it has a proto::k_restore_mark, and refuses appends
+  mutable bool changed = false;            ///< see stream_index
+  mutable bool importing = false;          ///< it has a proto::k_restore_mark, and refuses appends
+  mutable std::uint16_t memory_bytes = 0;  ///< see stream_index::measure()
 
   [[nodiscard]] bool is_counted() const { return limited && limited->is_counted; }
   [[nodiscard]] const stream_settings& settings() const {

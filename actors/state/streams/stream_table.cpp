@@ -124,6 +124,7 @@ stream_row& stream_table::add(std::string_view name, subject_id owner) {
 
 void stream_table::keep_settings(stream_row& s, const stream_settings& settings) {
   s.ensure_limits().settings = shared_settings_.share(settings);
+  index_.measure(s);
   may_limit_records_ |= settings.max_record_bytes != 0;
   may_have_retention_ |= has_retention(settings);
 }

@@ -47,6 +47,9 @@ public:
   [[nodiscard]] const stream_row* find(std::uint64_t id) const { return index_.find(id); }
   [[nodiscard]] std::uint64_t size() const { return index_.size(); }
   [[nodiscard]] subject_id owner_of(const stream_row& s) const { return owners_.of(s.id); }
+  [[nodiscard]] std::uint64_t held_by(subject_id who) const {
+    return owners_.shares().held_by(who);
+  }
   /// With the names that forks hold.
   [[nodiscard]] std::uint64_t name_count() const { return size() + forks_.held_count(); }
   [[nodiscard]] std::uint64_t streams_max() const { return streams_max_; }
@@ -85,6 +88,8 @@ public:
   stream_row& add(std::string_view name, subject_id owner);
   /// Do not keep the result beyond the entry that is being applied.
   stream_row& edit(const stream_row& s) { return index_.edit(s); }
+  /// See stream_index.
+  void measure(const stream_row& s) { index_.measure(s); }
   /// Returns false if it has these settings already.
   bool configure(const stream_row& s, const stream_settings& settings);
   /// While it is counted, its limits by size do not move its floor. @pre it has limits.

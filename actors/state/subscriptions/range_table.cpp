@@ -1,5 +1,6 @@
 #include "actors/state/subscriptions/range_table.hpp"
 
+#include "actors/state/rows/heap_bytes.hpp"
 #include "proto/subscriptions.hpp"
 #include "storage/base/checksum.hpp"
 
@@ -72,6 +73,7 @@ void range_table::link(const range& r) {
               r.stream, r.next, r.end, index(r.state));
   records_ += r.end - r.next;
   ++ledger_.count;
+  ledger_.text_bytes += heap_bytes(r.worker) + heap_bytes(r.error);
   gaps_ += r.gaps.size();
   ledger_.gaps += r.gaps.size();
   if (r.state == v1::PendingRow::READY && r.next >= leasable_end(r.stream)) {
@@ -87,6 +89,7 @@ void range_table::link(const range& r) {
 void range_table::unlink(const range& r) {
   records_ -= r.end - r.next;
   --ledger_.count;
+  ledger_.text_bytes -= heap_bytes(r.worker) + heap_bytes(r.error);
   gaps_ -= r.gaps.size();
   ledger_.gaps -= r.gaps.size();
   if (held_back_.erase({r.stream, r.id}) != 0) return;
@@ -158,6 +161,12 @@ const range* range_table::find(std::uint64_t id) const {
 
 const range* range_table::first(range_state state) const {
   return in(state).empty() ? nullptr : find(in(state).begin()->second);
+}
+
+bool range_table::piles_up(std::uint64_t lease_records) const {
+  const range* const next = keeps_order_ ? nullptr : first(v1::PendingRow::READY);
+  return next != nullptr && next->end - next->next > lease_records &&
+         size() > 2 * (in(v1::PendingRow::READY).size() + suspects_.size());
 }
 
 const range* range_table::last_of(std::uint64_t stream) const {

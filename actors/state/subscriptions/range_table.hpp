@@ -65,6 +65,7 @@ struct range_ledger {
   std::uint64_t saved_id = 0;  ///< no checkpoint has a range with a higher id
   std::size_t count = 0;
   std::size_t gaps = 0;
+  std::uint64_t text_bytes = 0;          ///< the heap_bytes() of workers and errors
   std::vector<std::uint64_t> removed{};  ///< saved ranges, since the last checkpoint
   std::vector<std::uint64_t> touched{};  ///< changed or removed; the ledger's owner empties it
 };
@@ -117,6 +118,9 @@ public:
   [[nodiscard]] std::size_t size() const { return ranges_.size(); }
   [[nodiscard]] std::uint64_t records() const { return records_; }
   [[nodiscard]] std::uint64_t ready_records() const { return ready_records_; }
+  /// True if the next lease of so many records would split a range, while most ranges are leased,
+  /// delayed or parked. Once most are ready again, leases are the way to get rid of them.
+  [[nodiscard]] bool piles_up(std::uint64_t lease_records) const;
   /// How many more ranges it may have.
   [[nodiscard]] std::size_t room() const;
   /// How many more gaps they may know.

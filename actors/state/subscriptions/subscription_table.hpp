@@ -34,6 +34,7 @@ public:
   [[nodiscard]] const subscription* find(const subscription_key& key) const { return lookup(key); }
   [[nodiscard]] const subscription* with_id(std::uint64_t id) const;
   [[nodiscard]] const by_name& all() const { return by_name_; }
+  [[nodiscard]] const range_ledger& ledger() const { return ledger_; }
   /// False: no checkpoint can have an error text.
   [[nodiscard]] bool was_used() const { return ledger_.last_id != 0 || !by_id_.empty(); }
 

@@ -10,6 +10,7 @@ cairn_test(replica_tests
     lease_expiry_test.cpp
     link_pace_test.cpp
     log_clock_test.cpp
+    memory_test.cpp
     quota_test.cpp
     read_test.cpp
     access_test.cpp

@@ -1,0 +1,183 @@
+#include "actors/state/rules/memory_rules.hpp"
+
+#include "actors/state/rows/heap_bytes.hpp"
+#include "actors/state/rules/append_rules.hpp"
+#include "proto/backup_page.hpp"
+
+#include <numeric>
+
+namespace cairn::actors {
+namespace {
+
+/// The bytes of one row with its indexes, and without its texts.
+namespace cost {
+constexpr std::uint64_t k_receipt = 128;  // with its copy in a complete checkpoint
+constexpr std::uint64_t k_producer = 256;
+constexpr std::uint64_t k_fence = 72;
+constexpr std::uint64_t k_topic = 320;
+constexpr std::uint64_t k_cursor = 112;
+constexpr std::uint64_t k_commit = 192;  // besides its cursor
+constexpr std::uint64_t k_range = 352;
+constexpr std::uint64_t k_transactional_id = 640;
+constexpr std::uint64_t k_aborted_range = 112;
+}  // namespace cost
+
+void grow_by_stream(const state_tables& state, std::string_view name, state_bytes& more) {
+  if (state.streams.find(name) == nullptr)
+    more[state_part::streams] += stream_index::k_row_bytes + heap_bytes(name);
+}
+
+/// Returns false if the cursor exists, or the stream does not.
+bool grow_by_cursor(const state_tables& state, const stream_row* s, std::string_view name,
+                    state_bytes& more) {
+  if (s == nullptr || state.cursors.find(s->id, name) != nullptr) return false;
+  more[state_part::cursors] += cost::k_cursor + heap_bytes(name);
+  return true;
+}
+
+void grow_by_append(const state_tables& state, std::span<const proto::command> write,
+                    state_bytes& more) {
+  const proto::command& first = write[0];
+  // A dead letter ends a row of its subscription.
+  if (!first.acks.empty() &&
+      parse_command<v1::ConsumerCommand>(first.acks).acknowledge().with_dead_letter())
+    return;
+  if (first.identity) {
+    // An entry that is not applied yet may fill a gap.
+    if (const auto known = judge_sender(state, write); known && known->code != errc::sequence_gap)
+      return;
+    more[first.identity->producer ? state_part::producers : state_part::keys] =
+        state.identities.receipts_added_by(write) * cost::k_receipt;
+  }
+  for (const proto::command& part : write) {
+    if (part.durable ? part.durable->creates : part.may_create && part.body().count > 0)
+      grow_by_stream(state, part.stream, more);
+  }
+}
+
+void grow_by_commit(const state_tables& state, const v1::KafkaCommand::Commit& c,
+                    state_bytes& more) {
+  if (c.only_removes()) return;
+  const std::string name = proto::cursor_of_group(c.group());
+  for (const auto& to : c.offsets()) {
+    const stream_row* const s = state.streams.find(to.stream());
+    if (s == nullptr || (to.offset() == -1 && to.text().empty())) continue;
+    if (grow_by_cursor(state, s, name, more)) more[state_part::groups] += cost::k_commit;
+    const v1::CommitRow* const before = state.groups.commit_of(s->id, name);
+    const std::uint64_t bytes = heap_bytes(to.text());
+    more[state_part::groups] += bytes - std::min(bytes, before ? heap_bytes(before->text()) : 0);
+  }
+}
+
+void grow_by_kafka(const state_tables& state, const v1::KafkaCommand& c, state_bytes& more) {
+  if (c.has_commit()) {
+    grow_by_commit(state, c.commit(), more);
+  } else if (c.has_store()) {
+    const group_table::group* const known = state.groups.find(c.store().group());
+    const std::uint64_t bytes = c.store().generation().ByteSizeLong();
+    more[state_part::groups] = known == nullptr ? bytes + proto::k_group_overhead_bytes
+                                                : bytes - std::min(bytes, known->generation_bytes);
+  } else if (c.has_create_topic() || c.has_change_topic()) {
+    const auto& topic = c.has_create_topic() ? c.create_topic() : c.change_topic();
+    for (std::uint32_t i = 0; i < topic.row().partitions() && i < k_partitions_max; ++i)
+      grow_by_stream(state, partition_stream(topic.stream(), i), more);
+  }
+}
+
+// An open transaction may add partitions, because only its end frees what it holds.
+void grow_by_transaction(const state_tables& state, const v1::TransactionCommand& c,
+                         state_bytes& more) {
+  const auto* const known = state.transactions.find(c.id());
+  if (c.has_init() && known == nullptr) more[state_part::transactions] = cost::k_transactional_id;
+  if (c.has_add() && known != nullptr && !known->is_open())
+    more[state_part::transactions] = transaction_table::k_open_bytes;
+  if (c.has_offsets()) grow_by_commit(state, c.offsets(), more);
+}
+
+void grow_by_consumer(const state_tables& state, const v1::ConsumerCommand& c, state_bytes& more) {
+  std::uint64_t rows = static_cast<std::uint64_t>(c.advance().records_size()) +
+                       static_cast<std::uint64_t>(c.restore().ranges_size()) +
+                       static_cast<std::uint64_t>(c.redrive().letters_size());
+  const subscription* const s = state.subscriptions.find({c.name(), c.id()});
+  if (c.has_lease() && s != nullptr && s->ranges().piles_up(c.lease().records()))
+    rows = c.lease().leases();
+  more[state_part::rows] = rows * cost::k_range;
+}
+
+void grow_by_restore(const state_tables& state, const proto::op::restore& call, state_bytes& more) {
+  if (call.positions > 1) return;  // it has records, and so no streams
+  const auto page = proto::decode_page({nullptr, call.page});
+  if (!page) return;
+  for (const proto::saved_stream& saved : page->streams) {
+    if (page->step == proto::restore_step::open) grow_by_stream(state, saved.name, more);
+    if (page->step != proto::restore_step::finish) continue;
+    for (const cursor_info& cursor : saved.cursors)
+      grow_by_cursor(state, state.streams.find(saved.name), cursor.name, more);
+  }
+}
+
+}  // namespace
+
+std::uint64_t state_bytes::total() const {
+  return std::accumulate(parts.begin(), parts.end(), std::uint64_t{0});
+}
+
+state_bytes memory_of(const state_tables& state) {
+  const identity_table& identities = state.identities;
+  const range_ledger& ranges = state.subscriptions.ledger();
+  state_bytes used;
+  used[state_part::keys] = identities.key_count() * cost::k_receipt;
+  used[state_part::producers] = identities.producer_count() * cost::k_producer +
+                                identities.producer_receipts() * cost::k_receipt +
+                                identities.fence_count() * cost::k_fence;
+  used[state_part::streams] =
+      state.streams.index().memory_bytes() + state.streams.topics().all().size() * cost::k_topic;
+  used[state_part::cursors] =
+      state.cursors.all().size() * cost::k_cursor + state.cursors.name_bytes();
+  used[state_part::groups] = state.groups.bytes() + state.groups.commit_count() * cost::k_commit;
+  used[state_part::rows] = ranges.count * cost::k_range + ranges.text_bytes;
+  used[state_part::transactions] = state.transactions.all().size() * cost::k_transactional_id +
+                                   state.transactions.aborted().size() * cost::k_aborted_range +
+                                   state.transactions.open_bytes();
+  return used;
+}
+
+state_bytes memory_of_sender(const state_tables& state, const proto::command& first) {
+  state_bytes held = memory_of(state);
+  const auto scale = [&held](state_part part, std::uint64_t own, std::uint64_t all) {
+    held[part] = held[part] / std::max<std::uint64_t>(all, 1) * own;
+  };
+  if (const auto* const call = first.as<proto::op::consumer>()) {
+    const auto c = parse_command<v1::ConsumerCommand>(call->body);
+    if (const subscription* const s = state.subscriptions.find({c.name(), c.id()}))
+      scale(state_part::rows, s->ranges().size(), state.subscriptions.ledger().count);
+  }
+  if (const subject_id who = first.subject; who != k_no_subject) {
+    const identity_table& identities = state.identities;
+    scale(state_part::keys, identities.keys_of(who), identities.key_count());
+    scale(state_part::producers, identities.producers_of(who), identities.producer_count());
+    scale(state_part::streams, state.streams.held_by(who), state.streams.size());
+    scale(state_part::cursors, state.cursors.held_by(who), state.cursors.all().size());
+    scale(state_part::groups, state.groups.held_by(who), state.groups.bytes());
+  }
+  return held;
+}
+
+state_bytes growth_by(const state_tables& state, std::span<const proto::command> write) {
+  namespace op = proto::op;
+  const proto::command& c = write[0];
+  state_bytes more;
+  if (c.is<op::append>()) grow_by_append(state, write, more);
+  if (c.is<op::create>()) grow_by_stream(state, c.stream, more);
+  if (c.is<op::set_cursor>()) grow_by_cursor(state, state.streams.find(c.stream), c.cursor(), more);
+  if (const auto* const call = c.as<op::kafka>())
+    grow_by_kafka(state, parse_command<v1::KafkaCommand>(call->body), more);
+  if (const auto* const call = c.as<op::transaction>())
+    grow_by_transaction(state, parse_command<v1::TransactionCommand>(call->body), more);
+  if (const auto* const call = c.as<op::consumer>())
+    grow_by_consumer(state, parse_command<v1::ConsumerCommand>(call->body), more);
+  if (const auto* const call = c.as<op::restore>()) grow_by_restore(state, *call, more);
+  return more;
+}
+
+}  // namespace cairn::actors

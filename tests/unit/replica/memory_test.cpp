@@ -1,0 +1,230 @@
+// What a leader answers while the state fills its memory.
+#include "actors/state/stream_state.hpp"
+#include "proto/subscriptions.hpp"
+#include "tests/support/members.hpp"
+#include "tests/unit/replica/trio.hpp"
+
+namespace cairn::testing::memory_test {
+
+namespace op = proto::op;
+
+struct small_group : replica_group {
+  static constexpr std::uint64_t k_budget_bytes = 32 * k_kib_bytes;
+
+  explicit small_group(std::uint64_t count = 3) : replica_group(count) {
+    proto::cluster_context context{"c", 10, {}, proto::k_cluster_version_max};
+    for (std::uint64_t i = 1; i <= count; ++i)
+      context.members.push_back(member_of(i));
+    leader->it.change_membership(1, {}, proto::encode(context));
+    tick(4);
+    streams().memory.set_budget(k_budget_bytes);
+  }
+
+  [[nodiscard]] actors::applied_streams& streams() const { return leader->it.streams(); }
+  request_id queue(std::span<const proto::command> write) {
+    append_item item = proto::encode_write(write);
+    item.id = ++last_id;
+    item.deadline_ns = UINT64_MAX / 2;
+    leader->it.append(1, {item});
+    return last_id;
+  }
+  errc send(const proto::command& c) {
+    queue({&c, 1});
+    deliver();
+    return leader->code(last_id);
+  }
+  template <class Op>
+  errc call(const auto& message) {
+    const std::string body = message.SerializeAsString();
+    return send({.what = Op{body}});
+  }
+  static proto::command keyed(const std::string& key, subject_id who = k_no_subject) {
+    proto::command c = append_of("x");
+    c.identity = proto::identity_of_key(key);
+    c.subject = who;
+    return c;
+  }
+  errc produce(const std::string& id, std::uint64_t seq) {
+    proto::command c = append_of("x");
+    c.identity = proto::identity_of_producer(id, 0, seq);
+    return send(c);
+  }
+  /// Calls `add` with the names "0", "1" and so on, until it is refused near the budget.
+  void fill(const std::function<errc(const std::string&)>& add) const {
+    errc code = errc::none;
+    for (int i = 0; i < 300 && code == errc::none; ++i)
+      code = add(std::to_string(i));
+    REQUIRE(code == errc::overloaded);
+    CHECK(streams().memory_bytes() > k_budget_bytes * 7 / 8);
+    CHECK(streams().memory_bytes() < k_budget_bytes * 9 / 8);
+  }
+
+  replica_host* leader = &elect();
+  request_id last_id = 0;
+};
+
+TEST_CASE("memory: new keys are refused, while retries and other writes go on") {
+  small_group group;
+  group.fill([&](const std::string& key) { return group.send(small_group::keyed(key, 7)); });
+  const log_index last = group.leader->it.core().log().last_index();
+  CHECK(group.send(small_group::keyed("new", 7)) == errc::overloaded);
+  CHECK(group.leader->it.core().log().last_index() == last);
+  CHECK(group.send(small_group::keyed("0", 7)) == errc::none);
+  CHECK(group.leader->answer(group.last_id)->replayed);
+  CHECK(group.send(append_of("x")) == errc::none);
+  CHECK(group.send(append_of("x", "new")) == errc::none);
+  CHECK(group.send(small_group::keyed("of another subject", 8)) == errc::none);
+  CHECK(group.produce("p", 0) == errc::none);
+}
+
+TEST_CASE("memory: writes count before they are applied, and a retry waits for its original") {
+  small_group group;
+  for (int i = 0; i < 100; ++i)
+    group.send(small_group::keyed(std::to_string(i)));
+  for (int i = 100; i < 500; ++i)
+    group.queue(std::array{small_group::keyed(std::to_string(i))});
+  CHECK(group.send(small_group::keyed("100")) == errc::none);
+  CHECK(group.leader->answer(group.last_id)->replayed);
+  CHECK(group.leader->code(500) == errc::overloaded);
+  CHECK(group.streams().memory_bytes() <= small_group::k_budget_bytes);
+}
+
+TEST_CASE("memory: a follower applies what exceeds its own budget") {
+  small_group group;
+  actors::applied_streams& theirs = group.follower().it.streams();
+  theirs.memory.set_budget(0);
+  CHECK(group.send(small_group::keyed("k")) == errc::none);
+  group.tick(4);
+  CHECK(theirs.summary().keys == 1);
+}
+
+TEST_CASE("memory: keys expire although every write is refused") {
+  small_group group(1);
+  group.streams().memory.set_budget(9 * k_mib_bytes);
+  std::vector<std::string> names(proto::k_parts_max);
+  std::vector<proto::command> parts;
+  for (std::string& name : names) {
+    name = std::to_string(parts.size());
+    parts.push_back(append_of("x", name));
+  }
+  const auto append = [&] {
+    parts[0].identity = proto::identity_of_key(std::to_string(group.last_id));
+    const request_id id = group.queue(parts);
+    group.deliver();
+    return group.leader->code(id);
+  };
+  while (append() == errc::none)
+    REQUIRE(group.last_id < 100);
+  group.now_ns += 601'000'000'000;
+  group.tick(10);
+  const log_index last = group.leader->it.core().log().last_index();
+  group.tick(10);
+  CHECK(group.leader->it.core().log().last_index() == last);
+  CHECK(append() == errc::none);
+}
+
+TEST_CASE("memory: a producer that has all its receipts goes on") {
+  small_group group;
+  for (std::uint64_t seq = 0; seq < 5; ++seq)
+    group.produce("old", seq);
+  group.fill([&](const std::string& id) { return group.produce(id, 0); });
+  CHECK(group.produce("old", 5) == errc::none);
+  CHECK(group.produce("0", 0) == errc::none);
+}
+
+TEST_CASE("memory: streams and cursors count with their names, and deleting makes room") {
+  small_group group;
+  const std::string start(200, 'n');
+  const auto set = [&](const std::string& name) {
+    return group.send({.stream = k_default_stream, .what = op::set_cursor{start + name}});
+  };
+  SUBCASE("streams") {
+    group.fill([&](const std::string& name) { return group.send(append_of("x", start + name)); });
+    CHECK(group.send({.stream = start, .what = op::create{}}) == errc::overloaded);
+    CHECK(group.send(append_of("x", start + "0")) == errc::none);
+    CHECK(group.send({.stream = start + "0", .what = op::remove{}}) == errc::none);
+    CHECK(group.send({.stream = start, .what = op::create{}}) == errc::none);
+  }
+  SUBCASE("cursors") {
+    group.fill(set);
+    CHECK(set("0") == errc::none);
+    CHECK(group.send({.stream = k_default_stream, .what = op::remove_cursor{start + "0"}}) ==
+          errc::none);
+    CHECK(set("new") == errc::none);
+  }
+  CHECK(group.last_id < small_group::k_budget_bytes / start.size());
+  CHECK(group.send(small_group::keyed("k")) == errc::none);
+}
+
+TEST_CASE("memory: topics, groups and transactional ids are refused") {
+  small_group group;
+  v1::KafkaCommand c;
+  SUBCASE("topics") {
+    c.mutable_create_topic()->mutable_row()->set_partitions(10);
+    group.fill([&](const std::string& name) {
+      c.mutable_create_topic()->set_stream(name);
+      return group.call<op::kafka>(c);
+    });
+  }
+  SUBCASE("groups") {
+    c.mutable_commit()->set_generation(-1);
+    c.mutable_commit()->add_offsets()->set_stream(std::string(k_default_stream));
+    const auto commit = [&](const std::string& name) {
+      c.mutable_commit()->set_group(name);
+      return group.call<op::kafka>(c);
+    };
+    group.fill(commit);
+    CHECK(commit("0") == errc::none);
+  }
+  SUBCASE("transactional ids") {
+    v1::TransactionCommand init;
+    init.set_epoch(-1);
+    init.mutable_init()->set_timeout_ms(1000);
+    group.fill([&](const std::string& id) {
+      init.set_id(id);
+      return group.call<op::transaction>(init);
+    });
+  }
+}
+
+TEST_CASE("memory: a restore opens no stream that does not fit") {
+  small_group group;
+  group.streams().memory.set_budget(0);
+  proto::backup_page page{.step = proto::restore_step::open};
+  page.streams.emplace_back().name = "s";
+  const std::string bytes = proto::encode_page(page);
+  CHECK(group.send({.what = op::restore{as_byte_span(bytes), 1}}) == errc::overloaded);
+}
+
+TEST_CASE("memory: a subscription gets no more rows until its workers finish some") {
+  small_group group;
+  v1::ConsumerCommand c = proto::command_for({"w"});
+  c.mutable_create()->mutable_settings()->set_prefix("");
+  c.mutable_create()->mutable_settings()->set_order(v1::SubscriptionSettings::NONE);
+  REQUIRE(group.call<op::consumer>(c) == errc::none);
+  REQUIRE(group.send(append_of(std::string(1000, 'x'), k_default_stream, 1000)) == errc::none);
+  c.mutable_advance()->set_from(
+      group.streams().with_state([](const actors::stream_state& state, const auto&) {
+        return state.subscriptions().find({"w"})->position();
+      }));
+  c.mutable_advance()->set_to(group.streams().summary().applied.next_position.value());
+  auto& records = *c.mutable_advance()->add_records();
+  records.set_stream_id(1);
+  records.set_count(1000);
+  const v1::ConsumerCommand advance = c;
+  REQUIRE(group.call<op::consumer>(advance) == errc::none);
+  c.mutable_lease()->set_leases(1);
+  c.mutable_lease()->set_records(1);
+  group.fill([&](const std::string&) { return group.call<op::consumer>(c); });
+  v1::ConsumerAnswer granted;
+  REQUIRE(granted.ParseFromString(group.leader->answer(group.last_id - 1)->answer));
+  CHECK(group.call<op::consumer>(advance) == errc::overloaded);
+  v1::ConsumerCommand ack = proto::command_for({"w"});
+  const v1::Grant& last = granted.leases(0);
+  ack.mutable_acknowledge()->add_acks()->set_lease(
+      proto::lease_id{last.row(), last.lease(), last.offset() + 1}.text());
+  CHECK(group.call<op::consumer>(ack) == errc::none);
+  CHECK(group.call<op::consumer>(c) == errc::none);
+}
+
+}  // namespace cairn::testing::memory_test
