@@ -24,8 +24,9 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} leads, but is not ready"
           what_to_do: "Its /readyz has the reason. The only voter also leads while its disk is stuck."
+      # Transfers of leadership raise the term too, as in a rolling restart, so without failures it takes more than 12.
       - alert: CairnLeaderChanges
-        expr: max by (log) (increase(cairn_raft_term[15m])) > 5
+        expr: max by (log) (increase(cairn_raft_term[15m])) > 5 unless max by (log) (sum by (log, instance) (increase(cairn_raft_elections_total{cause=~"no-heartbeat|link-closed|lost-quorum|.*-stalled"}[15m]))) < 2 or max by (log) (increase(cairn_raft_term[15m])) > 12
         labels: {severity: warning}
         annotations:
           summary: "More than five elections within 15 minutes"
@@ -70,8 +71,9 @@ groups:
         annotations:
           summary: "fdatasync on {{ $labels.instance }} takes {{ $value }} s"
           what_to_do: "If this node still leads, move the leadership with 'cairn cluster transfer-leader NODE'. Give the node a dedicated disk."
+      # A change of leader may interrupt a few appends, which clients repeat. So those two codes count only if they go on.
       - alert: CairnAppendsRefused
-        expr: sum by (instance, code) (rate(cairn_log_append_failures_total{code!~"expected-offset-missed|not-found|already-exists|key-reused|sequence-.*|producer-fenced|lease-lost|subscription-.*|stream-.*|content-type-mismatch|quota-exceeded"}[5m])) > 0
+        expr: sum by (instance, code) (rate(cairn_log_append_failures_total{code!~"expected-offset-missed|not-found|already-exists|key-reused|sequence-.*|producer-fenced|lease-lost|subscription-.*|stream-.*|content-type-mismatch|quota-exceeded|unavailable|outcome-unknown"}[5m])) > 0 or sum by (instance, code) (min_over_time(rate(cairn_log_append_failures_total{code=~"unavailable|outcome-unknown"}[2m])[4m:1m])) > 0
         for: 1m
         labels: {severity: warning}
         annotations:

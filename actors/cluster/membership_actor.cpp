@@ -28,6 +28,20 @@ swim::config closed(swim::config config) {
   return config;
 }
 
+/// The notice of a stop is a ping with this number, in which the sender suspects itself. No member
+/// has its incarnation, 0. So the core, also that of an older release, only acknowledges the ping.
+constexpr std::uint64_t k_stop_sequence = 0;
+
+swim::message stop_notice(const std::string& self) {
+  return {swim::ping{k_stop_sequence}, {{self, swim::member_state::suspect, 0, self, nullptr}}};
+}
+
+bool is_stop_notice(const swim::message& m, const std::string& sender) {
+  const auto* const ping = std::get_if<swim::ping>(&m.body);
+  return ping != nullptr && ping->sequence == k_stop_sequence && m.claims.size() == 1 &&
+         m.claims[0].node == sender && m.claims[0].by == sender;
+}
+
 }  // namespace
 
 membership_state::membership_state(caf::event_based_actor* self, membership_actor_config config)
@@ -64,6 +78,12 @@ caf::behavior membership_state::make_behavior() {
         const auto busy = stats_.enter();
         raft_told(told);
       },
+      [this](caf::leave_atom) {
+        const auto busy = stats_.enter();
+        all_told_ = self_->make_response_promise<caf::ok_atom>();
+        announce_stop();
+        return all_told_;
+      },
       [this](describe) {
         const auto busy = stats_.enter();
         return stats_.report(self_->id(), self_->mailbox().size(), state_line());
@@ -83,6 +103,9 @@ void membership_state::receive(const peer_envelope& envelope) {
   const auto m = wire::decode_swim(envelope.head, envelope.body);
   if (!m) return refuse(envelope, m.error().detail);
   ++counters_.received;
+  if (is_stop_notice(*m, envelope.sender)) absences_.expect(envelope.sender, monotonic_ms());
+  if (const auto* ack = std::get_if<swim::ack>(&m->body); ack && ack->sequence == k_stop_sequence)
+    untold_.erase(envelope.sender);
   if (round_trips_.received(envelope.sender, *m, config_.env->monotonic_ns()))
     config_.view->round_trips_us.set(round_trips_.all_us());
   core_.receive(monotonic_ms(), envelope.sender, *m);
@@ -98,11 +121,13 @@ void membership_state::refuse(const peer_envelope& envelope, const std::string& 
 }
 
 void membership_state::link(const link_changed& change) {
+  absences_.link_changed(change.node, change.up, monotonic_ms());
   tell_event(change);
   if (change.up) {
     linked_.insert(change.node);
   } else {
     linked_.erase(change.node);
+    untold_.erase(change.node);
     forget_round_trip(change.node);
   }
   if (members_.count(change.node) != 0) core_.link_changed(monotonic_ms(), change.node, change.up);
@@ -122,8 +147,12 @@ void membership_state::raft_told(const raft_changed& told) {
     core_.introduce(monotonic_ms(),
                     std::make_shared<const swim::member_info>(cleaned(
                         {one.node_id, one.number, one.peer, one.http, one.grpc, {}, one.zone})));
+    absences_.expect(one.node_id, monotonic_ms());
     // The link may have come up before the node became a member.
-    if (linked_.count(one.node_id) != 0) core_.link_changed(monotonic_ms(), one.node_id, true);
+    if (linked_.count(one.node_id) != 0) {
+      core_.link_changed(monotonic_ms(), one.node_id, true);
+      absences_.link_changed(one.node_id, true, monotonic_ms());
+    }
   }
   for (const auto& node : members_) {
     if (next.count(node) != 0) continue;
@@ -137,18 +166,54 @@ void membership_state::raft_told(const raft_changed& told) {
 
 void membership_state::carry_out() {
   auto out = core_.take();
-  for (auto& m : out.messages) {
-    round_trips_.sent(m.to, m.what, config_.env->monotonic_ns());
-    auto parts = wire::encode_swim(m.what);
-    const bool sent = config_.hub->send(
-        m.to, parts.lane,
-        {.cluster_id = config_.cluster_id, .kind = parts.kind, .head = std::move(parts.head)});
-    ++(sent ? counters_.sent : counters_.dropped);
-  }
+  for (const auto& m : out.messages)
+    send(m);
   for (const auto& change : out.changes)
     tell(change);
+  warn_of_overdue();
+  if (untold_.empty() && all_told_.pending()) all_told_.deliver(caf::ok_atom_v);
   publish();
   arm();
+}
+
+void membership_state::send(const swim::outgoing& m) {
+  round_trips_.sent(m.to, m.what, config_.env->monotonic_ns());
+  auto parts = wire::encode_swim(m.what);
+  const bool sent = config_.hub->send(
+      m.to, parts.lane,
+      {.cluster_id = config_.cluster_id, .kind = parts.kind, .head = std::move(parts.head)});
+  ++(sent ? counters_.sent : counters_.dropped);
+}
+
+void membership_state::announce_stop() {
+  is_stopping_ = true;
+  for (const std::string& node : members_) {
+    if (!linked_.contains(node)) continue;
+    untold_.insert(node);
+    send({node, stop_notice(config_.self.node_id)});
+  }
+  carry_out();
+}
+
+log_level membership_state::level_of_absence(const std::string& node) const {
+  const bool is_expected = is_stopping_ || absences_.contains(node) || !members_.contains(node);
+  return is_expected ? log_level::info : log_level::warning;
+}
+
+void membership_state::warn_of_overdue() {
+  for (const std::string& node : absences_.take_due(monotonic_ms())) {
+    const auto* const known = core_.members().find(node);
+    if (known == nullptr || !members_.contains(node) || !outside().empty()) continue;
+    if (known->state == swim::member_state::alive && linked_.contains(node)) continue;
+    events_.at(level_of_absence(node), event_kind::reachability)
+        .field("node", node)
+        .field("state", to_string(known->state))
+        .field("by", config_.self.node_id)
+        .say(
+            "{} is still unreachable. Start it or check the network. If it will not return, use "
+            "'cairn cluster remove'.",
+            node);
+  }
 }
 
 void membership_state::tell(const swim::member_changed& change) {
@@ -168,7 +233,8 @@ void membership_state::tell(const swim::member_changed& change) {
                              : "; " + expected;
   }
   events_
-      .at(bad && expected.empty() ? log_level::warning : log_level::info, event_kind::reachability)
+      .at(bad && expected.empty() ? level_of_absence(change.node) : log_level::info,
+          event_kind::reachability)
       .field("node", change.node)
       .field("state", to_string(change.after))
       .field("by", by)
@@ -177,13 +243,15 @@ void membership_state::tell(const swim::member_changed& change) {
 
 void membership_state::tell_event(const link_changed& change) {
   const auto node = clean_text(change.node);
-  auto event = events_.at(change.up ? log_level::info : log_level::warning, event_kind::link)
-                   .field("node", node)
-                   .field("state", change.up ? "up" : "down")
-                   .field("address", change.address)
-                   .field("reason", change.reason);
+  auto event =
+      events_.at(change.up ? log_level::info : level_of_absence(change.node), event_kind::link)
+          .field("node", node)
+          .field("state", change.up ? "up" : "down")
+          .field("address", change.address)
+          .field("reason", change.reason);
   if (change.up) return std::move(event).say("linked to {} at {}", node, change.address);
-  std::move(event).say("lost the link to {}: {}", node,
+  std::move(event).say("lost the link to {}{}: {}", node,
+                       absences_.contains(change.node) ? ", which has announced its stop" : "",
                        change.reason.empty() ? "unknown reason" : change.reason);
 }
 

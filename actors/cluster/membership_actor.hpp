@@ -5,8 +5,12 @@
 // Raft's configuration defines the members (raft_changed); gossip only determines their state.
 // Nothing here changes the configuration: a failed member is still a member.
 //
+// Before a planned stop, request caf::leave_atom. The actor tells the linked members, which then
+// log no warning for a while, and answers with caf::ok_atom once they all know.
+//
 // An idle actor wakes up a few times per second and sends one probe.
 
+#include "actors/cluster/expected_absences.hpp"
 #include "actors/cluster/membership_view.hpp"
 #include "actors/cluster/round_trips.hpp"
 #include "actors/events/actor_stats.hpp"
@@ -18,6 +22,7 @@
 
 #include <caf/event_based_actor.hpp>
 #include <caf/stateful_actor.hpp>
+#include <caf/typed_response_promise.hpp>
 #include <functional>
 #include <map>
 #include <memory>
@@ -53,6 +58,10 @@ private:
   void link(const link_changed& change);
   void raft_told(const raft_changed& told);
   void refuse(const peer_envelope& envelope, const std::string& why);
+  void announce_stop();
+  void warn_of_overdue();
+  [[nodiscard]] log_level level_of_absence(const std::string& node) const;
+  void send(const swim::outgoing& m);
   /// Carries out the core's outputs after each input.
   void carry_out();
   void tell(const swim::member_changed& change);
@@ -88,6 +97,10 @@ private:
   std::uint64_t alarm_ms_ = 0;  // time of the pending alarm; 0: none
   membership_counters counters_;
   round_trips round_trips_;
+  expected_absences absences_;
+  bool is_stopping_ = false;
+  std::set<std::string> untold_;  // they have not confirmed the notice of this node's stop
+  caf::typed_response_promise<caf::ok_atom> all_told_;
 };
 
 using membership_actor = caf::stateful_actor<membership_state>;

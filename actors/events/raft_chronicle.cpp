@@ -125,11 +125,17 @@ log_line raft_chronicle::election_event(const raft::election_step& step,
   using enum raft::election_cause;
   const bool planned = step.cause == start || step.cause == only_voter || step.cause == transfer ||
                        step.cause == leader_removed;
-  auto line = events_.at(planned ? log_level::info : log_level::warning, event_kind::election)
-                  .field("term", step.term.value())
-                  .field("cause", to_string(step.cause))
-                  .field("node", about.candidate())
-                  .field("previous", about.previous());
+  // A learner is not asked for its vote, so a transfer is only a higher term to it. If the cause is
+  // a failure, the candidate or the old leader warns.
+  const bool is_bystander = step.cause == higher_term && step.previous != number_ &&
+                            step.stage == raft::election_stage::vacant;
+  auto line =
+      events_
+          .at(planned || is_bystander ? log_level::info : log_level::warning, event_kind::election)
+          .field("term", step.term.value())
+          .field("cause", to_string(step.cause))
+          .field("node", about.candidate())
+          .field("previous", about.previous());
   if (about.silence_ms() == k_unknown) return line;
   return std::move(line).field("silence_ms", about.silence_ms());
 }

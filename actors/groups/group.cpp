@@ -304,7 +304,8 @@ void group::store_ended(v1::GroupError error, const std::string& why,
   }
   if (!is_current) return;
   if (has_failed) {
-    tell(notice::kind::not_stored, why);
+    // After a change of leader, the members simply join at the new one.
+    if (error != v1::GROUP_NOT_COORDINATOR) tell(notice::kind::not_stored, why);
     number_ = std::max(number_, stored_number.value_or(0));
     if (members_.empty() && error == v1::GROUP_REBALANCING) next_generation();
     for (auto& [id, m] : members_) {

@@ -294,7 +294,6 @@ void raft_state::answer_clients(replica_effects& out) {
   }
   for (client_outcomes& answers : out.outcomes) {
     for (const append_outcome& outcome : answers.outcomes.items) {
-      if (outcome.code != errc::none) config_.observer->append_failed(outcome.code, 1);
       // The count is reported as a full queue.
       if (outcome.code == errc::overloaded && !outcome.detail.starts_with(memory_guard::k_refusal))
         config_.admission->count_refused();

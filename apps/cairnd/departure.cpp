@@ -21,10 +21,7 @@ std::string departure_failed(bool leaving, const std::string& why) {
                        why);
 }
 
-}  // namespace
-
-void depart_from_cluster(const node_config& config, node_actors& actors) {
-  if (actors.config().retirement.is_retired()) return;
+void hand_over(const node_config& config, node_actors& actors) {
   const auto report = actors.cluster_view()->get();
   if (!actors.cluster() || report->members.size() < 2) return;
   const bool leads = report->leader == config.node_id;
@@ -57,6 +54,18 @@ void depart_from_cluster(const node_config& config, node_actors& actors) {
           [&](const caf::error&) {
             log_warning(log_component::node).say("{}", departure_failed(config.leave, "timed out"));
           });
+}
+
+}  // namespace
+
+void depart_from_cluster(const node_config& config, node_actors& actors) {
+  if (actors.config().retirement.is_retired() || !actors.membership()) return;
+  // Closing a link may discard the notice, so wait for the answers. A member that misses it only
+  // logs a warning.
+  caf::scoped_actor self{actors.system()};
+  auto notice = self->request(actors.membership(), k_transfer_ms / 4, caf::leave_atom_v);
+  hand_over(config, actors);
+  notice.receive([](caf::ok_atom) {}, [](const caf::error&) {});
 }
 
 }  // namespace cairn::apps

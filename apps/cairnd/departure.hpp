@@ -10,8 +10,8 @@ namespace cairn::apps {
 
 inline constexpr std::chrono::milliseconds k_transfer_ms{2'000};
 
-/// Before shutdown: transfers leadership, or leaves the cluster with --leave. Bounded by
-/// k_transfer_ms; if it fails, the other nodes elect a leader.
+/// Before shutdown: announces the stop, and transfers leadership, or leaves the cluster with
+/// --leave. Bounded by k_transfer_ms; if it fails, the other nodes elect a leader.
 void depart_from_cluster(const node_config& config, node_actors& actors);
 
 }  // namespace cairn::apps

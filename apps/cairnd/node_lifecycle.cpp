@@ -55,14 +55,20 @@ void node_lifecycle::serving(const char* scheme, const std::string& http, const 
            http, peer, data_dir);
 }
 
-void node_lifecycle::check_readiness(const std::vector<std::string>& unready) {
+void node_lifecycle::check_readiness(const std::vector<std::string>& unready,
+                                     clock::time_point now) {
+  constexpr std::chrono::seconds k_start_patience{30};
+  constexpr std::chrono::seconds k_election_patience{2};
+  if (!reported_ || reported_->empty())
+    warn_from_ = now + (reported_ ? k_election_patience : k_start_patience);
+  const bool warns = !unready.empty() && now >= warn_from_;
   const auto reasons = fmt::format("{}", fmt::join(unready, "; "));
   auto known = reasons;
   std::erase_if(known, [](char c) { return c >= '0' && c <= '9'; });
-  if (reported_ == known) return;
+  if (std::exchange(has_warned_, warns) == warns && reported_ == known) return;
   reported_ = std::move(known);
   if (unready.empty()) return report(log_level::info, "ready").say("{} is ready", node_id_);
-  report(log_level::warning, "not ready")
+  report(warns ? log_level::warning : log_level::info, "not ready")
       .field("reason", reasons)
       .say("{} is not ready: {}", node_id_, reasons);
 }

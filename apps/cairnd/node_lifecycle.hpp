@@ -7,6 +7,7 @@
 #include "storage/base/retirement.hpp"
 #include "storage/log/recovery.hpp"
 
+#include <chrono>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -17,6 +18,8 @@ namespace cairn::apps {
 /// Owner: one thread. `events` is not null.
 class node_lifecycle {
 public:
+  using clock = std::chrono::steady_clock;
+
   node_lifecycle(actors::node_events_ptr events, std::string node_id, std::string version);
 
   void started(const storage::recovery_report& recovery, std::uint64_t next_offset);
@@ -24,8 +27,10 @@ public:
   void serving(const char* scheme, const std::string& http, const std::string& peer,
                const std::string& data_dir, std::int64_t took_ms);
   /// Call periodically with the reasons why the node is not ready. Reports an event when they
-  /// change, ignoring numbers.
-  void check_readiness(const std::vector<std::string>& unready);
+  /// change, ignoring numbers. It warns only once they have outlasted a normal start or change of
+  /// leader.
+  void check_readiness(const std::vector<std::string>& unready,
+                       clock::time_point now = clock::now());
   /// Call periodically with the number of connected clients. Reports when the node starts and stops
   /// refusing new ones.
   void check_connections(std::uint64_t connected, std::uint64_t connected_max);
@@ -43,6 +48,8 @@ private:
   std::string node_id_;
   std::string version_;
   std::optional<std::string> reported_;  // latest reasons without digits; "" means ready
+  clock::time_point warn_from_;          // while it is not ready
+  bool has_warned_ = false;              // of these reasons
   bool crowded_ = false;
   bool retired_ = false;
   std::optional<cluster_settings> settings_;  // at the last check

@@ -137,11 +137,11 @@ request_id actor_port::write(std::span<proto::command> parts, net::steady_time d
                              net::completion<net::append_receipt> done) {
   if (parts[0].is<proto::op::consumer>() || !parts[0].acks.empty())
     done = consumers_->after_dead_letters(next_id_, std::move(done));
-  return submit(parts, deadline, std::move(done));
+  return submit(parts, deadline, std::move(done), true);
 }
 
 request_id actor_port::submit(std::span<proto::command> parts, net::steady_time deadline,
-                              net::completion<net::append_receipt> done) {
+                              net::completion<net::append_receipt> done, bool is_of_client) {
   const auto id = next_id_++;
   const subject_id who = parts[0].subject;  // the queue counts it even if the log does not
   auto missing = missing_log();
@@ -163,6 +163,7 @@ request_id actor_port::submit(std::span<proto::command> parts, net::steady_time 
   open_append append{.who = who,
                      .bytes = item.payload.size(),
                      .may_be_shed = parts[0].may_be_shed && parts[0].is<proto::op::append>(),
+                     .is_of_client = is_of_client,
                      .received_ns = now_ns,
                      .deadline_ns = item.deadline_ns,
                      .key = sent_key::of(parts)};
@@ -193,6 +194,8 @@ void actor_port::receive_appends(append_outcomes& outcomes) {
     auto pending = appends_.extract(outcome.id);
     if (pending.empty()) continue;  // see writer_down()
     release(pending.mapped(), outcome.code, now_ns);
+    if (outcome.code != errc::none && pending.mapped().is_of_client)
+      backend_.actors().observer().append_failed(outcome.code, 1);
     const auto& done = pending.mapped().done;
     if (!done) continue;
     ++completed_;

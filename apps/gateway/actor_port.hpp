@@ -52,9 +52,10 @@ public:
   void poll() override;
 
   // For port_consumers.
-  /// As write(), but leaves dead letters to the caller.
+  /// As write(), but leaves dead letters to the caller. The node repeats its own writes, so
+  /// only the failure of one that `is_of_client` counts in the metrics.
   request_id submit(std::span<proto::command> parts, net::steady_time deadline,
-                    net::completion<net::append_receipt> done);
+                    net::completion<net::append_receipt> done, bool is_of_client = false);
   /// The clock that waiting reads use.
   [[nodiscard]] std::uint64_t clock_ns() const;
 
@@ -89,6 +90,7 @@ private:
     std::uint64_t bytes = 0;
     bool may_be_shed = false;
     bool is_given_up = false;
+    bool is_of_client = false;
     std::uint64_t received_ns = 0;  // env::monotonic_ns()
     std::uint64_t deadline_ns = 0;  // likewise
     std::optional<sent_key> key{};

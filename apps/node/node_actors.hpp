@@ -128,6 +128,8 @@ public:
   [[nodiscard]] const caf::actor& writer() const { return raft_; }
   /// The ClusterActor, which accepts membership changes; null without a hub.
   [[nodiscard]] const caf::actor& cluster() const { return cluster_; }
+  /// The MembershipActor; null without a hub.
+  [[nodiscard]] const caf::actor& membership() const { return membership_; }
   /// The CoordinatorActor, which serves consumer groups.
   [[nodiscard]] const caf::actor& coordinator() const { return coordinator_; }
   [[nodiscard]] const caf::actor& repair() const { return repair_; }

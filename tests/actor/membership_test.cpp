@@ -160,6 +160,33 @@ TEST_CASE("membership: a node that is gone is suspected at once, then failed, an
   CHECK(world.nodes["n1"].events->count(event_kind::reachability, event_severity::warning) == 2);
 }
 
+TEST_CASE("membership: a node that has announced its stop causes no warning") {
+  members_world world(3);
+  const auto warnings = [&](event_kind kind) {
+    return world.nodes["n1"].events->count(kind, event_severity::warning);
+  };
+  world.run_for(5'000);
+  const auto told = world.request<caf::ok_atom>(world.nodes["n3"].actor, caf::leave_atom_v);
+  world.run_for(100);
+  CHECK(told->has_value());
+  CHECK(world.state("n1", "n3") == member_state::alive);
+  world.stop("n3");
+  world.run_for(20'000);
+  CHECK(world.state("n1", "n3") == member_state::failed);
+  CHECK(warnings(event_kind::link) + warnings(event_kind::reachability) == 0);
+  SUBCASE("unless it stays away") {
+    world.run_for(60'000);
+    CHECK(warnings(event_kind::reachability) == 1);
+  }
+  SUBCASE("unless it crashes right after its return") {
+    world.start(3);
+    world.run_for(1'000);
+    world.stop("n3");
+    world.run_for(50);
+    CHECK(warnings(event_kind::link) == 1);
+  }
+}
+
 TEST_CASE("membership: a removed node does not warn that the others have failed") {
   members_world world(3);
   world.run_for(5'000);

@@ -156,6 +156,14 @@ TEST_CASE("chronicle: a transfer of leadership is not a warning") {
   CHECK(event_field(event, "cause") == "transfer");
 }
 
+TEST_CASE("chronicle: only the deposed leader warns of a higher term") {
+  for (const std::uint64_t leader : {1U, 2U}) {
+    history_of_two n2;
+    n2.step(election_stage::vacant, 5, election_cause::higher_term, leader);
+    CHECK(n2.last().severity == (leader == 2 ? event_severity::warning : event_severity::info));
+  }
+}
+
 TEST_CASE("chronicle: events of membership changes say what has changed") {
   history_of_two n2;
   auto before = voters_of({1, 2, 3});

@@ -200,6 +200,43 @@ class Metrics(Case):
         self.check_rules(inputs, 'count by (alertname, instance) (ALERTS{alertstate="firing",instance!=""})', "10m",
                          [f'{{alertname="CairnHistory{alert}",instance="bad"}}' for alert in ("Lags", "Trouble")])
 
+    def test_appends_that_a_change_of_leader_interrupts_do_not_alert(self):
+        inputs = {f'cairn_log_append_failures_total{{instance="{node}",code="{code}"}}': values
+                  for node, code, values in (("restart", "unavailable", "0x7 3x2"), ("outage", "unavailable", "0+1x10"),
+                                             ("transfers", "outcome-unknown", "0x7 1 2 2"),
+                                             ("full", "disk-full", "0x7 1x2"))}
+        self.check_rules(inputs, 'count by (instance) (ALERTS{alertname="CairnAppendsRefused",alertstate="firing"})',
+                         "10m", ['{instance="outage"}', '{instance="full"}'])
+
+    def test_transfers_of_leadership_alert_only_if_they_go_on(self):
+        inputs = {}
+        for log in ("transfer", "no-heartbeat"):
+            inputs[f'cairn_raft_term{{log="{log}"}}'] = "1+1x15"
+            for cause in ("transfer", "no-heartbeat"):
+                inputs[f'cairn_raft_elections_total{{log="{log}",cause="{cause}"}}'] = f"0+{int(cause == log)}x15"
+        self.check_rules(inputs, 'count by (log) (ALERTS{alertname="CairnLeaderChanges"})', "10m",
+                         ['{log="no-heartbeat"}'])
+        self.check_rules(inputs, 'count(ALERTS{alertname="CairnLeaderChanges",log="transfer"})', "15m", ["{}"])
+
+    def test_planned_changes_cause_no_warning_but_a_crash_does(self):
+        def warnings(node):
+            # A busy machine may really have slow disks and links.
+            return [line for line in re.findall(r"^\S+ (?:warning|error) .*", node.log.read_text(), re.M)
+                    if not re.search("slow|may open only", line)]
+
+        with Cluster(self.dir, 3, STEADY_LEADER).start() as cluster:
+            cluster.make_standby().start()
+            self.assertEqual(cluster.command("cluster", "transfer-leader", "n2").returncode, 0)
+            for node in cluster:
+                for one in cluster:
+                    for other in set(cluster.nodes) - {one.node_id}:
+                        one.wait_metric(f'cairn_peer_link_up{{peer="{other}"}}', 1)
+                node.stop()
+                node.start()
+            self.assertEqual([line for node in cluster for line in warnings(node)], [])
+            cluster["n3"].kill()
+            wait_until(lambda: "lost the link to n3" in str(warnings(cluster["n1"])), 60, "the warning")
+
     def test_a_quota_alerts_at_nine_tenths(self):
         inputs = {f'cairn_quota_{name}{{prefix="{used}"}}': f"{value}x5"
                   for used in (89, 90) for name, value in (("bytes", used), ("bytes_max", 100))}

@@ -49,6 +49,22 @@ TEST_CASE(
   CHECK(n1.last() == "nothing");
 }
 
+TEST_CASE("node lifecycle: not being ready is a warning only if it lasts") {
+  recorded_events n1;
+  const auto warnings_at = [&](int second, const std::vector<std::string>& unready) {
+    n1.lifecycle.check_readiness(
+        unready, apps::node_lifecycle::clock::time_point(std::chrono::seconds(second)));
+    return n1.events->count(actors::event_kind::node, actors::event_severity::warning);
+  };
+  CHECK(warnings_at(0, {"no leader"}) == 0);
+  CHECK(warnings_at(29, {"catching up"}) == 0);
+  CHECK(warnings_at(30, {"catching up"}) == 1);
+  CHECK(warnings_at(31, {}) == 1);
+  CHECK(warnings_at(40, {"no leader"}) == 1);
+  CHECK(warnings_at(42, {"no leader"}) == 2);
+  CHECK(warnings_at(43, {"no leader"}) == 2);
+}
+
 TEST_CASE("node lifecycle: the event for a start after a kill says what recovery did") {
   recorded_events n1;
   storage::recovery_report recovery;
