@@ -540,6 +540,8 @@ int run_node(const node_config& wanted, const client_protocols& protocols) {
                   .node_id = config.node_id});
   log_crashes();
   if (!config.dev.on) warn_of_unknown_variables();
+  for (const std::string& warning : config.warnings)
+    log_warning(log_component::node).say("{}", warning);
   std::signal(SIGPIPE, SIG_IGN);
   if (auto fits = fit_to_process(config); !fits) return failed("cannot start", fits.error());
   running_node node(config, lines);
