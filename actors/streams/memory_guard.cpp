@@ -35,13 +35,16 @@ bool memory_guard::is_watching(const state_tables& state) const {
 
 std::optional<append_outcome> memory_guard::admit(const state_tables& state,
                                                   std::span<const proto::command> write) {
-  const state_bytes more = growth_by(state, write);
+  state_bytes more = growth_by(state, write);
   if (more.total() == 0) return std::nullopt;
   const state_bytes used = memory_of(state);
   const std::uint64_t budget = budget_bytes();
   if (const std::uint64_t after = used.total() + unapplied_bytes_ + more.total(); after > budget) {
     const state_bytes held = memory_of_sender(state, write[0]);
-    bool fits = after <= budget + budget / k_budget_per_reserve;
+    // Receipts get only half of the reserve. They are small and frequent, so they would take each
+    // byte that becomes free, and no subscription could pull.
+    const bool adds_receipts = more[state_part::keys] + more[state_part::producers] > 0;
+    bool fits = after <= budget + budget / k_budget_per_reserve / (adds_receipts ? 2 : 1);
     for (std::size_t i = 0; i < more.parts.size(); ++i) {
       if (more.parts.at(i) > 0 && held.parts.at(i) > budget / k_budget_per_small_holder)
         fits = false;

@@ -15,6 +15,7 @@ constexpr std::uint64_t k_receipt = 128;  // with its copy in a complete checkpo
 constexpr std::uint64_t k_producer = 256;
 constexpr std::uint64_t k_fence = 72;
 constexpr std::uint64_t k_topic = 320;
+constexpr std::uint64_t k_compaction = 256;
 constexpr std::uint64_t k_cursor = 112;
 constexpr std::uint64_t k_commit = 192;  // besides its cursor
 constexpr std::uint64_t k_range = 352;
@@ -25,6 +26,13 @@ constexpr std::uint64_t k_aborted_range = 112;
 void grow_by_stream(const state_tables& state, std::string_view name, state_bytes& more) {
   if (state.streams.find(name) == nullptr)
     more[state_part::streams] += stream_index::k_row_bytes + heap_bytes(name);
+}
+
+// Expiry and retention also take memory, but they are a way to free it.
+void grow_by_settings(const state_tables& state, const proto::command& c, state_bytes& more) {
+  const stream_row* const s = state.streams.find(c.stream);
+  if (s != nullptr && s->settings().compact == 0 && changed_by(c.settings(), {}).compact != 0)
+    more[state_part::streams] += cost::k_compaction;
 }
 
 /// Returns false if the cursor exists, or the stream does not.
@@ -169,6 +177,7 @@ state_bytes growth_by(const state_tables& state, std::span<const proto::command>
   state_bytes more;
   if (c.is<op::append>()) grow_by_append(state, write, more);
   if (c.is<op::create>()) grow_by_stream(state, c.stream, more);
+  if (c.is<op::configure>()) grow_by_settings(state, c, more);
   if (c.is<op::set_cursor>()) grow_by_cursor(state, state.streams.find(c.stream), c.cursor(), more);
   if (const auto* const call = c.as<op::kafka>())
     grow_by_kafka(state, parse_command<v1::KafkaCommand>(call->body), more);

@@ -77,6 +77,28 @@ TEST_CASE("memory: new keys are refused, while retries and other writes go on") 
   CHECK(group.produce("p", 0) == errc::none);
 }
 
+TEST_CASE("memory: the keys of many subjects leave a part of the reserve to other writes") {
+  small_group group;
+  group.fill([&](const std::string& key) {
+    return group.send(small_group::keyed(key, 100 + group.last_id));
+  });
+  CHECK(group.send(append_of("x", "new")) == errc::none);
+}
+
+TEST_CASE("memory: turning compaction on is refused, and setting a retention is not") {
+  small_group group;
+  group.streams().memory.set_budget(0);
+  const auto set = [&](std::string_view name) {
+    op::configure change;
+    const auto* const row = std::ranges::find_if(
+        k_stream_settings, [name](const auto& one) { return one.name == name; });
+    change.settings.at(static_cast<std::size_t>(row - k_stream_settings.begin())) = 1;
+    return group.send({.stream = k_default_stream, .what = change});
+  };
+  CHECK(set("compact") == errc::overloaded);
+  CHECK(set("retention_records") == errc::none);
+}
+
 TEST_CASE("memory: writes count before they are applied, and a retry waits for its original") {
   small_group group;
   for (int i = 0; i < 100; ++i)
