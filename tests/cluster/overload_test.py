@@ -1,9 +1,13 @@
 #!/usr/bin/env python3
 """More load than the disk can take."""
 
+import socket
 import threading
+import time
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+from urllib.parse import urlsplit
 
 from harness.case import Case, main, wait_until
 from harness.cluster import Cluster
@@ -32,6 +36,18 @@ class Overload(Case):
 
     def test_a_burst_of_patient_clients_only_waits(self):
         self.assertEqual(set(self.pool.map(self.append, [LARGE] * 2 * WRITERS)), {201})
+
+    def test_patient_clients_are_not_refused_after_a_loader_was_killed(self):
+        """The loader's connections all close at once, with appends of different ages."""
+        address = urlsplit(self.node.url)
+        request = (f"POST /v1/streams/s/records HTTP/1.1\r\nHost: {address.netloc}\r\n"
+                   f"Content-Type: application/octet-stream\r\nContent-Length: {len(LARGE)}\r\n\r\n").encode() + LARGE
+        with ExitStack() as loader:
+            for _ in range(2):
+                for _ in range(WRITERS):
+                    loader.enter_context(socket.create_connection((address.hostname, address.port))).sendall(request)
+                time.sleep(0.6)
+        self.assertEqual(Counter(self.pool.map(self.append, [LARGE] * WRITERS)), {201: WRITERS})
 
     def test_a_standing_queue_is_refused_but_not_a_small_writer(self):
         answers, ending = Counter(), threading.Event()

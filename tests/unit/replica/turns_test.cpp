@@ -225,4 +225,132 @@ TEST_CASE("overload: neither a small writer without a subject nor an outage is r
   CHECK_FALSE(s.refuses());
 }
 
+/// Clients of a disk that stores 20 appends a second, in steps of a millisecond.
+struct crowded_disk {
+  static constexpr std::uint64_t k_ms = 1'000'000;
+  static constexpr std::uint64_t k_bytes = 500'000;
+  static constexpr std::uint64_t k_never = UINT64_MAX;
+
+  struct client {
+    std::uint64_t sends_ms = 0;
+    std::uint64_t timeout_ms = k_never;
+    std::uint64_t killed_ms = k_never;
+    bool repeats = true;
+  };
+  struct append {
+    client from;
+    bool is_awaited = true;
+  };
+
+  void add(std::size_t count, const client& each) { idle.insert(idle.end(), count, each); }
+  void run_to(std::uint64_t end_ms) {
+    for (; now_ms < end_ms; ++now_ms) {
+      for (append& one : queue) {
+        const std::uint64_t waited_ms = now_ms - one.from.sends_ms;
+        if (!one.is_awaited || (waited_ms < one.from.timeout_ms && now_ms < one.from.killed_ms))
+          continue;
+        one.is_awaited = false;
+        guard.gave_up(k_no_subject, k_bytes, waited_ms * k_ms, now_ms * k_ms);
+        ++given_up;
+        send_again(one.from, 1);
+      }
+      if (now_ms % 50 == 0 && !queue.empty()) {
+        guard.answered(k_no_subject, k_bytes, true, now_ms * k_ms);
+        if (queue.front().is_awaited) send_again(queue.front().from, 1);
+        queue.erase(queue.begin());
+      }
+      for (const client& one : std::exchange(idle, {}))
+        send_if_due(one);
+    }
+  }
+  void send_if_due(const client& one) {
+    if (now_ms >= one.killed_ms) return;
+    if (now_ms < one.sends_ms) return idle.push_back(one);
+    if (guard.refuses(k_no_subject, k_bytes, now_ms * k_ms)) {
+      first_refusal_ms = std::min(first_refusal_ms, now_ms);
+      return send_again(one, 100);
+    }
+    guard.admitted(k_no_subject, k_bytes, now_ms * k_ms);
+    queue.push_back({one});
+  }
+  void send_again(client one, std::uint64_t after_ms) {
+    one.sends_ms = now_ms + after_ms;
+    if (one.repeats) idle.push_back(one);
+  }
+
+  actors::overload_guard guard{500 * k_ms};
+  std::vector<client> idle;
+  std::vector<append> queue;
+  std::uint64_t now_ms = 0;
+  std::uint64_t given_up = 0;
+  std::uint64_t first_refusal_ms = k_never;
+};
+
+TEST_CASE("overload: patient writers are not refused because a loader was killed") {
+  for (const std::size_t connections : {16U, 56U}) {
+    for (const std::uint64_t killed_ms : {600U, 1000U, 4000U}) {
+      for (const std::uint64_t patient_ms : {std::uint64_t{0}, killed_ms, killed_ms + 3000}) {
+        INFO(connections, " are killed at ", killed_ms, ", others start at ", patient_ms);
+        crowded_disk disk;
+        disk.add(connections, {.killed_ms = killed_ms});
+        disk.add(16, {.sends_ms = patient_ms});
+        disk.run_to(10'000);
+        CHECK(disk.given_up == connections);
+        CHECK(disk.first_refusal_ms == crowded_disk::k_never);
+      }
+    }
+  }
+}
+
+TEST_CASE("overload: two kills, or the kill of a loader with one batch, refuse nobody") {
+  crowded_disk disk;
+  SUBCASE("two kills") {
+    disk.add(20, {.killed_ms = 3000});
+    disk.add(20, {.killed_ms = 4000});
+  }
+  SUBCASE("one batch") {
+    disk.add(56, {.sends_ms = 2000, .killed_ms = 3000, .repeats = false});
+  }
+  disk.add(16, {.sends_ms = 3000});
+  disk.run_to(10'000);
+  CHECK(disk.given_up > 30);
+  CHECK(disk.first_refusal_ms == crowded_disk::k_never);
+}
+
+TEST_CASE("overload: clients that time out are refused early, and then none times out") {
+  crowded_disk disk;
+  std::uint64_t due_ms = 0;
+  const auto arrive_at_twice_the_rate = [&](std::uint64_t timeouts_differ_ms) {
+    for (std::uint64_t i = 0; i < 800; ++i)
+      disk.add(
+          1,
+          {.sends_ms = 25 * i, .timeout_ms = 2000 + i % 5 * timeouts_differ_ms, .repeats = false});
+  };
+  SUBCASE("with one timeout") {
+    arrive_at_twice_the_rate(0);
+    due_ms = 4200;  // by then, an eighth of the queue has timed out
+  }
+  SUBCASE("with different timeouts") {
+    arrive_at_twice_the_rate(200);
+    due_ms = 4850;  // likewise
+  }
+  SUBCASE("loops that start together") {
+    disk.add(80, {.timeout_ms = 2000});
+    due_ms = 2001;  // the first retry
+  }
+  disk.run_to(10'000);
+  CHECK(disk.first_refusal_ms <= due_ms);
+  const std::uint64_t given_up = disk.given_up;
+  disk.run_to(20'000);
+  CHECK(disk.given_up == given_up);
+}
+
+TEST_CASE("overload: a client whose whole batch times out for the second time is refused") {
+  crowded_disk disk;
+  for (const std::uint64_t at_ms : {0U, 3001U, 6002U})
+    disk.add(80, {.sends_ms = at_ms, .timeout_ms = 3000, .repeats = false});
+  disk.run_to(7000);
+  CHECK(disk.first_refusal_ms <= 6002);
+}
+
 }  // namespace cairn::testing::turns_test
