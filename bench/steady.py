@@ -22,6 +22,7 @@ from pathlib import Path
 from statistics import median, quantiles
 
 from harness.access import auth_flags
+from harness.case import wait_until
 from harness.cluster import Cluster
 from harness.http import Http, NotSent, Unknown
 from harness.node import Node
@@ -230,6 +231,25 @@ class Rig:
 
     def beside_compression(self) -> str:
         return self._upkeep(lambda _: [], "--compress-after-ms", "1s")
+
+    def after_silence(self) -> str:
+        """Compression begins when the log has been silent for most of --seconds. The writer returns just then."""
+        args = [*SLOW_TIMERS, "--compress-after-ms", str(int(self.seconds * 1000))]
+        with Node(self.dir / "n1", args=[*args, "--segment-bytes", f"{min(int(3 * self.seconds) + 1, 64)}MiB"],
+                  env=self._environment("n1"), cairnd=self.programs / "cairnd", prefill=None) as node:
+            node.start()
+            body = events(MB // 4)
+            with node.client() as client:
+                for _ in range(int(32 * self.seconds)):
+                    post(client, "kept", body)
+            self._set_volume("n1", 125 * MB / SLOWER, SLOWER)
+            alone = self._small_writer(node, seconds=self.seconds / 6)
+            ended = time.monotonic()
+            wait_until(lambda: any(node.directory.glob("**/*.cleaned")), 60 + self.seconds, "compression")
+            silent_s = time.monotonic() - ended
+            beside, share = self._used_share(node, partial(self._small_writer, node, seconds=self.seconds / 6))
+            return (f"after {silent_s:.0f} s of silence, p95 {beside / alone:.1f} times as long; "
+                    f"the work gets {share:.2f} of the volume's rate")
 
     def beside_cleaning(self) -> str:
         def delete(node: Node) -> list[Job]:

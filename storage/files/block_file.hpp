@@ -33,6 +33,8 @@ public:
   block_writer(const block_writer&) = delete;
   block_writer& operator=(const block_writer&) = delete;
 
+  /// Changes the step from the next bytes on. @pre it writes a file, and `bytes` is positive.
+  void set_step_bytes(std::size_t bytes) { step_bytes_ = bytes; }
   /// finish() reports any error.
   void add_bytes(std::string_view bytes);
   void add_block(std::string_view content);
@@ -46,7 +48,7 @@ private:
 
   env* const env_ = nullptr;
   const std::string path_;
-  const std::size_t step_bytes_ = SIZE_MAX;
+  std::size_t step_bytes_ = SIZE_MAX;
   const std::size_t large_bytes_ = 0;
   std::unique_ptr<file> file_;
   std::string buffer_;

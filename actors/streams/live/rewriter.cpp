@@ -118,12 +118,17 @@ void rewriter::place_gaps() {
   }
 }
 
+bool rewriter::add_step(live_scan& scan, std::uint64_t step_bytes) {
+  if (!scan.next(step_bytes)) return false;
+  for (std::size_t i = planted(65) && files_ != nullptr ? 1 : 0; i < scan.runs().size(); ++i) {
+    const live_run& r = scan.runs()[i];
+    planted(92) ? add_with_late_skip(*this, r) : add(r, r.bytes.text());
+  }
+  return true;
+}
+
 status rewriter::add(live_scan& scan, std::uint64_t step_bytes) {
-  while (scan.next(step_bytes)) {
-    for (std::size_t i = planted(65) && files_ != nullptr ? 1 : 0; i < scan.runs().size(); ++i) {
-      const live_run& r = scan.runs()[i];
-      planted(92) ? add_with_late_skip(*this, r) : add(r, r.bytes.text());
-    }
+  while (add_step(scan, step_bytes)) {
   }
   return scan.outcome();
 }

@@ -30,6 +30,10 @@ public:
   void add_gap(const storage::run& gap);
   /// Adds the rest of a scan, and returns its outcome.
   [[nodiscard]] status add(live_scan& scan, std::uint64_t step_bytes = k_mib_bytes);
+  /// Adds about `step_bytes` of a scan. Returns false if the scan has ended or failed.
+  [[nodiscard]] bool add_step(live_scan& scan, std::uint64_t step_bytes);
+  /// Changes how much is synced at once. @pre it writes a cleaned segment.
+  void set_sync_bytes(std::uint64_t bytes) { to_.set_step_bytes(bytes); }
   /// With a generous allowance for its table.
   [[nodiscard]] std::uint64_t size_bytes() const {
     return to_.size_bytes() + (compressor_ ? compressor_->unwritten_bytes() : 0) +

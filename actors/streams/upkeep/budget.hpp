@@ -3,7 +3,6 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <optional>
 #include <utility>
 
 namespace cairn::actors {
@@ -43,27 +42,21 @@ private:
 
 /// Sizes the steps of a rewrite. A small writer waits for each step, but heavy writers must not
 /// outrun the cleaner. So a step is what they append in a quarter of a second.
+/// Steps are small in an idle log too, because a writer can return at any moment.
 class step_gauge {
 public:
-  /// Call it at least once in k_look_again_ns, with the bytes of all entries so far.
-  void look(std::uint64_t applied_bytes, std::uint64_t now_ns) {
-    if (!grew_ns_ || applied_bytes != bytes_) grew_ns_ = now_ns;
-    bytes_ = applied_bytes;
-    if (now_ns < begun_ns_ + k_look_again_ns) return;
+  /// Call it at least once in k_look_again_ns, with the bytes of all entries so far. Returns true
+  /// if it has measured the rate anew.
+  bool look(std::uint64_t applied_bytes, std::uint64_t now_ns) {
+    if (now_ns < begun_ns_ + k_look_again_ns) return false;
     const std::uint64_t period_ms = (now_ns - std::exchange(begun_ns_, now_ns)) / 1'000'000;
-    quarter_bytes_ =
-        (bytes_ - std::min(bytes_, std::exchange(begun_bytes_, bytes_))) * 250 / period_ms;
+    const std::uint64_t before_bytes = std::exchange(begun_bytes_, applied_bytes);
+    quarter_bytes_ = (applied_bytes - std::min(applied_bytes, before_bytes)) * 250 / period_ms;
+    return true;
   }
-  /// Nothing: no appends have arrived for 10 s, so steps may be of any size. A start counts as an
-  /// append, because clients are about to return.
-  [[nodiscard]] std::optional<std::uint64_t> wanted_bytes(std::uint64_t now_ns) const {
-    if (!grew_ns_ || now_ns > *grew_ns_ + 10 * k_look_again_ns) return std::nullopt;
-    return quarter_bytes_;
-  }
+  [[nodiscard]] std::uint64_t wanted_bytes() const { return quarter_bytes_; }
 
 private:
-  std::uint64_t bytes_ = 0;
-  std::optional<std::uint64_t> grew_ns_;
   std::uint64_t begun_ns_ = 0;
   std::uint64_t begun_bytes_ = 0;
   std::uint64_t quarter_bytes_ = 0;

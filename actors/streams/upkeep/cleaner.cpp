@@ -96,7 +96,7 @@ status cleaner::rewrite(const table_layout& now, const rewrite_choice& choice,
   if (!store_.writable) return store_.writable;
   const auto old = files_.tables().slice(choice.first, choice.end);
   CAIRN_CHECK(old.back()->info.number == now.tables[choice.end - 1].number, "a table has changed");
-  const std::uint64_t step_bytes = store_.step_bytes();
+  std::uint64_t step_bytes = store_.step_bytes();
   rewriter to(files_.disk(), files_.new_number(), old.front()->begin, now.compresses(choice),
               step_bytes);
   std::uint64_t old_bytes = 0;
@@ -105,7 +105,13 @@ status cleaner::rewrite(const table_layout& now, const rewrite_choice& choice,
     if (table->live_bytes == 0) continue;
     live_scan scan = store_.scan(table->begin, table->info.end);
     if (dead != nullptr) dead->filter(scan);
-    scrubber_.after_read(*table, to.add(scan, std::min(step_bytes, k_mib_bytes)));
+    while (to.add_step(scan, std::min(step_bytes, k_mib_bytes))) {
+      // A file can take many seconds, in which a bulk load may begin or end.
+      if (!store_.appends.look(store_.streams->summary().applied_bytes, store_.now_ns())) continue;
+      step_bytes = store_.step_bytes();
+      to.set_sync_bytes(step_bytes);
+    }
+    scrubber_.after_read(*table, scan.outcome());
     if (!scan.outcome()) return error{errc::unavailable, scan.outcome().error().detail};
   }
   const auto made = to.finish(old.back()->info.end);

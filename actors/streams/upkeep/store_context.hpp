@@ -101,8 +101,7 @@ struct store_context {
   [[nodiscard]] std::uint64_t step_bytes() const {
     constexpr std::uint64_t k_most = storage::block_writer::k_bulk_step_bytes;
     if (is_urgent || space().is_short) return k_most;
-    return std::clamp(appends.wanted_bytes(now_ns()).value_or(k_most),
-                      storage::k_background_step_bytes, k_most);
+    return std::clamp(appends.wanted_bytes(), storage::k_background_step_bytes, k_most);
   }
 };
 

@@ -66,6 +66,44 @@ TEST_CASE("compression: scattered records get small blocks, and a replay of them
   CHECK(blocks_with(10'000) == 32);
 }
 
+/// Loads 6 MiB that do not shrink, within a second. Returns how much each sync of their compression
+/// writes, on a disk where a sync takes a second.
+std::vector<std::uint64_t> steps_of_compression(std::uint64_t after_ms) {
+  stored_streams s({.compress_after_ms = after_ms});
+  s.segment_bytes = 8 * k_mib_bytes;
+  REQUIRE(s.open().ok());
+  s.work(1);
+  std::string noise(64 * k_kib_bytes, '\0');
+  for (char& byte : noise)
+    byte = static_cast<char>(s.env.random_u64());
+  for (int i = 0; i < 96; ++i)
+    s.write(append_of(noise, "kept"));
+  s.seal();
+  REQUIRE(s.store->save().ok());
+  std::vector<std::uint64_t> steps;
+  std::map<std::string, std::uint64_t> sizes;
+  s.env.set_sync_hook([&](const std::string& path) {
+    if (!path.ends_with(".cleaned")) return;
+    const std::uint64_t size = s.env.bytes(path).size();
+    steps.push_back(size - std::exchange(sizes[path], size));
+    s.env.advance_ms(1000);
+  });
+  s.work(30);
+  s.env.set_sync_hook({});
+  REQUIRE(steps.size() > 1);
+  return steps;
+}
+
+TEST_CASE("compression: its steps are small after a silence, because a writer may return") {
+  CHECK(std::ranges::max(steps_of_compression(20'000)) < 2 * storage::k_background_step_bytes);
+}
+
+TEST_CASE("compression: its steps shrink within a file when a bulk load has ended") {
+  const std::vector<std::uint64_t> steps = steps_of_compression(1);
+  CHECK(steps.front() > k_mib_bytes);
+  CHECK(steps[steps.size() - 2] < 2 * storage::k_background_step_bytes);
+}
+
 TEST_CASE("compression: it waits for the cluster version, and leaves the active segment alone") {
   stored_streams old;
   old.history = k_after_a_minute;

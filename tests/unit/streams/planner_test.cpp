@@ -115,16 +115,17 @@ TEST_CASE("planner: tables are chosen as the script says") {
   check_script<measured_tables>("rewrite_choice.txt");
 }
 
-TEST_CASE("step gauge: rewrites take small steps only beside light writers") {
+TEST_CASE("step gauge: rewrites take large steps only beside heavy writers") {
   constexpr std::uint64_t k_s = actors::k_look_again_ns;
   actors::step_gauge gauge;
   gauge.look(0, k_s);
-  CHECK(gauge.wanted_bytes(k_s) == 0);
+  CHECK(gauge.wanted_bytes() == 0);
   gauge.look(4000, 2 * k_s);
-  CHECK(gauge.wanted_bytes(2 * k_s) == 1000);
+  CHECK(gauge.wanted_bytes() == 1000);
   gauge.look(40'004'000, 3 * k_s);
-  CHECK(gauge.wanted_bytes(3 * k_s) == 10'000'000);
-  CHECK_FALSE(gauge.wanted_bytes(14 * k_s));
+  CHECK(gauge.wanted_bytes() == 10'000'000);
+  gauge.look(40'004'000, 14 * k_s);
+  CHECK(gauge.wanted_bytes() == 0);
 }
 
 }  // namespace cairn::testing::planner_test

@@ -40,7 +40,7 @@ struct stored_streams {
     log.reset();
     storage::recovery_report report;
     const storage::log_config sizes{
-        .segment_bytes = k_segment, .prefill_bytes = 4096, .spare_segments_max = 0};
+        .segment_bytes = segment_bytes, .prefill_bytes = 4096, .spare_segments_max = 0};
     log = std::move(
         *actors::log_store::open(env, {"default", "/log", sizes, retention, history},
                                  std::make_shared<actors::admission_control>(actors::log_limits{}),
@@ -138,6 +138,7 @@ struct stored_streams {
   }
 
   static constexpr std::uint64_t k_hour_ns = 3'600'000'000'000;
+  std::uint64_t segment_bytes = k_segment;
   actors::history_config history;
   actors::retention_config retention;
   sim_env env{5};
