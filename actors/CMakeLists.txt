@@ -211,8 +211,8 @@ cairn_library(actors
 
 # Membership rules, without actors: who may join, and how a change is planned.
 cairn_library(cluster KIND cold
-  SRCS cluster/roster.cpp
-  DEPS cairn::raft cairn::proto)
+  SRCS cluster/roster.cpp cluster/round_trips.cpp
+  DEPS cairn::raft cairn::proto cairn::swim)
 
 # The actors for membership, consumer groups and operators' questions. They are one library, because
 # each unit spends most of its time on CAF's headers.

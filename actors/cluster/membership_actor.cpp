@@ -67,6 +67,9 @@ caf::behavior membership_state::make_behavior() {
         if (generation != alarm_generation_) return;
         const auto busy = stats_.enter();
         alarm_ms_ = 0;
+        for (const auto& ping : round_trips_.tick(config_.env->monotonic_ns())) {
+          send(ping);
+        }
         core_.tick(monotonic_ms());
         carry_out();
       },
@@ -103,6 +106,7 @@ void membership_state::receive(const peer_envelope& envelope) {
   const auto m = wire::decode_swim(envelope.head, envelope.body);
   if (!m) return refuse(envelope, m.error().detail);
   ++counters_.received;
+  if (const auto answer = round_trips::answer(*m)) return send({envelope.sender, *answer});
   if (is_stop_notice(*m, envelope.sender)) absences_.expect(envelope.sender, monotonic_ms());
   if (const auto* ack = std::get_if<swim::ack>(&m->body); ack && ack->sequence == k_stop_sequence)
     untold_.erase(envelope.sender);
@@ -280,14 +284,15 @@ void membership_state::publish() {
 
 // One alarm is enough: if it fires too early, the core returns the next time.
 void membership_state::arm() {
-  const auto wake_ms = core_.next_wake_ms();
-  if (wake_ms == std::numeric_limits<std::uint64_t>::max()) return;
-  if (alarm_ms_ != 0 && alarm_ms_ <= wake_ms) return;
   constexpr std::uint64_t k_alarm_ms_min = 10;
   const auto now_ms = monotonic_ms();
-  const auto after_ms = std::max(k_alarm_ms_min, wake_ms > now_ms ? wake_ms - now_ms : 0);
-  alarm_ms_ = now_ms + after_ms;
-  self_->delayed_send(self_, std::chrono::milliseconds(after_ms), caf::tick_atom_v,
+  const auto wake_ms = round_trips_.needs_ticks()
+                           ? now_ms + round_trips::k_tick_ms
+                           : std::max(core_.next_wake_ms(), now_ms + k_alarm_ms_min);
+  if (wake_ms == std::numeric_limits<std::uint64_t>::max()) return;
+  if (alarm_ms_ != 0 && alarm_ms_ <= wake_ms) return;
+  alarm_ms_ = wake_ms;
+  self_->delayed_send(self_, std::chrono::milliseconds(wake_ms - now_ms), caf::tick_atom_v,
                       ++alarm_generation_);
 }
 

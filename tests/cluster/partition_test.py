@@ -6,7 +6,9 @@ must not acknowledge appends or answer linearizable reads. The history checker s
 """
 
 import os
+import signal
 import subprocess
+import time
 
 from harness.case import bin_dir, long
 from harness.cluster import LOG, Cluster
@@ -14,7 +16,7 @@ from harness.cluster_case import ClusterCase, main, wait_until
 from harness.faults.network import Network, faulty
 from harness.history import OK
 from harness.http import EventStream
-from harness.node import clean_environment
+from harness.node import STEADY_LEADER, clean_environment
 from harness.streams import Streams
 from harness.workload import RECORDS, append
 
@@ -218,6 +220,24 @@ class BadLinks(PartitionCase):
             successor = self.cluster.wait_leader(but=slow)
             self.assertRegex(str(successor.ask("/v1/explain")), rf"The link between[ \w]* {slow.node_id} [ \w]*is slow")
         self.conclude()
+
+    def test_nodes_that_are_paused_in_turns_keep_their_leader(self):
+        """A container's limit on processor time pauses like this. The leader never runs when its followers do."""
+        cluster = self.enterContext(Cluster(self.dir, 3, STEADY_LEADER)).start()
+        leader, followers = cluster.wait_leader(), cluster.followers()
+        term = cluster.describe()["term"]
+        try:
+            for paused, running in [([leader], followers), (followers, [leader])] * 150:
+                for node in paused:
+                    node.process.send_signal(signal.SIGSTOP)
+                for node in running:
+                    node.resume()
+                time.sleep(0.05)
+        finally:
+            for node in cluster:
+                node.resume()
+        self.assertNotIn("links are slow", leader.output())
+        self.assertEqual(cluster.describe()["term"], term)
 
     def test_delay_loss_and_duplicates(self):
         self.run_with_losses(5)

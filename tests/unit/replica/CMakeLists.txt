@@ -18,7 +18,7 @@ cairn_test(replica_tests
     time_test.cpp
     turns_test.cpp
     write_window_test.cpp
-  DEPS cairn::actors LABELS unit)
+  DEPS cairn::actors cairn::cluster LABELS unit)
 
 cairn_test(log_store_tests
   SRCS log_store_test.cpp repair_test.cpp

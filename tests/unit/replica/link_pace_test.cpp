@@ -3,6 +3,10 @@
 #include "actors/replica/recent_syncs.hpp"
 #include "tests/unit/replica/trio.hpp"
 
+#include <deque>
+#include <functional>
+#include <random>
+
 namespace cairn::testing::link_pace_test {
 
 struct spread_group : replica_group {
@@ -75,7 +79,130 @@ TEST_CASE("link pace: round trips say nothing while the window is full") {
     CHECK_FALSE(pace.judge(s % 4 == 0, s * 1'000'000'000));
 }
 
-TEST_CASE("round trips: one late answer does not count, nor does that of a helper") {
+/// Says whether a node has a processor in that millisecond.
+using schedule = std::function<bool(std::uint64_t)>;
+
+schedule throttled(std::uint64_t paused_ms, std::uint64_t phase_ms = 0) {
+  return [=](std::uint64_t ms) { return (ms + phase_ms) % 100 >= paused_ms; };
+}
+
+/// A node that probes another one about every 2 s, in steps of a millisecond.
+struct probed_link {
+  static constexpr std::uint64_t k_ms = 1'000'000;
+  using wire = std::deque<std::pair<std::uint64_t, std::uint64_t>>;  // arrival and sequence
+
+  void send(const swim::message& ping) {
+    times.sent("n2", ping, now_ms * k_ms);
+    ++pings;
+    out.emplace_back(now_ms + delay_ms / 2, std::get<swim::ping>(ping.body).sequence);
+  }
+  void run_s(std::uint64_t seconds) {
+    for (const std::uint64_t end_ms = now_ms + 1000 * seconds; now_ms < end_ms; ++now_ms) {
+      const bool runs = own(now_ms);
+      if (runs && now_ms >= probe_ms) {
+        probe_ms = now_ms + 2007;
+        send({swim::ping{now_ms}, {}});
+      }
+      if (runs && now_ms >= tick_ms && times.needs_ticks()) {
+        tick_ms = now_ms + actors::round_trips::k_tick_ms;
+        for (const swim::outgoing& ping : times.tick(now_ms * k_ms))
+          send(ping.what);
+      }
+      for (; !out.empty() && out.front().first <= now_ms && other(now_ms); out.pop_front())
+        back.emplace_back(now_ms + delay_ms / 2, out.front().second);
+      for (; runs && !back.empty() && back.front().first <= now_ms; back.pop_front()) {
+        times.received("n2", {swim::ack{back.front().second}, {}}, now_ms * k_ms);
+        highest_ms = std::max(highest_ms, known_ms());
+      }
+    }
+  }
+  [[nodiscard]] std::uint64_t known_ms() const { return times.all_us()["n2"] / 1000; }
+
+  schedule own = throttled(0);
+  schedule other = throttled(0);
+  std::uint64_t delay_ms = 0;
+  actors::round_trips times;
+  wire out;
+  wire back;
+  std::uint64_t now_ms = 0;
+  std::uint64_t probe_ms = 0;
+  std::uint64_t tick_ms = 0;
+  std::uint64_t pings = 0;
+  std::uint64_t highest_ms = 0;
+};
+
+TEST_CASE("round trips: pauses of the nodes never make a link slow, however they overlap") {
+  for (const std::uint64_t own_ms : {0U, 20U, 50U, 80U}) {
+    for (const std::uint64_t other_ms : {50U, 90U}) {
+      for (std::uint64_t phase_ms = 0; phase_ms < 100; phase_ms += 10) {
+        INFO("pauses of ", own_ms, " and ", other_ms, " ms, ", phase_ms, " ms apart");
+        probed_link link;
+        link.own = throttled(own_ms);
+        link.other = throttled(other_ms, phase_ms);
+        link.run_s(30);
+        CHECK(1000 * link.highest_ms < actors::link_pace::k_gain_us_min);
+      }
+    }
+  }
+}
+
+TEST_CASE("round trips: a processor that is shared with busy programs makes no link slow") {
+  std::mt19937 random(1);
+  std::vector<std::uint64_t> owners(100'000);  // of each slice of 6 ms
+  std::ranges::generate(owners, [&] { return random() % 8; });
+  probed_link link;
+  link.own = [&](std::uint64_t ms) { return owners.at(ms / 6) == 0; };
+  link.other = [&](std::uint64_t ms) { return owners.at(ms / 6) == 1; };
+  link.run_s(600);
+  CHECK(1000 * link.highest_ms < actors::link_pace::k_gain_us_min);
+}
+
+TEST_CASE("round trips: the next probe finds a slow link and its recovery, also between pauses") {
+  for (const std::uint64_t paused_ms : {0U, 50U}) {
+    for (const std::uint64_t delay_ms : {12U, 40U, 200U}) {
+      probed_link link;
+      link.own = link.other = throttled(paused_ms);
+      link.run_s(10);
+      link.delay_ms = delay_ms;
+      link.run_s(2);
+      CHECK(link.known_ms() == delay_ms);
+      link.delay_ms = 0;
+      link.run_s(2);
+      CHECK(link.known_ms() == 0);
+    }
+  }
+}
+
+TEST_CASE("round trips: a steady link costs one series of pings if it is slow, and else none") {
+  for (const std::uint64_t delay_ms : {2U, 80U}) {
+    probed_link link;
+    link.delay_ms = delay_ms;
+    link.run_s(60);
+    CHECK(link.known_ms() == delay_ms);
+    CHECK(link.pings == 30 + (delay_ms == 2 ? 0 : actors::round_trips::k_series_pings));
+  }
+}
+
+TEST_CASE("round trips: a link that cannot be measured costs at most ten extra pings a second") {
+  probed_link link;
+  link.own = throttled(50);
+  link.other = throttled(50, 50);
+  link.run_s(60);
+  CHECK(link.pings <= 30 + 600);
+}
+
+TEST_CASE("round trips: a series without answers ends") {
+  probed_link link;
+  link.delay_ms = 40;
+  link.other = [](std::uint64_t ms) { return ms < 30; };
+  link.run_s(1);
+  CHECK(link.times.needs_ticks());
+  link.run_s(5);
+  CHECK_FALSE(link.times.needs_ticks());
+  CHECK(link.times.all_us().empty());
+}
+
+TEST_CASE("round trips: late probes only start a series, and the answer of a helper is ignored") {
   actors::round_trips times;
   std::uint64_t sequence = 0;
   const auto probe = [&](const std::string& answers, std::uint64_t took_us) {
@@ -85,9 +212,10 @@ TEST_CASE("round trips: one late answer does not count, nor does that of a helpe
   CHECK(probe("n2", 300));
   CHECK(probe("n2", 90'000));
   CHECK_FALSE(probe("n3", 90'000));
-  CHECK(times.all_us() == std::map<std::string, std::uint64_t>{{"n2", 300}});
   CHECK(probe("n2", 80'000));
-  CHECK(times.all_us().at("n2") == 80'000);
+  CHECK(times.all_us() == std::map<std::string, std::uint64_t>{{"n2", 300}});
+  CHECK(actors::round_trips::answer(times.tick(100'000'000).at(0).what));
+  CHECK_FALSE(actors::round_trips::answer({swim::ping{sequence}, {}}));
 }
 
 TEST_CASE("recent syncs: many quick ones do not hide a slow disk, and a minute ends its trouble") {
