@@ -82,6 +82,8 @@ void overload_guard::answered(subject_id who, std::uint64_t bytes, bool is_store
   one.held_bytes -= bytes;
   advance(one, now_ns);
   if (is_stored) one.stored_bytes += bytes;
+  // It failed at the moment when it was given up, so its deadline has passed: that is no kill.
+  if (!is_stored && now_ns == one.lost.last_ns) one.lost.are_all = false;
 }
 
 // One impatient client is no reason to refuse the others.

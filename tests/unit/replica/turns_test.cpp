@@ -345,6 +345,18 @@ TEST_CASE("overload: clients that time out are refused early, and then none time
   CHECK(disk.given_up == given_up);
 }
 
+TEST_CASE("overload: appends that reach their deadline together do not look like a kill") {
+  crowded_disk disk;
+  disk.add(140, {.repeats = false});
+  disk.run_to(2000);
+  const std::uint64_t now_ns = 2000 * crowded_disk::k_ms;
+  for (int i = 0; i < 60; ++i) {
+    disk.guard.gave_up(k_no_subject, crowded_disk::k_bytes, now_ns, now_ns);
+    disk.guard.answered(k_no_subject, crowded_disk::k_bytes, false, now_ns);
+  }
+  CHECK(disk.guard.refuses(k_no_subject, crowded_disk::k_bytes, now_ns));
+}
+
 TEST_CASE("overload: a client whose whole batch times out for the second time is refused") {
   crowded_disk disk;
   for (const std::uint64_t at_ms : {0U, 3001U, 6002U})
