@@ -198,8 +198,10 @@ void raft_state::send_messages(std::vector<raft::message>& messages) {
 }
 
 void raft_state::send_appends(const std::vector<outgoing_appends>& batches) {
+  bool has_dropped = false;  // a smaller batch might still fit the lane, and would overtake
   for (const outgoing_appends& batch : batches) {
-    if (send(batch.to, wire::encode_appends(batch.appends))) continue;
+    if (!has_dropped && send(batch.to, wire::encode_appends(batch.appends))) continue;
+    has_dropped = true;
     entered();
     replica_.appends_dropped(batch.to, batch.appends.batch);
   }

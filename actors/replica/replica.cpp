@@ -99,6 +99,7 @@ replica_effects replica::take() {
   // A new leader, an available snapshot or a trim that has waited can create more work.
   for (bool more = true; more;) {
     propose_control();
+    keep_order();
     propose_waiting();
     forward_waiting();
     ask_reads();
@@ -180,10 +181,12 @@ void replica::take_leadership(const raft::leadership& lead) {
   }
   ask_again_ = true;
   forward_paused_ = false;
+  if (!leads()) return_remote_appends();
   // The old leader still answers forwarded appends, unless it is down.
   const auto give_up_ns = now_.monotonic_ns + config_.core.election_ticks * config_.tick_ns;
   for (auto& [batch, sent] : forwards_) {
-    if (sent.to != lead.leader) sent.give_up_ns = std::min(sent.give_up_ns, give_up_ns);
+    if (sent.to != lead.leader || sent.term != lead.term)
+      sent.give_up_ns = std::min(sent.give_up_ns, give_up_ns);
   }
 }
 
@@ -387,7 +390,7 @@ void replica::close(const std::string& reason) {
 }
 
 bool replica::drained() const {
-  return waiting_.empty() && open_items_ == 0 && forwards_.empty() && held_.empty() &&
+  return waiting_count() == 0 && open_items_ == 0 && forwards_.empty() && held_.empty() &&
          possible_retries_.empty() && barrier_count_ == 0;
 }
 

@@ -19,6 +19,9 @@
 //                    the deadline was lost before we knew
 //   anything else    this attempt stored nothing and never will
 //
+// Of two appends that this node takes for one queue, the earlier is never stored after the later,
+// even if the leader changes (forward_order).
+//
 // A leader proposes only what fits the reserved space (reserve, room_reserved), so a full disk
 // refuses whole appends. It then transfers leadership, because another node may have space. The
 // disk counts as full from the first append or write that does not fit. That ends when storage
@@ -30,6 +33,7 @@
 #include "actors/replica/commit_notices.hpp"
 #include "actors/replica/disk_pace.hpp"
 #include "actors/replica/entry_times.hpp"
+#include "actors/replica/forward_order.hpp"
 #include "actors/replica/lag_meter.hpp"
 #include "actors/replica/link_pace.hpp"
 #include "actors/replica/log_clock.hpp"
@@ -182,6 +186,7 @@ public:
   void receive(raft::node_id from, wire::forwarded_appends appends);
   void receive(raft::node_id from, const wire::forwarded_outcomes& outcomes);
   /// Reports that a batch from replica_effects::appends could not be sent. Its appends are retried.
+  /// Drop the batches after it too: an append that they overtake is refused.
   void appends_dropped(raft::node_id to, std::uint64_t batch);
   /// Reports that the link to a node is up or down. If down, messages in flight may or may not have
   /// arrived.
@@ -252,7 +257,7 @@ public:
   /// The last entry that readers see.
   [[nodiscard]] log_index visible_index() const { return visible_; }
   /// Appends that wait to be proposed or sent, and those in flight.
-  [[nodiscard]] std::size_t waiting_count() const { return waiting_.size(); }
+  [[nodiscard]] std::size_t waiting_count() const { return waiting_.size() + stopped_.size(); }
   [[nodiscard]] std::size_t open_count() const { return open_items_; }
   /// Distinguishes outcomes for this process from those for an earlier run of the node.
   [[nodiscard]] std::uint64_t incarnation() const { return incarnation_; }
@@ -282,6 +287,7 @@ private:
     bool needs_reserve = false;       // there was no ordinary room for it
     bool is_patch = false;            // it changes cluster settings
     turn its_turn{};
+    std::uint64_t arrival = 0;  // rises with each new append, from 1; a retry keeps it
 
     [[nodiscard]] std::uint64_t room_bytes() const {
       return storage::frame_stride_bytes(item.payload.size());
@@ -310,6 +316,7 @@ private:
   };
   struct forward {
     raft::node_id to;
+    term_id term;
     std::vector<std::optional<waiting_item>> items;  // by position; empty: answered
     std::size_t left = 0;
     std::uint64_t sent_ns = 0;
@@ -418,10 +425,14 @@ private:
   [[nodiscard]] answer_facts facts_at(log_index index) const;
 
   // replica_forward.cpp
+  void keep_order();
   void forward_waiting();
   void send_forward(raft::node_id to, std::vector<waiting_item> items);
+  void take_back(waiting_item item);
+  void lose_forward(const waiting_item& item, const std::string& why);
   void lose_forwards(raft::node_id to, const std::string& why);
   void sweep_forwards();
+  void return_remote_appends();
 
   // replica_reads.cpp
   void ask_reads();
@@ -521,6 +532,10 @@ private:
   std::map<std::uint64_t, forward> forwards_;
   std::uint64_t last_batch_ = 0;
   bool forward_paused_ = false;  // until the next tick
+  forward_order order_;
+  std::map<std::uint64_t, waiting_item> stopped_;  // the appends of stopped queues, by arrival
+  std::uint64_t last_arrival_ = 0;
+  std::uint64_t last_revocation_ = 0;  // the arrival of the latest write that may revoke a right
 
   // Reads.
   std::vector<std::pair<client_token, record_offset>> awaiting_;

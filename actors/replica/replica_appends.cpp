@@ -54,9 +54,12 @@ void replica::wait(waiting_item item) {
   if (item.needs_time && clock_.is_missing())
     return refuse(item, errc::unavailable, std::string(log_clock::k_not_set));
   if (c.is<op::renew>()) streams_->note_read(c.stream, settled_time());  // it may not be written
+  if (item.arrival == 0) item.arrival = ++last_arrival_;
   // Appends that came before a revocation must be stored before it is answered.
-  item.its_turn = may_revoke(c) ? turns_.barrier()
-                                : turns_.next_turn(item.item.queue, item.item.payload.size());
+  const bool revokes = may_revoke(c);
+  if (revokes) last_revocation_ = std::max(last_revocation_, item.arrival);
+  item.its_turn =
+      revokes ? turns_.barrier() : turns_.next_turn(item.item.queue, item.item.payload.size());
   waiting_.push_back(std::move(item));
 }
 
@@ -252,6 +255,11 @@ void replica::sweep_waiting() {
       waiting_.push_back(std::move(item));
     }
   }
+  std::erase_if(stopped_, [this](const auto& one) {
+    if (one.second.item.deadline_ns >= now_.monotonic_ns) return false;
+    refuse(one.second, errc::unavailable, "the request timed out before its write began");
+    return true;
+  });
 }
 
 void replica::sweep_open() {
@@ -269,6 +277,8 @@ void replica::sweep_open() {
 
 void replica::refuse_waiting(errc code, const std::string& detail) {
   for (waiting_item& item : std::exchange(waiting_, {}))
+    refuse(item, code, detail);
+  for (const auto& [arrival, item] : std::exchange(stopped_, {}))
     refuse(item, code, detail);
 }
 

@@ -15,16 +15,44 @@ constexpr std::uint64_t k_grace_ticks = 4;
 
 // --- forwarding to the leader --------------------------------------------------------------------
 
+// Sets the appends of stopped queues aside. Once a queue has nothing in flight, they wait again, in
+// the order of their arrival.
+void replica::keep_order() {
+  order_.set_term(core_.term());
+  if (!order_.any_is_stopped()) return;
+  std::erase_if(waiting_, [this](const waiting_item& item) {
+    const bool must_stop = !item.from.remote() && order_.is_stopped(item.item.queue);
+    if (must_stop) stopped_.emplace(item.arrival, item);
+    return must_stop;
+  });
+  if (!order_.any_can_resume()) return;
+  for (auto it = stopped_.begin(); it != stopped_.end();) {
+    if (order_.has_in_flight(it->second.item.queue)) {
+      ++it;
+      continue;
+    }
+    waiting_item item = std::move(it->second);
+    it = stopped_.erase(it);
+    if (order_.is_overtaken(item.item.queue, item.arrival)) {
+      refuse(item, errc::unavailable,
+             "the leader did not take this write, and a later one may already be stored");
+    } else if (leads() && item.item.access_epoch != 0 && item.arrival < last_revocation_) {
+      refuse(item, errc::unavailable,
+             "rules or tokens changed while this write waited for a new leader; try again");
+    } else {
+      wait(std::move(item));
+    }
+  }
+  order_.resume();
+}
+
 void replica::forward_waiting() {
   const raft::node_id leader = core_.leader();
   if (leads() || leader == raft::k_nobody || forward_paused_ || waiting_.empty()) return;
+  return_remote_appends();
   std::vector<waiting_item> items;
   std::size_t size_bytes = 0;
   for (waiting_item& item : std::exchange(waiting_, {})) {
-    if (item.from.remote()) {
-      refuse(item, errc::unavailable, "this node is no longer the leader");
-      continue;
-    }
     if (item.item.deadline_ns < now_.monotonic_ns) {
       refuse(item, errc::unavailable, "the request timed out before its write began");
       continue;
@@ -43,8 +71,8 @@ void replica::forward_waiting() {
 
 void replica::send_forward(raft::node_id to, std::vector<waiting_item> items) {
   const std::uint64_t batch = ++last_batch_;
-  outgoing_appends out{to, {incarnation_, batch, {}}};
-  forward sent{to, {}, items.size(), now_.monotonic_ns, UINT64_MAX};
+  outgoing_appends out{to, {incarnation_, batch, {}, core_.term()}};
+  forward sent{to, core_.term(), {}, items.size(), now_.monotonic_ns, UINT64_MAX};
   for (waiting_item& item : items) {
     const std::uint64_t left_ms = (item.item.deadline_ns - now_.monotonic_ns) / 1'000'000;
     out.appends.items.push_back({.payload = item.item.payload,
@@ -53,10 +81,16 @@ void replica::send_forward(raft::node_id to, std::vector<waiting_item> items) {
                                      std::min<std::uint64_t>(left_ms, wire::k_remaining_ms_max)),
                                  .access_epoch = item.item.access_epoch,
                                  .queue = item.item.queue});
+    order_.sent(item.item.queue);
     sent.items.emplace_back(std::move(item));
   }
   forwards_.emplace(batch, std::move(sent));
   out_.appends.push_back(std::move(out));
+}
+
+void replica::take_back(waiting_item item) {
+  order_.returned(item.item.queue);
+  stopped_.emplace(item.arrival, std::move(item));
 }
 
 // Queue them again until they expire.
@@ -65,7 +99,7 @@ void replica::appends_dropped(raft::node_id to, std::uint64_t batch) {
   if (found == forwards_.end() || found->second.to != to) return;
   forward_paused_ = true;
   for (auto& item : found->second.items) {
-    if (item) wait(std::move(*item));
+    if (item) take_back(std::move(*item));
   }
   forwards_.erase(found);
 }
@@ -83,10 +117,11 @@ void replica::receive(raft::node_id from, const wire::forwarded_outcomes& answer
     // Nothing was stored, so it is safe to retry with the next leader.
     if (outcome.code == errc::unavailable && item.held_until_ns > now_.monotonic_ns &&
         item.item.deadline_ns > now_.monotonic_ns) {
-      forward_paused_ = true;
-      wait(std::move(item));
+      if (sent.term == core_.term()) forward_paused_ = true;
+      take_back(std::move(item));
       continue;
     }
+    order_.answered(item.item.queue, item.arrival, outcome.code);
     open_item out{item.from, outcome, item.item.payload.size(), item.item.queue,
                   item.item.deadline_ns};
     out.outcome.id = item.item.id;
@@ -98,6 +133,11 @@ void replica::receive(raft::node_id from, const wire::forwarded_outcomes& answer
   if (sent.left == 0) forwards_.erase(found);
 }
 
+void replica::lose_forward(const waiting_item& item, const std::string& why) {
+  order_.answered(item.item.queue, item.arrival, errc::outcome_unknown);
+  refuse(item, errc::outcome_unknown, why);
+}
+
 void replica::lose_forwards(raft::node_id to, const std::string& why) {
   for (auto it = forwards_.begin(); it != forwards_.end();) {
     if (it->second.to != to) {
@@ -105,7 +145,7 @@ void replica::lose_forwards(raft::node_id to, const std::string& why) {
       continue;
     }
     for (const auto& item : it->second.items) {
-      if (item) refuse(*item, errc::outcome_unknown, why);
+      if (item) lose_forward(*item, why);
     }
     it = forwards_.erase(it);
   }
@@ -119,9 +159,8 @@ void replica::sweep_forwards() {
     for (auto& item : sent.items) {
       if (!item) continue;
       if (!give_up && item->item.deadline_ns + grace_ns >= now_.monotonic_ns) continue;
-      refuse(*item, errc::outcome_unknown,
-             give_up ? "the leader was lost before it reported the append's outcome"
-                     : "the request timed out before the leader answered");
+      lose_forward(*item, give_up ? "the leader was lost before it reported the append's outcome"
+                                  : "the request timed out before the leader answered");
       item.reset();
       --sent.left;
     }
@@ -148,6 +187,9 @@ void replica::receive(raft::node_id from, wire::forwarded_appends appends) {
     remote_bytes_ += size_bytes;
     if (!leads()) {
       refuse(item, errc::unavailable, "this node is not the leader");
+    } else if (appends.term != term_id{} && appends.term != core_.term()) {
+      // Another leader may have stored later appends of the same client meanwhile.
+      refuse(item, errc::unavailable, "the leader changed while the write was on its way");
     } else if (!access_fence_.admits(forwarded.access_epoch)) {
       refuse(item, errc::unauthenticated,
              "this node had missed a change of rules or tokens; try again, or use another node");
@@ -160,6 +202,14 @@ void replica::receive(raft::node_id from, wire::forwarded_appends appends) {
       wait(std::move(item));
     }
   }
+}
+
+// They must not wait here for a later term, because their senders go on with the next leader.
+void replica::return_remote_appends() {
+  std::erase_if(waiting_, [this](const waiting_item& item) {
+    if (item.from.remote()) refuse(item, errc::unavailable, "this node is no longer the leader");
+    return item.from.remote();
+  });
 }
 
 }  // namespace cairn::actors

@@ -110,6 +110,7 @@ envelope_parts encode_appends(const forwarded_appends& appends) {
   body_writer body;
   head.set_incarnation(appends.incarnation);
   head.set_batch(appends.batch);
+  head.set_term(appends.term.value());
   head.mutable_items()->Reserve(static_cast<int>(appends.items.size()));
   for (const auto& item : appends.items) {
     auto* to = head.add_items();
@@ -129,7 +130,7 @@ result<forwarded_appends> decode_appends(const shared_bytes& head, const shared_
   if (auto parsed = parse_head(head, body, from); !parsed) return parsed.error();
   const auto count = static_cast<std::size_t>(from.items_size());
   if (count > k_items_max) return refused("appends of a batch", count);
-  forwarded_appends appends{from.incarnation(), from.batch(), {}};
+  forwarded_appends appends{from.incarnation(), from.batch(), {}, term_id(from.term())};
   appends.items.reserve(count);
   body_reader payloads(body);
   for (int i = 0; i < from.items_size(); ++i) {

@@ -30,6 +30,7 @@ struct forwarded_appends {
   std::uint64_t incarnation = 0;
   std::uint64_t batch = 0;
   std::vector<forwarded_append> items;
+  term_id term{};  ///< the only term in which they may be stored; 0, from an older node: any
 };
 
 /// Target size of a batch. Larger ones are valid (up to k_items_max items and k_body_bytes_max),

@@ -43,7 +43,7 @@ status add_produced(const call& c, std::string_view message, proto::batch_encode
 }
 
 // All messages that have arrived become one append, and the next append waits for its receipt.
-// Separate appends could overtake each other when the leader changes.
+// Otherwise it could be stored although an earlier one has failed.
 void produce_arrived(call& c, bool then_finish) {
   if (!c.use_stream()) return;
   proto::batch_encoder encoder;

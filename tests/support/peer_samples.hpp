@@ -38,6 +38,7 @@ public:
       item.record_count = 1 + static_cast<std::uint32_t>(random_.below(1000));
       item.remaining_ms = static_cast<std::uint32_t>(random_.below(wire::k_remaining_ms_max + 1));
     }
+    all.term = term_id(random_.below(100));
     return all;
   }
 

@@ -1,5 +1,6 @@
 // Appends that reach a node which does not lead.
 
+#include "proto/access.hpp"
 #include "tests/unit/replica/trio.hpp"
 
 namespace cairn::testing {
@@ -143,6 +144,170 @@ TEST_CASE("forward: a leader limits the appends forwarded to it") {
   REQUIRE(leader.outcomes_out.size() == 1);
   CHECK(leader.outcomes_out[0].outcomes.outcomes.items.size() == 1);
   CHECK(leader.outcomes_out[0].outcomes.outcomes.items[0].code == errc::overloaded);
+}
+
+namespace {
+
+/// The ids of each node's appends rise in the order of their arrival.
+struct changing_group : replica_group {
+  changing_group() : replica_group(3) {}
+
+  [[nodiscard]] raft::node_id id_of(const replica_host& host) const {
+    return raft::node_id(number_of(host));
+  }
+  static void send(replica_host& at, request_id id, queue_key queue = 7) {
+    append_item item = item_of(id);
+    item.queue = queue;
+    item.access_epoch = 1;
+    at.it.append(1, {item});
+    at.run();
+  }
+  /// The batch stays on its link until arrive().
+  [[nodiscard]] static actors::outgoing_appends send_slowly(replica_host& at, request_id id) {
+    send(at, id);
+    REQUIRE(at.forwards.size() == 1);
+    return std::exchange(at.forwards, {}).front();
+  }
+  void arrive(const replica_host& from, const actors::outgoing_appends& batch) {
+    (*this)[batch.to.value()].it.receive(id_of(from), batch.appends);
+    tick(2);
+  }
+  void transfer(replica_host& from, const replica_host& to) {
+    from.it.transfer(1, id_of(to));
+    deliver();
+    REQUIRE(to.it.leads());
+  }
+  static void check_stored_in_order(const replica_host& at, request_id last) {
+    for (request_id id = 1; id <= last; ++id) {
+      CAPTURE(id);
+      REQUIRE(at.code(id) == errc::none);
+      if (id > 1) CHECK(at.answer(id - 1)->offset < at.answer(id)->offset);
+    }
+  }
+
+  replica_host& old = elect();
+  replica_host& next = (*this)[number_of(old) % 3 + 1];
+  replica_host& third = (*this)[number_of(next) % 3 + 1];
+};
+
+}  // namespace
+
+TEST_CASE("order: every node keeps it while leadership moves between its appends") {
+  for (const bool steps_aside : {false, true}) {
+    changing_group group;
+    std::map<std::uint64_t, request_id> sent;
+    group.before_run = [&](replica_host& host) {
+      request_id& last = sent[group.number_of(host)];
+      if (last == 20) return;
+      changing_group::send(host, ++last);
+      if (&host != &group.old || last != 5) return;
+      steps_aside ? host.it.yield_leadership() : host.it.transfer(1, group.id_of(group.next));
+    };
+    group.tick(5);
+    REQUIRE_FALSE(group.old.it.leads());
+    for (std::uint64_t number = 1; number <= 3; ++number)
+      changing_group::check_stored_in_order(group[number], 20);
+  }
+}
+
+TEST_CASE("order: a queue waits for its appends at the old leader, and other queues do not") {
+  for (const bool at_new_leader : {false, true}) {
+    CAPTURE(at_new_leader);
+    changing_group group;
+    replica_host& host = at_new_leader ? group.next : group.third;
+    const auto first = changing_group::send_slowly(host, 1);
+    const auto second = changing_group::send_slowly(host, 2);
+    group.transfer(group.old, group.next);
+    group.old.it.close("the node is shutting down");
+    changing_group::send(host, 3);
+    changing_group::send(host, 100, 8);
+    group.arrive(host, first);
+    CHECK(host.code(100) == errc::none);
+    changing_group::send(host, 4);
+    group.arrive(host, second);
+    changing_group::check_stored_in_order(host, 4);
+    CHECK(host.it.drained());
+  }
+}
+
+TEST_CASE("order: an append that the link refused stays ahead of later ones") {
+  changing_group group;
+  const auto batch = changing_group::send_slowly(group.third, 1);
+  append_item later = item_of(2);
+  later.queue = 7;
+  group.third.it.append(1, {later});
+  group.third.it.appends_dropped(batch.to, batch.appends.batch);
+  group.tick(2);
+  changing_group::check_stored_in_order(group.third, 2);
+}
+
+TEST_CASE("order: a node that leads again takes nothing that was sent to its earlier term") {
+  changing_group group;
+  const auto batch = changing_group::send_slowly(group.third, 1);
+  group.transfer(group.old, group.next);
+  changing_group::send(group.third, 2);
+  group.tick(20);
+  REQUIRE(group.third.code(1) == errc::outcome_unknown);
+  REQUIRE(group.third.code(2) == errc::none);
+  group.transfer(group.next, group.old);
+  group.arrive(group.third, batch);
+  CHECK(group.old.published == record_offset(1));
+}
+
+TEST_CASE("order: an append that was overtaken at a leader of an older release is refused") {
+  changing_group group;
+  const auto first = changing_group::send_slowly(group.third, 1);
+  auto second = changing_group::send_slowly(group.third, 2);
+  second.appends.term = {};  // such a leader does not know the field
+  group.transfer(group.old, group.next);
+  group.arrive(group.third, first);
+  group.transfer(group.next, group.old);
+  group.arrive(group.third, second);
+  CHECK(group.third.code(1) == errc::unavailable);
+  CHECK(group.third.code(2) == errc::none);
+  CHECK(group.old.published == record_offset(1));
+}
+
+TEST_CASE("order: an append that waits for an earlier one is always answered") {
+  changing_group group;
+  replica_host& host = group.next;
+  const auto batch = changing_group::send_slowly(host, 1);
+  group.transfer(group.old, host);
+  changing_group::send(host, 2);
+  CHECK(host.it.waiting_count() == 1);
+  SUBCASE("the old leader is killed") {
+    group.isolate(group.number_of(group.old));
+    group.deliver();
+    CHECK(host.code(1) == errc::outcome_unknown);
+    CHECK(host.code(2) == errc::none);
+  }
+  SUBCASE("its deadline passes") {
+    append_item hasty = item_of(3, 10, group.now_ns / 1'000'000 + 60);
+    hasty.queue = 7;
+    host.it.append(1, {hasty});
+    group.tick(2);
+    CHECK(host.code(3) == errc::unavailable);
+    group.arrive(host, batch);
+    changing_group::check_stored_in_order(host, 2);
+  }
+  SUBCASE("its node stops") {
+    host.it.abandon("the node is shutting down");
+    host.run();
+    CHECK(host.code(2) == errc::unavailable);
+  }
+  SUBCASE("a revocation is answered first") {
+    v1::AccessCommand revocation;
+    revocation.mutable_patch()->add_add("r, lost");
+    append_item item = item_of(100);
+    item.payload = write_of({.what = proto::op::access{revocation.SerializeAsString()}}).payload;
+    host.it.append(1, {item});
+    group.deliver();
+    REQUIRE(host.code(100) == errc::none);
+    group.arrive(host, batch);
+    CHECK(host.code(1) == errc::unavailable);
+    CHECK(host.code(2) == errc::unavailable);
+  }
+  CHECK(host.it.drained());
 }
 
 }  // namespace cairn::testing

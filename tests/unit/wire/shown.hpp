@@ -64,7 +64,7 @@ inline std::string shown(const raft::message& m) {
 }
 
 inline std::string shown(const wire::forwarded_appends& appends) {
-  auto text = fmt::format("{} {}:", appends.incarnation, appends.batch);
+  auto text = fmt::format("{} {} {}:", appends.incarnation, appends.batch, appends.term.value());
   for (const auto& i : appends.items) {
     text += fmt::format(" [{} {} '{}']", i.record_count, i.remaining_ms, i.payload.text());
   }
