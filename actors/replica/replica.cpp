@@ -88,6 +88,7 @@ void replica::tick(bool behind) {
   watch_expiry();
   watch_subscriptions();
   judge_links();
+  lose_transferred();
   sweep_open();
   sweep_forwards();
   sweep_barriers();
@@ -176,14 +177,17 @@ void replica::take_leadership(const raft::leadership& lead) {
   link_pace_.begin_term(was_chosen_);
   window_ = window_of(config_);
   if (leads()) {
+    lose_transferred();
     lags_.leads_from(core_.log().last_index());
     window_.proposed(core_.log().last_index(), 0, now_.monotonic_ns);  // shows the quickest commit
   }
   ask_again_ = true;
   forward_paused_ = false;
   if (!leads()) return_remote_appends();
-  // The old leader still answers forwarded appends, unless it is down.
-  const auto give_up_ns = now_.monotonic_ns + config_.core.election_ticks * config_.tick_ns;
+  // The old leader still answers forwarded appends, unless it is down. After a transfer it is
+  // probably up, so it gets more time.
+  const std::uint64_t give_up_ns =
+      now_.monotonic_ns + (was_chosen_ ? hold_ns() : config_.core.election_ticks * config_.tick_ns);
   for (auto& [batch, sent] : forwards_) {
     if (sent.to != lead.leader || sent.term != lead.term)
       sent.give_up_ns = std::min(sent.give_up_ns, give_up_ns);
@@ -365,6 +369,11 @@ void replica::transfer(std::uint64_t request, raft::node_id target) {
     return;
   }
   transfer_ = {request, target};
+  // A backlog has waited for the disk so far, so its time to wait for a leader begins only now.
+  if (leads()) {
+    for (waiting_item& item : waiting_)
+      item.held_until_ns = now_.monotonic_ns + hold_ns();
+  }
   core_.step(raft::transfer_leadership{target});
 }
 

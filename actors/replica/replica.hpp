@@ -313,6 +313,7 @@ private:
     raft::log_position entry;
     std::uint64_t size_bytes = 0;
     std::vector<open_item> items;
+    std::optional<std::uint64_t> give_up_ns{};  // set if a transfer has left it to the next leader
   };
   struct forward {
     raft::node_id to;
@@ -380,6 +381,7 @@ private:
   void take_proposals(const std::vector<raft::proposal_answer>& answers);
   void sweep_waiting();
   void sweep_open();
+  void lose_transferred();
   void refuse_waiting(errc code, const std::string& detail);
   void lose(open_frame& frame, const std::string& why);
 

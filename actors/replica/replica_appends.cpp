@@ -227,8 +227,26 @@ void replica::take_proposals(const std::vector<raft::proposal_answer>& answers) 
     if (a.outcome != raft::proposal_outcome::unknown) continue;
     const auto frame = std::ranges::find(open_, a.id, &open_frame::id);
     if (frame == open_.end()) continue;
+    // The target of a transfer has all entries, and is about to commit them.
+    if (transfer_) {
+      frame->give_up_ns = now_.monotonic_ns + hold_ns();
+      continue;
+    }
     lose(*frame, "leadership was lost before the append was known to be committed");
     open_.erase(frame);
+  }
+}
+
+// Ends the wait for entries that were left to the next leader. They may have been replaced, so a
+// node that leads again must drop them before it uses their indexes.
+void replica::lose_transferred() {
+  for (auto it = open_.begin(); it != open_.end();) {
+    if (it->give_up_ns && (leads() || *it->give_up_ns < now_.monotonic_ns)) {
+      lose(*it, "leadership was lost before the append was known to be committed");
+      it = open_.erase(it);
+    } else {
+      ++it;
+    }
   }
 }
 

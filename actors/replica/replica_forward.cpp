@@ -114,6 +114,8 @@ void replica::receive(raft::node_id from, const wire::forwarded_outcomes& answer
     if (outcome.id >= sent.items.size() || !sent.items[outcome.id]) continue;
     waiting_item item = std::move(*std::exchange(sent.items[outcome.id], {}));
     --sent.left;
+    // Time in the backlog of the old leader does not count as waiting for a leader.
+    if (answers.leader != from) item.held_until_ns = now_.monotonic_ns + hold_ns();
     // Nothing was stored, so it is safe to retry with the next leader.
     if (outcome.code == errc::unavailable && item.held_until_ns > now_.monotonic_ns &&
         item.item.deadline_ns > now_.monotonic_ns) {

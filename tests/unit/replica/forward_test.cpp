@@ -246,7 +246,7 @@ TEST_CASE("order: a node that leads again takes nothing that was sent to its ear
   const auto batch = changing_group::send_slowly(group.third, 1);
   group.transfer(group.old, group.next);
   changing_group::send(group.third, 2);
-  group.tick(20);
+  group.tick(45);
   REQUIRE(group.third.code(1) == errc::outcome_unknown);
   REQUIRE(group.third.code(2) == errc::none);
   group.transfer(group.next, group.old);
@@ -308,6 +308,57 @@ TEST_CASE("order: an append that waits for an earlier one is always answered") {
     CHECK(host.code(2) == errc::unavailable);
   }
   CHECK(host.it.drained());
+}
+
+TEST_CASE("transfer: an append that only the new leader commits gets its receipt") {
+  changing_group group;
+  group.old.hold_writes = group.third.hold_writes = true;
+  changing_group::send(group.old, 1);
+  group.old.it.transfer(1, group.id_of(group.next));
+  group.deliver();
+  REQUIRE_FALSE(group.old.it.leads());
+  group.old.hold_writes = group.third.hold_writes = false;
+  SUBCASE("the old leader follows") {
+    group.tick(2);
+    CHECK(group.old.code(1) == errc::none);
+  }
+  SUBCASE("unless the old leader is cut off") {
+    group.isolate(group.number_of(group.old));
+    group.tick(45);
+    CHECK(group.old.code(1) == errc::outcome_unknown);
+  }
+  CHECK(group.old.it.drained());
+}
+
+TEST_CASE("transfer: a backlog goes to the new leader, however long it has waited") {
+  changing_group group;
+  group.old.hold_writes = true;
+  changing_group::send(group.old, 1);
+  changing_group::send(group.old, 2);
+  changing_group::send(group.third, 1);
+  group.deliver();
+  group.now_ns += 3'000'000'000;
+  group.tick();
+  group.third.hold_writes = true;  // no vote is stored, so the next tick finds no leader
+  group.old.it.transfer(1, group.id_of(group.next));
+  group.tick(2);
+  REQUIRE(group.old.it.core().leader() == raft::k_nobody);
+  group.old.hold_writes = group.third.hold_writes = false;
+  group.tick(2);
+  changing_group::check_stored_in_order(group.old, 2);
+  changing_group::check_stored_in_order(group.third, 1);
+}
+
+TEST_CASE("transfer: a slow old leader has more than an election timeout to answer") {
+  changing_group group;
+  const auto of_next = changing_group::send_slowly(group.next, 1);
+  const auto of_third = changing_group::send_slowly(group.third, 1);
+  group.transfer(group.old, group.next);
+  group.tick(20);
+  group.arrive(group.next, of_next);
+  group.arrive(group.third, of_third);
+  CHECK(group.next.code(1) == errc::none);
+  CHECK(group.third.code(1) == errc::none);
 }
 
 }  // namespace cairn::testing
