@@ -71,6 +71,7 @@ cairn_library(sim
     workloads/streams/cleaning.cpp
     workloads/streams/durable_clients.cpp
     workloads/streams/erasure.cpp
+    workloads/streams/pipelines.cpp
     workloads/streams/read_checker.cpp
     workloads/streams/retention.cpp
     workloads/streams/stream_clients.cpp

@@ -18,6 +18,7 @@
 #include "apps/sim/workloads/streams/cleaning.hpp"
 #include "apps/sim/workloads/streams/durable_clients.hpp"
 #include "apps/sim/workloads/streams/erasure.hpp"
+#include "apps/sim/workloads/streams/pipelines.hpp"
 #include "apps/sim/workloads/streams/retention.hpp"
 #include "apps/sim/workloads/streams/stream_operator.hpp"
 #include "apps/sim/workloads/streams/uploads.hpp"
@@ -53,6 +54,7 @@ constexpr std::array k_part_kinds{
     kind<stream_clients>("clients"),  // once they have settled, the cluster works again
     kind<stream_operator>("streams"),
     kind<durable_clients>("durable streams"),
+    kind<pipelines>("pipelines"),
     kind<cleaning>("cleaning"),
     kind<gaps>("gaps"),
     kind<keyed_clients>("keys"),

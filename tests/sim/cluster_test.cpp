@@ -83,6 +83,14 @@ TEST_CASE("cluster: all invariants hold for every seed") {
 
 // The swarms below have what few drawn ones have.
 
+TEST_CASE("cluster: a connection keeps its order through every kind of change of leader") {
+  for (const std::string fault : {"transfer_ms=300", "kill_ms=1000", "isolate_ms=1000",
+                                  "transfer_ms=300 pause_ms=1500 clog_ms=500"}) {
+    check_seeds(2, "calm clients=1 fault_ms=10000 delay_jitter_us=20000 pipeline_ms=30 " + fault,
+                {{"pipelines", "stored"}, {"pipelines", "changes of leader"}});
+  }
+}
+
 TEST_CASE("cluster: prompt workers meet records that are not due yet") {
   check_seeds(1, "calm clients=2 workers=3 subscriptions=3 work_ms=100 subscribe_ms=300",
               {{"records", "not due"}});

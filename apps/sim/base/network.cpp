@@ -39,7 +39,11 @@ void network::send(packet p) {
   if (repeatable && random_.below(100) < config_.duplicate_percent) {
     deliver_after(clog_ns + delay_ns + random_.below(config_.duplicate_delay_ns), p);
   }
-  deliver_after(clog_ns + delay_ns, p);
+  std::uint64_t arrival_ns = time_.now_ns() + clog_ns + delay_ns;
+  // Forwarded appends also rely on its order.
+  if (p.kind == actors::peer_kind::append)
+    arrival_ns = l.last_forward_ns = std::max(l.last_forward_ns + 1, arrival_ns);
+  deliver_after(arrival_ns - time_.now_ns(), p);
 }
 
 // A partition breaks connections, so it also drops messages in flight.

@@ -71,7 +71,8 @@ private:
     std::uint64_t distance_ns = 0;
     std::uint64_t busy_until_ns = 0;
     std::uint64_t last_arrival_ns = 0;
-    std::uint64_t slowness = 1;  // factor of the delay
+    std::uint64_t last_forward_ns = 0;  // when the latest forwarded appends arrive
+    std::uint64_t slowness = 1;         // factor of the delay
   };
 
   directed_link& link(std::uint64_t from, std::uint64_t to) {

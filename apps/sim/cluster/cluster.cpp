@@ -133,6 +133,7 @@ void cluster::send(const node& from, raft::node_id to, wire::envelope_parts part
 
 void cluster::deliver(const packet& p) {
   node& to = nodes.at(p.to);
+  if (p.kind == actors::peer_kind::append && to.up()) return to.driver->deliver_in_order(p);
   to.later(0, [&to, p] {
     using enum actors::peer_kind;
     if (p.kind == request || p.kind == answer) {

@@ -210,6 +210,15 @@ void replica_driver::deliver(const packet& p) {
   drive_soon();
 }
 
+void replica_driver::deliver_in_order(const packet& p) {
+  unread_.push_back(p);
+  node_.later(0, [this] {
+    const packet first = std::move(unread_.front());
+    unread_.pop_front();
+    deliver(first);
+  });
+}
+
 status replica_driver::receive(const packet& p) {
   const raft::node_id from(p.from + 1);
   if (p.kind == actors::peer_kind::raft) {

@@ -6,6 +6,8 @@
 #include "actors/wire/peer_envelope.hpp"
 #include "apps/sim/base/network.hpp"
 
+#include <deque>
+
 namespace cairn::sim {
 
 class node;
@@ -18,6 +20,9 @@ public:
   /// Call it after each input to the replica. It also drives the reads.
   void drive_soon();
   void deliver(const packet& p);
+  /// Delivers it as an event of the process, after those of earlier calls. Other events that have
+  /// waited for the end of a pause run in any order.
+  void deliver_in_order(const packet& p);
   /// Tells the replica which links have come or gone.
   void see_links();
   /// As the LogActor does: removes the segments that nothing needs. The node may crash.
@@ -43,6 +48,7 @@ private:
   [[nodiscard]] status receive(const packet& p);
 
   node& node_;
+  std::deque<packet> unread_;  // see deliver_in_order()
   bool is_due_ = false;
   std::optional<std::uint64_t> take_at_ns_;  // as the replica last asked
   std::vector<bool> links_;                  // as the process knows them, by index

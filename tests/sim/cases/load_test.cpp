@@ -16,6 +16,7 @@ struct loaded_script : script {
     const auto note = [this, client](const append_outcome& got) {
       CHECK(got.code == errc::none);
       answered.push_back(client);
+      last_offsets[client] = got.offset;
     };
     REQUIRE(to.port->submit(client, item, note).ok());
     to.driver->drive_soon();
@@ -23,6 +24,7 @@ struct loaded_script : script {
 
   std::size_t sent = 0;
   std::vector<actors::client_token> answered;
+  std::map<actors::client_token, record_offset> last_offsets;
 };
 
 }  // namespace
@@ -50,6 +52,25 @@ TEST_CASE("load: a backlog causes no election, keeps the cluster busy, and starv
       s.end();
     }
   }
+}
+
+TEST_CASE("load: a backlog moves to a new leader whole, and clients take turns there") {
+  constexpr actors::client_token k_loader = sim::replica_port::k_operator;
+  constexpr actors::client_token k_other = sim::replica_port::k_keeper;
+  loaded_script s("disk_kib_per_s=1000");
+  sim::node& next = s.follower();
+  for (int i = 0; i < 70; ++i)
+    s.submit(next, k_loader, 100 * k_kib_bytes);
+  s.wait_until("waits until the backlog is old", [&] { return s.answered.size() >= 25; });
+  s.leader()->transfer_leadership(next.id);
+  s.wait_until("waits for a transfer", [&] { return next.leads() && s.answered.size() >= 35; });
+  REQUIRE(next.replica->waiting_count() >= 10);
+  // It can overtake only what has not been proposed yet.
+  const std::size_t proposed = s.sent - next.replica->waiting_count();
+  s.submit(next, k_other, 100 * k_kib_bytes);
+  s.wait_until("waits for the answers", [&] { return s.answered.size() == s.sent; });
+  CHECK(s.last_offsets.at(k_other).value() <= proposed + 1);
+  s.end();
 }
 
 }  // namespace cairn::testing
