@@ -188,7 +188,8 @@ void explain_that_nobody_leads(const situation& seen, std::vector<finding>& into
   }
   const auto needed = majority - here.size();
   add(into, weight::note,
-      "Appends and new Durable Streams reads fail. Reads at /v1/streams/ still work.",
+      "Appends, linearizable reads and new Durable Streams reads fail. Plain reads at /v1/streams/ "
+      "still work; the libraries need the option 'stale'.",
       fmt::format("Start {}. The cluster can then elect a leader.",
                   needed == 1 ? fmt::format("{}", fmt::join(away, " or "))
                               : fmt::format("{} of {}", needed, names_text(away))));
