@@ -9,6 +9,7 @@
 #include "apps/sim/faults/network_faults.hpp"
 #include "apps/sim/faults/process_faults.hpp"
 #include "apps/sim/faults/rot.hpp"
+#include "apps/sim/faults/small_budgets.hpp"
 #include "apps/sim/faults/small_disks.hpp"
 #include "apps/sim/workloads/application/application.hpp"
 #include "apps/sim/workloads/backups/backup_operator.hpp"
@@ -43,6 +44,7 @@ constexpr std::array k_part_kinds{
     kind<network_faults>("network"),
     kind<disk_faults>("disks"),
     kind<small_disks>("small disks"),
+    kind<small_budgets>("small budgets"),
     kind<rot>("rot"),
     kind<clock_faults>("clocks"),
     kind<member_changes>("members"),
