@@ -1,6 +1,7 @@
 // Appends on the leader: queued, proposed, and answered.
 
 #include "actors/replica/replica.hpp"
+#include "actors/state/stream_state.hpp"
 #include "proto/access.hpp"
 #include "storage/segment/frame.hpp"
 
@@ -73,7 +74,9 @@ void replica::propose_waiting() {
   if (core_.log().last_index() > core_.handed_index()) return;
   spare_followers_room();
   // A new leader may not have applied an acknowledged deletion, or a higher quota.
-  const bool checks_quotas = any_quota_is_reached();
+  const bool checks_quotas = streams_->with_state([this](const stream_state& state, const auto&) {
+    return state.quotas().any_is_reached() || streams_->memory.is_watching(state.tables());
+  });
   if (checks_quotas && core_.log().term_of(visible_) != core_.term()) return;
   const unix_ms timestamp_ms = log_time();
   take_turns();

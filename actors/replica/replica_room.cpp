@@ -133,9 +133,8 @@ void replica::answer_unwritten(const waiting_item& item, append_outcome outcome)
 }
 
 bool replica::any_quota_is_reached() const {
-  return streams_->with_state([this](const stream_state& state, const auto&) {
-    return state.quotas().any_is_reached() || streams_->memory.is_watching(state.tables());
-  });
+  return streams_->with_state(
+      [](const stream_state& state, const auto&) { return state.quotas().any_is_reached(); });
 }
 
 bool replica::stop_at_quota(waiting_item& item) {
