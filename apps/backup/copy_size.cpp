@@ -4,19 +4,16 @@
 #include "proto/topics.hpp"
 
 namespace cairn::backup {
-namespace {
 
-/// Each run, and each piece of a large one, has a header and a row in a run table.
+// Each run, and each piece of a large one, has a header and a row in a run table.
 std::uint64_t bytes_on_disk(std::uint64_t record_bytes, std::uint64_t runs) {
   return record_bytes + record_bytes / 256 + 64 * runs;
 }
 
-bool is_spared_copy(const proto::saved_stream& s, const v1::TopicRow* topic) {
+bool is_spared_copy(const stream_settings& settings, const v1::TopicRow* topic) {
   return (topic != nullptr && proto::is_compact_only(*topic)) ||
-         (s.settings.compact != 0 && !proto::has_policy(topic, "delete"));
+         (settings.compact != 0 && !proto::has_policy(topic, "delete"));
 }
-
-}  // namespace
 
 copy_size::copy_size(const restore_plan& plan, const run_source& from, const pacer& pace,
                      by_stream copied_to)
@@ -33,7 +30,7 @@ copy_size::copy_size(const restore_plan& plan, const run_source& from, const pac
     if (first >= s.bounds.next.value()) continue;
     runs = std::min(runs + s.bounds.next.value() - first, bytes);
     record_bytes_[id] = s.bytes;
-    if (!is_spared_copy(s, topics[id])) capped_.insert(id);
+    if (!is_spared_copy(s.settings, topics[id])) capped_.insert(id);
   }
   is_exact_ = record_bytes_.empty();
   disk_bytes_ = is_exact_ ? 0 : bytes_on_disk(bytes, runs);
@@ -70,19 +67,11 @@ std::uint64_t copy_size::bytes_under(std::string_view prefix) const {
   return sum;
 }
 
-result<bool> copy_size::meets_other_records(const cluster_access& cluster) const {
-  std::set<std::string_view> own;
+name_set copy_size::streams() const {
+  name_set names;
   for (const auto& [id, s] : plan_.streams)
-    own.insert(s.name);
-  bool found = false;
-  const status listed = cluster.list_streams("", [&](const proto::backup_page& page) {
-    found = std::ranges::any_of(page.streams, [&own](const proto::saved_stream& s) {
-      return s.bounds.lowest < s.bounds.next && !own.contains(s.name);
-    });
-    return found ? status(error{errc::already_exists, {}}) : status();  // ends the list
-  });
-  if (!found && !listed) return listed.error();
-  return found;
+    names.insert(s.name);
+  return names;
 }
 
 cluster_access copy_size::deducting(const cluster_access& cluster, const by_stream& ids,

@@ -5,6 +5,12 @@
 
 namespace cairn::backup {
 
+/// The disk space of these records before compression, with the headers and index rows of their
+/// runs.
+[[nodiscard]] std::uint64_t bytes_on_disk(std::uint64_t record_bytes, std::uint64_t runs);
+/// True if the cluster's retention neither counts nor trims such a stream. `topic` may be null.
+[[nodiscard]] bool is_spared_copy(const stream_settings& settings, const v1::TopicRow* topic);
+
 /// It begins with an upper bound, which counts replaced and aborted records too. One thread at a
 /// time.
 class copy_size {
@@ -25,8 +31,8 @@ public:
   [[nodiscard]] std::uint64_t capped_bytes() const;
   /// As a quota counts them. @pre nothing is written.
   [[nodiscard]] std::uint64_t bytes_under(std::string_view prefix) const;
-  /// True if a stream of the cluster that the plan does not name has records.
-  [[nodiscard]] result<bool> meets_other_records(const cluster_access& cluster) const;
+  /// The names of the copies.
+  [[nodiscard]] name_set streams() const;
 
   /// Like `cluster`, but calls `check` before each page of records, and then deducts that page.
   /// `ids` are those of the copies. The result refers to this and to `cluster`.

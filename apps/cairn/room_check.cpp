@@ -41,34 +41,38 @@ void room_check::guard_undo(backup::restore_options& options, bool force) {
     if (fits && !force) fits = check_disks(size);
     return fits ? warn_of_quotas(size) : fits;
   };
-  options.recheck_room = [this](const backup::copy_size& size) { return check_cap(size, true); };
+  options.recheck_room = [this](const backup::copy_size& size) { return check_cap_again(size); };
 }
 
 void room_check::guard_restore(backup::restore_options& options,
                                const backup::cluster_access& cluster, bool force) {
   if (force) return;
   options.check_room = [this, &cluster](backup::copy_size& size) -> status {
-    status fine = connect();
-    if (fine) fine = look_for_others(size, cluster);
-    return fine ? check_cap_first(size) : fine;
+    restored_ = size.streams();
+    const auto looked = endangers_others(cluster, restored_);
+    return looked ? check_cap_first(size) : looked.error();
   };
   options.recheck_room = [this, &cluster](const backup::copy_size& size) {
-    const status looked = look_for_others(size, cluster);
-    return looked ? check_cap(size, true) : looked;
+    const auto looked = endangers_others(cluster, restored_);
+    return looked ? check_cap_again(size) : looked.error();
   };
 }
 
-// Writers may start during a restore. A list of many streams is slow, so it gets a tenth of the
-// time.
-status room_check::look_for_others(const backup::copy_size& size,
-                                   const backup::cluster_access& cluster) {
+// Writers may start during a copy. A list of many streams is slow, so it gets a tenth of the time.
+result<bool> room_check::endangers_others(const backup::cluster_access& cluster,
+                                          const backup::name_set& own) {
+  if (auto connected = client_ ? status() : connect(); !connected) return connected.error();
   const auto begun = std::chrono::steady_clock::now();
-  if (watches_cap_ || room_.cap_bytes() == 0 || begun < next_list_) return {};
-  const auto found = size.meets_other_records(cluster);
-  if (!found) return found.error();
-  watches_cap_ = *found;
+  if (watches_cap_ || room_.cap_bytes() == 0 || begun < next_list_) return watches_cap_;
+  const status listed = cluster.list_streams("", [&](const proto::backup_page& page) {
+    watches_cap_ = std::ranges::any_of(page.streams, [&own](const proto::saved_stream& s) {
+      return s.bounds.lowest < s.bounds.next && !own.contains(s.name);
+    });
+    return watches_cap_ ? status(error{errc::already_exists, {}}) : status();  // ends the list
+  });
+  if (!watches_cap_ && !listed) return listed.error();
   next_list_ = begun + 10 * (std::chrono::steady_clock::now() - begun);
-  return {};
+  return watches_cap_;
 }
 
 status room_check::connect() {
@@ -119,23 +123,26 @@ status room_check::check_cap_first(backup::copy_size& size) {
   if (!free) return free.error();
   if (auto known = *free < 2 * size.capped_bytes() ? size.measure() : status(); !known)
     return known;
-  return check_cap(size, false);
+  return check_cap(size.capped_bytes(), "nothing was restored: the copy");
 }
 
-status room_check::check_cap(const backup::copy_size& size, bool has_begun) {
-  const std::uint64_t bytes = size.capped_bytes();
+status room_check::check_cap_again(const backup::copy_size& size) {
+  return check_cap(size.capped_bytes(), "the rest of the copy");
+}
+
+status room_check::check_cap(std::uint64_t bytes, std::string_view what) {
   if (!watches_cap_ || bytes == 0) return {};
   const auto free = free_under_cap(bytes);
   if (!free) return free.error();
   if (bytes <= *free) return {};
   const std::uint64_t needed_mib = (room_.counted_bytes() + bytes) / 10 * 11 / k_mib_bytes + 1;
   return error{
-      errc::disk_full,
-      fmt::format("{} copy takes {}, but only {} is free under the cluster's retention_bytes "
+      errc::limit_reached,
+      fmt::format("{} takes {}, but only {} is free under the cluster's retention_bytes "
                   "({}). It would push out the oldest records of any stream.\n  Make room, or "
                   "run 'cairn settings set retention_bytes {}MiB'. To go on anyway, add --force.",
-                  has_begun ? "the rest of the" : "nothing was restored: the", bytes_text(bytes),
-                  bytes_text(*free), bytes_text(room_.cap_bytes()), needed_mib)};
+                  what, bytes_text(bytes), bytes_text(*free), bytes_text(room_.cap_bytes()),
+                  needed_mib)};
 }
 
 // A full disk refuses appends, and makes other removals final.

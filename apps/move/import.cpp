@@ -2,6 +2,7 @@
 #include "apps/backup/page_sender.hpp"
 #include "apps/move/activity.hpp"
 #include "apps/move/import_plan.hpp"
+#include "apps/move/import_room.hpp"
 #include "apps/move/kafka/acls.hpp"
 #include "apps/move/kafka/groups.hpp"
 #include "apps/move/kafka/reader.hpp"
@@ -25,6 +26,7 @@ public:
   importing(const move_job& job, import_plan plan)
       : job_(job), plan_(std::move(plan)), ids_(partitions_of(plan_.source)) {
     checked_.write = [this](auto page) {
+      if (auto fits = room_.check_page(page); !fits) return fits;
       return write_and_compare(job_.cluster, plan_.copies, page);
     };
   }
@@ -39,7 +41,8 @@ public:
     if (done) done = drop_copies(*unknown);
     if (!done) return done;
     prepare();
-    if (!job_.flags.dry_run) done = copy();
+    done = room_.check_pass(ranges_);
+    if (done && !job_.flags.dry_run) done = copy();
     if (done && !job_.flags.dry_run && job_.flags.finish) done = finish();
     if (done) summarize();
     if (done.code() == errc::disk_full)
@@ -469,6 +472,7 @@ private:
   const move_job& job_;
   const std::uint64_t begun_ms_ = static_cast<std::uint64_t>(backup::wall_clock_ms());
   import_plan plan_;
+  import_room room_{job_, plan_};
   client_watch watch_{[this] { return look_at_source(); }};
   std::map<std::string, topic_state> topics_;
   // These three have the same order.

@@ -3,6 +3,7 @@
 
 #include "apps/cairn/backup_link.hpp"
 #include "apps/cairn/progress_bar.hpp"
+#include "apps/cairn/room_check.hpp"
 #include "apps/move/kafka/link.hpp"
 
 namespace cairn::moving {
@@ -15,6 +16,7 @@ struct move_flags {
   std::vector<std::string> patterns;
   bool dry_run = false;
   bool finish = false;
+  bool force = false;  ///< only for an import
 
   /// Kafka's own topics are never selected.
   [[nodiscard]] bool selects(const std::string& topic) const;
@@ -58,6 +60,7 @@ struct move_job {
   cli::backup_link& link;
   const backup::cluster_access& cluster;  ///< of `link`
   move_report& report;
+  cli::room_check& room;
 };
 
 /// Watches the source of a --finish. Its checks fail with `unavailable`, and name the clients.

@@ -22,7 +22,9 @@ result<moving::properties> read_properties(const std::string& path) {
 int run_move(move_action action, const moving::move_flags& flags, moving::kafka_link& kafka,
              const global_options& global) {
   moving::move_report report(global.quiet);
-  backup_link link(global, [&report](const std::string& text) { report.warn(text); });
+  const auto warn = [&report](const std::string& text) { report.warn(text); };
+  backup_link link(global, warn);
+  room_check room(global, warn);
   const auto cluster = link.connect();
   status done = cluster ? moving::require_stream_reads(*cluster) : cluster.error();
   if (done) done = kafka.connect();
@@ -30,7 +32,7 @@ int run_move(move_action action, const moving::move_flags& flags, moving::kafka_
   if (done && kafka.cluster_id() == cluster->id)
     done = error{errc::invalid_argument,
                  fmt::format("{} is a Kafka port of this cluster itself", flags.address)};
-  if (done) done = action({flags, kafka, link, *cluster, report});
+  if (done) done = action({flags, kafka, link, *cluster, report, room});
   report.end();
   if (done) return exit_ok;
   print_error(done.error().detail);
@@ -55,6 +57,9 @@ void add_move_flags(CLI::App& command, const char* address_flag, const char* fin
       ->type_name("GLOB");
   command.add_flag("--dry-run", flags->dry_run, "Show what it would copy, and change nothing");
   command.add_flag("--finish", flags->finish, finish_help);
+  if (action == moving::import_topics)
+    command.add_flag("--force", flags->force,
+                     "Go on if the cluster's retention would remove records of other streams");
   command.callback([flags, action, &global, &code] {
     auto given = read_properties(flags->config);
     if (!given) {

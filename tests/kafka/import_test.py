@@ -6,6 +6,7 @@ import threading
 
 from harness.kafka.moving import COMPACT, MoveCase, Side, now_ms, odd_records
 
+from harness.backups import fill
 from harness.case import long, main
 from harness.cluster import free_ports
 from harness.kafka.batch import GZIP, Record, batch
@@ -134,6 +135,73 @@ class Copies(ImportCase):
         self.assertRegex(self.move_in("--dry-run"), r"retention_bytes.*'t'\n.*retention\.ms.*'t'\n.*'mailer'")
         self.move_in()
         self.assertEqual(Streams(self.node).values("t"), ["0", "1"])
+
+
+class ClusterRetention(ImportCase):
+    def setUp(self):
+        super().setUp()
+        self.api = Streams(self.node)
+        self.command("settings", "set", "retention_bytes", "8MiB")
+
+    def produce(self, topic, megabytes):
+        for i in range(2 * megabytes):
+            self.kafka.put(topic, (b"%d" % i, b"x" * 500_000), attributes=GZIP)
+
+    def assert_other_is_whole(self):
+        self.node.wait_idle()
+        self.assertEqual(self.api.get(path("other"))["lowest_offset"], 0)
+
+    def test_an_import_that_would_push_out_another_stream_is_refused_before_any_change(self):
+        fill(self.api, "other", 5)
+        self.kafka.create("t")
+        self.produce("t", 5)
+        for flags in (["--dry-run"], ["--finish"], []):
+            refusal = self.move_in(*flags, code=1)
+            self.assertRegex(refusal, "(?s)nothing was imported.*retention_bytes.*--force")
+        self.assertNotIn("disk is full", refusal)
+        self.assertEqual(self.streams(), ["default", "other"])
+        self.command(*refusal.split("run 'cairn ")[1].split("'")[0].split())
+        self.move_in()
+        self.kafka.put("t", 1)
+        self.move_in()  # only the new record needs room
+        self.produce("t", 2)
+        self.move_in("--finish", code=1)
+        self.assert_other_is_whole()
+        self.assertIn("Copied 4 records", self.move_in("--finish", "--force"))
+
+    def test_a_compacted_topic_needs_room_only_if_its_policy_also_deletes(self):
+        fill(self.api, "other", 6)
+        for topic, policy in (("table", "compact"), ("both", "compact,delete")):
+            self.kafka.create(topic, 1, {"cleanup.policy": policy})
+            self.produce(topic, 3)
+        self.move_in("--topic", "both", code=1)
+        self.move_in("--topic", "table")
+        self.assert_other_is_whole()
+
+    def test_an_import_that_can_only_push_out_its_own_records_is_warned(self):
+        self.kafka.create("t", 2)
+        self.kafka.put("t", 1, partition=1)
+        self.move_in()
+        self.produce("t", 9)
+        self.assertIn("retention_bytes", self.move_in("--dry-run"))
+
+    def test_an_import_stops_when_writers_take_its_room_and_resumes_with_the_rest(self):
+        self.api.append("other", 1)
+        self.kafka.create("t")
+        self.produce("t", 6)
+
+        def write_too(_, body):
+            if len(body) > 500_000:
+                fill(self.api, "other", 4)
+            return body
+        code, printed = self.finish_through("import", write_too)
+        self.assertEqual(code, 1, printed)
+        self.assertRegex(printed, "resumes.*rest of the copy.*retention_bytes")
+        self.assert_other_is_whole()
+        self.command("settings", "set", "retention_bytes", "11MB")
+        self.move_in("--finish")
+        self.assert_same("t")
+        self.assert_other_is_whole()
 
 
 class Interruptions(ImportCase):
