@@ -115,7 +115,8 @@ private:
     });
     const status same = check_history(last.records, last.log_ms);
     if (!same && same.code() != errc::corruption && same.code() != errc::not_found) return same;
-    const auto wasteful = full || use_ != history_use::all ? false : is_wasteful(cluster_, last);
+    const auto wasteful =
+        full || use_ != history_use::all ? false : is_wasteful(cluster_, to_, last);
     if (!wasteful) return wasteful.error();
     if (full || *wasteful || !known || !same || !check_present(last, *objects)) {
       start_over();

@@ -6,7 +6,8 @@
 namespace cairn::backup {
 
 /// True if about half of the records in `last` are dead for good. Those that an undo can bring back
-/// are no waste: a full backup would read them again. Blocks. Errors of the cluster.
-[[nodiscard]] result<bool> is_wasteful(const cluster_access& cluster, const manifest& last);
+/// are no waste: a full backup would read them again. Blocks. Errors of the cluster and the target.
+[[nodiscard]] result<bool> is_wasteful(const cluster_access& cluster, target& in,
+                                       const manifest& last);
 
 }  // namespace cairn::backup

@@ -8,7 +8,7 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 
 from harness.backups import BackupCase, contents, cursors, fill, wait_cleaned
-from harness.case import REPOSITORY, main, wait_until
+from harness.case import REPOSITORY, long, main, wait_until
 from harness.mounts import tmpfs
 from harness.secure import Certs, SecureNode
 from harness.streams import Streams, path
@@ -209,6 +209,28 @@ class Backups(BackupCase):
         process.send_signal(signal.SIGCONT)
         self.assertEqual(process.wait(60), 0)
         self.assertEqual(self.restored().values("a"), ["last"])
+
+    @long
+    def test_pruned_backups_of_a_compacted_table_stay_bounded(self):
+        api = self.cluster()
+        self.cairn("streams", "create", "table", "--compact", "--compact-within-ms", "1s")
+        updates = {"appends": [{"stream": "table", "records": [{"key": "hot", "value": 0}] * 10_000}]}
+        sizes = []
+        for number in range(11):
+            for _ in range(10):  # they take many offsets, and leave one record
+                api.call("POST", "/v1/append", updates, 201)
+            for key in "abcdef":
+                end = api.append("table", f"{number:05}" * 100_000, Cairn_Key=key)["offset"] + 1
+            wait_until(lambda end=end: api.get(path("table"))["compacted_offset"] == end, 60, "compaction")
+            self.cairn("backup", self.target)
+            self.cairn("backup", "prune", self.target, "--keep", 2)
+            sizes.append(sum(file.stat().st_size for file in self.target.iterdir()))
+        self.assertLess(max(sizes), 31e6, sizes)
+        self.assertLess(sizes[-1], 10e6, sizes)
+        self.assertGreater(max(sizes), 20e6, "most backups are incremental")
+        records = self.restored().pages(path("table", "/records?limit=100"), "offset", "earliest")
+        self.assertEqual({one["key"]: str(one["value"])[:5] for one in records},
+                         {"hot": "0"} | dict.fromkeys("abcdef", "00010"))
 
     def test_a_full_target_keeps_its_backups(self):
         self.enterContext(tmpfs(self.target, 1))
