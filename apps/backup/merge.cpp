@@ -155,6 +155,13 @@ result<merge_plan> plan_merge(const cluster_access& cluster, const undo_choice& 
     auto all = plan_undo(cluster, choice);
     if (!all && (all.code() != errc::not_found || plan.items.empty())) return all.error();
     if (all) plan.plain = *std::move(all);
+    // Clients wait for an unfinished merge, so it comes before a question about other streams.
+    if (!plan.plain.rivals.empty() && !plan.items.empty())
+      return error{errc::already_exists,
+                   fmt::format("the merge into '{0}' is unfinished; first run 'cairn undo {0} "
+                               "--merge', and then repeat this command",
+                               plan.items[0].name)};
+    if (!plan.plain.rivals.empty()) return plan;
     if (auto found = find_taken(*names, plan); !found) return found.error();
   }
   if (plan.items.empty()) return plan;

@@ -31,6 +31,7 @@ struct merge_plan {
 };
 
 /// Changes nothing. An unfinished merge of a chosen name is resumed, whatever the choice's time.
+/// If `plain.rivals` is not empty, the plan is incomplete: ask the user for a position instead.
 /// not_found: as plan_undo(). invalid_argument, already_exists: a merge is refused. unsupported:
 /// the cluster version is too low.
 result<merge_plan> plan_merge(const cluster_access& cluster, const undo_choice& choice);

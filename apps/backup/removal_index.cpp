@@ -49,6 +49,45 @@ bool removal_index::has_lost_later(const proto::saved_stream& s) const {
          topic->second.at(s.id).gone_to > s.bounds.next.value();
 }
 
+std::uint64_t removal_index::member::row_from(std::uint64_t number) const {
+  const auto own = rows.lower_bound(number);
+  return own == rows.end() ? 0 : *own;
+}
+
+const removal_index::members& removal_index::topic_of(const proto::saved_stream& s) const {
+  return topics_.at(std::string(first_partition_of(s.name)));
+}
+
+std::optional<std::uint64_t> removal_index::lowest_now(const proto::saved_stream& s) const {
+  const member& own = topic_of(s).at(s.id);
+  return own.deleted_by == UINT64_MAX ? std::optional(own.gone_to) : std::nullopt;
+}
+
+std::optional<std::uint64_t> removal_index::deletion_before(const proto::saved_stream& s) const {
+  std::optional<std::uint64_t> newest;
+  for (const auto& [id, one] : topic_of(s)) {
+    // A copy keeps the creation time of its original, which is before the deletion.
+    if (one.deleted_by != UINT64_MAX && one.gone_to > 0 && matches(one.deleted_by) &&
+        row(one.deleted_by).time_ms() <= s.created_ms)
+      newest = one.deleted_by;
+  }
+  return newest;
+}
+
+std::vector<std::uint64_t> removal_index::removals_before(const proto::saved_stream& s,
+                                                          std::uint64_t number) const {
+  auto found = candidates(topic_of(s));
+  std::erase_if(found, [&](const auto& one) { return one.first >= number || one.second < s.id; });
+  std::vector<std::uint64_t> numbers;
+  while (!found.empty())
+    numbers.push_back(take_newest(found));
+  return numbers;
+}
+
+removed_place removal_index::place_of(const proto::saved_stream& s, std::uint64_t number) const {
+  return {number, s.id, topic_of(s).at(s.id).row_from(number)};
+}
+
 bool removal_index::matches(std::uint64_t number) const {
   const v1::RemovalRow& one = row(number);
   return one.kind() != v1::RemovalRow::GONE && one.time_ms() >= choice_.since_ms &&
@@ -63,12 +102,15 @@ std::map<std::uint64_t, std::uint64_t> removal_index::candidates(const members& 
       if (matches(number)) found.emplace(number, id);
     }
   }
-  // The cluster's retention must not hide the trims of a topic from which it has taken nothing.
-  const auto has_lost = [](const auto& one) { return one.second.gone_to > one.second.trimmed_to; };
-  if (!found.empty() && std::ranges::none_of(topic, has_lost)) return found;
-  for (const auto& [id, one] : topic) {
-    if (is_later_partition(choice_.name) && one.name != choice_.name) continue;
-    for (const std::uint64_t number : of_cluster_) {
+  // The cluster's retention must not hide the removals of a topic from which it has taken nothing.
+  const bool has_own = !found.empty();
+  for (const std::uint64_t number : of_cluster_) {
+    const auto has_lost = [number](const auto& one) {
+      return number < one.second.deleted_by && one.second.gone_to > one.second.trimmed_to;
+    };
+    if (has_own && std::ranges::none_of(topic, has_lost)) continue;
+    for (const auto& [id, one] : topic) {
+      if (is_later_partition(choice_.name) && one.name != choice_.name) continue;
       if (number < one.deleted_by && one.created_ms <= row(number).time_ms())
         found.emplace(number, id);
     }
@@ -99,6 +141,7 @@ std::vector<removed_place> removal_index::choose(undo_plan& plan) const {
     auto found = candidates(topic);
     if (passed_.contains(name)) found.erase(found.lower_bound(passed_.at(name)), found.end());
     if (found.empty()) continue;
+    if (passed_.contains(name)) plan.passed_over.insert(name);
 
     // A generation is a first partition, and the others with the next ids.
     const auto chosen = topic.find(found.rbegin()->second);
@@ -114,8 +157,7 @@ std::vector<removed_place> removal_index::choose(undo_plan& plan) const {
     if (!is_alone) plan.prefix = first_partition_of(choice_.name);
     for (auto it = first; it != topic.end() && (it == first || it->second.name != name); ++it) {
       if (is_alone && it != chosen) continue;
-      const auto own = it->second.rows.lower_bound(number);
-      places.push_back({number, it->first, own == it->second.rows.end() ? 0 : *own});
+      places.push_back({number, it->first, it->second.row_from(number)});
     }
   }
   return places;

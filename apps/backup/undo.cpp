@@ -73,7 +73,7 @@ status hide_later_commits(const cluster_access& cluster, std::span<const removed
   return {};
 }
 
-name_set filled_topics(const undo_plan& plan) {
+name_set filled_topics(const restore_plan& plan) {
   name_set filled;
   for (const auto& [id, s] : plan.streams) {
     if (s.bounds.lowest < s.bounds.next) filled.emplace(first_partition_of(s.name));
@@ -81,17 +81,46 @@ name_set filled_topics(const undo_plan& plan) {
   return filled;
 }
 
+/// Of topics that were empty at these deletions, finds those that would have had records if the
+/// cluster's retention had not been shortened.
+result<name_set> emptied_by_cluster(const cluster_access& cluster, const removal_index& index,
+                                    std::span<const removed_place> deletions, bool with_later) {
+  name_set emptied;
+  for (const std::uint64_t number : index.of_cluster()) {
+    // With the row of the deletion, the stream's own trims and retention still apply.
+    std::vector<removed_place> places;
+    for (const removed_place& one : deletions) {
+      if (number < one.removal) places.push_back({number, one.stream, one.row});
+    }
+    restore_plan then;
+    if (auto read = describe_places(cluster, places, with_later, then); !read) return read.error();
+    emptied.merge(filled_topics(then));
+  }
+  return emptied;
+}
+
 /// A removal that found a topic empty must not hide the one that emptied it, unless it has deleted
-/// a topic that was in use, such as a drained queue. True if one does.
-bool pass_over_empty(const undo_plan& plan, std::span<const removed_place> places,
-                     removal_index& index) {
+/// a topic that its own trims or retention had emptied, such as a drained queue.
+/// Returns true if `index` will now choose an earlier removal for some topic.
+result<bool> pass_over_empty(const cluster_access& cluster, const undo_plan& plan,
+                             std::span<const removed_place> places, bool with_later,
+                             removal_index& index) {
   name_set filled = filled_topics(plan);
+  name_set used;
+  std::vector<removed_place> deletions;
   for (const removed_place& place : places) {
     const auto s = plan.streams.find(place.stream);
-    if (s != plan.streams.end() && s->second.bounds.next.value() > 0 &&
-        index.row(place.removal).kind() == v1::RemovalRow::DELETE)
-      filled.emplace(first_partition_of(s->second.name));
+    if (s == plan.streams.end() || s->second.bounds.next.value() == 0) continue;
+    const std::string topic(first_partition_of(s->second.name));
+    if (index.row(place.removal).kind() != v1::RemovalRow::DELETE || filled.contains(topic) ||
+        !plan.removed_before.contains(topic))
+      continue;
+    used.insert(topic);
+    deletions.push_back(place);
   }
+  const auto emptied = emptied_by_cluster(cluster, index, deletions, with_later);
+  if (!emptied) return emptied.error();
+  std::ranges::set_difference(used, *emptied, std::inserter(filled, filled.end()));
   bool found = false;
   for (const removed_place& place : places) {
     const auto s = plan.streams.find(place.stream);
@@ -140,6 +169,54 @@ status note_removals(const removal_index& index, std::span<const removed_place> 
   for (auto& [id, topic] : topics) {
     topic.clear_spared();  // ids and positions of the old streams
     if (plan.streams.contains(id)) plan.kafka.topics[id].Swap(&topic);
+  }
+  return {};
+}
+
+/// The planned partitions of one topic, by id.
+using planned_topic = std::vector<const proto::saved_stream*>;
+
+/// The newest removal below `number` whose undo brings back records that the plan lacks.
+result<std::optional<std::uint64_t>> find_earlier_loss(const cluster_access& cluster,
+                                                       const removal_index& index,
+                                                       const planned_topic& topic,
+                                                       std::uint64_t number) {
+  for (const std::uint64_t earlier : index.removals_before(*topic[0], number)) {
+    std::vector<removed_place> places;
+    for (const proto::saved_stream* const s : topic) {
+      if (s->bounds.lowest.value() > 0) places.push_back(index.place_of(*s, earlier));
+    }
+    restore_plan then;
+    const status read = describe_places(cluster, places, true, then);
+    // not_found: that removal has just become final.
+    if (!read && read.code() != errc::not_found) return read.error();
+    for (const proto::saved_stream* const s : topic) {
+      if (then.streams.contains(s->id) && then.streams.at(s->id).bounds.lowest < s->bounds.lowest)
+        return std::optional(earlier);
+    }
+  }
+  return std::optional<std::uint64_t>();
+}
+
+/// Applications trim streams and set their retention as a routine, also after somebody's mistake.
+/// So the newest removal has a rival if it follows a deletion of the name, or if it has removed
+/// nothing while an earlier one has.
+status find_rivals(const cluster_access& cluster, const removal_index& index, undo_plan& plan) {
+  std::map<std::string, planned_topic> topics;
+  for (const auto& [id, s] : plan.streams) {
+    const std::string name(first_partition_of(s.name));
+    if (plan.removed_before.contains(name) && index.lowest_now(s)) topics[name].push_back(&s);
+  }
+  for (const auto& [name, topic] : topics) {
+    const std::uint64_t number = plan.numbers.at(topic[0]->id);
+    const bool is_harmless = index.row(number).kind() == v1::RemovalRow::RETENTION &&
+                             std::ranges::all_of(topic, [&index](const proto::saved_stream* s) {
+                               return index.lowest_now(*s) <= s->bounds.lowest.value();
+                             });
+    result<std::optional<std::uint64_t>> rival = index.deletion_before(*topic[0]);
+    if (!*rival && is_harmless) rival = find_earlier_loss(cluster, index, topic, number);
+    if (!rival) return rival.error();
+    if (*rival) plan.rivals[name] = {index.row(number), index.row(**rival), is_harmless};
   }
   return {};
 }
@@ -219,13 +296,18 @@ result<undo_plan> plan_undo(const cluster_access& cluster, const undo_choice& ch
     });
   undo_plan plan;
   std::vector<removed_place> all;
-  for (bool again = true; done && again; again = pass_over_empty(plan, all, index)) {
+  for (bool again = true; done && again;) {
     plan = undo_plan();
     all = index.choose(plan);
     done = describe_places(cluster, all, choice.with_later, plan);
+    const auto passed =
+        done ? pass_over_empty(cluster, plan, all, choice.with_later, index) : done.error();
+    if (!passed) return passed.error();
+    again = *passed;
   }
   plan.complete_from_ms = complete_from_ms;
   if (done) done = note_removals(index, all, plan);
+  if (done && !choice.position) done = find_rivals(cluster, index, plan);
   if (done && plan.has_transactions && !choice.with_later)
     done = hide_later_commits(cluster, all, plan);
   if (!done) return done.error();

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "apps/backup/restore.hpp"
+#include "proto/cairn/v1/removal.pb.h"
 
 namespace cairn::backup {
 
@@ -16,14 +17,23 @@ struct undo_choice {
   bool with_later = false;  ///< a stream that still exists also gets the records appended since
 };
 
+/// Two removals of one name, either of which the user may mean.
+struct rival_removals {
+  v1::RemovalRow newest;  ///< the plan undoes this one
+  v1::RemovalRow earlier;
+  bool is_newest_harmless = false;  ///< it has removed no record so far
+};
+
 struct undo_plan : restore_plan {
   std::string prefix;       ///< for restore_options
   name_set removed_before;  ///< they have an earlier removal that matches too
+  name_set passed_over;     ///< they were empty at their newest removal, so they get an earlier one
   name_set lost_later;      ///< records that were appended after the removal are gone too
   name_set had_open;        ///< their deletion has dropped the records of open transactions
   std::map<std::uint64_t, std::uint64_t> numbers;  ///< of the `removals`
   unix_ms complete_from_ms = 0;                    ///< some removal before this time has ended
-  bool of_cluster = false;  ///< it undoes a change of the cluster's retention
+  bool of_cluster = false;                       ///< it undoes a change of the cluster's retention
+  std::map<std::string, rival_removals> rivals;  ///< by topic; only of streams that still exist
 };
 
 /// Changes nothing. If `doubtful` is not empty, the undo would not be exact.

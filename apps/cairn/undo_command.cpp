@@ -97,8 +97,58 @@ private:
   status check_plan(const backup::undo_plan& plan) {
     options_.prefix = plan.prefix;
     status fine = check_new_names(plan, options_);
+    if (fine) fine = check_rivals(plan);
     if (fine) fine = report_doubts(plan);
     return fine ? check_settings(plan) : fine;
+  }
+
+  // A merge replaces the stream, so it never guesses. A copy under a new name is refused only if it
+  // would bring back no record. Without either flag, these names are refused or skipped as taken.
+  status check_rivals(const backup::undo_plan& plan) const {
+    constexpr std::size_t k_shown_max = 20;
+    backup::name_set names;
+    std::string commands;
+    for (const auto& [topic, two] : plan.rivals) {
+      if (!flags_.merges && !(options_.as && two.is_newest_harmless)) continue;
+      const std::string& name = flags_.choice.is_prefix ? topic : flags_.choice.name;
+      names.insert(name);
+      if (names.size() > k_shown_max) continue;
+      commands += advice_for(name, two.earlier, "");
+      commands += advice_for(name, two.newest,
+                             two.is_newest_harmless ? ", which has removed no record so far" : "");
+    }
+    if (names.empty()) return {};
+    // Only the node knows if a fork holds a name, so the commands above may still be refused.
+    if (flags_.merges)
+      commands +=
+          "\n  If the stream has a fork, or its content type has changed, use --as NAME instead of "
+          "--merge.";
+    return error{errc::invalid_argument,
+                 fmt::format("nothing was restored, because you may mean an earlier removal of {} "
+                             "than the newest. Choose one by its position.{}",
+                             some_names(names), commands)};
+  }
+
+  /// Describes the removal, and gives the command that undoes it for this stream.
+  [[nodiscard]] std::string advice_for(const std::string& name, const v1::RemovalRow& row,
+                                       std::string_view remark) const {
+    const bool of_cluster = row.streams().empty();
+    std::string_view what =
+        of_cluster ? "change of the cluster's retention" : "change of retention";
+    if (row.kind() == v1::RemovalRow::DELETE) what = "deletion";
+    if (row.kind() == v1::RemovalRow::TRIM) what = "trim";
+    const std::string copy =
+        options_.as ? *options_.as + name.substr(flags_.choice.name.size()) : "old/" + name;
+    // A merge cannot undo the cluster's retention.
+    std::string rest = flags_.merges && !of_cluster ? "--merge" : "--as " + quoted_for_shell(copy);
+    if (flags_.choice.with_later) rest += " --with-later";
+    if (options_.no_retention) rest += " --no-retention";
+    if (options_.dry_run) rest += " --dry-run";
+    for (const std::string& word : connection_words(global_))
+      rest += ' ' + quoted_for_shell(word);
+    return fmt::format("\n  To undo the {} at {}{}:\n    cairn undo {} --position {} {}", what,
+                       utc_text(row.time_ms()), remark, quoted_for_shell(name), row.position(),
+                       rest);
   }
 
   status ask(const std::string& intent) const {
@@ -205,6 +255,8 @@ private:
   status report_doubts(const backup::undo_plan& plan) {
     warn("these also have an earlier removal (see 'cairn undo', and use --position)",
          plan.removed_before);
+    warn("these were already empty at their newest removal, so this undoes an earlier removal",
+         plan.passed_over);
     warn("records that were appended after the removal are gone too (--with-later copies them)",
          plan.lost_later);
     warn(k_open_at_deletion, plan.had_open);

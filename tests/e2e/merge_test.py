@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """Places return with an undo, and `cairn undo --merge` takes a name that is in use."""
 
+import re
+import shlex
 import time
 
 from harness.backups import BackupCase, cursors, fill
@@ -75,6 +77,72 @@ class Places(MergeCase):
         self.assertIn("moved", said)
         self.assertNotIn("kept", said)
         self.assertEqual((moved.drain(), kept.drain()), ({"s": [0, 1]}, {}))
+
+
+class Choices(MergeCase):
+    def recreate(self, name):
+        self.api.append_many({name: [0, 1]})
+        self.delete(name)
+        self.api.append_many({name: [2, 3]})
+
+    def offered(self, *words):
+        """The commands that a refused undo prints, the one for the earlier removal first."""
+        before = self.api.log()
+        said = self.said("undo", *words, code=1)
+        self.assertEqual(self.api.log(), before)
+        return [shlex.split(line) for line in re.findall(r"cairn (undo \S+ --position .*)", said)]
+
+    def test_the_retention_of_a_recreated_stream_does_not_hide_the_deletion(self):
+        self.recreate("u/s")
+        self.cairn("streams", "set", "u/s", "--retention-ms", "7d")
+        self.assertRegex(self.said("undo", "u/s", code=1), "--merge.*--as")
+        copies = self.offered("--prefix", "u/", "--since", "10m", "--as", "old/")
+        for command, values in zip(copies, ([0, 1], [2, 3]), strict=True):
+            self.cairn(*command)
+            self.assertEqual(self.api.values("old/s"), values)
+            self.delete("old/s")
+        deletion, retention = self.offered("u/s", "--merge")
+        self.assertEqual(self.offered("--prefix", "u/", "--since", "10m", "--merge"), [deletion, retention])
+        self.cairn(*retention, "--dry-run")
+        self.cairn(*deletion)
+        self.assertEqual(self.api.values("u/s"), [0, 1, 2, 3])
+
+    def test_a_trim_of_a_recreated_stream_needs_a_position_until_the_deletion_is_undone(self):
+        self.recreate("s")
+        self.cairn("streams", "trim", "s", "--before", 1)
+        self.assertIn("earlier removal", self.said("undo", "s", "--as", "copy"))
+        self.assertEqual(self.api.values("copy"), [2, 3])
+        deletion, trim = self.offered("s", "--merge")
+        self.cairn(*trim)
+        self.cairn(*deletion)
+        self.cairn("streams", "trim", "s", "--before", 3)
+        self.cairn("undo", "s", "--merge")
+        self.assertEqual(self.api.values("s"), [0, 1, 2, 3])
+
+    def test_a_harmless_retention_does_not_hide_an_earlier_loss_of_the_same_stream(self):
+        for name, flag in (("trim", "--before"), ("set", "--retention-records")):
+            self.api.append_many({name: [0, 1]})
+            self.cairn("streams", name, name, flag, 1)
+            for age in ("30d", "7d"):
+                self.cairn("streams", "set", name, "--retention-ms", age)
+            loss, _ = self.offered(name, "--merge")
+            self.cairn(*loss)
+            self.assertEqual(self.api.values(name), [0, 1])
+
+    def test_removals_that_took_no_record_need_no_position(self):
+        self.cairn("streams", "create", "s")
+        self.delete("s")
+        self.api.append("s", 0)
+        for age in (9_000_000, 8_000_000):
+            self.cairn("streams", "set", "s", "--retention-ms", age)
+        self.cairn("undo", "s", "--merge")
+        self.assertEqual(self.api.get(path("s"))["settings"]["retention_ms"], 9_000_000)
+
+    def test_a_harmless_retention_of_the_cluster_does_not_hide_a_deletion(self):
+        self.recreate("s")
+        self.cairn("settings", "set", "retention_ms", "30d")
+        self.cairn("undo", "s", "--merge")
+        self.assertEqual(self.api.values("s"), [0, 1, 2, 3])
 
 
 class Merges(MergeCase):
@@ -156,10 +224,11 @@ class Merges(MergeCase):
         self.api.call("DELETE", "/v1/stream/held", status=204)
         self.api.append_many({"held": [0, 1]})
         self.api.call("POST", path("held", "/trim"), {"before_offset": 1}, 200)
+        trim = self.api.get("/v1/removals")["removals"][0]["position"]
         before = self.api.log()
         for words, why in ((["typed"], "content types"), (["forked"], "fork"), (["default"], "cannot be deleted"),
                            (["twice", "--position", position], "deleted later"), (["none"], "no removal"),
-                           (["held"], "fork")):
+                           (["held"], "fork"), (["held", "--position", trim], "fork")):
             self.assertIn(why, self.said("undo", *words, "--merge", code=1))
         for flag in (["--as", "x"], ["--with-later"], ["--skip-existing"], ["--no-retention"], ["--accept-gaps"]):
             self.cairn("undo", "twice", "--merge", *flag, code=2)
@@ -182,6 +251,15 @@ class Merges(MergeCase):
         wait_until(lambda: self.api.get(path("s", "/records/1"), None).status == 200, 60, "old records are back")
         process.kill()
         return values
+
+    def test_an_unfinished_merge_is_named_before_the_choice_for_another_stream(self):
+        values = self.interrupt()
+        self.api.append_many({"s2": [0, 1]})
+        self.cairn("streams", "trim", "s2", "--before", 1)
+        self.cairn("streams", "set", "s2", "--retention-ms", "7d")
+        self.assertIn("cairn undo s --merge", self.said("undo", "--prefix", "s", "--since", "10m", "--merge", code=1))
+        self.cairn("undo", "s", "--merge")
+        self.assertEqual(self.api.values("s"), values)
 
     def test_a_point_inside_a_merge_is_not_restored_as_whole(self):
         self.api.append_many({"s": [0, 1]})

@@ -260,7 +260,8 @@ class MovedRecords(UndoCase):
         self.env |= target.env
         self.begin("--history-target", target.name, "--history-after-ms", "1s", "--compress-after-ms", "1s")
 
-    def check_clusters_retention(self, settle):
+    def lose_to_clusters_retention(self, settle):
+        """Returns the state that the stream had before."""
         fill(self.api, "a", 2)
         settle()
         before = self.state("a")
@@ -274,6 +275,10 @@ class MovedRecords(UndoCase):
         self.assertIn("--with-later", self.said("undo", "--position", self.removals()[0]["position"], "--as", "old/"))
         self.assertEqual(self.state("old/a"), before)
         self.cairn("settings", "set", "retention_ms", "20d")  # it finds no record
+        return before
+
+    def check_clusters_retention(self, settle):
+        before = self.lose_to_clusters_retention(settle)
         self.cairn("undo", "a", "--as", "b2")
         self.assertEqual(self.state("b2"), before)
         position = self.removals()[-1]["position"]
@@ -288,6 +293,30 @@ class MovedRecords(UndoCase):
     def test_the_clusters_retention_is_undone(self):
         self.begin()
         self.check_clusters_retention(lambda: None)
+
+    def test_the_clusters_retention_is_undone_by_deleting_the_emptied_stream(self):
+        self.begin()
+        before = self.lose_to_clusters_retention(lambda: None)
+        self.cairn("streams", "delete", "a")
+        self.cairn("undo", "a")
+        self.assertEqual(self.state("a"), before)
+
+    def test_drained_queues_come_back_empty_beside_a_stream_that_the_clusters_retention_has_emptied(self):
+        self.begin()
+        names = ("q/trimmed", "q/aged", "q/lost")
+        self.api.append_many({name: [1, 2] for name in names})
+        self.cairn("settings", "set", "retention_ms", "30d")
+        self.cairn("streams", "trim", "q/trimmed", "--before", 2)
+        self.cairn("streams", "set", "q/aged", "--retention-ms", "1s")
+        wait_until(lambda: self.api.get(path("q/aged"))["lowest_offset"] == 2, PATIENCE_S, "its records expire")
+        self.cairn("settings", "set", "retention_ms", 30)
+        fill(self.api, "filler", 2)
+        wait_until(lambda: self.api.get(path("q/lost"))["lowest_offset"] == 2, PATIENCE_S, "all records expire")
+        self.cairn("settings", "reset", "retention_ms")
+        for name in names:
+            self.delete(name)
+        self.cairn("undo", "--prefix", "q/", "--since", "10m", "--no-retention")
+        self.assertEqual([len(self.state(name)[1]) for name in names], [0, 0, 2])
 
     @long
     def test_the_clusters_retention_is_undone_from_the_bucket(self):

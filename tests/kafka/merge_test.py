@@ -52,6 +52,19 @@ class Topics(BackupCase):
             self.assertEqual([cursors(self.api, "t"), cursors(self.api, "t~1")], [{"g": 0}, {"g": 1}])
             self.delete()
 
+    def test_a_trim_of_one_partition_does_not_hide_the_deletion_of_the_topic(self):
+        self.ok(self.kafka.create("t", 2))
+        self.api.append("t~1", "old")
+        self.delete()
+        self.ok(self.kafka.create("t", 3))
+        self.api.append("t~2", "done")
+        self.cairn("streams", "trim", "t~2", "--before", 1)
+        trim, deletion = (one["position"] for one in self.api.get("/v1/removals")["removals"])
+        self.assertRegex(self.cairn("undo", "t", "--merge", code=1).stderr.decode(),
+                         f"(?s)undo t --position {deletion} --merge.*undo t --position {trim} --merge")
+        self.cairn("undo", "t", "--position", deletion, "--merge")
+        self.assertEqual(self.api.values("t~1"), ["old"])
+
     def test_open_transactions_are_aborted_or_named(self):
         ada, bob = Transactor(self.kafka, "ada"), Transactor(self.kafka, "bob")
         self.ok(self.kafka.create("t"), self.kafka.create("other"), ada.init(), bob.init())
