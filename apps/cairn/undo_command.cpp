@@ -343,6 +343,8 @@ unix_ms since_ms_of(const std::string& word) {
   if (word != "0" && word.size() < k_epoch_digits &&
       word.find_first_not_of("0123456789") == std::string::npos)
     throw CLI::ValidationError("--since", fmt::format("'{}' needs a unit, as in 10m", word));
+  if (const std::string wrong = check_typed_time(word, time_use::change); !wrong.empty())
+    throw CLI::ValidationError("--since", wrong);
   if (const auto time = net::parse_time(http_time_of(word).value_or(""))) return *time;
   const auto now_ms = static_cast<std::uint64_t>(backup::wall_clock_ms());
   if (const auto age_ms = milliseconds_from_text(word))

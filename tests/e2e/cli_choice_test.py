@@ -175,7 +175,7 @@ class Times(Command):
         self.recently = f"{datetime.datetime.now(zone) - datetime.timedelta(minutes=10):%Y-%m-%d %H:%M}"
 
     def test_a_recent_local_time_moves_nothing_and_the_advice_keeps_the_backlog(self):
-        for words in (*self.CHANGES, "restore backups --time"):
+        for words in (*self.CHANGES, "restore backups --time", "undo --prefix s --since"):
             with self.subTest(words):
                 self.run_cairn(*words.split(), self.recently, env=self.EAST, code=2)
                 self.assertIn(f"'{self.recently}+05:30'", self.said)
