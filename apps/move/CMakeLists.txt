@@ -5,8 +5,9 @@ cairn_library(move_rules KIND cold
 
 # Only `cairn` links with this.
 cairn_library(move KIND cold
-  SRCS cairn_topics.cpp export.cpp import.cpp import_plan.cpp import_room.cpp job.cpp translate.cpp
-    kafka/acls.cpp kafka/groups.cpp kafka/link.cpp kafka/reader.cpp kafka/topics.cpp kafka/writer.cpp
+  SRCS cairn_topics.cpp export.cpp import.cpp import_plan.cpp import_retention.cpp import_room.cpp
+    job.cpp translate.cpp kafka/acls.cpp kafka/brokers.cpp
+    kafka/groups.cpp kafka/link.cpp kafka/reader.cpp kafka/topics.cpp kafka/writer.cpp
   DEPS cairn::backup cairn::cli cairn::json cairn::move_rules PkgConfig::rdkafka)
 
 target_sources(cairn PRIVATE kafka_command.cpp)

@@ -2,6 +2,7 @@
 #include "apps/backup/page_sender.hpp"
 #include "apps/move/activity.hpp"
 #include "apps/move/import_plan.hpp"
+#include "apps/move/import_retention.hpp"
 #include "apps/move/import_room.hpp"
 #include "apps/move/kafka/acls.hpp"
 #include "apps/move/kafka/groups.hpp"
@@ -42,6 +43,7 @@ public:
     if (!done) return done;
     prepare();
     done = room_.check_pass(ranges_);
+    if (done) done = check_retention_ahead(job_, plan_, watch_.first(), ranges_);
     if (done && !job_.flags.dry_run) done = copy();
     if (done && !job_.flags.dry_run && job_.flags.finish) done = finish();
     if (done) summarize();
@@ -348,7 +350,8 @@ private:
     backup::name_set oversized;
     for (const auto& [id, copy] : plan_.copies.partitions) {
       const std::uint64_t bytes_max = topics_.at(id.topic).settings.stream.retention_bytes;
-      if (bytes_max != 0 && copy.bytes > bytes_max) oversized.insert(id.topic);
+      if (!job_.flags.finish && bytes_max != 0 && copy.bytes > bytes_max)
+        oversized.insert(id.topic);
       if (copy.offsets().first > watch_.first().bounds.at(id).first) shortened.insert(id.topic);
     }
     job_.report.warn("the cluster's retention or a trim has removed copied records of these topics",
@@ -366,6 +369,7 @@ private:
   status finish() {
     status done = watch_.check();
     if (done) done = align_starts();
+    if (done) done = check_retention_at_finish(job_, plan_, watch_.first());
     for (const auto& [id, group] : watch_.first().groups) {
       if (done && why_left_out(id, group).empty()) done = add_group(id, group);
     }

@@ -32,6 +32,7 @@ int run_move(move_action action, const moving::move_flags& flags, moving::kafka_
   if (done && kafka.cluster_id() == cluster->id)
     done = error{errc::invalid_argument,
                  fmt::format("{} is a Kafka port of this cluster itself", flags.address)};
+  if (done) done = kafka.check_brokers(warn);
   if (done) done = action({flags, kafka, link, *cluster, report, room});
   report.end();
   if (done) return exit_ok;
@@ -59,7 +60,7 @@ void add_move_flags(CLI::App& command, const char* address_flag, const char* fin
   command.add_flag("--finish", flags->finish, finish_help);
   if (action == moving::import_topics)
     command.add_flag("--force", flags->force,
-                     "Go on if the cluster's retention would remove records of other streams");
+                     "Go on if retention would remove imported records, or those of other streams");
   command.callback([flags, action, &global, &code] {
     auto given = read_properties(flags->config);
     if (!given) {

@@ -137,6 +137,73 @@ class Copies(ImportCase):
         self.assertEqual(Streams(self.node).values("t"), ["0", "1"])
 
 
+class TopicRetention(ImportCase):
+    def assert_stops(self, pattern):
+        self.assertRegex(self.move_in("--dry-run"), pattern)
+        refusal = self.move_in("--finish", code=1)
+        self.assertRegex(refusal, pattern)
+        self.assert_unfinished("t")
+        return refusal
+
+    def test_a_finish_stops_until_the_size_limit_fits(self):
+        # Like Kafka with a segment, the source keeps this one batch whole.
+        self.kafka.create("t", 1, {"retention.bytes": "100000"})
+        self.kafka.put("t", *[(None, b"x" * 10_000)] * 80, attributes=GZIP)
+        self.kafka.commit("slow", "t", 1)
+        self.assert_stops(r"retention\.bytes is 100000; group 'slow'.*\n.*--force")
+        self.kafka.configure("t", {"retention.bytes": "1000000"})
+        self.move_in("--finish")
+        self.assert_same("t")
+
+    def test_records_that_kafka_has_deleted_since_do_not_count(self):
+        self.kafka.create("t")
+        self.kafka.put("t", (None, b"x" * 500_000))
+        self.kafka.put("t", 1)
+        self.move_in()
+        self.kafka.trim("t", 1)
+        self.kafka.configure("t", {"retention.bytes": "100000"})
+        self.move_in("--finish")
+        self.assert_same("t")
+
+    def begin_old(self):
+        self.kafka.create("t", 1, {"retention.ms": str(DAY_MS)})
+        self.kafka.put("t", *[Record(b"0", time=now_ms() - 2 * DAY_MS)] * 2, 2)
+        self.kafka.commit("slow", "t", 1)
+        self.kafka.commit("quick", "t", 2)
+
+    def test_a_finish_stops_until_all_groups_have_read_the_old_records(self):
+        self.begin_old()
+        self.assertNotIn("quick", self.assert_stops(r"retention\.ms.*group 'slow'"))
+        self.kafka.commit("slow", "t", 2)
+        self.move_in("--finish")
+        self.assertEqual(self.cairn.numbers("t", group="slow"), [2])
+
+    def test_force_accepts_the_loss(self):
+        self.begin_old()
+        self.assertRegex(self.move_in("--finish", "--force"), r"retention\.ms.*group 'slow'")
+
+
+class AdvertisedAddresses(ImportCase):
+    def test_another_cluster_at_an_advertised_address_is_neither_read_nor_written(self):
+        self.kafka.create("t")
+        self.kafka.put("t", 1)
+        Streams(self.node).append("own", 1)
+        other = self.kafka.node.bootstrap
+        far = self.enterContext(Broker(self.dir / "far", ["--kafka-advertise", other])).start()
+        Streams(far).append("t", 2)
+        for way in (["import", "--from"], ["export", "--to"]):
+            self.assertIn(f"advertises {other}, where another cluster answers",
+                          self.command("kafka", *way, far.bootstrap, "--finish", code=1))
+        self.assertEqual(self.streams(), ["default", "own"])
+        self.assertTrue(self.kafka.wire.describe("own").error)
+
+    def test_a_second_address_of_the_same_cluster_is_accepted(self):
+        self.begin()
+        alias = self.kafka.node.bootstrap.replace("127.0.0.1", "localhost")
+        self.assertNotIn("not checked", self.command("kafka", "import", "--from", alias, "--finish"))
+        self.assert_same("t")
+
+
 class ClusterRetention(ImportCase):
     def setUp(self):
         super().setUp()
@@ -178,12 +245,14 @@ class ClusterRetention(ImportCase):
         self.move_in("--topic", "table")
         self.assert_other_is_whole()
 
-    def test_an_import_that_can_only_push_out_its_own_records_is_warned(self):
+    def test_an_import_that_can_only_push_out_its_own_records_is_warned_and_not_finished(self):
         self.kafka.create("t", 2)
         self.kafka.put("t", 1, partition=1)
         self.move_in()
         self.produce("t", 9)
-        self.assertIn("retention_bytes", self.move_in("--dry-run"))
+        self.assertIn("the cluster's retention_bytes is", self.move_in("--dry-run"))
+        self.assertIn("the cluster's retention_bytes is", self.move_in("--finish", code=1))
+        self.assertEqual(self.api.get(path("t"))["next_offset"], 0)
 
     def test_an_import_stops_when_writers_take_its_room_and_resumes_with_the_rest(self):
         self.api.append("other", 1)

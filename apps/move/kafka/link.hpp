@@ -61,6 +61,9 @@ public:
 
   /// Call it first. invalid_argument: librdkafka refuses a property.
   status connect();
+  /// Call it next. It fails if another cluster answers at a broker's advertised address, as at
+  /// localhost:9092 behind a tunnel. It warns of a broker that does not answer.
+  status check_brokers(const std::function<void(const std::string&)>& warn);
   [[nodiscard]] const std::string& cluster_id() const { return cluster_id_; }
 
   // These clients join no group, and create no topic by asking for it.
