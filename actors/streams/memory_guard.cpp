@@ -15,8 +15,9 @@ append_outcome memory_is_full(const state_bytes& used, std::uint64_t budget_byte
       static_cast<std::size_t>(std::ranges::max_element(used.parts) - used.parts.begin());
   const auto part = static_cast<state_part>(largest);
   std::string_view advice = "Delete those that are not needed";
-  if (part == state_part::keys) advice = "They expire after 10 minutes: wait, use a producer";
-  if (part == state_part::producers) advice = "Idle ones shrink after 10 minutes: wait, use fewer";
+  if (part == state_part::keys) advice = "They expire after 10 minutes. Wait, use a producer";
+  if (part == state_part::producers)
+    advice = "Idle producers need less memory after 10 minutes. Wait, use fewer producers";
   if (part == state_part::rows) advice = "Finish or skip their records";
   if (part == state_part::transactions) advice = "End the open ones";
   return {.code = errc::overloaded,

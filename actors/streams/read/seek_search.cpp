@@ -209,8 +209,8 @@ private:
                       redriven_before_));
     } else if (keeps && may_be_repeat_ && has_backlog_ && redriven_before_ > 0) {
       reply.set_warning(
-          fmt::format("The seek may repeat an earlier one, so it has kept the unfinished records "
-                      "before its start ({}). To skip them, seek further forward.",
+          fmt::format("This looks like a repeat of an earlier seek, so it has kept the unfinished "
+                      "records before its start ({}). To skip them, seek further forward.",
                       redriven_before_));
     }
     v1::ConsumerCommand& c = *reply.mutable_seek() = proto::command_for(key_);

@@ -60,7 +60,7 @@ std::string_view advice_for_property(std::string_view name, std::string_view val
   if (name == "security.protocol") return ": expected PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL";
   if (name == "compression.type" || name == "compression.codec")
     return ": expected none, gzip, snappy, lz4 or zstd";
-  return value.empty() ? ": it is empty" : "; its CONFIGURATION.md lists the values";
+  return value.empty() ? ": it is empty" : "; librdkafka's CONFIGURATION.md lists the values";
 }
 
 }  // namespace
