@@ -79,8 +79,8 @@ class Reader(Case):
         for block in [one for one in commands_of(page) if (page, one) not in self.done][:count]:
             self.done.add((page, block))
             text = script_of(block) or block.text
-            for old, new in (instead or {}).items():
-                text = text.replace(old, new)
+            if instead:  # in one pass, because a replacement such as a random path may contain another key
+                text = re.sub("|".join(map(re.escape, instead)), lambda found: instead[found[0]], text)
             if block.language == "console":
                 for command, shown in steps(text):
                     check_output(self.sh(command), shown)
