@@ -16,11 +16,12 @@ readonly caf_suite=experimental
 readonly caf_tarball=actor-framework_0.18.7.orig.tar.gz
 readonly caf_url=https://github.com/actor-framework/actor-framework/archive/0.18.7.tar.gz
 readonly caf_sha256=d5c3abe8fd67a729aab1baeece10367637d903ba335f4c79378bcadfbcd34552
+readonly caf_units=$repo_root/scripts/lib/caf_units.cmake
 
 caf_cmake_options() { # VARIANT: one option a line
   local flags="-g1 -fno-omit-frame-pointer"
   case $1 in
-    release) echo "-DCMAKE_CXX_FLAGS_RELEASE=-O2 -DNDEBUG" ;;
+    release) printf '%s\n' "-DCMAKE_CXX_FLAGS_RELEASE=-O2 -DNDEBUG" -DCAIRN_COLD_OPTIONS=-Og ;;
     tsan)
       flags+=" -fsanitize=thread"
       echo "-DCMAKE_CXX_FLAGS_RELEASE=-O0 -DNDEBUG"  # builds faster, and only tests use it
@@ -49,6 +50,7 @@ caf_variant_dir() { # VARIANT
   local hash
   hash=$({
     echo "$caf_sha256"
+    cat "$caf_units"
     caf_cmake_options "$1"
     "${CXX:-g++}" -dumpfullversion -dumpmachine
   } | sha256sum | cut -c1-10)
@@ -99,15 +101,6 @@ fetch_caf() {
     download_from_site "$caf_tarball" "$caf_sha256" "$caf_url" "set CAF_ROOT to an installed CAF $caf_version"
 }
 
-# Joined source files compile in a quarter of the time, because each reads the same large headers. These three files
-# define names that other files define too.
-join_caf_sources() { # SOURCE_DIR
-  local skip="PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON"
-  echo "set_source_files_properties(src/binary_serializer.cpp src/json_reader.cpp $skip)" \
-    >>"$1/libcaf_core/CMakeLists.txt"
-  echo "set_source_files_properties(src/io/network/native_socket.cpp $skip)" >>"$1/libcaf_io/CMakeLists.txt"
-}
-
 build_caf() { # VARIANT DIR
   local variant=$1 dir=$2 work options jobs
   jobs=$(build_jobs)
@@ -121,8 +114,7 @@ build_caf() { # VARIANT DIR
   export CCACHE_BASEDIR=$work CCACHE_NOHASHDIR=1
   mkdir "$work/src"
   tar -xf "$cairn_cache/downloads/$caf_tarball" -C "$work/src" --strip-components=1
-  join_caf_sources "$work/src"
-  options+=(-DCMAKE_UNITY_BUILD=ON -DCMAKE_UNITY_BUILD_BATCH_SIZE=45)
+  tee -a "$work"/src/libcaf_{core,io}/CMakeLists.txt <"$caf_units" >/dev/null
   run_logged "$work/log" cmake -G Ninja -S "$work/src" -B "$work/build" \
     "-DCMAKE_INSTALL_PREFIX=$work/install" "${options[@]}"
   run_logged "$work/log" cmake --build "$work/build" --parallel "$jobs"
