@@ -15,6 +15,7 @@ include(dependencies)   # every find_package, in one place
 include(target_options) # hot, cold and test code; precompiled headers
 include(cairn_library)  # cairn_library(), cairn_executable()
 include(cairn_test)     # cairn_test(), cairn_script_test(), tiers
+include(units)          # which libraries are compiled together
 
 enable_testing()
 

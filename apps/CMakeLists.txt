@@ -1,13 +1,13 @@
 # Peer links, used by nodes and by the console.
-cairn_library(peer_hub
+cairn_library(peer_hub KIND cold
   SRCS peer/peer_hub.cpp
   DEPS cairn::actors cairn::net_auth cairn::net_changes cairn::net_peer prometheus-cpp::core)
 
 # Passes the requests of clients to the actors.
 cairn_library(gateway
-  SRCS gateway/actor_backend.cpp gateway/actor_port.cpp gateway/actor_port_cluster.cpp
-    gateway/actor_port_groups.cpp gateway/actor_port_reads.cpp gateway/port_consumers.cpp
-    gateway/used_key.cpp
+  SRCS gateway/actor_port.cpp gateway/actor_port_groups.cpp gateway/actor_port_reads.cpp
+    gateway/port_consumers.cpp
+  COLD gateway/actor_backend.cpp gateway/actor_port_cluster.cpp gateway/used_key.cpp
   DEPS cairn::actors cairn::config_values cairn::net
   PCH <caf/actor_companion.hpp> <caf/send.hpp> <fmt/format.h> <functional> <map> <string> <vector>)
 
@@ -71,21 +71,20 @@ cairn_library(node KIND cold
     cairn::backup cairn::first_release_data cairn::peer_hub CLI11::CLI11
     tomlplusplus::tomlplusplus spdlog::spdlog
     prometheus-cpp::core
+  DEFINES CAIRN_VERSION="${PROJECT_VERSION}"
   PCH <caf/actor_companion.hpp> <caf/event_based_actor.hpp> <caf/response_promise.hpp>
       <caf/scoped_actor.hpp> <caf/send.hpp> <caf/stateful_actor.hpp> <fmt/format.h>
       <functional> <map> <string> <unordered_map> <vector>)
-target_compile_definitions(cairn_node PRIVATE CAIRN_VERSION="${PROJECT_VERSION}")
 
 # A cache of large freed blocks, for cairnd's operator new.
 cairn_library(large_blocks
   SRCS cairnd/large_block_cache.cpp
   DEPS cairn::base)
 
-# The hot libraries come first, because the linker keeps the first copy of an inline function.
 cairn_executable(cairnd
   SRCS cairnd/main.cpp
   DEPS cairn::net cairn::net_records cairn::gateway cairn::actors cairn::replica cairn::streams cairn::storage
-    cairn::raft cairn::wire cairn::proto cairn::peer_hub cairn::net_grpc cairn::net_kafka cairn::large_blocks
+    cairn::raft cairn::wire cairn::proto cairn::net_grpc cairn::net_kafka cairn::large_blocks
     cairn::net_http cairn::net_auth cairn::net_tls cairn::net_text cairn::net_peer cairn::kafka_formats
     cairn::asio cairn::recorder cairn::proto_generated cairn::base CAF::io CAF::core
     cairn::node)

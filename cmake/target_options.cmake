@@ -1,12 +1,12 @@
 # How a target is compiled depends on its kind:
 #   hot    on the path of appends and reads: as the build type says
-#   cold   the rest of the programs: for size, which takes the compiler a quarter less time
+#   cold   the rest of the programs: hardly optimised, which takes the compiler a third less time
 #   test   not optimised, because that takes longer than it saves
 # Under sanitizers, all kinds are the same.
 set(cairn_kinds hot)
 if(NOT CAIRN_SANITIZE)
   list(APPEND cairn_kinds cold test)
-  set(cairn_cold_options $<$<NOT:$<CONFIG:Debug>>:-Os>)
+  set(cairn_cold_options $<$<NOT:$<CONFIG:Debug>>:-Og>)
   set(cairn_test_options -O0 $<$<NOT:$<CONFIG:Debug>>:-g0>)
 endif()
 

@@ -2,12 +2,11 @@
 # So Asio's fences around handlers are unnecessary, and ThreadSanitizer does not understand them.
 cairn_library(asio
   SRCS asio_impl.cpp
-  DEPS Threads::Threads)
-target_compile_definitions(cairn_asio PUBLIC BOOST_ASIO_DISABLE_FENCED_BLOCK
-  BOOST_ASIO_SEPARATE_COMPILATION BOOST_ASIO_NO_DEPRECATED)
+  DEPS Threads::Threads
+  DEFINES BOOST_ASIO_DISABLE_FENCED_BLOCK BOOST_ASIO_SEPARATE_COMPILATION BOOST_ASIO_NO_DEPRECATED)
 
 # The compiled part of Boost.JSON.
-cairn_library(json SRCS json_impl.cpp)
+cairn_library(json KIND cold SRCS json_impl.cpp)
 
 add_subdirectory(auth)
 add_subdirectory(client)
@@ -39,7 +38,8 @@ cairn_library(net_openapi SRCS ${openapi_source})
 cairn_library(net_http
   SRCS http/accept.cpp http/problem.cpp http/query.cpp http/request.cpp http/request_fields.cpp
     http/request_parser.cpp http/router.cpp http/status.cpp http/target.cpp http/web_access.cpp
-    http/first_release_words.cpp http/body_decoder.cpp http/cloud_event.cpp http/hints.cpp
+    http/body_decoder.cpp http/cloud_event.cpp
+  COLD http/first_release_words.cpp http/hints.cpp
   DEPS cairn::base cairn::net_compression cairn::net_text fmt::fmt)
 
 # The audit log's words for changes. The peer port needs them too.
@@ -47,25 +47,22 @@ cairn_library(net_changes KIND cold
   SRCS service/change_text.cpp
   DEPS cairn::base cairn::net_text cairn::proto fmt::fmt)
 
-# The service, the loop and the HTTP server read the same large headers, so they are one unit.
+# The service that all protocols share, the event loop and the HTTP server.
 cairn_library(net
-  SRCS service/client_limit.cpp service/cursors.cpp service/groups.cpp service/names.cpp
-    service/filter_scan.cpp service/follower.cpp service/group_changes.cpp
-    service/request.cpp service/subscriptions.cpp service/writes.cpp
-    loop/client_connection.cpp loop/client_table.cpp
-    loop/event_loop.cpp loop/gateway.cpp loop/listener.cpp
-    http/conditions.cpp http/dispatch.cpp http/exchange.cpp http/http_metrics.cpp http/request_log.cpp
-    http/session.cpp http/session_read.cpp http/session_write.cpp http/worker.cpp
-    http/durable/fields.cpp http/durable/fork.cpp http/durable/reader.cpp http/durable/writer.cpp
-    http/api/access.cpp http/api/member_wait.cpp
-    http/api/append.cpp http/api/append_identity.cpp http/api/backup.cpp http/api/change.cpp
-    http/api/describe.cpp http/api/events.cpp http/api/explain.cpp http/api/health.cpp
-    http/api/consumers.cpp http/api/first_release_routes.cpp http/api/groups.cpp
-    http/api/quotas.cpp http/api/transactions.cpp
-    http/api/history.cpp http/api/removals.cpp http/api/settings.cpp
-    http/api/inspect.cpp http/api/inspect_json.cpp http/api/log_levels.cpp
-    http/api/last.cpp http/api/node_event_stream.cpp http/api/read.cpp http/api/record_response.cpp
-    http/api/recorder.cpp http/api/routes.cpp http/api/streams.cpp http/api/ui.cpp
+  SRCS service/client_limit.cpp service/cursors.cpp service/names.cpp service/filter_scan.cpp
+    service/follower.cpp service/request.cpp service/subscriptions.cpp service/writes.cpp
+    loop/client_connection.cpp loop/client_table.cpp loop/event_loop.cpp loop/listener.cpp http/conditions.cpp
+    http/dispatch.cpp http/exchange.cpp http/http_metrics.cpp http/request_log.cpp http/session.cpp
+    http/session_read.cpp http/session_write.cpp http/worker.cpp http/durable/fields.cpp
+    http/durable/reader.cpp http/durable/writer.cpp http/api/append.cpp http/api/append_identity.cpp
+    http/api/backup.cpp http/api/consumers.cpp http/api/first_release_routes.cpp http/api/last.cpp
+    http/api/read.cpp http/api/record_response.cpp http/api/routes.cpp http/api/streams.cpp
+  COLD service/groups.cpp service/group_changes.cpp loop/gateway.cpp http/durable/fork.cpp http/api/access.cpp
+    http/api/member_wait.cpp http/api/change.cpp http/api/describe.cpp http/api/events.cpp
+    http/api/explain.cpp http/api/health.cpp http/api/groups.cpp http/api/quotas.cpp http/api/transactions.cpp
+    http/api/history.cpp http/api/removals.cpp http/api/settings.cpp http/api/inspect.cpp
+    http/api/inspect_json.cpp http/api/log_levels.cpp http/api/node_event_stream.cpp http/api/recorder.cpp
+    http/api/ui.cpp
   DEPS cairn::base cairn::proto cairn::net_auth cairn::net_records cairn::net_http cairn::asio fmt::fmt
     cairn::net_changes
     cairn::net_explain cairn::net_openapi cairn::net_trace cairn::net_ui prometheus-cpp::core Threads::Threads

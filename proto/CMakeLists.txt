@@ -4,53 +4,59 @@
 set(generated_dir ${PROJECT_BINARY_DIR}/generated)
 file(MAKE_DIRECTORY ${generated_dir})
 
-# cairn_protos(target NAME...): a library of NAME.proto. Names that start with grpc/ are gRPC's own.
-function(cairn_protos target)
+# cairn_protos(target MODE NAME...): adds the classes of NAME.proto to a library. Names that start with grpc/
+# are gRPC's own. MODE is protoc's: `speed`, or `code_size`, whose classes build faster and use reflection.
+function(cairn_protos target mode)
+  if(CAIRN_SANITIZE)  # sanitizers cannot see into the library that does the reflection
+    set(mode speed)
+  endif()
+  set(rename ${PROJECT_SOURCE_DIR}/cmake/rename_generated.cmake)
   foreach(name IN LISTS ARGN)
     set(root ${PROJECT_SOURCE_DIR})
     if(name MATCHES "^grpc/")
       set(root ${GRPC_PROTO_DIR})
     endif()
-    # Rare messages use reflection, which builds faster. But sanitizers cannot see into that library.
-    set(mode speed)
-    if(name MATCHES "^grpc/|/inspect$" AND NOT CAIRN_SANITIZE)
-      set(mode code_size)
-    endif()
-    set(outputs ${generated_dir}/${name}.pb.cc ${generated_dir}/${name}.pb.h)
     add_custom_command(
-      OUTPUT ${outputs}
+      OUTPUT ${generated_dir}/${name}.pb.cc ${generated_dir}/${name}.pb.h
       COMMAND protobuf::protoc --proto_path=. --cpp_out=${mode}:${generated_dir} ${name}.proto
-      COMMAND ${CMAKE_COMMAND} -DFROM=log -DTO=proglog -P ${PROJECT_SOURCE_DIR}/cmake/rename_namespace.cmake
-        -- ${outputs}
+      COMMAND ${CMAKE_COMMAND} -DDIR=${generated_dir} -DNAME=${name} -P ${rename}
       WORKING_DIRECTORY ${root}
-      DEPENDS ${root}/${name}.proto ${PROJECT_SOURCE_DIR}/cmake/rename_namespace.cmake
+      DEPENDS ${root}/${name}.proto ${rename}
       VERBATIM)
-    list(APPEND sources ${outputs})
+    target_sources(cairn_protoc PRIVATE ${generated_dir}/${name}.pb.h)
+    target_sources(${target} PRIVATE ${generated_dir}/${name}.pb.cc)
   endforeach()
-  add_library(cairn_${target} STATIC ${sources})
-  # Generated files all use the same names.
-  set_target_properties(cairn_${target} PROPERTIES UNITY_BUILD OFF)
-  cairn_compile_as(cairn_${target} hot)
-  add_library(cairn::${target} ALIAS cairn_${target})
-  target_include_directories(cairn_${target} SYSTEM PUBLIC ${generated_dir})
-  target_link_libraries(cairn_${target} PUBLIC protobuf::libprotobuf)
 endfunction()
 
-cairn_protos(proto_generated proto/cairn/v1/access proto/cairn/v1/compaction
-  proto/cairn/v1/cluster proto/cairn/v1/consumer proto/cairn/v1/history proto/cairn/v1/journal
-  proto/cairn/v1/inspect proto/cairn/v1/kafka proto/cairn/v1/kafka_backup proto/cairn/v1/peer
-  proto/cairn/v1/record proto/cairn/v1/removal proto/cairn/v1/state proto/cairn/v1/subscription
-  proto/cairn/v1/transaction proto/cairn/v1/undo proto/cairn/v1/quota
-  proto/cairn/v1/break proto/cairn/v1/cluster_backup proto/log/v1/log)
-cairn_protos(api_generated proto/cairn/v1/api proto/cairn/v1/consumers_api
+add_custom_target(cairn_protoc)
+foreach(kind hot cold)
+  add_library(cairn_${kind}_messages STATIC)
+  cairn_compile_as(cairn_${kind}_messages ${kind})
+  add_dependencies(cairn_${kind}_messages cairn_protoc)
+  target_include_directories(cairn_${kind}_messages SYSTEM PUBLIC ${generated_dir})
+  target_link_libraries(cairn_${kind}_messages PUBLIC protobuf::libprotobuf)
+endforeach()
+# Users name the hot library, so that the linker sees it first, and get both.
+add_library(cairn::proto_generated ALIAS cairn_hot_messages)
+target_link_libraries(cairn_hot_messages INTERFACE cairn_cold_messages)
+target_link_libraries(cairn_cold_messages INTERFACE cairn_hot_messages)
+
+# The messages of records, peers, leases and transactions.
+cairn_protos(cairn_hot_messages speed proto/cairn/v1/api proto/cairn/v1/consumer proto/cairn/v1/consumers_api
+  proto/cairn/v1/journal proto/cairn/v1/kafka proto/cairn/v1/peer proto/cairn/v1/record proto/cairn/v1/state
+  proto/cairn/v1/subscription proto/cairn/v1/transaction proto/log/v1/log)
+# Rare commands. Checkpoints hold their rows, for which reflection would be too slow.
+cairn_protos(cairn_cold_messages speed proto/cairn/v1/access proto/cairn/v1/break proto/cairn/v1/cluster
+  proto/cairn/v1/compaction proto/cairn/v1/history proto/cairn/v1/quota proto/cairn/v1/removal)
+cairn_protos(cairn_cold_messages code_size proto/cairn/v1/cluster_backup proto/cairn/v1/inspect
+  proto/cairn/v1/kafka_backup proto/cairn/v1/undo
   grpc/health/v1/health grpc/reflection/v1/reflection grpc/reflection/v1alpha/reflection)
-target_link_libraries(cairn_api_generated PUBLIC cairn::proto_generated)
 
 # An object file, because the linker would not take it from an archive: nothing calls it.
 add_library(cairn_early_statics OBJECT EXCLUDE_FROM_ALL early_statics.cpp)
 target_link_libraries(cairn_early_statics PRIVATE protobuf::libprotobuf)
 if(cairn_sanitizer STREQUAL "thread")
-  target_link_libraries(cairn_proto_generated INTERFACE
+  target_link_libraries(cairn_hot_messages INTERFACE
     cairn_early_statics $<TARGET_OBJECTS:cairn_early_statics>)
 endif()
 

@@ -27,7 +27,9 @@ cairn_library(storage
     log/log_remains.cpp
     log/log_scrubber.cpp
     log/log_start.cpp
+    log/recovery.cpp
     log/segment_cache.cpp
+    log/segmented_log.cpp
     log/segmented_log_append.cpp
     log/segmented_log_load.cpp
     log/segmented_log_room.cpp
@@ -48,7 +50,6 @@ cairn_library(storage
     segment/segment.cpp
     segment/segment_check.cpp
     segment/store_header.cpp
-  PLANTED log/recovery.cpp log/segmented_log.cpp
   DEPS cairn::base PkgConfig::zstd)
 
 add_subdirectory(objects)

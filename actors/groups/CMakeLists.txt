@@ -1,5 +1,4 @@
 # The pure coordinator of Kafka's consumer groups.
 cairn_library(groups KIND cold
-  SRCS group.cpp group_calls.cpp
-  PLANTED coordinator.cpp
+  SRCS coordinator.cpp group.cpp group_calls.cpp
   DEPS cairn::streams)

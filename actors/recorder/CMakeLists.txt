@@ -1,4 +1,5 @@
 # Records the inputs of a Raft core in a ring, and replays them. Pure.
 cairn_library(recorder
-  SRCS describe.cpp dump.cpp explain.cpp flight_recorder.cpp replay.cpp
+  SRCS flight_recorder.cpp
+  COLD describe.cpp dump.cpp explain.cpp replay.cpp
   DEPS cairn::raft)

@@ -29,10 +29,13 @@ cairn_library(cli KIND cold
     cairn::history_plan cairn::net_tls cairn::proto cairn::recorder cairn::sim simdjson::simdjson CLI11::CLI11
   PCH <fmt/format.h> <memory> <string> <vector>)
 
-# apps/console, apps/doctor and apps/move depend on the library, and add their commands to the program.
+# All commands together. apps/console, apps/doctor and apps/move build on the library above.
+cairn_library(command_line KIND cold
+  SRCS command_line.cpp holdings_report.cpp rule_commands.cpp security_commands.cpp token_commands.cpp
+  DEPS cairn::cli cairn::config_values cairn::console cairn::doctor cairn::move cairn::net_auth
+  DEFINES CAIRN_VERSION="${PROJECT_VERSION}")
+
 cairn_executable(cairn KIND cold
-  SRCS holdings_report.cpp main.cpp rule_commands.cpp security_commands.cpp token_commands.cpp
-  DEPS cairn::cli_base cairn::net_client cairn::net_records cairn::json cairn::sim cairn::replica
-    cairn::streams  # hot libraries first, as for cairnd
-    cairn::cli cairn::config_values cairn::net_auth)
-target_compile_definitions(cairn PRIVATE CAIRN_VERSION="${PROJECT_VERSION}")
+  SRCS cairn.cpp
+  DEPS cairn::cli_base cairn::net_client cairn::net_records cairn::net_text cairn::replica
+    cairn::streams cairn::storage cairn::proto cairn::proto_generated cairn::base cairn::command_line)

@@ -16,18 +16,21 @@ cairn_test(cluster_case_tests
   DEPS cairn::sim LABELS sim)
 
 # Known bugs that can be switched on (storage/base/planted_bug.hpp, docs/internals/known_bugs.md), which the
-# simulator must find. The sources that have one are compiled once more; as objects they come before
-# the archives, of which the linker then takes all other sources. Not under sanitizers, where it would
-# prove nothing more.
+# simulator must find. The units that have one are compiled once more. As objects they come before the
+# archives, from which the linker takes the rest. Under sanitizers, this would prove nothing more.
 if(NOT CAIRN_SANITIZE)
-  get_property(planted_sources GLOBAL PROPERTY cairn_planted_sources)
-  add_library(planted OBJECT ${planted_sources})
-  target_compile_definitions(planted PUBLIC CAIRN_PLANTED_BUGS)
-  target_link_libraries(planted PRIVATE cairn::proto)
-  cairn_target_options(planted hot)
+  foreach(library storage raft streams replica groups backup)
+    get_target_property(sources cairn::${library} SOURCES)
+    get_target_property(kind cairn::${library} CAIRN_KIND)
+    add_library(planted_${library} OBJECT ${sources})
+    target_compile_definitions(planted_${library} PUBLIC CAIRN_PLANTED_BUGS)
+    target_link_libraries(planted_${library} PRIVATE cairn::${library})
+    cairn_target_options(planted_${library} ${kind})
+    list(APPEND planted planted_${library})
+  endforeach()
   cairn_test(planted_bug_tests KIND hot TIER long COST 60
     SRCS planted_bug_test.cpp
-    DEPS planted cairn::sim
+    DEPS ${planted} cairn::sim
     LABELS sim TIMEOUT 900)
 endif()
 

@@ -1,4 +1,5 @@
-// cairn: the command line client.
+#include "apps/cairn/command_line.hpp"
+
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/first_release_commands.hpp"
 #include "apps/cairn/numbers.hpp"
@@ -17,9 +18,8 @@
 #include <unistd.h>
 #include <vector>
 
+namespace cairn::cli {
 namespace {
-
-using namespace cairn::cli;
 
 /// Wraps long descriptions, which CLI11 does not do.
 class wrapping_formatter : public CLI::Formatter {
@@ -257,7 +257,7 @@ void add_all_commands(CLI::App& app, const global_options& global, int& code,
 
 }  // namespace
 
-int main(int argc, char** argv) {
+int run_command_line(int argc, char** argv) {
   CLI::App app{"cairn: append to and read from the streams of a Cairn cluster", "cairn"};
   global_options global;
   int code = exit_ok;
@@ -306,3 +306,5 @@ int main(int argc, char** argv) {
   }
   return code;
 }
+
+}  // namespace cairn::cli
