@@ -382,8 +382,8 @@ void print_next_steps(const node_identity& node) {
       "2. Start the node as usual.\n"
       "3. With --history-target, keep the target, and run 'cairn history takeover'. It rebuilds\n"
       "   the packs that were rewritten while this node was down. (Below cluster version 7,\n"
-      "   delete the object 'owner' instead; see UPGRADING.md.) To save lost records from the\n"
-      "   bucket, first run 'cairn restore --history' into another cluster.\n"
+      "   delete the object 'owner' instead; see docs/reference/versions.md.) To save lost\n"
+      "   records from the bucket, first run 'cairn restore --history' into another cluster.\n"
       "4. Add nodes with empty data directories and --join.\n"
       "With --auth-policy, repeat recent revocations of tokens and rules before clients connect:\n"
       "this node may have missed them. See 'cairn tokens list' and 'cairn auth list'.\n",
