@@ -6,10 +6,12 @@ from datetime import datetime, timedelta, timezone
 
 from harness.cluster import LOG, STREAM, Cluster
 from harness.cluster_case import Case, ClusterCase, main, wait_until
+from harness.faults import leaders
 from harness.faults.clocks import Clocks
 from harness.history import OK, History
-from harness.identity import append_as, is_replay, key, place_of
+from harness.identity import append_as, is_replay, key, place_of, producer
 from harness.node import Node
+from harness.streams import Streams
 from harness.workload import append, read_values
 
 PATIENCE_S = 60
@@ -60,9 +62,9 @@ class IdleNode(Case):
 
 
 class WrongClocks(Case):
-    def begin(self, *args):
+    def begin(self, *args, segments=SMALL):
         self.clocks = Clocks(self.dir)
-        self.cluster = Cluster(self.dir, 3, (*SMALL, *args), environment=self.clocks.environment)
+        self.cluster = Cluster(self.dir, 3, (*segments, *args), environment=self.clocks.environment)
         self.addCleanup(self.cluster.__exit__)
         self.cluster.start()
 
@@ -119,6 +121,32 @@ class WrongClocks(Case):
                 self.stored("one append")
                 self.wait_told(node, False)
                 self.assert_all_is_kept(first)
+
+    def test_keys_and_producers_keep_their_age_when_the_leader_changes(self):
+        def replays_after(minutes, *identities):
+            due = datetime.now(timezone.utc) + timedelta(minutes=minutes)
+            for node in self.cluster:
+                self.clocks.set(node, f"+{minutes}m")
+            leaders.transfer(self.cluster)
+            wait_until(lambda: datetime.fromisoformat(self.stored("tick").json()["timestamp"]) >= due, PATIENCE_S,
+                       "the log's time follows the clocks")
+            for _ in range(4):  # one entry forgets at most 16,384 keys
+                self.stored("tick")
+            return [is_replay(self.stored("x", one)) for one in identities]
+
+        self.begin("--election-ms", "2000", segments=())
+        old, latest, numbered = key("old"), key("latest"), producer("p", 1, 0)
+        self.stored("x", old)
+        self.stored("x", numbered)
+        # Only the latest 65,536 keys outlast 10 minutes, and a key counts once for each stream.
+        wide = {"appends": [{"stream": f"s{i}", "records": [{"value": 1}]} for i in range(1000)]}
+        api = Streams(self.cluster.wait_leader())
+        for i in range(66):
+            wait_until(lambda: api.call("POST", "/v1/append", wide, **key(str(i))).status == 201, PATIENCE_S, "201")
+        self.stored("x", latest)
+        self.assertEqual(replays_after(7, old, numbered), [True, True])
+        self.assertEqual(replays_after(23 * 60, old, latest), [False, True])
+        self.assertEqual(replays_after(25 * 60, latest, numbered), [False, True])
 
     def test_a_wrong_clock_keeps_nothing_for_ever(self):
         self.begin("--retention-ms", "3s")

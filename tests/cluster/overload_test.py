@@ -11,6 +11,7 @@ from urllib.parse import urlsplit
 
 from harness.case import Case, main, wait_until
 from harness.cluster import Cluster
+from harness.faults import leaders
 from harness.faults.disks import Shims
 from harness.http import NotSent, Unknown
 
@@ -22,7 +23,8 @@ class Overload(Case):
     def setUp(self):
         super().setUp()
         self.shims = Shims(self.dir)
-        self.node = self.enterContext(Cluster(self.dir, 1, environment=self.shims.environment)).start()["n1"]
+        self.cluster = self.enterContext(Cluster(self.dir, 1, environment=self.shims.environment)).start()
+        self.node = self.cluster["n1"]
         self.shims.say(self.node, "slow .store 400")
         self.pool = self.enterContext(ThreadPoolExecutor(WRITERS))
 
@@ -49,7 +51,8 @@ class Overload(Case):
                 time.sleep(0.6)
         self.assertEqual(Counter(self.pool.map(self.append, [LARGE] * WRITERS)), {201: WRITERS})
 
-    def test_a_standing_queue_is_refused_but_not_a_small_writer(self):
+    def overload(self):
+        """Starts impatient writers, and waits until they are refused. They go on until the test ends."""
         answers, ending = Counter(), threading.Event()
         self.addCleanup(ending.set)
 
@@ -59,6 +62,19 @@ class Overload(Case):
         for _ in range(WRITERS):
             self.pool.submit(retry)
         wait_until(lambda: answers[429] > WRITERS, 120, lambda: f"refusals; {answers}")
+
+    def test_a_node_that_has_handed_over_its_leadership_refuses_a_standing_queue(self):
+        self.shims.say(self.node, "")
+        self.cluster.make().start()
+        self.cluster.wait_voters(["n1", "n2"])
+        leaders.transfer(self.cluster)
+        for node in self.cluster:
+            self.shims.say(node, "slow .store 200")
+        self.overload()
+        self.assertIn("faster than the cluster can store", self.refusal())
+
+    def test_a_standing_queue_is_refused_but_not_a_small_writer(self):
+        self.overload()
         self.assertIn("faster than the cluster can store", self.refusal())
         self.assertEqual([self.append(b"small") for _ in range(3)], [201] * 3)
         wait_until(lambda: "The client at 127.0.0.1 sends the most" in str(self.node.ask("/v1/explain")), 60,

@@ -1,5 +1,6 @@
 """What guarantees.md and appends.md promise holds on every node, after every kind of change of leader."""
 
+from harness.access import Access, GuardedCluster, owner_rules
 from harness.case import Case, main
 from harness.cluster import Cluster
 from harness.faults import leaders
@@ -7,6 +8,7 @@ from harness.identity import is_replay, key, producer
 from harness.kafka.brokers import BrokerCluster
 from harness.kafka.transactions import Transactor
 from harness.kafka.wire import Connection, Error
+from harness.secure import SecureCase
 from harness.streams import Streams, path
 from harness.subscriptions import Subscription, places, result
 
@@ -142,6 +144,23 @@ class Promises(Case):
             node.kill()
         self.assertEqual([record["value"] for record in api.get(path("s", "/records?from=0"))["records"]], [1])
         self.assertIn(api.get(path("s", "/records?from=0&consistency=linearizable"), None).status, (503, 504))
+
+
+class Subjects(SecureCase):
+    def test_keys_and_producers_still_belong_to_their_subject_under_the_next_leader(self):
+        def offsets(api):
+            return [api.append("s", 1, **one)["offset"] for one in (key("k"), producer("p", 1, 0))]
+
+        cluster = self.enterContext(GuardedCluster(self.dir, self.certs, args=("--election-ms", "2000"))).start()
+        old = cluster.wait_leader()
+        admin = Access(old).wait_usable()
+        admin.patch(*owner_rules("ada"))
+        self.assertEqual(offsets(admin), [0, 1])
+        old.stop()
+        new = cluster.wait_leader(but=old)
+        new.wait_idle()
+        admin, ada = Access(new), Access(new, self.certs.token("ada"))
+        self.assertEqual([offsets(api) for api in (ada, admin, ada)], [[2, 3], [0, 1], [2, 3]])
 
 
 if __name__ == "__main__":

@@ -5,6 +5,7 @@ import os
 
 from harness.cluster import STREAM, Cluster
 from harness.cluster_case import Case, main, wait_until
+from harness.faults import leaders
 from harness.node import cairn, start_all
 from harness.replicas import Place, places_in, places_of, stores_of
 from harness.workload import RECORDS, read_all
@@ -117,6 +118,11 @@ class Rot(Case):
             self.assertEqual(client.get(f"{RECORDS}/40").status, 503)
             third.resume()
             wait_until(lambda: client.get(f"{RECORDS}/40").status == 200, 60, first.output)
+        leaders.transfer(self.cluster)
+        for node in self.cluster:
+            with node.client() as client:
+                wait_until(lambda: client.get(f"{RECORDS}/20").json()["code"] == "corruption", 60, node.output)
+                self.assertEqual(client.get(f"{RECORDS}/21").json()["value"], VALUES[21])
 
 
 if __name__ == "__main__":
