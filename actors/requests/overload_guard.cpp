@@ -45,10 +45,14 @@ bool overload_guard::is_wary(const subject& one, std::uint64_t now_ns) {
          one.left_early_ns + k_loss_burst_ns <= lost.last_ns;
 }
 
-bool overload_guard::refuses(subject_id who, std::uint64_t bytes, std::uint64_t now_ns) {
+bool overload_guard::refuses(subject_id who, std::uint64_t bytes, std::uint64_t now_ns,
+                             std::uint64_t key) {
   const auto found = subjects_.find(who);
   if (found == subjects_.end()) return false;
   subject& one = found->second;
+  if (const losses& lost = one.lost;
+      lost.are_many && lost.waited_about(lost.longest_wait_ns) && lost.keys.contains(key))
+    one.wary_to_ns = lost.last_ns + k_wary_ns;
   if (!is_wary(one, now_ns) || one.held_bytes < k_standing_bytes_min) return false;
   // Until the queue has stood for a while, the recent rate is only what the clients have sent.
   if (now_ns < one.held_since_ns + short_ns_) return false;
@@ -88,7 +92,7 @@ void overload_guard::answered(subject_id who, std::uint64_t bytes, bool is_store
 
 // One impatient client is no reason to refuse the others.
 void overload_guard::gave_up(subject_id who, std::uint64_t bytes, std::uint64_t waited_ns,
-                             std::uint64_t now_ns) {
+                             std::uint64_t now_ns, std::uint64_t key) {
   constexpr std::uint64_t k_lost_appends_min = 3;
   constexpr std::uint64_t k_lost_share = 8;  // an eighth of the queue
   if (waited_ns < short_ns_ / 10) return;  // it may have closed only its side, and still be reading
@@ -106,6 +110,7 @@ void overload_guard::gave_up(subject_id who, std::uint64_t bytes, std::uint64_t 
     ++lost.bursts;
     lost.burst_ends_ns = now_ns + k_loss_burst_ns;
   }
+  if (key != 0 && lost.bursts == 1) lost.keys.insert(key);
   ++lost.appends;
   lost.bytes += bytes;
   lost.last_ns = now_ns;

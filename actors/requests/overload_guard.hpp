@@ -11,11 +11,15 @@
 //   1       all 2 s      yes                the first timeouts            for 2 s
 //   2       all 2 s      either way         one timeout                   for k_wary_ns
 //   3       any          either way         different timeouts            for k_wary_ns
+//
+// The second row is also a lone client whose whole batch has timed out. The retry of one of its
+// idempotency keys shows that it is alive, and makes the guard wary for k_wary_ns.
 #pragma once
 
 #include "storage/base/shared_limit.hpp"
 
 #include <unordered_map>
+#include <unordered_set>
 
 namespace cairn::actors {
 
@@ -29,12 +33,15 @@ public:
   /// A queue is short if it can be stored within `short_ns`. @pre it is positive.
   explicit overload_guard(std::uint64_t short_ns) : short_ns_(short_ns) {}
 
-  [[nodiscard]] bool refuses(subject_id who, std::uint64_t bytes, std::uint64_t now_ns);
+  /// `key`, here and below, is a hash of the append's idempotency key; 0: it has none.
+  [[nodiscard]] bool refuses(subject_id who, std::uint64_t bytes, std::uint64_t now_ns,
+                             std::uint64_t key = 0);
   /// Call both once for each append that the node takes.
   void admitted(subject_id who, std::uint64_t bytes, std::uint64_t now_ns);
   void answered(subject_id who, std::uint64_t bytes, bool is_stored, std::uint64_t now_ns);
   /// An append has timed out, or its client has left. Call it at most once, before answered().
-  void gave_up(subject_id who, std::uint64_t bytes, std::uint64_t waited_ns, std::uint64_t now_ns);
+  void gave_up(subject_id who, std::uint64_t bytes, std::uint64_t waited_ns, std::uint64_t now_ns,
+               std::uint64_t key = 0);
 
 private:
   /// Appends that were given up soon after each other.
@@ -44,6 +51,7 @@ private:
     std::uint64_t last_ns = 0;
     std::uint64_t bursts = 0;  // groups of appends that were given up at about the same time
     std::uint64_t burst_ends_ns = 0;
+    std::unordered_set<std::uint64_t> keys{};  // of the first burst
     std::uint64_t shortest_wait_ns = UINT64_MAX;
     std::uint64_t longest_wait_ns = 0;
     bool are_many = false;  // compared with the queue

@@ -28,6 +28,10 @@ actors::request_rules rules_of(const actor_backend& backend) {
           [&node] { return node.cluster_view()->get()->version; }};
 }
 
+std::uint64_t hash_of_sent_key(const std::optional<sent_key>& key) {
+  return key ? load_le<std::uint64_t>(key->name.data()) : 0;
+}
+
 }  // namespace
 
 actor_port::actor_port(actor_backend& backend, std::string name, std::function<void()> wake)
@@ -87,7 +91,8 @@ std::optional<net::failure> actor_port::admit(open_append& append) {
   if (auto closed = admission.closed_reason(); !closed.empty() || writer_down_) {
     return make_failure(errc::unavailable, closed.empty() ? "the log has stopped" : closed);
   }
-  if (append.may_be_shed && overload_.refuses(who, bytes, append.received_ns)) {
+  if (append.may_be_shed &&
+      overload_.refuses(who, bytes, append.received_ns, hash_of_sent_key(append.key))) {
     return refuse_overload(
         "appends arrive faster than the cluster can store them, and some timed out or lost their "
         "client; wait, then send fewer at once");
@@ -117,7 +122,8 @@ net::failure actor_port::refuse_overload(std::string detail) {
 
 void actor_port::give_up(open_append& append, std::uint64_t now_ns) {
   if (append.may_be_shed && !std::exchange(append.is_given_up, true))
-    overload_.gave_up(append.who, append.bytes, now_ns - append.received_ns, now_ns);
+    overload_.gave_up(append.who, append.bytes, now_ns - append.received_ns, now_ns,
+                      hash_of_sent_key(append.key));
 }
 
 void actor_port::release(open_append& append, errc code, std::uint64_t now_ns) {

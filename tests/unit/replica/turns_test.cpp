@@ -357,6 +357,16 @@ TEST_CASE("overload: appends that reach their deadline together do not look like
   CHECK(disk.guard.refuses(k_no_subject, crowded_disk::k_bytes, now_ns));
 }
 
+TEST_CASE("overload: a lone client is refused as soon as it retries a key that timed out") {
+  overloaded s(7);
+  for (std::uint64_t key = 1; key <= 20; ++key)
+    s.guard.gave_up(s.who, overloaded::k_bytes, s.now_ns, s.now_ns, key);
+  CHECK_FALSE(s.refuses());
+  CHECK_FALSE(s.guard.refuses(s.who, overloaded::k_bytes, s.now_ns, 21));
+  CHECK(s.guard.refuses(s.who, overloaded::k_bytes, s.now_ns, 20));
+  CHECK(s.refuses());
+}
+
 TEST_CASE("overload: a client whose whole batch times out for the second time is refused") {
   crowded_disk disk;
   for (const std::uint64_t at_ms : {0U, 3001U, 6002U})
