@@ -150,6 +150,7 @@ std::vector<replica::waiting_item> replica::next_group(bool checks_quotas) {
     const bool first = group.empty() && open_.empty();
     if (room_bytes > room_.bytes || group.size() >= room_.frames) break;
     if (!first && open_bytes > config_.core.uncommitted_bytes_max) break;
+    if (checks_quotas) streams_->memory.count_admitted();
     group.push_back(std::move(waiting_.front()));
     waiting_.pop_front();
   }

@@ -37,10 +37,11 @@ bool memory_guard::is_watching(const state_tables& state) const {
 std::optional<append_outcome> memory_guard::admit(const state_tables& state,
                                                   std::span<const proto::command> write) {
   state_bytes more = growth_by(state, write);
-  if (more.total() == 0) return std::nullopt;
+  asked_bytes_ = more.total();
+  if (asked_bytes_ == 0) return std::nullopt;
   const state_bytes used = memory_of(state);
   const std::uint64_t budget = budget_bytes();
-  if (const std::uint64_t after = used.total() + unapplied_bytes_ + more.total(); after > budget) {
+  if (const std::uint64_t after = used.total() + unapplied_bytes_ + asked_bytes_; after > budget) {
     const state_bytes held = memory_of_sender(state, write[0]);
     // Receipts get only half of the reserve. They are small and frequent, so they would take each
     // byte that becomes free, and no subscription could pull.
@@ -52,9 +53,12 @@ std::optional<append_outcome> memory_guard::admit(const state_tables& state,
     }
     if (!fits) return memory_is_full(used, budget);
   }
-  admitted_bytes_ += more.total();
-  unapplied_bytes_ += more.total();
   return std::nullopt;
+}
+
+void memory_guard::count_admitted() {
+  admitted_bytes_ += asked_bytes_;
+  unapplied_bytes_ += std::exchange(asked_bytes_, 0);
 }
 
 void memory_guard::follow_log(log_index last, log_index applied) {

@@ -24,10 +24,13 @@ public:
 
   /// False: the state is so far below its budget that writes need not go through admit().
   [[nodiscard]] bool is_watching(const state_tables& state) const;
-  /// Returns `overloaded` if the write must stay out of the log. Otherwise it counts what the write
-  /// will add, until follow_log() says that it is applied.
+  /// Returns `overloaded` if the write must stay out of the log. A write that waits for room may
+  /// ask many times, so this does not count it yet.
   [[nodiscard]] std::optional<append_outcome> admit(const state_tables& state,
                                                     std::span<const proto::command> write);
+  /// The write that admit() has just accepted goes into the log. What it will add counts until
+  /// follow_log() says that it is applied.
+  void count_admitted();
   /// Call it after proposing: no admitted write is in an entry after `last`.
   void follow_log(log_index last, log_index applied);
   /// True if the leader should write an empty entry. Only applying forgets old keys and producers,
@@ -36,9 +39,10 @@ public:
 
 private:
   std::atomic<std::uint64_t> budget_bytes_ = UINT64_MAX / 2;
+  std::uint64_t asked_bytes_ = 0;                             // by the latest admit()
   std::uint64_t admitted_bytes_ = 0;                          // since follow_log()
   std::deque<std::pair<log_index, std::uint64_t>> proposed_;  // bytes, by their last entry
-  std::uint64_t unapplied_bytes_ = 0;                         // the sum of both
+  std::uint64_t unapplied_bytes_ = 0;                         // admitted and proposed
 };
 
 }  // namespace cairn::actors

@@ -19,6 +19,7 @@ public:
 
   /// Null: the stream has no index. Valid until the next change.
   [[nodiscard]] const index* find(std::uint64_t stream_id) const { return all_.find(stream_id); }
+  [[nodiscard]] std::size_t size() const { return all_.size(); }
   /// Takes in a batch at `offset`, and returns storage::run::producer_ms for it. An index begins if
   /// `begins` is set, or if the first record has a producer's time.
   [[nodiscard]] std::uint64_t add(std::uint64_t stream_id, std::uint64_t offset, byte_span records,

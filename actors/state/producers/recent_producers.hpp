@@ -32,6 +32,8 @@ public:
 
   /// In the order of their last batches.
   [[nodiscard]] v1::RecentProducersRow of(std::uint64_t stream_id) const;
+  [[nodiscard]] std::size_t list_count() const { return lists_.size(); }
+  [[nodiscard]] std::size_t producer_count() const { return count_; }
   void wrote(std::uint64_t stream_id, const producer& who);
   void remove(std::uint64_t stream_id);
 

@@ -15,6 +15,9 @@ constexpr std::uint64_t k_receipt = 128;  // with its copy in a complete checkpo
 constexpr std::uint64_t k_producer = 256;
 constexpr std::uint64_t k_fence = 72;
 constexpr std::uint64_t k_topic = 320;
+constexpr std::uint64_t k_producer_time = 24;
+constexpr std::uint64_t k_producer_list = 80;
+constexpr std::uint64_t k_listed_producer = 32;
 constexpr std::uint64_t k_compaction = 256;
 constexpr std::uint64_t k_cursor = 112;
 constexpr std::uint64_t k_commit = 192;  // besides its cursor
@@ -138,8 +141,11 @@ state_bytes memory_of(const state_tables& state) {
   used[state_part::producers] = identities.producer_count() * cost::k_producer +
                                 identities.producer_receipts() * cost::k_receipt +
                                 identities.fence_count() * cost::k_fence;
-  used[state_part::streams] =
-      state.streams.index().memory_bytes() + state.streams.topics().all().size() * cost::k_topic;
+  used[state_part::streams] = state.streams.index().memory_bytes() +
+                              state.streams.topics().all().size() * cost::k_topic +
+                              state.times.size() * cost::k_producer_time +
+                              state.producers.list_count() * cost::k_producer_list +
+                              state.producers.producer_count() * cost::k_listed_producer;
   used[state_part::cursors] =
       state.cursors.all().size() * cost::k_cursor + state.cursors.name_bytes();
   used[state_part::groups] = state.groups.bytes() + state.groups.commit_count() * cost::k_commit;

@@ -1,4 +1,5 @@
 // What a leader answers while the state fills its memory.
+#include "actors/state/rules/memory_rules.hpp"
 #include "actors/state/stream_state.hpp"
 #include "proto/subscriptions.hpp"
 #include "tests/support/members.hpp"
@@ -109,6 +110,29 @@ TEST_CASE("memory: writes count before they are applied, and a retry waits for i
   CHECK(group.leader->answer(group.last_id)->replayed);
   CHECK(group.leader->code(500) == errc::overloaded);
   CHECK(group.streams().memory_bytes() <= small_group::k_budget_bytes);
+}
+
+TEST_CASE("memory: a write that asks again while it waits counts only once") {
+  const actors::state_tables state{actors::identity_limits{}};
+  actors::memory_guard guard;
+  guard.set_budget(small_group::k_budget_bytes);
+  const std::array write{small_group::keyed("k")};
+  for (int i = 0; i < 1000; ++i)
+    REQUIRE_FALSE(guard.admit(state, write).has_value());
+  for (int i = 0; !guard.admit(state, write); ++i) {
+    REQUIRE(i < 1000);
+    guard.count_admitted();
+  }
+}
+
+TEST_CASE("memory: what a stream remembers of its Kafka producers counts") {
+  actors::state_tables state{actors::identity_limits{}};
+  const std::uint64_t empty = actors::memory_of(state).total();
+  state.producers.wrote(1, {.id = 5});
+  const std::uint64_t listed = actors::memory_of(state).total();
+  CHECK(listed > empty);
+  REQUIRE(state.times.add(1, 0, {}, 1, true) == 1);
+  CHECK(actors::memory_of(state).total() > listed);
 }
 
 TEST_CASE("memory: a follower applies what exceeds its own budget") {
