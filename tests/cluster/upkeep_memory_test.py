@@ -216,10 +216,19 @@ class FullState(Case):
         self.node.stop()
         self.node.start().wait_metric('cairn_log_state_bytes{log="default"}', used)
 
+    def test_the_keys_of_a_full_budget_fit_twice(self):
+        """A member that catches up holds two states. With 2 million keys in each, it takes about 460 MiB."""
+        used = 'cairn_log_state_bytes{log="default"}'
+        self.append(NAMES)
+        before = self.node.metric(used)
+        self.append(NAMES, "k")
+        key_bytes = (self.node.metric(used) - before) / len(NAMES)
+        self.assertLess(320 * MIB / key_bytes, 2_100_000)
+
     @long
     def test_keys_are_refused_and_retries_answered(self):
         first = self.append(NAMES, "first").json()
-        self.assertGreater(self.fill(lambda i: self.append(NAMES, f"k{i}"), "idempotency keys"), 2500)
+        self.assertGreater(self.fill(lambda i: self.append(NAMES, f"k{i}"), "idempotency keys"), 2000)
         self.assertEqual(self.append(NAMES, "first").json(), first)
         self.assertEqual(self.append([*NAMES[1:], "new"]).status, 201)
 

@@ -11,7 +11,9 @@ namespace {
 
 /// The bytes of one row with its indexes, and without its texts.
 namespace cost {
-constexpr std::uint64_t k_receipt = 128;  // with its copy in a complete checkpoint
+// A receipt takes about 100 bytes. The rest, with the memory outside the budget, is for the second
+// state that a member loads when it catches up.
+constexpr std::uint64_t k_receipt = 160;
 constexpr std::uint64_t k_producer = 256;
 constexpr std::uint64_t k_fence = 72;
 constexpr std::uint64_t k_topic = 320;

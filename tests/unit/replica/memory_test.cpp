@@ -146,7 +146,7 @@ TEST_CASE("memory: a follower applies what exceeds its own budget") {
 
 TEST_CASE("memory: keys expire although every write is refused") {
   small_group group(1);
-  group.streams().memory.set_budget(9 * k_mib_bytes);
+  group.streams().memory.set_budget(11 * k_mib_bytes);
   std::vector<std::string> names(proto::k_parts_max);
   std::vector<proto::command> parts;
   for (std::string& name : names) {
