@@ -99,6 +99,43 @@ class Seeks(OneNode):
         self.assertIn("before its start (2)", about["warning"])
         self.assertEqual(work.drain(), {"a/old": [0, 1], "a/new": [1, 2]})
 
+    def seek_back(self, name, start, pulls=True):
+        """A new subscription that has finished only a/new, and has then gone back to `start`."""
+        work = Subscription(self.node, name).create(prefix="a/")
+        work.ack(wait_until(lambda: lease_of(work, "a/new"), PATIENCE_S, "the later records"))
+        work.call("POST", "/seek", start)
+        if pulls:
+            wait_until(lambda: lease_of(work, "a/new"), PATIENCE_S, "the later records")
+        return work
+
+    def test_a_seek_back_by_an_age_keeps_them_although_its_repeat_starts_later(self):
+        self.api.append_many({"a/old": [0, 1]})
+        times = []
+        for value in (0, 1):
+            times.append(self.mark()[1])
+            self.api.append("a/new", value)
+        for pulls, skipped, new in ((True, 0, [0, 1]), (False, 1, [1])):
+            work = self.seek_back(f"w{skipped}", times[0], pulls)
+            about = work.call("POST", "/seek", times[1])
+            self.assertEqual((about["skipped"], work.drain()), (skipped, {"a/old": [0, 1], "a/new": new}))
+            self.assertIn("a repeat", about["warning"])
+        work = self.seek_back("later", times[0])
+        self.api.append("a/new", 2)
+        self.assertEqual((work.call("POST", "/seek", self.mark()[1])["skipped"], work.drain()), (5, {}))
+
+    def test_an_earlier_seek_does_not_protect_a_newer_redriven_record(self):
+        for n in (0, 1):
+            work = Subscription(self.node, f"w{n}").create(stream=f"q{n}", dead_letter=f"dead{n}", order="none")
+            work.call("POST", "/seek", {"from": "earliest"})
+            self.api.append(f"q{n}", "bad")
+            work.ack(work.one(), action="dead")
+            work.wait_for(dead=1)
+            start = self.mark()[n]
+            self.api.append(f"q{n}", "good")
+            work.one()
+            work.call("POST", "/redrive", {})
+            self.assertEqual((work.call("POST", "/seek", start)["skipped"], work.drain()), (1, {f"q{n}": ["good"]}))
+
     def test_a_seek_forward_skips_what_a_seek_back_has_kept(self):
         self.api.append_many({"a/old": [0, 1], "a/new": [0, 1]})
         positions = [record["position"] for record in self.api.log("a/")]

@@ -20,6 +20,7 @@ public:
     });
     if (done) done = find_cuts();
     if (done) done = count_unreached();
+    if (done) done = find_repeat();
     if (done) done = find_direction();
     if (done) finish();
     return done;
@@ -30,6 +31,7 @@ private:
     std::uint64_t next = 0;
     bool is_scheduled = false;
     bool is_redriven = false;  ///< or an earlier seek has kept it
+    bool predates_last_seek = false;
   };
   struct held_stream {
     std::uint64_t cut = 0;
@@ -53,7 +55,10 @@ private:
     is_earliest_ = wanted_.from == lowest && wanted_.from_ms == 0;
     unscanned_ = s.is_behind() ? unscanned_of(s) : log_stretch{end};
     unscanned_.end = end;
-    may_be_repeat_ = s.seeks() != 0;
+    // Older cluster versions do not store where the last seek was made.
+    const std::uint64_t last_seek = s.saved().started_at() != 0 ? s.saved().started_at() : end;
+    since_last_seek_ = {std::max(last_seek, lowest), end};
+    passes_only_kept_ = s.seeks() != 0;
     plan_.set_seeks(s.seeks());
     plan_.set_redrives(s.saved().redrives());
     if (s.is_counted())
@@ -61,7 +66,8 @@ private:
     if (is_earliest_) return;
     for (const auto& [time_ms, id] : s.ranges().by_time()) {
       const range& r = *s.ranges().find(id);
-      held_[r.stream].ranges[r.end] = {r.next, is_scheduled(r), r.redriven};
+      held_[r.stream].ranges[r.end] = {r.next, is_scheduled(r), r.redriven,
+                                       s.seeks() != 0 && r.position < last_seek};
       has_backlog_ |= !r.redriven && !is_scheduled(r) &&
                       (r.state != v1::PendingRow::DELAYED || r.end > r.next + 1);
     }
@@ -111,17 +117,37 @@ private:
       plan_.set_in_ranges(plan_.in_ranges() + before_cut(stream, true));
       for (const auto& [end, r] : stream.ranges) {
         if (r.next >= *cut) continue;
-        if (r.is_redriven && !r.is_scheduled) redriven_before_ += std::min(end, *cut) - r.next;
-        if (!may_be_repeat_ || (r.is_redriven && end <= *cut)) continue;
+        if (r.is_redriven && !r.is_scheduled) {
+          redriven_before_ += std::min(end, *cut) - r.next;
+          passes_kept_ |= r.predates_last_seek;
+        }
+        if (!passes_only_kept_ || (r.is_redriven && end <= *cut)) continue;
         // In a repeat, kept ranges lie before the cut, and all others after it. Only live records
         // count, because removed ones and gaps move the cut.
         const auto misplaced = r.is_redriven ? search_.first_live(id, *cut, end)
                                              : search_.first_live(id, r.next, std::min(end, *cut));
         if (misplaced.code() == errc::would_block) return misplaced.error();
-        may_be_repeat_ = misplaced && !misplaced->has_value();
+        passes_only_kept_ = misplaced && !misplaced->has_value();
       }
     }
     return {};
+  }
+
+  // Workers may have pulled later records since a seek back, and that backlog must not turn its
+  // repeat into a seek forward. The earlier start is not stored, and "10 minutes ago" is later each
+  // time. So any time counts as a repeat, until it passes a record that came after the last seek.
+  status find_repeat() {
+    if (!passes_kept_ || wanted_.from >= since_last_seek_.from) return {};
+    is_repeat_ = passes_only_kept_ && plan_.unreached() == 0;
+    if (is_repeat_ || wanted_.from_ms == 0) return {};
+    is_repeat_ = true;  // also if the records cannot be read
+    const auto found = search_.scan(settings_, since_last_seek_, k_seek_runs_max,
+                                    [this](const auto&, const storage::run& first, live_range) {
+                                      is_repeat_ = first.time_ms >= wanted_.from_ms;
+                                      return false;
+                                    });
+    search_.outcome().lost = false;
+    return found.code() == errc::would_block ? status(found.error()) : status();
   }
 
   /// Without `all`, only those in scheduled ranges.
@@ -160,7 +186,7 @@ private:
   // The position does not tell the direction: it is ahead of the workers by all ready ranges.
   status find_direction() {
     if (plan_.in_ranges() == 0 || wanted_.from == wanted_.end) return {};
-    plan_.set_goes_back((may_be_repeat_ || !has_backlog_) && plan_.unreached() == 0);
+    plan_.set_goes_back(is_repeat_ || (!has_backlog_ && plan_.unreached() == 0));
     if (plan_.goes_back()) return {};
     const auto repeats_none =
         visit_between(wanted_, unscanned_, [this](auto id, auto first, auto end) {
@@ -201,17 +227,17 @@ private:
           "The seek has skipped records that no worker had reached or finished. Some may not have "
           "been due yet; a seek to an earlier place brings them back.");
     } else if (keeps && !plan_.goes_back() && redriven_before_ > 0) {
-      // A start such as "10 minutes ago" is later each time, so its repeat can go forward.
       reply.set_warning(
           fmt::format("The seek went forward, and has skipped unfinished records that an earlier "
                       "seek or a redrive had kept ({}). A seek to an earlier start brings them "
                       "back.",
                       redriven_before_));
-    } else if (keeps && may_be_repeat_ && has_backlog_ && redriven_before_ > 0) {
+    } else if (keeps && is_repeat_ && (has_backlog_ || skipped > 0)) {
       reply.set_warning(
           fmt::format("This looks like a repeat of an earlier seek, so it has kept the unfinished "
-                      "records before its start ({}). To skip them, seek further forward.",
-                      redriven_before_));
+                      "records before its start ({}){}. To skip all, seek to a later position.",
+                      passes_only_kept_ ? redriven_before_ : plan_.in_ranges(),
+                      skipped > 0 ? ", except those that no pull had reached" : ""));
     }
     v1::ConsumerCommand& c = *reply.mutable_seek() = proto::command_for(key_);
     *c.mutable_seek() = *query_.to;
@@ -224,15 +250,16 @@ private:
   v1::SubscriptionSettings settings_;
   log_stretch wanted_;
   log_stretch unscanned_;
+  log_stretch since_last_seek_;
   std::map<std::uint64_t, held_stream> held_;  // by id
   v1::SeekPlan plan_;
   std::uint64_t redriven_before_ = 0;  // records before the start that a seek forward skips
   bool has_plans_ = false;
   bool is_earliest_ = false;
-  bool has_backlog_ = false;  // there is work that somebody may want to skip
-  // All ranges before the start are as the same seek would have left them. Workers may have pulled
-  // later records since then, and that backlog must not turn a repeat into a seek forward.
-  bool may_be_repeat_ = false;
+  bool has_backlog_ = false;       // there is work that somebody may want to skip
+  bool passes_kept_ = false;       // the last seek may have kept a record before the start
+  bool passes_only_kept_ = false;  // all ranges before the start are as a seek to it leaves them
+  bool is_repeat_ = false;
   bool is_exact_ = true;
 };
 
