@@ -23,8 +23,14 @@ void memory_run_table::add(std::span<const run> runs) {
   for (const run& r : runs) {
     by_time_ = by_time_ && last_ms_ <= r.time_ms;
     last_ms_ = r.time_ms;
+    oldest_ms_ = std::min(oldest_ms_, r.time_ms);
     runs_.push_back(r);
   }
+}
+
+std::uint64_t memory_run_table::oldest_ms() const {
+  const std::lock_guard lock(mutex_);
+  return oldest_ms_;
 }
 
 status memory_run_table::find(std::uint64_t stream, const run_floor& from, std::size_t count_max,

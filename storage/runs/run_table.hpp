@@ -52,6 +52,8 @@ public:
   /// These two must not be called while another thread adds runs.
   [[nodiscard]] std::size_t size() const { return runs_.size(); }
   [[nodiscard]] const packed_runs& runs() const { return runs_; }
+  /// The time of its oldest run. UINT64_MAX: it has none.
+  [[nodiscard]] std::uint64_t oldest_ms() const;
 
   status find(std::uint64_t stream, const run_floor& from, std::size_t count_max, bool cached_only,
               std::vector<run>& to) const override;
@@ -68,6 +70,7 @@ private:
 
   mutable std::mutex mutex_;
   packed_runs runs_;
+  std::uint64_t oldest_ms_ = UINT64_MAX;
   std::uint64_t last_ms_ = 0;
   bool by_time_ = true;  // false: restored runs are older than those before them
   const std::unique_ptr<by_stream> by_stream_;
@@ -92,6 +95,9 @@ struct run_file_info {
   std::uint64_t gap_span = 0;          ///< the largest of its rows; not known for a pack
 
   [[nodiscard]] std::string name() const;
+  [[nodiscard]] bool may_have_older(std::uint64_t time_ms) const {
+    return file_bytes != 0 && first_ms < time_ms;
+  }
   [[nodiscard]] std::uint64_t disk_bytes() const { return file_bytes + log_bytes; }
   [[nodiscard]] bool compressed() const { return compressed_bytes != 0; }
   [[nodiscard]] run_coding coding() const {

@@ -75,12 +75,12 @@ bool is_above_floor(const stream_view& s) {
   if (s.floor.time_ms == 0) return true;
   // Packs and cleaned segments do not tell how old the records were that they have dropped.
   if (table_view(*s.tables).pack_count() != 0) return false;
-  if (s.tables->files.empty() || s.last_position >= s.tables->files.back()->info.end) return false;
   for (const auto& file : s.tables->files) {
-    if (file->info.cleaned || file->info.first_ms < s.floor.time_ms) return false;
+    if (file->info.cleaned || file->info.may_have_older(s.floor.time_ms)) return false;
     if (file->info.end > s.last_position) return true;
   }
-  return false;
+  return std::ranges::all_of(
+      s.tables->recent, [&s](const auto& table) { return table->oldest_ms() >= s.floor.time_ms; });
 }
 
 }  // namespace

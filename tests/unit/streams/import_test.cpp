@@ -85,6 +85,20 @@ TEST_CASE_FIXTURE(imported_topic, "import: records expire although their stream 
   }
 }
 
+TEST_CASE_FIXTURE(imported_topic, "import: a list searches only if a record may have expired") {
+  const std::uint64_t id = log->streams()->with_state(
+      [](const actors::stream_state& state, const auto&) { return state.find("s")->id; });
+  for (const std::uint64_t expired : {0U, 1U}) {
+    write(keeping(45 - 10 * expired));
+    write_control();
+    const actors::read_outcome got = ask({list_query{"s"}}, false);
+    CHECK(got.as<list_reply>().streams.at(0).bounds.lowest.value() == expired);
+    // A search leaves its result in this cache.
+    const bool has_searched = log->streams()->tables()->first_runs->find({id, 0}).row.stream == id;
+    CHECK(has_searched == (expired > 0));
+  }
+}
+
 TEST_CASE_FIXTURE(imported_topic, "import: a full disk accepts a retention that removes it") {
   const auto use = log->streams()->with_state(
       [](const actors::stream_state& state, const auto&) { return state.use_of(keeping(5)); });
