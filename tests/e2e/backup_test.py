@@ -74,6 +74,23 @@ class Restores(BackupCase):
         self.cairn("restore", self.target, "--prefix", "a/", "--as", "c/")
         self.assertEqual(api.log_by_stream(), {"a/1": [1], "a/2": [2, 3], "b": ["secret"], "c/1": [1], "c/2": [2]})
 
+    def test_a_read_of_the_log_by_time_does_not_depend_on_the_size_of_its_pages(self):
+        self.cluster().append("old", 0)
+        self.cairn("backup", self.target)
+        api = self.cluster()
+        since = api.append("other", 0)["timestamp"]
+        for n in (1, 2):
+            self.cairn("restore", self.target, "--prefix", "old", "--as", f"a/old{n}")
+            api.append(f"a/new{n}", 0)
+        for place in ("memory", "file"):
+            for limit in (1, 2, 100):
+                target = f"/v1/log/records?prefix=a/&limit={limit}"
+                first = api.get(f"{target}&from_time={since}")
+                records = [*first["records"], *api.pages(target, "position", first["next_position"])]
+                self.assertEqual([one["stream"] for one in records], ["a/new1", "a/old2", "a/new2"], (place, limit))
+            self.node.stop()
+            api = self.start()
+
     def test_old_timestamps_do_not_hide_newer_records_from_a_read_by_time(self):
         self.cluster().append_many({f"s{i}": [i] for i in range(300)})
         self.cairn("backup", self.target)

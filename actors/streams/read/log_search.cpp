@@ -67,9 +67,61 @@ private:
         tables.cleaned(tables.number_of(reply_.searched_to.value())) &&
         (was_ahead || source_.streams.files_are_ahead()))
       return files_ahead();
+    if (auto started = find_start_time(); !started) return started;
     const status found = search();
     const status read = read_chosen();
     return read ? found : read;
+  }
+
+  /// From this position on, no run is older than `time_ms`.
+  [[nodiscard]] std::uint64_t end_of_older(std::uint64_t time_ms) const {
+    for (const auto& table : held_->recent) {
+      if (table->oldest_ms() < time_ms) return UINT64_MAX;
+    }
+    const table_view tables(*held_);
+    std::uint64_t end = 0;
+    for (const auto& file : held_->files) {
+      if (file->info.may_have_older(time_ms)) end = file->info.end;
+    }
+    for (std::size_t i = tables.pack_count(); i > 0 && tables.begin_of(i) > end; --i) {
+      if (tables.cleaned(i - 1)->info.may_have_older(time_ms)) return tables.begin_of(i);
+    }
+    return end;
+  }
+
+  // The next page knows only a position. So a time chooses the start, and hides no imported record
+  // after it. For the same reason, this search must not stop at a budget while older runs follow.
+  status find_start_time() {
+    const std::uint64_t from_ms = wanted_ms(query_.page);
+    if (from_ms == 0) return {};
+    const std::uint64_t end = std::min(reply_.stable.value(), end_of_older(from_ms));
+    const table_view tables(*held_);
+    prefix_scan rows(source_.streams, tables,
+                     {.prefix = query_.prefix,
+                      .from = reply_.searched_to.value(),
+                      .end = end,
+                      .from_ms = from_ms,
+                      .with_events = true,
+                      .work_max = cached_only_ ? k_quick_work : UINT64_MAX},
+                     disk_, out_);
+    while (rows.goes_on()) {
+      if (auto stepped = rows.step(); !stepped) return stepped;
+      table_ = rows.table();
+      std::vector<match> matches = matches_in(rows);
+      status named = name_events(matches);
+      for (const match& one : matches) {
+        if (one.label.stream.empty() && !named) {
+          out_.last_position = record_offset(one.row->position);
+          return named;
+        }
+        if (one.label.stream.empty() || !prefix_selects(query_.prefix, one.label.stream)) continue;
+        reply_.searched_to = std::max(reply_.searched_to, record_offset(one.row->position));
+        return {};
+      }
+    }
+    if (rows.position() < end) return error{errc::would_block, "the search may be slow"};
+    reply_.searched_to = record_offset(rows.position());
+    return {};
   }
 
   status search() {
@@ -78,7 +130,6 @@ private:
                      {.prefix = query_.prefix,
                       .from = reply_.searched_to.value(),
                       .end = reply_.stable.value(),
-                      .from_ms = wanted_ms(query_.page),
                       .with_events = true,
                       .runs_wanted = std::max(query_.page.max_records, 1U),
                       .work_max = search_budget(cached_only_ ? k_quick_work : k_slow_work),
