@@ -157,7 +157,13 @@ std::vector<removed_place> removal_index::choose(undo_plan& plan) const {
     if (!is_alone) plan.prefix = first_partition_of(choice_.name);
     for (auto it = first; it != topic.end() && (it == first || it->second.name != name); ++it) {
       if (is_alone && it != chosen) continue;
-      places.push_back({number, it->first, it->second.row_from(number)});
+      // If the cluster's retention is undone in place of a deletion, the stream keeps the trims and
+      // settings that it had when it was deleted.
+      const std::uint64_t last = it->second.deleted_by;
+      const bool is_for_deletion = passed_.contains(name) && row(number).streams().empty() &&
+                                   last != UINT64_MAX && number < last &&
+                                   row(last).kind() == v1::RemovalRow::DELETE;
+      places.push_back({number, it->first, is_for_deletion ? last : it->second.row_from(number)});
     }
   }
   return places;

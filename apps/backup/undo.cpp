@@ -82,10 +82,11 @@ name_set filled_topics(const restore_plan& plan) {
 }
 
 /// Of topics that were empty at these deletions, finds those that would have had records if the
-/// cluster's retention had not been shortened.
-result<name_set> emptied_by_cluster(const cluster_access& cluster, const removal_index& index,
-                                    std::span<const removed_place> deletions, bool with_later) {
-  name_set emptied;
+/// cluster's retention had not been shortened. Each gets the number of the newest such change.
+result<std::map<std::string, std::uint64_t>> emptied_by_cluster(
+    const cluster_access& cluster, const removal_index& index,
+    std::span<const removed_place> deletions, bool with_later) {
+  std::map<std::string, std::uint64_t> emptied;
   for (const std::uint64_t number : index.of_cluster()) {
     // With the row of the deletion, the stream's own trims and retention still apply.
     std::vector<removed_place> places;
@@ -94,7 +95,8 @@ result<name_set> emptied_by_cluster(const cluster_access& cluster, const removal
     }
     restore_plan then;
     if (auto read = describe_places(cluster, places, with_later, then); !read) return read.error();
-    emptied.merge(filled_topics(then));
+    for (const std::string& topic : filled_topics(then))
+      emptied[topic] = std::max(emptied[topic], number);
   }
   return emptied;
 }
@@ -120,13 +122,15 @@ result<bool> pass_over_empty(const cluster_access& cluster, const undo_plan& pla
   }
   const auto emptied = emptied_by_cluster(cluster, index, deletions, with_later);
   if (!emptied) return emptied.error();
-  std::ranges::set_difference(used, *emptied, std::inserter(filled, filled.end()));
+  std::erase_if(used, [&](const std::string& topic) { return emptied->contains(topic); });
+  filled.merge(used);
   bool found = false;
   for (const removed_place& place : places) {
     const auto s = plan.streams.find(place.stream);
     const std::string topic(s == plan.streams.end() ? "" : first_partition_of(s->second.name));
     if (filled.contains(topic) || !plan.removed_before.contains(topic)) continue;
-    index.pass_over(topic, place.removal);
+    // Trims between the cluster's change and the deletion are not what emptied the topic.
+    index.pass_over(topic, emptied->contains(topic) ? emptied->at(topic) + 1 : place.removal);
     found = true;
   }
   return found;

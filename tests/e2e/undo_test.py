@@ -301,6 +301,22 @@ class MovedRecords(UndoCase):
         self.cairn("undo", "a")
         self.assertEqual(self.state("a"), before)
 
+    def test_trimmed_records_do_not_return_with_those_that_the_clusters_retention_took(self):
+        self.begin()
+        names = ("before", "during", "after")
+        self.api.append_many({name: [0, 1, 2] for name in names})
+        self.cairn("streams", "trim", "before", "--before", 1)
+        self.cairn("settings", "set", "retention_ms", 30)
+        self.cairn("streams", "trim", "during", "--before", 1)
+        fill(self.api, "filler", 2)
+        wait_until(lambda: self.api.get(path("after"))["lowest_offset"] == 3, PATIENCE_S, "all records expire")
+        self.cairn("settings", "reset", "retention_ms")
+        self.cairn("streams", "trim", "after", "--before", 1)
+        for name in names:
+            self.delete(name)
+            self.cairn("undo", name)
+        self.assertEqual([self.api.values(name) for name in names], [[1, 2]] * 3)
+
     def test_drained_queues_come_back_empty_beside_a_stream_that_the_clusters_retention_has_emptied(self):
         self.begin()
         names = ("q/trimmed", "q/aged", "q/lost")
