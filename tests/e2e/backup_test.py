@@ -249,6 +249,27 @@ class Backups(BackupCase):
         self.assertEqual({one["key"]: str(one["value"])[:5] for one in records},
                          {"hot": "0"} | dict.fromkeys("abcdef", "00010"))
 
+    @long
+    def test_backups_shrink_once_a_shorter_retention_of_the_cluster_is_final(self):
+        api = self.cluster()
+
+        def pruned_bytes():
+            api.append("other", 0)
+            self.cairn("backup", self.target)
+            self.cairn("backup", "prune", self.target, "--keep", 1)
+            return sum(file.stat().st_size for file in self.target.iterdir())
+
+        for _ in range(40):
+            api.append("table", "v" * 500_000, Cairn_Key="k")
+        pruned_bytes()
+        self.cairn("settings", "set", "retention_ms", "30d")
+        self.cairn("streams", "set", "table", "--compact", "true", "--compact-within-ms", "1s")
+        wait_until(lambda: api.get(path("table"))["compacted_offset"] == 40, 60, "compaction")
+        self.assertGreater(min(pruned_bytes(), pruned_bytes()), 20e6)
+        self.cairn("settings", "set", "undo_ms", "1s")
+        wait_until(lambda: not api.get("/v1/removals")["removals"], 60, "the change is final")
+        self.assertLess(pruned_bytes(), 2e6)
+
     def test_a_full_target_keeps_its_backups(self):
         self.enterContext(tmpfs(self.target, 1))
         api = self.cluster()
