@@ -5,6 +5,7 @@
 #include "storage/base/text.hpp"
 
 #include <bit>
+#include <cctype>
 #include <fmt/format.h>
 
 namespace cairn::proto {
@@ -15,6 +16,7 @@ constexpr std::uint64_t k_studied_records = 8;
 constexpr std::size_t k_studied_bytes_max = 256 * 1024;
 constexpr std::size_t k_studied_depth_max = 24;
 constexpr std::size_t k_shown_bytes_max = 100;
+constexpr std::string_view k_condition_separators = " \t\n,;&|";
 
 /// The weight of a cause for has_second_condition(). No record is studied for such a condition.
 constexpr std::size_t k_joined_weight = SIZE_MAX - 1;
@@ -161,9 +163,8 @@ private:
 }  // namespace
 
 bool has_second_condition(std::string_view text) {
-  constexpr std::string_view k_separators = " \t\n,;&|";
-  for (std::size_t at = text.find_first_of(k_separators); at != text.npos;
-       at = text.find_first_of(k_separators, at + 1)) {
+  for (std::size_t at = text.find_first_of(k_condition_separators); at != text.npos;
+       at = text.find_first_of(k_condition_separators, at + 1)) {
     const std::size_t equals = text.find_first_of("=<>", at);
     if (equals == text.npos) break;
     std::string_view field = text.substr(at + 1, equals - at - 1);
@@ -175,12 +176,29 @@ bool has_second_condition(std::string_view text) {
   return false;
 }
 
+bool has_bare_condition(std::string_view text) {
+  const auto is_in_name = [](unsigned char c) {
+    return std::isalnum(c) != 0 || c == '_' || c == '.' || c == '-';
+  };
+  for (std::size_t at = text.find_first_of(k_condition_separators); at != text.npos;
+       at = text.find_first_of(k_condition_separators, at + 1)) {
+    const std::string_view rest = text.substr(at + 1);
+    const auto size =
+        static_cast<std::size_t>(std::ranges::find_if_not(rest, is_in_name) - rest.begin());
+    const std::size_t sign = size == 0 ? rest.npos : rest.find_first_not_of("!^* ", size);
+    if (sign != rest.npos && (rest[sign] == '=' || rest[sign] == '<' || rest[sign] == '>'))
+      return true;
+  }
+  return false;
+}
+
 field_survey::field_survey(const record_filter& filter)
     : filter_(&filter),
       missing_((1U << filter.conditions().size()) - 1),
       causes_(filter.conditions().size()) {
   for (std::size_t n = 0; n < causes_.size(); ++n) {
-    if (has_second_condition(filter.parsed(n).text)) causes_[n].weight = k_joined_weight;
+    const std::string_view text = filter.parsed(n).text;
+    if (has_second_condition(text) || has_bare_condition(text)) causes_[n].weight = k_joined_weight;
   }
 }
 
@@ -212,6 +230,11 @@ std::string field_survey::warning() const {
   for (std::size_t n = 0; records_ > 0 && n < causes_.size(); ++n) {
     if (((missing_ >> n) & 1U) == 0 || text.size() > k_warning_bytes_max) continue;
     if (causes_[n].weight == k_joined_weight) {
+      if (!has_second_condition(filter_->parsed(n).text))
+        return fmt::format(
+            "'{}' is compared as one text; for several conditions, repeat where, and write each "
+            "field in full, as in value.NAME",
+            shown_text(filter_->parsed(n).text));
       return fmt::format(
           "where[{}] is one condition, with the text '{}'; repeat where for each condition", n,
           shown_text(filter_->parsed(n).text));

@@ -16,6 +16,9 @@ struct record_view;
 /// It is still compared literally. A survey counts its field as missing until a record has the
 /// text.
 [[nodiscard]] bool has_second_condition(std::string_view text);
+/// Likewise if the second field may lack its `value.`, as in `value.a=1 b=2`. Lines of logs look
+/// the same, so only a survey should warn of this.
+[[nodiscard]] bool has_bare_condition(std::string_view text);
 
 /// Owner: one reader. Its work beyond the filter's own is bounded, whatever the records are.
 class field_survey {

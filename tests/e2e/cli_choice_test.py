@@ -151,8 +151,15 @@ class Reading(Command):
                 self.assertRegex(self.said, r"\A.*repeat --where.*\n\Z")
                 self.assertIn("repeat where", page(condition)["warning"])
         self.assertEqual(self.values("read", "s", "--where", "value.a=bad key=7"), [{"a": "bad key=7"}])
-        for condition in ("value.a=bad key=7", "value.a=a monkey=1", "value.a=no value. Sorry"):
+        for condition in ("value.a=bad key=7", "value.a=monkey=1", "value.a=no value. Sorry"):
             self.assertNotIn("warning", page(condition))
+
+    def test_a_second_condition_with_a_bare_field_gets_a_warning_unless_a_record_has_the_text(self):
+        self.append("s", {"a": 1, "b": 2}, {"a": "a monkey=1"})
+        self.assertEqual((len(self.values("read", "s", "--where", "value.a=a monkey=1")), self.said), (1, ""))
+        for condition in ("value.a=1 b=2", "value.a=1,b!=3", "value.a=1 and b > 1"):
+            self.assertEqual(self.values("read", "s", "--where", condition), [])
+            self.assertIn("repeat where", self.said)
 
     def test_a_field_that_only_an_earlier_page_has_gets_no_warning(self):
         self.append("o/1", {"rare": 1}, {"rare": 2})

@@ -31,6 +31,7 @@ extern "C" int record_filter_fuzz(const std::uint8_t* data, std::size_t size) {
   CAIRN_CHECK(surveyed == matches, "a survey changes the result");
   for (std::size_t n = 0; n < conditions.size(); ++n) {
     if (cairn::proto::has_second_condition(filter->parsed(n).text)) return 0;
+    if (cairn::proto::has_bare_condition(filter->parsed(n).text)) return 0;
   }
   CAIRN_CHECK(survey.has_found_all() == cairn::testing::model_has_fields(conditions, record),
               "the model finds other fields");
