@@ -66,6 +66,10 @@ class Settings(Case):
         self.assertRegex(cairn("-s", node.url, "doctor").stdout.decode(), "CAIRN_BACKUP_TARGET.*quotes")
         self.assertIn(b"CAIRN_STREAM has quotes", cairn("-s", node.url, "read", env={"CAIRN_STREAM": '"a"'}).stderr)
 
+    def test_an_empty_config_flag_means_no_file_and_gets_a_warning(self):
+        # Scripts pass an optional file as --config "$FILE", and every release has accepted that.
+        self.wait_warning(self.enterContext(Node(self.dir / "n1", args=["--config", ""])).start(), "--config is empty")
+
     def test_a_variable_of_the_image_that_overrides_the_file_gets_a_warning(self):
         (self.dir / "cairn.toml").write_text('data_dir = "elsewhere"\n', encoding="utf-16")
         node = self.enterContext(Node(self.dir / "n1", env={
