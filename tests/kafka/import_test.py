@@ -2,17 +2,19 @@
 
 import itertools
 import os
+import subprocess
 import threading
 
 from harness.kafka.moving import COMPACT, MoveCase, Side, now_ms, odd_records
 
 from harness.backups import fill
-from harness.case import long, main
+from harness.case import bin_dir, long, main
 from harness.cluster import free_ports
 from harness.kafka.batch import GZIP, Record, batch
 from harness.kafka.brokers import Broker, SecureBroker
 from harness.kafka.clients import run_kcat, wait_consumed
 from harness.mounts import tmpfs
+from harness.node import clean_environment
 from harness.secure import Certs
 from harness.streams import Streams, path
 
@@ -196,6 +198,21 @@ class AdvertisedAddresses(ImportCase):
                           self.command("kafka", *way, far.bootstrap, "--finish", code=1))
         self.assertEqual(self.streams(), ["default", "own"])
         self.assertTrue(self.kafka.wire.describe("own").error)
+
+    def test_another_cluster_that_answers_only_after_the_start_is_not_read(self):
+        late = f"127.0.0.1:{free_ports('127.0.0.1', 1)[0]}"
+        far = self.enterContext(Broker(self.dir / "far", ["--kafka-advertise", late])).start()
+        other = self.enterContext(Broker(self.dir / "other", ["--kafka", late])).start()
+        for node in (far, other):
+            Streams(node).append("t", node.url)
+        other.stop()
+        words = [bin_dir() / "cairn", "-s", self.node.url, "kafka", "import", "--from", far.bootstrap]
+        move = self.enterContext(subprocess.Popen(words, stderr=subprocess.PIPE, text=True, env=clean_environment()))
+        self.addCleanup(move.kill)
+        self.assertIn("does not answer", move.stderr.readline())
+        other.start()
+        self.assertIn(f"advertises {late}, where another cluster answers", move.stderr.read())
+        self.assertEqual((move.wait(), Streams(self.node).log("t")), (1, []))
 
     def test_a_second_address_of_the_same_cluster_is_accepted(self):
         self.begin()

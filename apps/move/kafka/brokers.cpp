@@ -3,42 +3,85 @@
 #include "storage/base/text.hpp"
 
 #include <algorithm>
+#include <cerrno>
+#include <sys/socket.h>
+#include <thread>
 
 namespace cairn::moving {
+namespace {
+
+/// Puts an IPv6 host in brackets, which librdkafka leaves out of advertised addresses.
+std::string with_brackets(const std::string& address) {
+  const std::size_t colon = address.rfind(':');
+  if (address.starts_with('[') || address.find(':') == colon) return address;
+  return fmt::format("[{}]{}", address.substr(0, colon), address.substr(colon));
+}
+
+}  // namespace
 
 // librdkafka compares cluster ids only in the metadata that it happens to request, and then merely
 // logs a difference. So each address gets a new client, which knows no other broker.
-status kafka_link::check_brokers(const std::function<void(const std::string&)>& warn) {
-  owned_metadata all;
-  status listed = patiently("list the brokers", [&] { return list_topics(committed_, all); });
-  if (!listed) return listed;
-  for (const auto& one : std::span(all->brokers, static_cast<std::size_t>(all->broker_cnt))) {
-    if (stop_) return failure("list the brokers", {});
-    const std::string host = clean_text(std::string(one.host));
-    const bool is_ipv6 = host.find(':') != std::string::npos && !host.starts_with('[');
-    const std::string address = fmt::format("{}:{}", is_ipv6 ? '[' + host + ']' : host, one.port);
-    if (address == address_) continue;
-    const auto opened = open(RD_KAFKA_CONSUMER, {{"bootstrap.servers", address}});
-    if (!opened) return opened.error();
+bool kafka_link::check_address(const std::string& address) {
+  std::string id;
+  if (const auto opened = open(RD_KAFKA_CONSUMER, {{"bootstrap.servers", address}})) {
     const owned_client client(*opened);
     const rd_kafka_metadata_t* answer = nullptr;
     rd_kafka_metadata(client.get(), 0, nullptr, &answer, std::min(attempt_ms(), 5000));
     const owned_metadata held(answer);
-    char* const found = rd_kafka_clusterid(client.get(), 100);
-    if (found == nullptr) {  // A move must be possible while a broker is down.
-      warn(fmt::format("broker {} does not answer at {}, so its cluster id is not checked", one.id,
-                       address));
-      continue;
+    if (char* const found = rd_kafka_clusterid(client.get(), 100)) {
+      id = found;
+      rd_kafka_mem_free(client.get(), found);
     }
-    const std::string id = found;
-    rd_kafka_mem_free(client.get(), found);
-    if (id != cluster_id_)
-      return error{
-          errc::unavailable,
-          fmt::format("nothing was copied: Kafka at {} has the cluster id {}, but its broker {} "
-                      "advertises {}, where another cluster answers ({}).\n  Correct the broker's "
-                      "advertised.listeners, or run this command where that address leads to it.",
-                      address_, clean_text(cluster_id_), one.id, address, clean_text(id))};
+  }
+  const std::scoped_lock lock(mutex_);
+  in_check_.erase(address);
+  if (id == cluster_id_) {
+    checked_.insert(address);
+  } else if (!id.empty() && !has_foreign_) {
+    foreign_ = fmt::format(
+        "Kafka at {} has the cluster id {}, but a broker advertises {}, where another cluster "
+        "answers ({}). No record went to or came from that cluster.\n  Correct the broker's "
+        "advertised.listeners, or run this command where that address leads to it.",
+        address_, clean_text(cluster_id_), clean_text(address), clean_text(id));
+    has_foreign_ = true;
+  }
+  return !id.empty();
+}
+
+// librdkafka holds the broker's lock here, so the check gets a thread of its own. The client tries
+// again by itself, as it does while a broker is down.
+int kafka_link::connect_if_checked(int socket, const sockaddr* to, int size, const char* name,
+                                   void* opaque) {
+  auto* const link = static_cast<kafka_link*>(opaque);
+  const std::string address = with_brackets(name);
+  const std::scoped_lock lock(link->mutex_);
+  if (link->needs_checks_ && !link->checked_.contains(address)) {
+    if (link->in_check_.insert(address).second)
+      std::thread([link, address] { link->check_address(address); }).detach();
+    return EAGAIN;
+  }
+  // The socket does not block.
+  return ::connect(socket, to, static_cast<socklen_t>(size)) == 0 || errno == EINPROGRESS ? 0
+                                                                                          : errno;
+}
+
+status kafka_link::check_brokers(const std::function<void(const std::string&)>& warn) {
+  owned_metadata all;
+  status listed = patiently("list the brokers", [&] { return list_topics(committed_, all); });
+  if (!listed) return listed;
+  {
+    const std::scoped_lock lock(mutex_);
+    checked_.insert(address_);  // the cluster id came from there
+    needs_checks_ = true;
+  }
+  for (const auto& one : std::span(all->brokers, static_cast<std::size_t>(all->broker_cnt))) {
+    const std::string address = with_brackets(fmt::format("{}:{}", one.host, one.port));
+    // A move must be possible while a broker is down.
+    if (address != address_ && !check_address(address))
+      warn(fmt::format(
+          "broker {} does not answer at {}; it is not used while its cluster id is not checked",
+          one.id, clean_text(address)));
+    if (is_stopped()) return failure("list the brokers", {});
   }
   return {};
 }

@@ -116,6 +116,9 @@ result<rd_kafka_t*> kafka_link::open(rd_kafka_type_t type, const properties& own
   }
   rd_kafka_conf_set_opaque(conf.get(), this);
   rd_kafka_conf_set_log_cb(conf.get(), note_log_line);
+  // Only the client of check_address() has an address of its own.
+  if (own.empty() || own.front().first != "bootstrap.servers")
+    rd_kafka_conf_set_connect_cb(conf.get(), connect_if_checked);
   if (delivered != nullptr) rd_kafka_conf_set_dr_msg_cb(conf.get(), delivered);
   rd_kafka_t* const client = rd_kafka_new(type, conf.get(), why.data(), why.size());
   if (client == nullptr)
@@ -133,6 +136,9 @@ void kafka_link::note_log_line(const rd_kafka_t* client, int /*level*/, const ch
   const std::size_t thread_end = line.starts_with("[thrd:") ? line.find("]: ") : std::string::npos;
   const std::scoped_lock lock(link->mutex_);
   link->trouble_ = line.substr(thread_end == std::string::npos ? 0 : thread_end + 3);
+  // When a broker or a tunnel has gone, another cluster may take its port.
+  if (line.find("Disconnected") != line.npos)
+    std::erase_if(link->checked_, [line](const auto& one) { return line.find(one) != line.npos; });
 }
 
 std::string kafka_link::trouble() {
@@ -240,6 +246,7 @@ kafka_reply kafka_link::ask(rd_kafka_t* client, const admin_call& send,
 
 error kafka_link::failure(std::string_view what, const kafka_reply& reply) {
   if (stop_) return {errc::unavailable, "interrupted; repeat the command to go on"};
+  if (has_foreign_) return {errc::unavailable, foreign_};
   std::string cause = reply.detail;
   // These codes of librdkafka itself name only a consequence.
   const bool is_vague = reply.code == RD_KAFKA_RESP_ERR__PURGE_QUEUE ||

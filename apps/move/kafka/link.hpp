@@ -9,6 +9,7 @@
 #include <chrono>
 #include <librdkafka/rdkafka.h>
 #include <mutex>
+#include <set>
 
 namespace cairn::moving {
 
@@ -63,6 +64,8 @@ public:
   status connect();
   /// Call it next. It fails if another cluster answers at a broker's advertised address, as at
   /// localhost:9092 behind a tunnel. It warns of a broker that does not answer.
+  /// From then on, no client connects to a new or returning broker before the same check, and a
+  /// failed check stops the link.
   status check_brokers(const std::function<void(const std::string&)>& warn);
   [[nodiscard]] const std::string& cluster_id() const { return cluster_id_; }
 
@@ -86,9 +89,9 @@ public:
 
   /// The timeout of one attempt.
   [[nodiscard]] int attempt_ms() const;
-  [[nodiscard]] bool is_stopped() const { return stop_; }
+  [[nodiscard]] bool is_stopped() const { return stop_ || has_foreign_; }
   [[nodiscard]] bool gives_up(clock::time_point since) const {
-    return stop_ || clock::now() - since > patience_;
+    return is_stopped() || clock::now() - since > patience_;
   }
   [[nodiscard]] error failure(std::string_view what, const kafka_reply& reply);
 
@@ -98,6 +101,10 @@ private:
   static void note_log_line(const rd_kafka_t* client, int level, const char* kind,
                             const char* text);
   [[nodiscard]] std::string trouble();
+  /// Asks for the cluster id there, and notes the result. False: nothing answers. For any thread.
+  bool check_address(const std::string& address);
+  static int connect_if_checked(int socket, const sockaddr* to, int size, const char* name,
+                                void* opaque);
 
   const std::string address_;
   const properties given_;
@@ -107,8 +114,14 @@ private:
   rd_kafka_t* uncommitted_ = nullptr;
   rd_kafka_t* for_groups_ = nullptr;
   std::string cluster_id_;
-  std::mutex mutex_;
-  std::string trouble_;  // the last failure of a connection or transaction; guarded by mutex_
+  std::string
+      foreign_;  // the error if another cluster has answered; fixed once has_foreign_ is set
+  std::atomic<bool> has_foreign_ = false;
+  std::mutex mutex_;     // guards the rest
+  std::string trouble_;  // the last failure of a connection or transaction
+  bool needs_checks_ = false;
+  std::set<std::string> checked_;  // addresses that lead to this cluster
+  std::set<std::string> in_check_;
 };
 
 }  // namespace cairn::moving
