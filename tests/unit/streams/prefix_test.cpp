@@ -2,7 +2,7 @@
 #include "actors/streams/live/live_scan.hpp"
 #include "actors/streams/read/prefix_scan.hpp"
 #include "proto/record_filter.hpp"
-#include "tests/unit/streams/modelled_stream.hpp"
+#include "tests/unit/streams/append_model.hpp"
 #include "tests/unit/streams/subscribed_state.hpp"
 
 namespace cairn::testing::prefix_test {
@@ -46,6 +46,7 @@ struct crowded_log : gap_reads_test::modelled_stream {
       } else {
         write(append_of("\x0a\x03\x0a\x01x\x0a\x03\x0a\x01y", name, 2));
       }
+      model.note(kind < 8 ? "s" : name);
     }
   }
 
@@ -54,6 +55,7 @@ struct crowded_log : gap_reads_test::modelled_stream {
     proto::command c = append_of("\x0a\x03\x0a\x01x", name);
     c.durable = {.creates = true, .content_type = "text/plain", .fork = {source}};
     write(c);
+    model.note(name);
   }
 
   [[nodiscard]] std::uint64_t size() const { return log->log().next_offset().value(); }
@@ -195,6 +197,7 @@ struct crowded_log : gap_reads_test::modelled_stream {
 
   static constexpr std::uint64_t k_event = std::uint64_t{1} << 63U;
   int jumps = 0;
+  append_model model{*this};  ///< of change()
 };
 
 TEST_CASE("prefix: a jump finds what a scan finds, on the disk and in the bucket") {
@@ -368,28 +371,34 @@ struct paged_log : crowded_log {
     return all;
   }
 
-  /// The model is the same search with its real budget, which a log of this size does not use up.
-  static void check_budgets(sim_random& dice, const std::string& what, const auto& search) {
-    const auto expected = search();
+  /// Checks that the search has the same result with every budget, and returns that result.
+  static auto at_all_budgets(sim_random& dice, const std::string& what, const auto& search) {
+    auto expected = search();
     for (const std::uint64_t fixed : {1U, 2U, 3U, 0U, 0U, 0U}) {
       INFO(what, " with the budget ", fixed, " (0: random)");
       const actors::budget_override lowered(
           [&] { return fixed != 0 ? fixed : 1 + dice.below(std::uint64_t{2} << dice.below(8)); });
       CHECK((search() == expected));
     }
+    return expected;
   }
 
-  void check_searches(sim_random& dice) {
-    for (const std::uint64_t work : {2U, 5U, 11U, 23U, 47U})
-      check_budgets(dice, "jumps", [&] { return pass({.prefix = "s", .work_max = work}).found; });
-    check_budgets(dice, "the log", [&] { return pages({"s"}, "", dice.coin()); });
+  void check_reads(sim_random& dice, const append_model::selection& wanted) {
+    for (const std::uint64_t work : {2U, 5U, 11U, 23U, 47U}) {
+      const auto jump = [&] { return pass({.prefix = "s", .work_max = work}).found; };
+      CHECK(model.runs_at(at_all_budgets(dice, "jumps", jump)) == wanted.runs);
+    }
+    const auto read_log = [&] { return pages({"s"}, "", dice.coin()); };
+    CHECK(model.runs_at(at_all_budgets(dice, "the log", read_log)) == wanted.runs);
     for (const std::uint64_t count : {1U, 7U, 1000U}) {
-      check_budgets(dice, "last=N", [&] {
+      const auto found = at_all_budgets(dice, "last=N", [&] {
         const tail_reply got = tail({"s", count});
         return std::pair(got.start, got.records);
       });
+      REQUIRE(found.second == std::min<std::uint64_t>(count, wanted.records.size()));
+      CHECK(found.first.value() == wanted.records.at(wanted.records.size() - found.second));
     }
-    check_budgets(dice, "a stream", [&] {
+    const positions of_stream = at_all_budgets(dice, "a stream", [&] {
       positions all;
       for (std::uint64_t at = 0; at < stable();) {
         const records_query query = gap_reads_test::query_from(at);
@@ -401,16 +410,45 @@ struct paged_log : crowded_log {
       }
       return all;
     });
-    check_budgets(dice, "last records", [&] { return last_records(); });
-    check_budgets(dice, "the backlog", [&] { return backlog(); });
-    check_budgets(dice, "a backup", [&] { return saved_runs(); });
-    check_budgets(dice, "live runs", [&] { return live_runs(); });
-    check_budgets(dice, "lists", [&] { return lists(); });
-    check_budgets(dice, "a subscription", [&] { return advances(); });
+    CHECK(of_stream == live_in(0, stable()));
+    positions newest;
+    for (const auto& one : wanted.streams)
+      newest.push_back(one.second.last_run);
+    const positions last = at_all_budgets(dice, "last records", [&] { return last_records(); });
+    CHECK(model.runs_at(last) == newest);
+  }
+
+  /// These searches also find removed runs that are still stored.
+  void check_copies(sim_random& dice, positions wanted) const {
+    const auto live_among = [&](const positions& found) {
+      positions runs = model.runs_at(found);
+      std::erase_if(runs, [&](auto at) { return !std::ranges::binary_search(wanted, at); });
+      return runs;
+    };
+    const auto saved = at_all_budgets(dice, "a backup", [&] { return saved_runs(); });
+    CHECK(live_among(saved.first) == wanted);
+    std::erase_if(wanted, [&](auto at) { return at < log->streams()->tables()->local_from; });
+    REQUIRE(!wanted.empty());
+    const auto local = at_all_budgets(dice, "live runs", [&] { return live_runs(); });
+    CHECK(live_among(local.first) == wanted);
+  }
+
+  void check_streams(sim_random& dice, const append_model::selection& wanted) {
+    const std::uint64_t lag = at_all_budgets(dice, "the backlog", [&] { return backlog(); });
+    CHECK(lag >= wanted.records.size());
+    CHECK(lag <= wanted.records.size() + wanted.gaps);
+    const names listed = at_all_budgets(dice, "lists", [&] { return lists(); });
+    const auto spans = at_all_budgets(dice, "a subscription", [&] { return advances(); });
+    CHECK(spans.size() == wanted.streams.size());
+    for (const auto& one : wanted.streams) {
+      CAPTURE(one.first);
+      CHECK(std::ranges::count(listed, one.first) >= 3);  // saved, ready and listed
+      CHECK((spans.at(one.second.id) == std::pair(one.second.first, one.second.end)));
+    }
   }
 };
 
-TEST_CASE("budgets: no result depends on where its search stops and resumes") {
+TEST_CASE("budgets: each search agrees with a model, wherever it stops and resumes") {
   for (std::uint64_t seed = 1; seed <= 4; ++seed) {
     CAPTURE(seed);
     sim_random dice(seed);
@@ -430,7 +468,13 @@ TEST_CASE("budgets: no result depends on where its search stops and resumes") {
       node.begin_round();
       node.finish_round(seed % 2 == 0);
     }
-    node.check_searches(dice);
+    node.append("z");
+    node.model.note("s");
+    const append_model::selection wanted = node.model.select("s");
+    REQUIRE(wanted.streams.size() > 1);
+    node.check_reads(dice, wanted);
+    node.check_copies(dice, wanted.runs);
+    node.check_streams(dice, wanted);
   }
 }
 
