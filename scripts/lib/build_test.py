@@ -1,6 +1,7 @@
-"""How the scripts choose the number of compilers, and estimate the time that a build has left."""
+"""How the scripts build: the number of compilers, the time left, background jobs, and the simulator on demand."""
 
 import os
+import signal
 import subprocess
 import tempfile
 import unittest
@@ -58,6 +59,30 @@ class Build(unittest.TestCase):
         subprocess.run(["cmake", "-G", "Ninja", "-S", root, "-B", root / "build"], capture_output=True, check=True)
         (root / "weights").write_text(call("weigh_steps", root / "build").stdout)
         self.assertIn("about 11 min left", call("build_progress", root / "log", root / "weights", 0).stdout)
+
+
+class Background(unittest.TestCase):
+    def start(self, script):
+        prelude = 'set -euo pipefail; . "$0/common.sh"; . "$0/background.sh"; exec 3>&1; '
+        return self.enterContext(subprocess.Popen(["bash", "-c", prelude + script, HERE], text=True,
+                                                  stdout=subprocess.PIPE, stderr=subprocess.STDOUT))
+
+    def test_a_job_that_fails_shows_its_output_and_ends_the_script(self):
+        script = self.start("job() { nice; (exit 7); echo on; }; start_background 19 job; "
+                            'until [ -s "$background_log" ]; do sleep 0.1; done; finish_background; echo on')
+        self.assertEqual((script.communicate()[0], script.returncode), ("19\n", 7))
+
+    def test_the_command_runs_only_if_no_job_was_started(self):
+        script = self.start("start_background 19 echo a; finish_background echo b; finish_background echo c")
+        self.assertEqual(script.communicate()[0], "a\nc\n")
+
+    def test_no_process_outlives_the_script(self):
+        script = self.start("job() { sh -c 'echo on >&3; exec sleep 200' & wait; }; start_background 0 job; "
+                            "echo on; finish_background")
+        self.assertEqual(script.stdout.read(6), "on\non\n")
+        script.terminate()
+        script.communicate(timeout=100)  # sleep holds the pipe open as long as it lives
+        self.assertEqual(script.returncode, -signal.SIGTERM)
 
 
 if __name__ == "__main__":
