@@ -26,7 +26,7 @@ cairn_library(cli KIND cold
     screen.cpp sim_command.cpp streams_command.cpp suggestion.cpp undo_command.cpp verify_command.cpp
     consumers/cursors_command.cpp consumers/subscriptions_command.cpp consumers/work_command.cpp
   DEPS cairn::backup cairn::cli_base cairn::cli_consumers cairn::first_release_data cairn::json
-    cairn::history_plan cairn::net_tls cairn::proto cairn::recorder cairn::sim simdjson::simdjson CLI11::CLI11
+    cairn::history_plan cairn::net_tls cairn::proto cairn::recorder simdjson::simdjson CLI11::CLI11
   PCH <fmt/format.h> <memory> <string> <vector>)
 
 # All commands together. apps/console, apps/doctor and apps/move build on the library above.

@@ -91,3 +91,15 @@ cairn_library(sim
   DEPS
     cairn::groups cairn::history_checker cairn::proto cairn::raft cairn::replica cairn::sim_env
     cairn::storage cairn::wire cairn::history_plan)
+
+# The program that `cairn sim` executes. The target cairn does not depend on it, to keep the first build
+# short. In its place, bin/ has a script that builds it on demand.
+cairn_executable(cairn-sim KIND cold
+  SRCS ${PROJECT_SOURCE_DIR}/apps/cairn/sim_main.cpp
+  DEPS cairn::sim cairn::replica cairn::streams cairn::storage cairn::raft cairn::proto cairn::sim_env
+    cairn::proto_generated cairn::cli_base)
+set_target_properties(cairn-sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/sim)
+add_dependencies(default_tier cairn-sim)
+configure_file(${PROJECT_SOURCE_DIR}/cmake/sim_on_demand.sh ${PROJECT_BINARY_DIR}/bin/cairn-sim @ONLY)
+# A dry run of build.ninja itself ends early, because CMake might write that file again.
+file(CONFIGURE OUTPUT ${PROJECT_BINARY_DIR}/sim/dry.ninja CONTENT "include build.ninja\n")

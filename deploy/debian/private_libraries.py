@@ -59,7 +59,7 @@ def main() -> None:
     if len(sys.argv) != 3 or sys.argv[1] not in ("debian", "archive"):
         sys.exit(__doc__)
     prefix = Path(sys.argv[2]).resolve()
-    programs, folder = [prefix / "bin/cairnd", prefix / "bin/cairn"], prefix / "lib/cairn"
+    programs, folder = [prefix / "bin" / name for name in ("cairnd", "cairn", "cairn-sim")], prefix / "lib/cairn"
     shutil.rmtree(folder, ignore_errors=True)
     libraries = needed_by(*programs)
     if sys.argv[1] == "debian":

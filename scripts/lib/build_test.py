@@ -85,5 +85,42 @@ class Background(unittest.TestCase):
         self.assertEqual(script.returncode, -signal.SIGTERM)
 
 
+class SimulatorOnDemand(unittest.TestCase):
+    # In place of ninja, this "compiles" a script by copying it. It fails if another build is running.
+    TOOL = """#!/bin/bash -e
+        cd "$2"
+        if cmp -s source sim/cairn-sim; then exit; fi
+        if [ "$5" = -n ]; then echo Linking; exit; fi
+        mkdir busy; sh -n source; install source new; mv new sim/cairn-sim; echo built >>builds; rmdir busy"""
+
+    def setUp(self):
+        self.dir = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="two words ")))
+        (self.dir / "sim").mkdir()
+        script = (HERE.parents[1] / "cmake/sim_on_demand.sh").read_text()
+        for name, path in (("PROJECT_SOURCE_DIR", HERE.parents[1]), ("PROJECT_BINARY_DIR", self.dir),
+                           ("CMAKE_MAKE_PROGRAM", self.dir / "tool")):
+            script = script.replace(f"@{name}@", str(path))
+        for name, text in {"start": script, "tool": self.TOOL, "build.ninja": "", "source": 'echo "old $2"'}.items():
+            (self.dir / name).write_text(text)
+            (self.dir / name).chmod(0o755)
+
+    def use(self, count=1):
+        uses = [subprocess.Popen([self.dir / "start", "", "a b"], stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+                                 text=True, env={}) for _ in range(count)]
+        return {(one.communicate()[0], one.returncode) for one in uses}
+
+    def test_concurrent_uses_build_it_once(self):
+        self.assertEqual(self.use(4), {("old a b\n", 0)})
+        self.assertEqual((self.dir / "builds").read_text(), "built\n")
+
+    def test_a_stale_program_never_runs(self):
+        self.use()
+        (self.dir / "source").write_text("(")
+        self.assertEqual(self.use(), {("", 1)})
+        (self.dir / "busy").rmdir()
+        (self.dir / "source").write_text("echo new; exit 2")
+        self.assertEqual(self.use(), {("new\n", 2)})
+
+
 if __name__ == "__main__":
     unittest.main(verbosity=2)

@@ -75,6 +75,13 @@ build_preset() { # PRESET [TARGET...]
   local preset=$1 dir=$repo_root/build/$1 start=$SECONDS shown=$SECONDS every=30 line='      %s\n' ninja_pid jobs
   shift
   jobs=$(build_jobs)
+  # Two builds must not share a folder, and `cairn sim` may have started one.
+  local lock
+  exec {lock}<"$dir"
+  flock -n "$lock" || {
+    note "another build is running in $dir; waiting for it"
+    flock "$lock"
+  }
   [ ! -t 2 ] || every=2 line='\r\033[K      %s'
   weigh_steps "$dir" "$@" >"$dir/build.weights"
   NINJA_STATUS='[%f/%t] ' ninja -C "$dir" -j "$jobs" "$@" >"$dir/build.log" 2>&1 </dev/null &
@@ -95,6 +102,7 @@ build_preset() { # PRESET [TARGET...]
         "CMAKE_BUILD_PARALLEL_LEVEL=1. The next run continues where this one stopped."
     die "the build of preset $preset failed (full output: $dir/build.log)"
   fi
+  exec {lock}<&-
   note "preset $preset is built ($(elapsed "$start"))"
 }
 

@@ -21,6 +21,10 @@ class WithTools(Case):
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         return done.stdout
 
+    def check_simulator(self, prefix):
+        self.assertEqual((prefix / "bin/cairn-sim").read_bytes()[:4], b"\x7fELF")
+        self.assertIn("1 runs, 0 failed", self.tool(prefix / "bin/cairn", "sim", "--seed", "1", "--set", "calm"))
+
 
 class Package(WithTools):
     @classmethod
@@ -58,6 +62,7 @@ class Package(WithTools):
         self.assertEqual([name for name in self.from_system(prefix) if not GLIBC.fullmatch(name)], [])
         needs = self.tool("objdump", "-p", *prefix.glob("bin/*"), *prefix.glob("lib/cairn/*"))
         self.assertLessEqual(max(map(int, re.findall(r"GLIBC_2\.(\d+)", needs))), 36)
+        self.check_simulator(prefix)
 
         (self.dir / "link").symlink_to(prefix / "bin/cairnd")
         with Node(self.dir / "n1") as node:
@@ -68,6 +73,7 @@ class Package(WithTools):
         [package], root = self.made.glob("*.deb"), self.dir / "unpacked"
         self.assertEqual(self.printed, f"{package.resolve()}\n")
         self.tool("dpkg-deb", "--raw-extract", package, root)
+        self.check_simulator(root / "usr")
         self.assertLessEqual({"libssl.so.3", "libcrypto.so.3", "libstdc++.so.6"}, self.from_system(root / "usr"))
         depends = {one.split()[0] for one in self.tool("dpkg-deb", "--field", package, "Depends").split(",")}
         self.assertIn("libssl3", depends)
@@ -99,6 +105,7 @@ class Source(WithTools):
     def test_cmake_installs_both_programs_and_the_client_but_no_settings(self):
         prefix = self.dir / "a prefix"
         self.tool("cmake", "--install", bin_dir().resolve().parent, "--prefix", prefix)
+        self.check_simulator(prefix)
         self.assertCountEqual(os.listdir(prefix), ["bin", "include", "lib", "share"])
         self.assertEqual([*prefix.rglob("*.toml"), *prefix.rglob("*.service")], [])
         for name in ("lib/libcairn_client.so", "include/cairn/producer.hpp", "share/man/man1/cairnd.1.gz"):
