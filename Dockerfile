@@ -8,28 +8,36 @@
 ARG BASE=debian:bookworm-slim
 ARG BINARIES=from-source
 
-FROM ${BASE} AS from-source
+FROM ${BASE} AS from-source-deb
 WORKDIR /src
+# No later build would see the cache, and filling it takes an extra run of the preprocessor for each unit.
+ENV CCACHE_DISABLE=1
 # Packages and CAF depend only on these files, so their layer is usually cached.
 COPY scripts/setup scripts/
 COPY scripts/lib scripts/lib
 RUN scripts/setup
 COPY . .
-RUN scripts/package
+RUN scripts/package --deb-only
 
-FROM ${BASE} AS prebuilt
+# Only for --target from-source, which also makes the tar archive.
+FROM from-source-deb AS from-source
+RUN scripts/package --from build/release
+
+FROM ${BASE} AS prebuilt-deb
 COPY build/package/*.deb /src/build/package/
 
-FROM ${BINARIES} AS package
+FROM ${BINARIES}-deb AS package
 
 FROM ${BASE}
-COPY --from=package /src/build/package/*.deb /tmp/
-# The user comes first, because volumes and the Helm chart need a fixed id.
+# The user comes first, because volumes and the Helm chart need a fixed id. libcurl4 brings all libraries that the
+# package needs. This step does not depend on the sources, so it runs while they compile, and stays cached.
 RUN useradd --system --uid 10001 --home-dir /var/lib/cairn --shell /usr/sbin/nologin cairn \
   && apt-get update \
-  && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends /tmp/*.deb ca-certificates \
+  && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends ca-certificates libcurl4 \
   && apt-get clean \
-  && rm -rf /var/lib/apt/lists/* /tmp/*.deb
+  && rm -rf /var/lib/apt/lists/*
+COPY --from=package /src/build/package/*.deb /tmp/
+RUN dpkg --install /tmp/*.deb && rm /tmp/*.deb
 USER cairn
 # The node writes only here, so the root file system can be read-only.
 VOLUME /var/lib/cairn
