@@ -40,5 +40,7 @@ run_linters() { # ARGUMENT... of scripts/lint
   run_logged "$dir/build.log" ninja -C "$dir" build.ninja
   mapfile -t headers < <(ninja -C "$dir" -t targets all | sed -n 's/^\(generated\/.*\.pb\.h\): .*/\1/p')
   run_logged "$dir/build.log" ninja -C "$dir" build.ninja "${headers[@]}"
-  python3 -B "$repo_root/scripts/linters/lint.py" "${skip[@]}" "$@"
+  # Huge pages and larger caches in malloc save clang-tidy nearly a tenth of its time.
+  GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.top_pad=67108864:glibc.malloc.tcache_count=1000 \
+    python3 -B "$repo_root/scripts/linters/lint.py" "${skip[@]}" "$@"
 }

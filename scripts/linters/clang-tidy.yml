@@ -10,6 +10,7 @@
 #   suspicious-include          lint.py includes sources on purpose
 #   unchecked-optional-access   may never finish
 #   unnecessary-value-param     CAF's handlers, and Asio's, take their arguments by value
+# The cert-* checks that find bugs are aliases of bugprone-* checks, and would run a second time.
 Checks: >
   -*,
   bugprone-*,
@@ -26,13 +27,6 @@ Checks: >
   -bugprone-suspicious-stringview-data-usage,
   -bugprone-throwing-static-initialization,
   -bugprone-unchecked-optional-access,
-  cert-env33-c,
-  cert-err34-c,
-  cert-err60-cpp,
-  cert-flp30-c,
-  cert-mem57-cpp,
-  cert-oop57-cpp,
-  cert-oop58-cpp,
   clang-analyzer-core.*,
   clang-analyzer-cplusplus.*,
   clang-analyzer-deadcode.*,

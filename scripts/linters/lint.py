@@ -29,7 +29,7 @@ RUFF = CACHE / "ruff/bin/ruff"
 @dataclass(frozen=True)
 class Run:
     root: Path
-    build: Path  # has compile_commands.json, with one entry for each source
+    build: Path  # has compile_commands.json, and the caches of eslint, mypy and tsc
     scratch: Path
     files: frozenset[str]
 
@@ -80,7 +80,8 @@ def ruff(run: Run, paths: list[str]) -> Iterator[Job]:
 
 def eslint(run: Run, paths: list[str]) -> Iterator[Job]:
     # eslint only warns about a file that it cannot check.
-    options = ["--max-warnings=0", f"--config={HERE / 'eslint.config.mjs'}"]
+    options = ["--max-warnings=0", f"--config={HERE / 'eslint.config.mjs'}",
+               "--cache", "--cache-strategy=content", f"--cache-location={run.build / 'eslint.json'}"]
     yield Job("eslint", [NPM_PROGRAMS / "eslint", *options, "--", *paths], run.root)
 
 
@@ -93,8 +94,8 @@ def mypy(run: Run, paths: list[str]) -> Iterator[Job]:
     folders = defaultdict(list)
     for path in paths:
         folders[Path(path).parent].append(path)
-    for number, files in enumerate(folders.values()):
-        options = [f"--config-file={HERE / 'mypy.ini'}", f"--cache-dir={run.scratch / f'mypy{number}'}"]
+    for folder, files in folders.items():
+        options = [f"--config-file={HERE / 'mypy.ini'}", f"--cache-dir={run.build / 'mypy' / folder}"]
         yield Job("mypy", ["mypy", *options, "--", *files], run.root)
 
 
@@ -106,7 +107,8 @@ def tsc(run: Run, paths: list[str]) -> Iterator[Job]:
         projects[next(filter(Path.exists, above), HERE / "tsconfig.json")].append(str(run.root / path))
     for number, (base, files) in enumerate(projects.items()):
         project = run.scratch / f"tsconfig{number}.json"
-        options: dict[str, object] = dict.fromkeys(("strict", "noEmit", "allowJs", "checkJs"), True)
+        options: dict[str, object] = dict.fromkeys(("strict", "noEmit", "allowJs", "checkJs", "incremental"), True)
+        options["tsBuildInfoFile"] = str(run.build / f"tsc{number}.json")
         if base.is_relative_to(run.root / "examples"):  # their packages are not installed
             options["paths"] = {"cairn-client": [str(run.root / "clients/typescript/src/index.ts")]}
             options["typeRoots"] = [str(HERE / "node_modules/@types")]

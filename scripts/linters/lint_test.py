@@ -11,6 +11,7 @@ from pathlib import Path
 
 from lint import HERE, NPM_PROGRAMS, RUFF
 from tree import EXEMPT
+from units import MAX_SOURCES
 
 MOVED = "#pragma once\n#include <utility>\nstruct box { box(); box(box&&); int size() const; };\n" \
         "inline int moved() { box a; box b = std::move(a); return a.size(); }\n"
@@ -56,6 +57,7 @@ class Tools(Tree):
         self.assertRegex(output, rf"{tool} +\d+ files  FAILED")
         for path, (_, finding) in mistakes.items():
             self.assertRegex(output, rf"{path}.*\s*.*{finding}")
+        self.lint(*others, code=1)  # no cache may hide a finding
         self.write({EXEMPT: "\n".join(mistakes)})
         self.assertRegex(self.lint(*others, code=0), rf"{tool} +1 files  ok")
 
@@ -132,6 +134,17 @@ class Remembered(Tree):
         self.lint("a/a.cpp", code=0)
         self.write({"a/near.hpp": "#define WRONG\n"})
         self.assertIn("DivideZero", self.lint("a/a.cpp", code=1))
+
+    def test_a_change_in_a_large_unity_source_has_only_its_part_checked_again(self):
+        sources = {f"a/{number}.cpp": "" for number in range(MAX_SOURCES)}
+        unity = "build/lint/Unity/unity_0_cxx.cxx"
+        self.write(sources | {unity: "".join(f'#include "{self.root / path}"\n' for path in [*sources, "a/a.cpp"])})
+        self.compile(unity, options=f"-I{self.root}")
+        self.lint(code=0)
+        self.write({"a/0.cpp": DIVIDED})
+        self.assertRegex(self.lint(code=1), r"(?s)DivideZero.*unchanged C\+\+ units: 1")
+        self.write({"a/0.cpp": "", "far.hpp": HALVED})
+        self.assertRegex(self.lint(code=1), r"(?s)integer-division.*unchanged C\+\+ units: 1")
 
     def test_other_compiler_options_need_a_new_run(self):
         self.compile("a/a.cpp", options=f"-I{self.root} -DWRONG")
