@@ -114,8 +114,7 @@ private:
   rd_kafka_t* uncommitted_ = nullptr;
   rd_kafka_t* for_groups_ = nullptr;
   std::string cluster_id_;
-  std::string
-      foreign_;  // the error if another cluster has answered; fixed once has_foreign_ is set
+  std::string foreign_;  // the error about another cluster; fixed once has_foreign_ is set
   std::atomic<bool> has_foreign_ = false;
   std::mutex mutex_;     // guards the rest
   std::string trouble_;  // the last failure of a connection or transaction
