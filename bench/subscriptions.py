@@ -15,6 +15,7 @@ import socket
 import statistics
 import subprocess
 import sys
+import tempfile
 import time
 from datetime import UTC, datetime
 from typing import Any
@@ -25,6 +26,8 @@ sys.dont_write_bytecode = True
 from compare import clusters
 from compare.clusters import HOST, STREAM, Cairn, Nats, Trouble, http_json, nats_request
 from compare.rounds import compare, measure, ratio, show
+from harness.node import clean_environment
+from harness.receiver import Receiver
 
 Cluster = Cairn | Nats
 WORKERS = 64
@@ -307,9 +310,43 @@ def lateness(port: int, target: str) -> None:
     show("from a job's due time to a waiting worker", f"median {statistics.median(late_ms):.0f} ms, p99 {p99:.0f} ms")
 
 
+def handlers() -> None:
+    """`cairn work` and a webhook, each with 8 jobs at a time that do nothing."""
+    count = options.records // 500
+    with tempfile.NamedTemporaryFile(buffering=0) as key, Receiver().start() as receiver:
+        key.write(b"the key that signs the webhooks of a benchmark")
+        flags = ["--webhook-allow", receiver.host, "--webhook-key-file", key.name]
+        with clusters.running(options, Cairn, options.bin / "cairnd", 3, flags) as cluster:
+            port, records = port_of(cluster), [{"value": "x" * 98}] * count
+            http_json(port, "POST", "/v1/append", {"appends": [{"stream": "jobs", "records": records}]})
+
+            def processes() -> None:
+                subprocess.run(["xargs", "-P8", "-n1", "true"], input=b"x\n" * count, check=True)
+
+            def work() -> None:
+                subprocess.run([options.bin / "cairn", "work", subscribe(cluster, stream="jobs", order="none"),
+                                "--server", f"{HOST}:{port}", "--quiet", "--jobs", "8", "--count", str(count),
+                                "--", "true"], env=clean_environment(), check=True)
+
+            def webhook() -> None:
+                subscribe(cluster, stream="jobs", order="none", webhook={"url": receiver.url, "concurrency": 8})
+                receiver.wait(count)
+
+            def totals() -> tuple[float, float, float, float]:
+                return (time.monotonic(), cluster.records(), sum(cluster.cpu_seconds()),
+                        sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]))
+            for name, case in {"xargs, without Cairn": processes, "cairn work": work, "a webhook": webhook}.items():
+                before = totals()
+                case()
+                seconds, commands, nodes_s, own_s = ((now - was) / count
+                                                     for now, was in zip(totals(), before, strict=True))
+                show(name, f"{1 / seconds:9,.0f}/s  for each job: {commands:.2f} commands in the log, CPU of the nodes "
+                           f"{1e6 * nodes_s:.0f} us, of the processes {1e6 * own_s:.0f} us")
+
+
 if __name__ == "__main__":
     parts = {"throughput": throughput, "latency": latency, "idle": idle, "last": last, "delayed": delayed,
-             "gaps": gaps, "leases": small_leases}
+             "gaps": gaps, "leases": small_leases, "handlers": handlers}
     parser = argparse.ArgumentParser(description=__doc__)
     clusters.add_directory_options(parser)
     parser.add_argument("--nats", default=shutil.which("nats-server"), help="nats-server 2.10 or newer")

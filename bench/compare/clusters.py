@@ -44,12 +44,17 @@ def http_json(port, method, path, body=None, timeout_s=5):
         connection.close()
 
 
-def nats_request(port, subject, body, timeout_s=5):
+def nats_request(port, subject, body, timeout_s=5, tls=None, token=""):
     """Sends one request on a new connection, and returns the JSON response."""
-    with socket.create_connection((HOST, port), timeout_s) as conn:
+    with contextlib.ExitStack() as stack:
+        conn = stack.enter_context(socket.create_connection((HOST, port), timeout_s))
+        if tls:
+            conn.recv(1 << 16)  # the server's greeting comes before the handshake
+            conn = stack.enter_context(tls.wrap_socket(conn, server_hostname=HOST))
         payload = json.dumps(body) if body is not None else ""
         conn.sendall((
-            'CONNECT {"verbose":false,"pedantic":false,"headers":true,"no_responders":true,"lang":"py","version":"1"}'
+            'CONNECT {"verbose":false,"pedantic":false,"headers":true,"no_responders":true,"lang":"py","version":"1",'
+            f'"auth_token":"{token}"}}'
             f"\r\nSUB _INBOX.one 1\r\nPUB {subject} _INBOX.one {len(payload)}\r\n{payload}\r\n").encode())
         data = b""
         while True:
@@ -274,8 +279,11 @@ class Cairn(Cluster):
         member.args = self.flags_of(index)
         self.processes[index] = member.spawn().process
 
+    def get(self, index, path):
+        return http_json(self.http[index], "GET", path)
+
     def describe(self, index):
-        return http_json(self.http[index], "GET", "/v1/log")
+        return self.get(index, "/v1/log")
 
     def leader(self):
         for index in range(self.count):
@@ -295,7 +303,7 @@ class Cairn(Cluster):
         if sum(r["role"] == "voter" for r in replicas) != self.count or not all(r["healthy"] for r in replicas):
             return False
         for index in range(self.count):
-            http_json(self.http[index], "GET", "/readyz")
+            self.get(index, "/readyz")
         return True
 
     def records(self):
@@ -374,10 +382,13 @@ class Nats(Cluster):
     def command(self, index):
         return [self.program, "--config", self.work / f"n{index + 1}.conf"]
 
+    def request(self, port, subject, body, timeout_s=5):
+        return nats_request(port, subject, body, timeout_s)
+
     def info(self):
         for port in self.client:
             try:
-                return nats_request(port, f"$JS.API.STREAM.INFO.{STREAM}", None, timeout_s=2)
+                return self.request(port, f"$JS.API.STREAM.INFO.{STREAM}", None, timeout_s=2)
             except (OSError, Trouble):
                 continue
         return None
@@ -391,7 +402,7 @@ class Nats(Cluster):
 
     def ready(self):
         if self.info() is None:
-            nats_request(self.client[0], f"$JS.API.STREAM.CREATE.{STREAM}",
+            self.request(self.client[0], f"$JS.API.STREAM.CREATE.{STREAM}",
                          {"name": STREAM, "subjects": [f"{STREAM}.>"], "num_replicas": self.count,
                           "storage": "file", "retention": "limits", "allow_direct": True})
         info = self.info()
