@@ -8,6 +8,7 @@
 #include "storage/base/text.hpp"
 
 #include <algorithm>
+#include <openssl/crypto.h>
 
 namespace cairn::net {
 namespace {
@@ -149,7 +150,19 @@ std::shared_ptr<const policy> standings::all_rules(const sources& from) {
   return merged_;
 }
 
+std::shared_ptr<const standing> standings::repeated(std::string_view token) const {
+  if (token.empty()) return nullptr;  // all certificates have the same empty token
+  std::unique_lock lock(mutex_);
+  auto last = latest_;
+  lock.unlock();
+  if (!last || last->version != version_ || last->token.size() != token.size()) return nullptr;
+  // This comparison takes the same time wherever the tokens differ.
+  if (CRYPTO_memcmp(last->token.data(), token.data(), token.size()) != 0) return nullptr;
+  return last;
+}
+
 standings::found standings::look_up(question asked) {
+  if (auto same = repeated(asked.token)) return same;
   // By its hash, so that the timing of a comparison reveals nothing about a token.
   const std::string key =
       asked.token.empty() ? 'c' + std::string(asked.name) : 't' + sha256_of(asked.token);
@@ -159,7 +172,8 @@ standings::found standings::look_up(question asked) {
       one.now = nullptr;
   }
   if (const auto known = remembered_.find(key); known != remembered_.end()) {
-    if (known->second.now) return known->second.now;
+    latest_ = known->second.now;
+    if (latest_) return latest_;
     asked.earlier = known->second.jwt;
   }
   // The version first: the store may be newer than it, but never older.

@@ -85,6 +85,8 @@ private:
     std::shared_ptr<const standing> now;  // null: the version has changed
   };
 
+  /// Saves the hash of a token that is sent many times in a row. Null: look it up by its hash.
+  [[nodiscard]] std::shared_ptr<const standing> repeated(std::string_view token) const;
   [[nodiscard]] std::optional<failure> refuse_forger(const std::string& address);
   [[nodiscard]] std::optional<failure> verify_jwt(const question& asked, const sources& from,
                                                   standing& made);
@@ -102,6 +104,7 @@ private:
   sources sources_;
   std::uint64_t remembered_version_ = 0;
   std::unordered_map<std::string, memory> remembered_;
+  std::shared_ptr<const standing> latest_;               // found in remembered_; may be outdated
   std::size_t remembered_bytes_ = 0;                     // at least those of their tokens
   std::unordered_map<std::string, unsigned> forgeries_;  // by address
   std::chrono::steady_clock::time_point window_end_;

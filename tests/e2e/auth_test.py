@@ -77,6 +77,16 @@ class Tokens(SecureCase):
         node.wait_metric("cairn_auth_refusals_total", 200)
         self.assertLess(node.output().count('"audit"'), 20)
 
+    def test_repeated_credentials_do_not_stand_in_for_the_next_ones(self):
+        self.certs.run("certs", "client", "guest")
+        node, admin, guest = self.start(), self.certs.token("admin"), self.certs.token("guest")
+        self.assertEqual(len(admin), len(guest))
+        changed = admin[:-2] + ("B" if admin[-2] == "A" else "A") + admin[-1]
+        with node.client(name=None) as client:
+            for token, status in ((admin, 200), (changed, 401), (admin[:-1], 401), (guest, 403), (admin, 200)):
+                self.assertEqual([client.get(RECORDS, bearer(token)).status for _ in range(3)], [status] * 3)
+        self.assertEqual([node.get(RECORDS, name=name).status for name in ("admin", "admin", "guest")], [200, 200, 403])
+
     def test_keys_rotate_and_a_weak_key_is_refused(self):
         node, old, new = self.start(), self.certs.token("admin"), Issuer(self.dir / "new", "ES256")
         self.trust(Issuer(self.dir / "weak", "RS256", bits=1024))
