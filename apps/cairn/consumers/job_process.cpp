@@ -16,9 +16,11 @@
 #include <spawn.h>
 #include <sys/ioctl.h>
 #include <sys/mman.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <system_error>
 #include <tuple>
+#include <unistd.h>
 
 namespace cairn::cli {
 
@@ -94,7 +96,11 @@ job_end watch_job(pid_t child, int errors, const job_call& call, const std::atom
   const auto started = clock::now();
   std::optional<clock::time_point> kill_at;
   job_end end;
-  pollfd pipe{errors, POLLIN, 0};
+  // The exit ends the wait at once. If the kernel refuses this descriptor, poll() ignores the -1,
+  // and the next look finds the exit.
+  const descriptor process(static_cast<int>(::syscall(SYS_pidfd_open, child, 0)));
+  std::array<pollfd, 2> watched{{{errors, POLLIN, 0}, {process.number(), POLLIN, 0}}};
+  pollfd& pipe = watched.front();
   for (int look_ms = 1; !has_exited(child); look_ms = std::min(2 * look_ms, k_look_ms_max)) {
     if (!kill_at) {
       end.aborted = abort.load();
@@ -106,7 +112,8 @@ job_end watch_job(pid_t child, int errors, const job_call& call, const std::atom
     } else if (clock::now() >= *kill_at) {
       ::kill(-child, SIGKILL);
     }
-    if (::poll(&pipe, 1, look_ms) > 0 && !copy_errors(errors, end.errors)) {
+    if (::poll(watched.data(), watched.size(), look_ms) > 0 && pipe.revents != 0 &&
+        !copy_errors(errors, end.errors)) {
       pipe.fd = -1;  // it was closed, so the exit is probably near
       look_ms = 1;
     }
