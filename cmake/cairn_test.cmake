@@ -9,6 +9,18 @@ add_dependencies(default_tier quick_tier)
 add_dependencies(ci_tier default_tier)
 add_dependencies(long_tier ci_tier)
 
+# Tests that need Debian's modules would start again with Debian's Python, so use it from the start.
+execute_process(COMMAND /usr/bin/python3 -c "import sys; sys.exit(sys.version_info < (3, 11))"
+  RESULT_VARIABLE system_python_status)
+if(system_python_status EQUAL 0)
+  set(Python3_EXECUTABLE /usr/bin/python3)
+endif()
+
+# Tests write no bytecode. Without this target, each of them would compile the harness again.
+add_custom_target(harness_bytecode
+  COMMAND ${Python3_EXECUTABLE} -m compileall -q ${PROJECT_SOURCE_DIR}/tests/harness VERBATIM)
+add_dependencies(default_tier harness_bytecode)
+
 # cairn_add_test(name COMMAND ... [TIER tier] [LABELS ...] [TIMEOUT s] [COST s] [ENVIRONMENT NAME=VALUE ...]
 #   [WORKING_DIRECTORY dir] [SANITIZE])
 #
