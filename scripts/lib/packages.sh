@@ -15,16 +15,17 @@ readonly packages_test=(
   python3-grpcio python3-protobuf protobuf-compiler-grpc python3-hpack chromium nghttp2-client wrk
   jq zstd openssl procps e2fsprogs btrfs-progs mount git
   iproute2 iptables util-linux libnetfilter-queue-dev
-  python3-httpx kcat python3-confluent-kafka python3-kafka python3-lz4 python3-snappy python3-zstandard
+  python3-aiohttp python3-httpx
+  kcat python3-confluent-kafka python3-kafka python3-lz4 python3-snappy python3-zstandard
   python3-pip python3-pytest python3-setuptools python3-venv python3-wheel
 )
 # For scripts/test --long: the types of the Python client, the frameworks that it must fit into, and bench/move.py.
 readonly packages_long=(
   mypy python3-django python3-gevent python3-gunicorn python3-pydantic time
 )
-# For scripts/lint. The other linters come from fetch_linters (linters.sh). mypy needs the types of httpx and pytest.
+# For scripts/lint. The other linters come from fetch_linters (linters.sh). mypy needs the Python packages' types.
 readonly packages_lint=(
-  clang-19 clang-tidy-22 clang-tools-22 clang-format-14 mypy shellcheck python3-httpx python3-pytest
+  clang-19 clang-tidy-22 clang-tools-22 clang-format-14 mypy shellcheck python3-aiohttp python3-httpx python3-pytest
 )
 # For the sanitizers. llvm gives the names in their reports. Clang 16 miscompiles Cairn (cmake/compiler_check.cpp).
 readonly packages_clang=(
@@ -104,9 +105,9 @@ See 'Other systems' in docs/start/install.md."
 install_packages() { # GROUP...
   local missing log start=$SECONDS
   require_debian
-  if [[ $(os_release VERSION_CODENAME) != bookworm && " $* " =~ \ (test|lint|clang)\  ]]; then
-    die "the tests and linters need Debian 12, for its versions of their tools: run them in a container" \
-      "(debian:bookworm). scripts/up, scripts/build and scripts/package work here."
+  if [[ $(os_release VERSION_CODENAME) != bookworm && " $* " == *" lint "* ]]; then
+    die "the linters need Debian 12, for its versions of their tools: run them in a container (debian:bookworm)." \
+      "scripts/test works here without --ci and --all."
   fi
   mapfile -t missing < <(missing_packages "$@")
   if [ ${#missing[@]} -eq 0 ]; then

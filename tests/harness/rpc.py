@@ -8,6 +8,7 @@ import struct
 import subprocess
 import sys
 import tempfile
+from pathlib import Path
 
 from .case import REPOSITORY, Case
 from .node import Node, address_of
@@ -19,6 +20,10 @@ os.environ["GRPC_ENABLE_FORK_SUPPORT"] = "0"
 
 import grpc
 import hpack
+
+GRPC_PROTO = Path("/usr/share/grpc-proto")
+if not GRPC_PROTO.exists():  # Debian 13 has no such package
+    GRPC_PROTO = Path(subprocess.check_output([REPOSITORY / "scripts/setup", "--print-grpc"], text=True).strip())
 
 
 def generate(root, *names):
@@ -37,8 +42,8 @@ log, log_stubs = generate(REPOSITORY / "tests/data", "proglog")
 api, api_stubs = generate(REPOSITORY, "proto/cairn/v1/api", "proto/cairn/v1/record")
 consumers, consumers_stubs = generate(REPOSITORY, "proto/cairn/v1/consumers_api", "proto/cairn/v1/subscription")
 rpc_status, _ = generate(REPOSITORY / "tests/data", "rpc_status")
-health, health_stubs = generate("/usr/share/grpc-proto/grpc/health/v1", "health")
-reflection, _ = generate("/usr/share/grpc-proto/grpc/reflection/v1", "reflection")
+health, health_stubs = generate(GRPC_PROTO / "grpc/health/v1", "health")
+reflection, _ = generate(GRPC_PROTO / "grpc/reflection/v1", "reflection")
 
 
 def produced(value):
