@@ -51,25 +51,59 @@ function(cairn_add_test name)
   endforeach()
 endfunction()
 
-# cairn_test(name SRCS ... DEPS ... [KIND kind] [SANITIZE ...] [PCH ...] [ARGS ...] and as for cairn_add_test)
+# cairn_test(name SRCS ... DEPS ... [PROGRAM program] [KIND kind] [SANITIZE ...] [PCH ...] [ARGS ...]
+#   and as for cairn_add_test)
 #
-# One doctest program, by default of the kind `test` and in the tier `quick`. SANITIZE names the sanitizers
-# that also run it: `address` for code that handles untrusted bytes or shares buffers, `thread` for code that
-# several threads use.
+# The doctest cases in SRCS, by default of the kind `test` and in the tier `quick`. SANITIZE names the
+# sanitizers that also run them: `address` for code that handles untrusted bytes or shares buffers, `thread`
+# for code that several threads use.
+#
+# Tests with the same PROGRAM are compiled as one unit, so that they pay for their headers once. The first of
+# them chooses KIND and PCH. Without PROGRAM, the test gets its own program, which has its name.
 function(cairn_test name)
-  cmake_parse_arguments(arg "" "KIND;TIER;TIMEOUT;COST" "SRCS;DEPS;SANITIZE;PCH;LABELS;ARGS;ENVIRONMENT"
-    KIND test TIER quick ${ARGN})
-  add_executable(${name} ${arg_SRCS})
-  target_link_libraries(${name} PRIVATE ${arg_DEPS} doctest_main)
-  cairn_target_options(${name} ${arg_KIND} ${arg_PCH})
-  set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
+  cmake_parse_arguments(arg "" "PROGRAM;KIND;TIER;TIMEOUT;COST"
+    "SRCS;DEPS;SANITIZE;PCH;LABELS;ARGS;ENVIRONMENT" PROGRAM ${name} KIND test TIER quick ${ARGN})
+  set(program ${arg_PROGRAM})
+  set(excluded "")
   if(cairn_sanitizer AND NOT cairn_sanitizer IN_LIST arg_SANITIZE)
-    set_target_properties(${name} PROPERTIES EXCLUDE_FROM_ALL ON)
+    set(program ${name})
+    set(excluded EXCLUDE_FROM_ALL)
+  endif()
+  if(NOT TARGET ${program})
+    add_executable(${program} ${excluded})
+    target_link_libraries(${program} PRIVATE doctest_main)
+    cairn_target_options(${program} ${arg_KIND} ${arg_PCH})
+    set_target_properties(${program} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
+  endif()
+  target_sources(${program} PRIVATE ${arg_SRCS})
+  target_link_libraries(${program} PRIVATE ${arg_DEPS})
+  if(excluded)
     return()
   endif()
-  add_dependencies(${arg_TIER}_tier ${name})
-  cairn_add_test(${name} COMMAND ${name} ${arg_ARGS} TIER ${arg_TIER} LABELS ${arg_LABELS}
+  set(filter "")
+  if(NOT program STREQUAL name)
+    cairn_select_cases(filter ${program} ${arg_TIER} ${arg_SRCS})
+  endif()
+  add_dependencies(${arg_TIER}_tier ${program})
+  cairn_add_test(${name} COMMAND ${program} ${filter} ${arg_ARGS} TIER ${arg_TIER} LABELS ${arg_LABELS}
     TIMEOUT ${arg_TIMEOUT} COST ${arg_COST} ENVIRONMENT ${arg_ENVIRONMENT} SANITIZE)
+endfunction()
+
+# cairn_select_cases(result program tier SOURCE...): the option of doctest that runs the cases in the sources.
+#
+# The test PROGRAM_unselected fails if no test selects some case, for example because it is in a header.
+function(cairn_select_cases result program tier)
+  get_target_property(selected ${program} CAIRN_SELECTED)
+  if(NOT selected)
+    cairn_add_test(${program}_unselected TIER ${tier} LABELS unit SANITIZE COMMAND ${program}
+      --list-test-cases "--source-file-exclude=$<JOIN:$<TARGET_PROPERTY:${program},CAIRN_SELECTED>,$<COMMA>>")
+    set_property(TEST ${program}_unselected PROPERTY PASS_REGULAR_EXPRESSION "current filters: 0\n")
+  endif()
+  file(RELATIVE_PATH folder ${PROJECT_SOURCE_DIR} ${CMAKE_CURRENT_SOURCE_DIR})
+  list(TRANSFORM ARGN PREPEND "*${folder}/" OUTPUT_VARIABLE patterns)
+  set_property(TARGET ${program} APPEND PROPERTY CAIRN_SELECTED ${patterns})
+  list(JOIN patterns "," patterns)
+  set(${result} --source-file=${patterns} PARENT_SCOPE)
 endfunction()
 
 # cairn_script_test(script TIMEOUT s [SANITIZE] [ARGS ...] [TIER tier] [COST s])

@@ -7,14 +7,6 @@ target_compile_definitions(doctest_main PRIVATE
 target_compile_definitions(doctest_main PUBLIC DOCTEST_CONFIG_SUPER_FAST_ASSERTS)
 target_compile_options(doctest_main PRIVATE -Og)
 
-cairn_library(fake_backend KIND test
-  SRCS fake_backend.cpp fake_backend_port.cpp fake_backend_state.cpp raw_http.cpp
-  DEPS cairn::net cairn::streams)
-
-cairn_library(fake_hub KIND test
-  SRCS fake_hub.cpp
-  DEPS cairn::actors)
-
 cairn_library(raw_peer KIND test
   SRCS raw_peer.cpp
   DEPS cairn::net_peer)

@@ -1,10 +1,9 @@
-cairn_test(base_tests
+cairn_test(base_tests PROGRAM storage_suite
   SRCS base_test.cpp log_line_test.cpp
   DEPS cairn::base Threads::Threads LABELS unit)
 
 add_subdirectory(backup)
 add_subdirectory(cli)
-add_subdirectory(cluster)
 add_subdirectory(console)
 add_subdirectory(groups)
 add_subdirectory(kafka)
@@ -13,7 +12,6 @@ add_subdirectory(node)
 add_subdirectory(outbound)
 add_subdirectory(raft)
 add_subdirectory(recorder)
-add_subdirectory(records)
 add_subdirectory(replica)
 add_subdirectory(state_digests)
 add_subdirectory(streams)
@@ -22,3 +20,6 @@ add_subdirectory(storage)
 add_subdirectory(swim)
 add_subdirectory(trace)
 add_subdirectory(wire)
+# Last, because their `using namespace` lines would reach the other tests of their programs.
+add_subdirectory(cluster)
+add_subdirectory(records)

@@ -41,9 +41,9 @@ std::vector<std::string> numbers(std::uint64_t first, std::uint64_t end) {
 }
 
 // One run of the command over the lines, in batches of ten.
-append_outcome run_session(const fake_node& node, const std::vector<std::string>& lines,
-                           const append_settings& settings,
-                           std::chrono::seconds retry_for = std::chrono::seconds(20)) {
+cli::append_outcome run_session(const fake_node& node, const std::vector<std::string>& lines,
+                                const append_settings& settings,
+                                std::chrono::seconds retry_for = std::chrono::seconds(20)) {
   const testing::temporary_directory directory;
   const auto path = directory.path() + "/lines";
   {

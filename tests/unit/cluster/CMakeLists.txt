@@ -1,4 +1,4 @@
-cairn_test(cluster_tests
+cairn_test(cluster_tests PROGRAM raft_suite
   SRCS
     cluster_codec_test.cpp
     roster_test.cpp

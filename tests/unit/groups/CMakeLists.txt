@@ -1,3 +1,3 @@
-cairn_test(groups_tests
+cairn_test(groups_tests PROGRAM replica_suite
   SRCS coordinator_test.cpp property_test.cpp rebalance_test.cpp
   DEPS cairn::groups SANITIZE address LABELS unit)

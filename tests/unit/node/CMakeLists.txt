@@ -1,4 +1,4 @@
-cairn_test(node_tests
+cairn_test(node_tests PROGRAM actor_suite
   SRCS
     data_directory_test.cpp
     file_shares_test.cpp

@@ -1,4 +1,4 @@
-cairn_test(raft_tests
+cairn_test(raft_tests PROGRAM raft_suite
   SRCS
     append_test.cpp
     commit_stall_test.cpp
@@ -13,7 +13,7 @@ cairn_test(raft_tests
   DEPS cairn::recorder rapidcheck LABELS unit)
 
 # Commands in, expected trace out: tests/data/raft.
-cairn_test(raft_script_tests
+cairn_test(raft_script_tests PROGRAM raft_suite
   SRCS
     script_commands.cpp
     script_disk.cpp

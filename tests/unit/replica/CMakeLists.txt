@@ -1,4 +1,4 @@
-cairn_test(replica_tests
+cairn_test(replica_tests PROGRAM replica_suite
   SRCS
     append_test.cpp
     append_times_test.cpp
@@ -20,6 +20,6 @@ cairn_test(replica_tests
     write_window_test.cpp
   DEPS cairn::actors cairn::cluster LABELS unit)
 
-cairn_test(log_store_tests
+cairn_test(log_store_tests PROGRAM replica_suite
   SRCS log_store_test.cpp repair_test.cpp
   DEPS cairn::replica cairn::sim_env LABELS unit)

@@ -221,7 +221,7 @@ TEST_CASE("log store: the log of a single node gets a configuration after its en
 TEST_CASE("log store: a new group needs one voter and a log that has no group") {
   sim_env env(1);
   auto store = open_store(env);
-  CHECK(store->bootstrap(group_of({})).code() == errc::invalid_argument);
+  CHECK(store->bootstrap(group_of(std::vector<raft::node_id>())).code() == errc::invalid_argument);
   CHECK(store->bootstrap(group_of({raft::node_id(1), raft::node_id(2)})).code() ==
         errc::invalid_argument);
   CHECK(store->blank());

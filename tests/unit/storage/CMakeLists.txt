@@ -1,3 +1,4 @@
+# The helpers of these tests, of the next and of the scale tests have equal names, so they share no program.
 cairn_test(storage_env_tests
   SRCS
     posix_env_test.cpp
@@ -9,10 +10,9 @@ cairn_test(storage_env_tests
 # The log beside a naive model, under crashes, faults and damage.
 # ThreadSanitizer finds nothing in the other files, whose tests have one thread and take minutes under it.
 if(CAIRN_SANITIZE MATCHES thread)
-  set(only_with_threads
-    --source-file=*log_faults_test.cpp,*log_room_test.cpp,*posix_env_test.cpp,*segmented_log_test.cpp)
+  set(only_with_threads --source-file=*log_faults_test.cpp,*log_room_test.cpp)  # the last filter counts
 endif()
-cairn_test(storage_log_tests
+cairn_test(storage_log_tests PROGRAM storage_suite
   SRCS
     frame_test.cpp
     hard_state_test.cpp
@@ -32,7 +32,7 @@ cairn_test(storage_log_tests
   DEPS cairn::storage cairn::sim_env rapidcheck SANITIZE address thread LABELS unit TIMEOUT 600
   ARGS ${only_with_threads})
 
-cairn_test(object_reader_tests
+cairn_test(object_reader_tests PROGRAM storage_suite
   SRCS object_reader_test.cpp
   DEPS cairn::objects SANITIZE address thread LABELS unit)
 

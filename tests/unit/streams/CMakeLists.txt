@@ -1,4 +1,4 @@
-cairn_test(stream_tests
+cairn_test(stream_tests PROGRAM state_suite
   SRCS command_test.cpp durable_test.cpp import_test.cpp shares_test.cpp state_test.cpp store_test.cpp
     first_release_test.cpp dispatcher_test.cpp kafka_test.cpp lease_test.cpp subscription_test.cpp
     lease_gap_test.cpp removals_test.cpp removal_order_test.cpp ways_back_test.cpp usage_test.cpp

@@ -1,2 +1,2 @@
-cairn_test(
-    swim_tests SRCS core_test.cpp formulas_test.cpp queues_test.cpp DEPS cairn::swim LABELS unit)
+cairn_test(swim_tests PROGRAM raft_suite
+  SRCS core_test.cpp formulas_test.cpp queues_test.cpp DEPS cairn::swim LABELS unit)
