@@ -9,13 +9,14 @@
 
 #include <optional>
 #include <span>
+#include <string>
 
 namespace cairn::apps {
 
 /// What is kept of a write with a key until its outcome arrives.
 struct sent_key {
   hash128 name{};
-  bool one_stream = false;
+  std::string only_stream{};  ///< empty: the write has several streams
   bool retries_conflicts = false;
 
   /// Nothing: the write has no key.

@@ -101,6 +101,8 @@ class Conflicts(Case):
             for reused in (send(3, end + 1, 422, **headers), api.call("POST", "/v1/append", question, 422, **headers)):
                 self.assertEqual((reused["key_used"], reused["offset"], reused["position"]),
                                  ("stored", end, first["position"]))
+            # The id is that of the first stream, even if the key's append also went to a newer one.
+            self.assertEqual(single(4, end + 1, 422, **headers)["stream_id"], first["stream_id"])
         self.assertEqual(api.values("s"), [0, 2, 2, 2])
 
     def test_the_header_is_never_ignored(self):
