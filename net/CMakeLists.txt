@@ -55,8 +55,8 @@ cairn_library(net
     http/dispatch.cpp http/exchange.cpp http/http_metrics.cpp http/request_log.cpp http/session.cpp
     http/session_read.cpp http/session_write.cpp http/worker.cpp http/durable/fields.cpp
     http/durable/reader.cpp http/durable/writer.cpp http/api/append.cpp http/api/append_identity.cpp
-    http/api/backup.cpp http/api/consumers.cpp http/api/first_release_routes.cpp http/api/last.cpp
-    http/api/read.cpp http/api/record_response.cpp http/api/routes.cpp http/api/streams.cpp
+    http/api/backup.cpp http/api/bulk.cpp http/api/consumers.cpp http/api/first_release_routes.cpp
+    http/api/last.cpp http/api/read.cpp http/api/record_response.cpp http/api/routes.cpp http/api/streams.cpp
   COLD service/groups.cpp service/group_changes.cpp loop/gateway.cpp http/durable/fork.cpp http/api/access.cpp
     http/api/member_wait.cpp http/api/change.cpp http/api/describe.cpp http/api/events.cpp
     http/api/explain.cpp http/api/health.cpp http/api/groups.cpp http/api/quotas.cpp http/api/transactions.cpp

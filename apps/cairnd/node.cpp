@@ -35,6 +35,7 @@
 #include "apps/node/recorder_dumps.hpp"
 #include "apps/peer/peer_hub.hpp"
 #include "net/http/api/first_release_routes.hpp"
+#include "net/http/api/routes.hpp"
 #include "net/http/http_protocol.hpp"
 #include "storage/base/log_line.hpp"
 #include "storage/files/retired_file.hpp"
@@ -293,6 +294,12 @@ void follow_retirement(running_node& node) {
     node.actors->streams()->trust_access();
 }
 
+std::span<const net::route> served_routes(const node_config& config) {
+  if (config.serves_bulk) return net::routes_of_all_releases();
+  static const auto k_routes = net::with_bulk_refused(net::routes_of_all_releases());
+  return k_routes;
+}
+
 /// Idempotent. Called when the log is open, or earlier if the node has to wait for other nodes.
 status start_gateway(running_node& node, const data_directory& data) {
   if (node.gateway) return {};
@@ -318,8 +325,7 @@ status start_gateway(running_node& node, const data_directory& data) {
     return addresses;
   };
   auto ports = node.ports.with_http(
-      node.config,
-      net::http_protocol(net::routes_of_all_releases(), std::move(web), *node.registry));
+      node.config, net::http_protocol(served_routes(node.config), std::move(web), *node.registry));
   if (!ports) return ports.error();
   auto gateway = net::gateway::start(std::move(http), *node.backend, *std::move(ports));
   if (!gateway) return gateway.error();

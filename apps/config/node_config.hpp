@@ -94,6 +94,7 @@ struct node_config {
   std::uint64_t scrub_interval_ms = 7 * 86'400'000;
   std::uint64_t max_record_bytes = k_mib_bytes;
   bool auto_create = true;
+  bool serves_bulk = true;  ///< POST /v1/bulk
   actors::log_limits limits;
   std::uint64_t recorder_bytes = 4 * k_mib_bytes;  ///< 0: no recording
 

@@ -49,6 +49,9 @@ setter cluster_flag(std::string_view name, To to) {
   };
 }
 
+setter on_or_off(bool node_config::*member) {
+  return parsed(parse_bool, std::mem_fn(member));
+}
 auto number(std::uint64_t least, std::uint64_t most) {
   return [=](const std::string& text) { return parse_number(text, least, most); };
 }
@@ -118,19 +121,16 @@ std::vector<node_option> cluster_options() {
       {"bootstrap", "", "false",
        "create a new cluster. This is the default for an empty data directory without --join; "
        "ignored if the directory already belongs to a cluster",
-       parsed(
-           parse_bool, [](node_config & c) -> auto& { return c.bootstrap; })},
+       on_or_off(&node_config::bootstrap)},
       {"join", "HOST:PORT[,...]", "",
        "join the cluster of these nodes, given by their --peer addresses. 'none': wait for 'cairn "
        "cluster add'. A member uses it only to find nodes whose addresses have changed",
        set_join},
       {"standby", "", "false", "keep a full copy for a second site, but never vote",
-       parsed(
-           parse_bool, [](node_config & c) -> auto& { return c.standby; })},
+       on_or_off(&node_config::standby)},
       {"leave", "", "false",
        "leave the cluster on SIGTERM or SIGINT; for nodes that will not return",
-       parsed(
-           parse_bool, [](node_config & c) -> auto& { return c.leave; })},
+       on_or_off(&node_config::leave)},
       {"zone", "NAME", "", "availability zone or rack; traffic between zones is compressed",
        parsed(
            parse_node_id, [](node_config & c) -> auto& { return c.zone; })},
@@ -304,8 +304,7 @@ std::vector<node_option> auth_options() {
       {"insecure", "", "false",
        "allow addresses other than loopback without TLS or authentication. Anyone who reaches a "
        "port can then read, write and change the cluster",
-       parsed(
-           parse_bool, [](node_config & c) -> auto& { return c.insecure; })},
+       on_or_off(&node_config::insecure)},
   };
 }
 
@@ -322,6 +321,8 @@ std::vector<node_option> web_options() {
        [](node_config& config, const std::string& text) {
          return parse_list(text, parse_web_origin, config.web.origins);
        }},
+      {"bulk", "BOOL", "true", "serve POST /v1/bulk (many appends at once); false: answer 404",
+       on_or_off(&node_config::serves_bulk)},
   };
 }
 
@@ -371,8 +372,7 @@ std::vector<node_option> log_options() {
        parsed(
            parse_milliseconds, [](node_config & c) -> auto& { return c.scrub_interval_ms; })},
       {"auto-create", "BOOL", "true", "create a stream with its first append; false: answer 404",
-       parsed(
-           parse_bool, [](node_config & c) -> auto& { return c.auto_create; })},
+       on_or_off(&node_config::auto_create)},
       {"max-record-bytes", "SIZE", "1MiB",
        "largest record for streams without their own limit; larger ones get 413",
        parsed(

@@ -74,6 +74,9 @@ public:
   virtual bool handle_deadline(exchange&) { return false; }
   /// True while it waits for the node other than through `x`, so that resume() is useless.
   [[nodiscard]] virtual bool is_waiting() const { return false; }
+  /// For a response that writes through requests of its own: see these functions of `request`.
+  [[nodiscard]] virtual bool has_written() const { return false; }
+  virtual void note_end_of_input() const {}
 };
 
 /// The session, as its exchanges see it.

@@ -76,7 +76,7 @@ void session::tick() {
   for (std::size_t i = 0; i < exchanges_.size(); ++i) {
     exchange& x = *exchanges_[i];
     if (now() >= x.deadline) x.expire();
-    if (x.done || !(x.waits || (x.body && !x.has_written()))) continue;
+    if (x.done || !(x.waits || (x.body && !x.has_written() && !x.body->has_written()))) continue;
     // This node gets no more records, so waiting readers must move to another one.
     const auto excluded =
         x.waits && x.route->needs != permission::observe ? x.excluded() : std::nullopt;

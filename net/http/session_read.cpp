@@ -96,6 +96,7 @@ void session::on_end_of_input() {
   for (const exchange* const x : exchanges_) {
     if (x->waits) return close();
     x->note_end_of_input();
+    if (x->body) x->body->note_end_of_input();
   }
   wake();
 }

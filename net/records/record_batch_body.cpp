@@ -1,6 +1,7 @@
-// Parses application/vnd.cairn.records+json, and the body of POST /v1/append. simdjson's on-demand
-// parser reads the structure around the values. Each value is then checked as a separate JSON text,
-// which keeps its bytes unchanged and limits memory to max_record_bytes.
+// Parses application/vnd.cairn.records+json, and the bodies of POST /v1/append and /v1/bulk.
+// simdjson's on-demand parser reads the structure around the values. Each value is then checked as
+// a separate JSON text, which keeps its bytes unchanged and limits memory to max_record_bytes.
+#include "net/records/bulk_body.hpp"
 #include "net/records/field_error.hpp"
 #include "net/records/json_text.hpp"
 #include "net/records/record_limits.hpp"
@@ -73,19 +74,91 @@ public:
     return std::move(appends_);
   }
 
+  // simdjson cannot continue after an error, so each item is parsed as a document of its own.
+  result<std::vector<result<bulk_item>>> parse_items() {
+    std::vector<std::string_view> texts;
+    const auto split = [&](ondemand::value value) { return split_items(value, texts); };
+    if (auto good = read_only_field(padded_, "requests", split); !good) return good.error();
+    std::vector<result<bulk_item>> items;
+    items.reserve(texts.size());
+    ondemand::parser parser;
+    for (const std::string_view text : texts) {
+      items.push_back(read_item(parser, text));
+      if (items.back()) continue;
+      if (record_count_ > options_.max_records) return too_many_records(options_);
+      if (append_count_ > proto::k_parts_max)
+        return at("requests", fmt::format("more than {} appends in all items", proto::k_parts_max));
+      // In invalid JSON, it is uncertain where the other items begin and end.
+      if (auto good = thread_json_checker().check(text, readable_from(text)); !good)
+        return at(fmt::format("requests[{}]", items.size() - 1), good.error().detail);
+      appends_.clear();
+      encoder_ = proto::batch_encoder();
+    }
+    return items;
+  }
+
 private:
+  /// The bytes from the start of `part` to the end of the body's padding.
+  [[nodiscard]] std::size_t readable_from(std::string_view part) const {
+    return padded_.size() + simdjson::SIMDJSON_PADDING -
+           static_cast<std::size_t>(part.data() - padded_.data());
+  }
+
+  static status split_items(ondemand::value value, std::vector<std::string_view>& texts) {
+    ondemand::array list;
+    if (const auto code = value.get_array().get(list))
+      return broken("requests", code, "an array of objects");
+    for (auto element : list) {
+      if (texts.size() == proto::k_parts_max)
+        return at("requests", fmt::format("more than {} elements", proto::k_parts_max));
+      ondemand::object item;
+      std::string_view text;
+      auto code = element.get_object().get(item);
+      if (code == simdjson::SUCCESS) code = item.raw_json().get(text);
+      if (code != simdjson::SUCCESS)
+        return broken(fmt::format("requests[{}]", texts.size()), code, "an object");
+      texts.push_back(text);
+    }
+    return texts.empty() ? at("requests", "must not be empty") : status();
+  }
+
+  result<bulk_item> read_item(ondemand::parser& parser, std::string_view text) {
+    ondemand::document document;
+    if (const auto code = parser.iterate(text, readable_from(text)).get(document))
+      return broken("item", code);
+    std::optional<std::string_view> key;
+    std::optional<bool> retry_conflicts;
+    bool has_appends = false;
+    const auto read = [&](std::string_view name, ondemand::value value) -> status {
+      if (name == "idempotency_key") return read_string(value, key, std::string(name));
+      if (name == "retry_conflicts") return read_bool(value, retry_conflicts, name);
+      if (name != "appends") return at(name.substr(0, 64), "unknown field");
+      if (std::exchange(has_appends, true)) return at(name, "duplicate field");
+      return read_list(value, name);
+    };
+    if (auto good = for_each_field(document, "item", read); !good) return good.error();
+    if (document.current_location().error() != simdjson::OUT_OF_BOUNDS)
+      return at("item", "unexpected data after the JSON object");
+    if (!has_appends) return at("appends", "missing field");
+    return bulk_item{std::exchange(appends_, {}), std::optional<std::string>(key),
+                     retry_conflicts.value_or(false)};
+  }
+
   status read_body(std::string_view only) {
-    return read_only_field(padded_, only, [&](ondemand::value value) -> status {
-      ondemand::array list;
-      if (const auto code = value.get_array().get(list))
-        return broken(only, code, "an array of objects");
-      return only == "records" ? read_records(list, only) : read_appends(list);
-    });
+    return read_only_field(padded_, only,
+                           [&](ondemand::value value) { return read_list(value, only); });
+  }
+
+  status read_list(ondemand::value value, std::string_view name) {
+    ondemand::array list;
+    if (const auto code = value.get_array().get(list))
+      return broken(name, code, "an array of objects");
+    return name == "records" ? read_records(list, name) : read_appends(list);
   }
 
   status read_appends(ondemand::array appends) {
     for (auto element : appends) {
-      if (appends_.size() == proto::k_parts_max)
+      if (append_count_++ == proto::k_parts_max)
         return at("appends", fmt::format("more than {} elements", proto::k_parts_max));
       if (auto good = read_append(element, fmt::format("appends[{}]", appends_.size())); !good)
         return good;
@@ -144,7 +217,7 @@ private:
     if (name == "value_base64") return read_string(value, pending_.base64, child(path, name));
     if (name == "key") return read_string(value, pending_.key, child(path, name));
     if (name == "headers") return read_headers(value, child(path, name));
-    if (name == "tombstone") return read_tombstone(value, child(path, name));
+    if (name == "tombstone") return read_bool(value, pending_.tombstone, child(path, name));
     if (name == "value_text") return read_string(value, pending_.text, child(path, name));
     if (name == "key_base64") return read_base64(value, pending_.key, child(path, name));
     if (name == "header_list") return read_header_list(value, child(path, name));
@@ -202,9 +275,9 @@ private:
     return {};
   }
 
-  status read_tombstone(ondemand::value value, const std::string& path) {
-    if (pending_.tombstone) return at(path, "duplicate field");
-    if (value.get_bool().get(pending_.tombstone.emplace()) == simdjson::SUCCESS) return {};
+  static status read_bool(ondemand::value value, std::optional<bool>& out, std::string_view path) {
+    if (out) return at(path, "duplicate field");
+    if (value.get_bool().get(out.emplace()) == simdjson::SUCCESS) return {};
     return at(path, "expected true or false");
   }
 
@@ -215,9 +288,7 @@ private:
     if (code != simdjson::SUCCESS) return broken(child(path, "value"), code);
     raw = trim_json_end(raw);
     if (auto good = check_size(raw.size(), options_, [&] { return path; }); !good) return good;
-    const auto readable = padded_.size() + simdjson::SIMDJSON_PADDING -
-                          static_cast<std::size_t>(raw.data() - padded_.data());
-    if (auto good = thread_json_checker().check(raw, readable); !good) {
+    if (auto good = thread_json_checker().check(raw, readable_from(raw)); !good) {
       return good.code() == errc::invalid_argument ? at(child(path, "value"), good.error().detail)
                                                    : good.error();
     }
@@ -322,6 +393,7 @@ private:
   pending_record pending_;
   std::vector<stream_append> appends_;
   std::uint32_t record_count_ = 0;  // of the whole body
+  std::size_t append_count_ = 0;    // likewise
 };
 
 }  // namespace
@@ -340,6 +412,12 @@ result<std::vector<stream_append>> parse_appends(std::string_view body) {
   append_body_options options;
   options.max_record_bytes = body.size();
   return detail::batch_body_parser(body, options).parse_many();
+}
+
+result<std::vector<result<bulk_item>>> parse_bulk(std::string_view body) {
+  append_body_options options;
+  options.max_record_bytes = body.size();
+  return detail::batch_body_parser(body, options).parse_items();
 }
 
 }  // namespace cairn::net

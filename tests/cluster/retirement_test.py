@@ -95,6 +95,9 @@ class Removed(RpcCase):
         for method, target, body in (("POST", RECORDS, 2), ("POST", DURABLE, 2), ("PUT", path("new"), None),
                                      ("DELETE", path("s"), None), ("DELETE", "/v1/cluster/members/n1", None)):
             self.assert_refused(client.call(method, target, body), "rejected")
+        item = {"appends": [{"stream": "s", "records": [{"value": 2}]}]}
+        [result] = client.call("POST", "/v1/bulk", {"requests": [item]}, 200)["results"]
+        self.assertEqual((result["status"], result["outcome"]), (503, "rejected"))
         for target in (RECORDS + "?from=1&wait_ms=1", RECORDS + "?consistency=linearizable",
                        DURABLE + "?offset=now&live=long-poll", DURABLE + "?offset=now&live=sse"):
             self.assert_refused(client.call("GET", target))

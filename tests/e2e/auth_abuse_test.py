@@ -54,7 +54,8 @@ class Abuse(SecureCase):
                  frame(DATA, 0, 1, bytes(16384)))
         self.assertEqual(raw.status(), PERMISSION_DENIED)
         node.wait_logged(audit="refused", protocol="grpc", subject="nobody")
-        self.assertEqual(self.announce(node, "/v1/append", token, 2**20)[1], 403)
+        for target in ("/v1/append", "/v1/bulk"):
+            self.assertEqual(self.announce(node, target, token, 2**20)[1], 403)
 
     def test_strangers_that_watch_the_health_make_room(self):
         node, token = self.start("--max-connections", "16"), self.certs.token("admin")

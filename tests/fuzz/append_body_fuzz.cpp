@@ -1,6 +1,7 @@
 // Bodies of appends, of every content type. The first byte chooses the type, the rest is the body.
 // Whatever parses must be a batch of good records that can be shown, and its JSON must be JSON.
 #include "net/records/append_body.hpp"
+#include "net/records/bulk_body.hpp"
 #include "net/records/durable_body.hpp"
 #include "net/records/json_text.hpp"
 #include "net/records/proglog_json.hpp"
@@ -56,10 +57,37 @@ void check_other_readings(std::string_view body) {
   }
 }
 
+void check_bulk_body(std::string_view body) {
+  const auto items = parse_bulk(body);
+  if (!items) return;
+  std::size_t appends = 0;
+  for (const result<bulk_item>& item : *items) {
+    if (!item) continue;
+    appends += item->appends.size();
+    for (const stream_append& one : item->appends)
+      check_batch(one.batch);
+  }
+  CAIRN_CHECK(!items->empty() && appends <= proto::k_parts_max, "{} items with {} appends",
+              items->size(), appends);
+}
+
+// Whatever comes before an item, it either fails the whole body or leaves that item unchanged.
+void check_next_item_is_unaffected(std::string_view before) {
+  const auto items = parse_bulk(R"({"requests":[)" + std::string(before) +
+                                R"(,{"appends":[{"stream":"last","records":[{"value":1}]}]}]})");
+  if (!items) return;
+  const result<bulk_item>& last = items->back();
+  CAIRN_CHECK(last.ok() && !last->idempotency_key && last->appends.size() == 1 &&
+                  last->appends[0].stream == "last" && last->appends[0].batch.record_count == 1,
+              "an item has changed the next one");
+}
+
 extern "C" int append_body_fuzz(const std::uint8_t* data, std::size_t size) {
   if (size == 0) return 0;
   const std::string_view body(reinterpret_cast<const char*>(data) + 1, size - 1);
   check_other_readings(body);
+  check_bulk_body(body);
+  check_next_item_is_unaffected(body);
   if (const auto several = parse_appends(body)) {
     for (const stream_append& one : *several)
       check_batch(one.batch);

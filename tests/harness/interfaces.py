@@ -63,6 +63,7 @@ REQUESTS = [
     *((501, f"{method} /v1/logs/{{log}}") for method in ("PUT", "PATCH", "DELETE")),
     (501, "POST /v1/logs/{log}/trim"), (501, "GET /v1/logs/{log}/backup"), (501, "POST /v1/logs/{log}/restore"),
     (201, "POST /v1/append", '{"appends":[{"stream":"a/b","expected_offset":0,"records":[{"value":1}]}]}', JSON),
+    (200, "POST /v1/bulk", '{"requests":[{"appends":[{"stream":"a/b","records":[{"value":2}]}]},{}]}', JSON),
     (200, "GET /v1/streams?delimiter=/"), (200, "GET /v1/streams?limit=1"), (200, "GET /v1/streams/{stream}"),
     (200, "PUT /v1/streams/{stream}/cursors/{name}", '{"offset":1}', JSON),
     (412, "PUT /v1/streams/{stream}/cursors/{name}", '{"offset":2,"expected":0}', JSON),

@@ -55,9 +55,11 @@ ROUTES = {
              (f"POST {SUB}/ack", {"acks": ACKS}), "GET /v1/log/cursors/{name}", "DELETE /v1/log/cursors/{name}",
              ("PUT /v1/log/cursors/{name}", {"position": 0}), ("PUT /v1/log/cursors/{name=new}", PLACE),
              ("POST /v1/append", {"appends": [{"stream": STREAM, "expected_offset": 0}]}),
+             ("POST /v1/bulk", {"requests": [{"appends": [{"stream": STREAM, "expected_offset": 0}]}]}),
              "GET /v1/logs", f"GET {LOG}", f"GET {LOG}/records", f"GET {LOG}/records/{{offset=0}}"],
     "append": [(f"POST {S}/records", 1), ("POST /", {"record": {"value": "YQ=="}}), (f"POST {LOG}/records", 1),
-               ("POST /v1/append", {"appends": APPENDS}), ("POST /v1/stream/{path}", 1)],
+               ("POST /v1/append", {"appends": APPENDS}), ("POST /v1/stream/{path}", 1),
+               ("POST /v1/bulk", {"requests": [{"appends": APPENDS}]})],
     "manage": [(f"PUT {S}", {}), (f"PATCH {S}", {}), f"DELETE {S}", (f"POST {S}/trim", {"before_offset": 0}),
                "PUT /v1/stream/{path}", "DELETE /v1/stream/{path}", f"GET /v1/defaults?prefix={PREFIX}",
                ("PUT /v1/defaults", {"prefix": PREFIX, "settings": {}}), f"PUT {LOG}", f"PATCH {LOG}", f"DELETE {LOG}",
@@ -223,7 +225,8 @@ class Everything(BrokerCase):
             headers = {"Content-Type": "application/json", **(bearer(token) if (token := self.tokens[subject]) else {})}
             got = clients[subject == "certificate"].request(*what.split(), headers,
                                                             None if body is None else json.dumps(body).encode())
-            return {401: "unknown", 403: "forbidden"}.get(got.status, "allowed"), f"{what} {body}", str(got.body)
+            status = got.json()["results"][0]["status"] if (what, got.status) == ("POST /v1/bulk", 200) else got.status
+            return {401: "unknown", 403: "forbidden"}.get(status, "allowed"), f"{what} {body}", str(got.body)
         self.check(rows_of(ROUTES), ask)
         served = found_in(r'\{(get|put|post|patch|del),\s+"(/[^"]*)"', *(REPOSITORY / "net/http").rglob("*routes.cpp"))
         self.assertEqual({re.sub(r"\?.*|=[^}]*", "", what) for _, what, _ in rows_of(ROUTES)},

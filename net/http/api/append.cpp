@@ -139,12 +139,17 @@ void submit(exchange& x, const encoded_batch& batch) {
 
 }  // namespace
 
-void on_appended_many(exchange& x, const std::vector<stream_receipt>& receipts) {
-  std::string body = "{\"appends\":[";
+void append_receipts_json(std::string& out, const std::vector<stream_receipt>& receipts) {
+  out += '[';
   for (std::size_t i = 0; i < receipts.size(); ++i) {
-    append_receipt_json(body, receipts[i].stream, receipts[i].receipt);
-    body.back() = i + 1 < receipts.size() ? ',' : ']';
+    append_receipt_json(out, receipts[i].stream, receipts[i].receipt);
+    out.back() = i + 1 < receipts.size() ? ',' : ']';
   }
+}
+
+void on_appended_many(exchange& x, const std::vector<stream_receipt>& receipts) {
+  std::string body = "{\"appends\":";
+  append_receipts_json(body, receipts);
   x.answer(201, k_json_type, body + "}\n",
            receipts[0].receipt.replayed ? k_replayed_line : std::string_view{});
 }

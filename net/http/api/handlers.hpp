@@ -20,6 +20,8 @@ inline constexpr std::string_view k_event_comment = ":\n\n";
 
 /// For routes whose only Cairn-* headers are those of an identity.
 [[nodiscard]] std::optional<problem> check_plain_append(exchange& x, check_input& in);
+/// Writes a JSON array. @pre `receipts` is not empty.
+void append_receipts_json(std::string& out, const std::vector<stream_receipt>& receipts);
 void on_appended_many(exchange& x, const std::vector<stream_receipt>& receipts);
 std::optional<problem> check_append_many(exchange& x, check_input& in);
 void run_append_many(exchange& x, const request_head& head, std::string_view body);
@@ -27,6 +29,12 @@ std::optional<problem> check_append(exchange& x, check_input& in);
 void run_append(exchange& x, const request_head& head, std::string_view body);
 std::optional<problem> check_proglog_produce(exchange& x, check_input& in);
 void run_proglog_produce(exchange& x, const request_head& head, std::string_view body);
+
+// bulk.cpp
+std::optional<problem> check_bulk(exchange& x, check_input& in);
+/// Replaces check_bulk() on a node that has the route turned off.
+std::optional<problem> refuse_bulk(exchange& x, check_input& in);
+void run_bulk(exchange& x, const request_head& head, std::string_view body);
 
 // streams.cpp
 /// For routes whose only parameter is `consistency`.

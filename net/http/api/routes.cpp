@@ -24,6 +24,7 @@ constexpr auto k_routes = std::to_array<route>({
     {get, "/", read, check_proglog_consume, run_proglog_consume, k_pipelined | k_names_log},
     {post, "/", append, check_proglog_produce, run_proglog_produce, k_pipelined | k_names_log},
     {post, "/v1/append", subject, check_append_many, run_append_many, k_pipelined},
+    {post, "/v1/bulk", subject, check_bulk, run_bulk, k_pipelined},
     {get, "/v1/log/records", subject, check_read_log, run_read_range},
     {get, "/v1/log/last", subject, check_read_last, run_read_last},
     {post, "/v1/subscriptions/{name}/pull", subject, check_consumer_change, run_pull},
@@ -137,6 +138,14 @@ constexpr auto k_routes = std::to_array<route>({
 
 std::span<const route> all_routes() {
   return route_table::k_routes;
+}
+
+std::vector<route> with_bulk_refused(std::span<const route> routes) {
+  std::vector<route> changed(routes.begin(), routes.end());
+  for (route& row : changed) {
+    if (row.check == check_bulk) row.check = refuse_bulk;
+  }
+  return changed;
 }
 
 }  // namespace cairn::net

@@ -235,6 +235,34 @@ TEST_CASE("gateway: an append that is not confirmed in time has an unknown outco
   CHECK(f.is_alive());
 }
 
+TEST_CASE("gateway: each bulk item keeps its own outcome if the node does not answer") {
+  net::gateway_limits limits;
+  limits.backend_grace = milliseconds(20);
+  gateway_fixture f(limits);
+  f.node.hold();
+  const auto late =
+      f.post("/v1/bulk?timeout_ms=20", "application/json",
+             R"({"requests":[{"appends":[{"stream":"default","records":[{"value":1}]}]},{}]})");
+  CHECK(late.status == 200);
+  REQUIRE(says(late, R"("outcome":"rejected")"));
+  CHECK(late.body.find(R"("outcome":"unknown")") < late.body.find(R"("outcome":"rejected")"));
+  CHECK(f.node.wait_for_cancelled(1));
+  f.node.release_all();
+  CHECK(f.is_alive());
+}
+
+TEST_CASE("gateway: no bulk item runs without memory for all results") {
+  gateway_fixture f({.max_held_bytes = 100'000});
+  std::string body = R"({"requests":[)";
+  for (int i = 0; i < 100; ++i)
+    body += R"({"appends":[{"stream":"default","records":[{"value":1}]}]},)";
+  body.back() = ']';
+  const auto refused = f.post("/v1/bulk", "application/json", body + "}");
+  CHECK(refused.status == 429);
+  CHECK(says(refused, R"("outcome":"rejected")"));
+  CHECK(f.node.append_count() == 0);
+}
+
 TEST_CASE("gateway: failures of the node become problems that say what happened [44]") {
   gateway_fixture f;
   struct failure_case {
