@@ -1,6 +1,7 @@
 """The page of HTTP routes, from net/openapi.json."""
 
 import json
+from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -8,6 +9,8 @@ from typing import Any
 from markup import table
 
 Json = dict[str, Any]
+Row = tuple[str, str, str, str]
+PARAMETER_HEAD = ("parameter", "in", "type", "meaning")
 METHODS = ("get", "head", "post", "put", "patch", "delete")
 FACTS = {"default": "default", "minimum": "at least", "maximum": "at most", "maxItems": "items up to",
          "maxLength": "length up to"}
@@ -53,17 +56,32 @@ def content(title: str, message: Json) -> Iterator[str]:
     yield table(("field", "type", "meaning"), fields(schemas.get("application/json", {})))
 
 
-def operation(api: Json, path: str, method: str) -> Iterator[str]:
+def parameter_rows(api: Json, path: str, method: str) -> list[Row]:
     item = api["paths"][path]
-    call = item[method]
+    parameters = [resolved(api, one) for one in item.get("parameters", []) + item[method].get("parameters", [])]
+    return [(f"`{one['name']}`", one["in"], type_of(one["schema"]), one.get("description", ""))
+            for one in parameters if one["in"] != "path" and one["name"] != "traceparent"]
+
+
+def common_rows(rows: list[Row]) -> list[Row]:
+    """The rows that several routes share. Routes refer to them by name, so a name gets only its most frequent row."""
+    by_name: dict[str, Row] = {}
+    for row, count in Counter(rows).most_common():
+        if count > 1:
+            by_name.setdefault(row[0].lower(), row)
+    return [by_name[name] for name in sorted(by_name)]
+
+
+def operation(api: Json, path: str, method: str, common: list[Row]) -> Iterator[str]:
+    call = api["paths"][path][method]
     ways = [", ".join(f"`{one}`" for one in way["token"]) for way in call.get("security", []) if way.get("token")]
     yield f"### {method.upper()} {path}"
     yield f"{call['summary']}. {call.get('description', '')}".strip()
     yield f"Permission: {' or '.join(ways)}." if ways else ""
-    parameters = [resolved(api, one) for one in item.get("parameters", []) + call.get("parameters", [])]
-    yield table(("parameter", "in", "type", "meaning"),
-                ((f"`{one['name']}`", one["in"], type_of(one["schema"]), one.get("description", ""))
-                 for one in parameters if one["in"] != "path" and one["name"] != "traceparent"))
+    rows = parameter_rows(api, path, method)
+    if names := [row[0] for row in rows if row in common]:
+        yield f"[Common parameters](#common-parameters): {', '.join(names)}."
+    yield table(PARAMETER_HEAD, (row for row in rows if row not in common))
     if "requestBody" in call:
         yield from content("Body", call["requestBody"])
     for status, response in call["responses"].items():
@@ -81,10 +99,14 @@ def page(root: Path) -> Iterator[str]:
     yield ", ".join(f"[{name}](#{name})" for name in [*groups, "objects"])
     yield "Every node serves this as `/openapi.json`. See also the [error codes](errors.md)."
     yield api["info"]["description"]
+    common = common_rows([row for calls in groups.values() for call in calls for row in parameter_rows(api, *call)])
+    yield "## Common parameters"
+    yield "Each route lists those that it takes."
+    yield table(PARAMETER_HEAD, common)
     for name, calls in groups.items():
         yield f"## {name.capitalize()}"
         for path, method in calls:
-            yield from operation(api, path, method)
+            yield from operation(api, path, method, common)
     yield "## Objects"
     for name, schema in sorted(api["components"]["schemas"].items()):
         yield f"### {name} object"
