@@ -7,7 +7,8 @@ import { LogProducer, type ProducerOptions } from "./producer.js";
 import { type Append, appendCall, encodeAppends, type Receipt, receiptOf, type WriteOptions } from "./records.js";
 import { MovableLink } from "./routing.js";
 import { Stream, type StreamInfo, type StreamSettings } from "./stream.js";
-import { Subscription, type SubscriptionInfo } from "./subscription.js";
+import { Subscription } from "./subscription.js";
+import type { SubscriptionInfo } from "./subscription_types.js";
 
 export interface LogCursorInfo {
   name: string;

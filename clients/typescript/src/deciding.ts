@@ -7,8 +7,8 @@ import { CairnError, checkFields, checkRange, hasCode } from "./errors.js";
 import { escaped, type Link } from "./link.js";
 import type { CallOptions } from "./options.js";
 import { readPages } from "./pages.js";
-import { appendCall, decodeRecord, encodeAppends, encodeRecord, type NewRecord, type Tombstone } from "./records.js";
-import type { StreamRecord } from "./stream.js";
+import { appendCall, decodeRecord, encodeAppends, encodeRecord } from "./records.js";
+import type { NewRecord, StreamRecord, Tombstone } from "./records.js";
 import { sleep } from "./waiting.js";
 
 type Events<T> = readonly (NewRecord<T> | Tombstone)[] | undefined | void;

@@ -41,6 +41,11 @@ export interface StoredRecord<T = unknown> {
   headerList?: { name: string; value: string | Uint8Array | null }[];
 }
 
+export interface StreamRecord<T = unknown> extends StoredRecord<T> {
+  /** Differs from that of an earlier stream with this name. */
+  streamId: number;
+}
+
 /** One stream's part of an atomic append. */
 export interface Append {
   stream: string;

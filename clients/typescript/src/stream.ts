@@ -7,7 +7,7 @@ import type { CallOptions, QueryOptions } from "./options.js";
 import { READ_OPTIONS, type ReadOptions, readPages } from "./pages.js";
 import { Producer, type ProducerOptions } from "./producer.js";
 import { appendCall, decodeRecord, encodeRecord, receiptOf } from "./records.js";
-import type { ApiRecord, NewRecord, Receipt, RecordFields, StoredRecord, Tombstone, WriteOptions } from "./records.js";
+import type { ApiRecord, NewRecord, Receipt, RecordFields, StreamRecord, Tombstone, WriteOptions } from "./records.js";
 
 /** null: the default. For a limit, that is 0: none. */
 export interface StreamSettings {
@@ -39,11 +39,6 @@ export interface StreamInfo {
   purgedOffset?: number;
   /** Only while a Kafka transaction is open. Reads end here. */
   stableOffset?: number;
-}
-
-export interface StreamRecord<T = unknown> extends StoredRecord<T> {
-  /** Differs from that of an earlier stream with this name. */
-  streamId: number;
 }
 
 export interface AppendOptions extends WriteOptions {

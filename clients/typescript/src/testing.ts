@@ -1,8 +1,8 @@
 // For the tests of an application: a throwaway node, and the arguments of a handler.
 import { Cairn } from "./client.js";
 import { CairnError, checkFields } from "./errors.js";
+import type { StreamRecord } from "./records.js";
 import { addTarget } from "./routing.js";
-import type { StreamRecord } from "./stream.js";
 import type { Delivery } from "./worker.js";
 
 declare global {

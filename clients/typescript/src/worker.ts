@@ -4,9 +4,11 @@
 // records of a lease run one after another, and its ack covers exactly those whose handler returned.
 import { CairnError, checkFields, checkRange, hasCode, share } from "./errors.js";
 import { kindOf, randomId } from "./json.js";
-import type { Append } from "./records.js";
-import type { StreamRecord } from "./stream.js";
-import type { Ack, AckResult, Lease, Subscription, SubscriptionInfo } from "./subscription.js";
+import type { Call } from "./link.js";
+import type { CallOptions } from "./options.js";
+import type { Append, StreamRecord } from "./records.js";
+import type { Ack, AckOptions, AckResult, Lease } from "./subscription_types.js";
+import type { PendingRow, PullOptions, SubscriptionInfo } from "./subscription_types.js";
 import { TimeLimit } from "./time_limit.js";
 import { onAbort, sleep } from "./waiting.js";
 
@@ -84,6 +86,15 @@ share(RetryLater, "RetryLater");
 share(Delay, "Delay");
 share(GiveUp, "GiveUp");
 
+/** What a worker needs of its subscription. */
+interface JobSource<T> {
+  readonly name: string;
+  describe(options: CallOptions): Promise<SubscriptionInfo>;
+  pending(options: CallOptions & { state: "parked" }): AsyncIterable<PendingRow>;
+  pullWith(options: PullOptions, more: Partial<Call>): Promise<Lease<T>[]>;
+  ackWith(acks: Ack | readonly Ack[], options: AckOptions, more: Partial<Call>): Promise<AckResult>;
+}
+
 interface Held {
   lost: AbortController;
   /** From here on, a renewal may find the lease ended by our own ack. */
@@ -155,7 +166,7 @@ function textOf(error: unknown): string {
 
 /** @internal */
 export class Worker<T> {
-  readonly #subscription: Subscription<T>;
+  readonly #subscription: JobSource<T>;
   readonly #handler: Handler<T>;
   readonly #options: WorkOptions;
   readonly #limit: TimeLimit;
@@ -168,7 +179,7 @@ export class Worker<T> {
   /** Records to ask for in a lease. */
   #records: number;
 
-  constructor(subscription: Subscription<T>, handler: Handler<T>, options: WorkOptions) {
+  constructor(subscription: JobSource<T>, handler: Handler<T>, options: WorkOptions) {
     const known = ["signal", "concurrency", "records", "maxTimeMs", "untilIdle", "worker", "onError"];
     checkFields("options", options, known);
     checkRange("concurrency", options.concurrency ?? 1, 1, 1000);
