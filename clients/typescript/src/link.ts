@@ -3,10 +3,12 @@
 // Invariant: once any attempt at a write may have been stored, the call does not fail as `rejected`,
 // unless a later answer proves that none was.
 import { CairnError, checkFields, checkRange, type ErrorCode, type Facts, type Outcome } from "./errors.js";
+import { type Failure, refusal, withoutAnswer } from "./failures.js";
 import { fromApi, parse, stringify, toApi } from "./json.js";
+import { sendWithNodeHttp, suitsNodeHttp } from "./node_http.js";
 import { type CallOptions, type ClientOptions, type QueryOptions, serversOf, tokenOf } from "./options.js";
-import { onAbort, sleep } from "./waiting.js";
-import { Watchdog } from "./watchdog.js";
+import { type HttpRequest, type Reply, type ResponseHeaders, sendWithFetch } from "./transport.js";
+import { sleep } from "./waiting.js";
 
 export type Query = Record<string, string | number | string[] | undefined>;
 
@@ -32,20 +34,10 @@ export interface Call extends CallOptions {
 
 export interface Answer<T> {
   status: number;
-  headers: Headers;
+  headers: ResponseHeaders;
   body: T;
   /** An earlier attempt may have been stored. */
   repeated: boolean;
-}
-
-interface Failure {
-  code: ErrorCode;
-  message: string;
-  status?: number;
-  facts?: Facts;
-  cause?: unknown;
-  mayBeStored: boolean;
-  mayPass: boolean;
 }
 
 /** Nodes remember an idempotency key for ten minutes. A later retry could be stored again. */
@@ -53,13 +45,6 @@ const DOUBT_MS_MAX = 9 * 60_000;
 /** A program that retried for ever would never learn that its cluster has been replaced. */
 const FOREIGN_MS_MAX = 30_000;
 const TIMER_MS_MAX = 2 ** 30;
-/** What older nodes say about a feature that they lack. */
-const TOO_OLD: [RegExp, string][] = [
-  [/^(unknown|duplicate) query parameter 'where'/, "`where`"],
-  [/^unknown query parameter 'where_syntax'/, "`[]` and `*=`"],
-  [/^unknown query parameter 'last'/, "`last`"],
-  [/^(unknown|the) header Cairn-Retry-Conflicts($| is not supported)/i, "`retryConflicts`"],
-];
 
 /** A name as one part of a path. fetch would resolve dots, and the call would hit something else. */
 export function escaped(name: string): string {
@@ -68,35 +53,20 @@ export function escaped(name: string): string {
   return encodeURIComponent(name);
 }
 
-/** `isNew`: no node has answered yet, so the address may be wrong. */
-function withoutAnswer(error: unknown, server: string, isNew: boolean): Failure {
-  // Only Node tells why. In a browser, every request that fails may have been sent.
-  const why = ((error as Error | undefined)?.cause ?? error) as { code?: string; syscall?: string; message?: string };
-  const unsent = /^(connect|getaddrinfo) |ECONNREFUSED|CONNECT_TIMEOUT|CERT|LEAF_SIGNATURE/;
-  const lacksTls = /WRONG_VERSION|PACKET_LENGTH_TOO_LONG/.test(`${why?.code}`);
-  const mayBeStored = !lacksTls && !unsent.test(`${why?.syscall} ${why?.code}`);
-  let reason = why?.message || `${why?.code}`;
-  if (lacksTls) reason = `this port does not use TLS: use ${server.replace("https:", "http:")}`;
-  else if (isNew && !/CERT|LEAF/.test(`${why?.code}`)) reason += ". Is a node running? Is this its HTTP port?";
-  const message = `cannot reach ${server}: ${reason}`;
-  return { code: "unreachable", message, cause: error, mayBeStored, mayPass: !(lacksTls && isNew) };
+function targetOf({ path, query }: Call): string {
+  let text = "";
+  for (const [name, given = []] of Object.entries(query ?? {})) {
+    for (const value of Array.isArray(given) ? given : [given])
+      text += `${text ? "&" : "?"}${name}=${encodeURIComponent(value)}`;
+  }
+  return path + text;
 }
 
-function refusal(status: number, problem: Record<string, unknown> | undefined, text: string): Failure {
-  const mayPass = [408, 421, 429, 502, 503, 504].includes(status);
-  if (typeof problem?.code !== "string") {
-    const message = `status ${status}, but not an answer of Cairn: ${JSON.stringify(text.slice(0, 200))}`;
-    return { code: "bad-answer", message, status, mayBeStored: status < 400 || status >= 500, mayPass };
-  }
-  const lacking = status === 400 && TOO_OLD.find(([words]) => words.test(String(problem.detail)));
-  if (lacking) {
-    const message = `this node is too old for ${lacking[1]}: upgrade it`;
-    return { code: "node-too-old", message, status, mayBeStored: false, mayPass };
-  }
-  const common = ["type", "title", "status", "detail", "code", "outcome"];
-  const facts = fromApi<Facts>(Object.fromEntries(Object.entries(problem).filter(([name]) => !common.includes(name))));
-  const mayBeStored = problem.outcome ? problem.outcome !== "rejected" : status >= 500;
-  return { code: problem.code, message: String(problem.detail), status, facts, mayBeStored, mayPass };
+/** Checked before sending, because the transport's error would look like a failure of the network. */
+function headerValue(name: string, given: string): string {
+  const value = String(given).trim();
+  if (/[^\t -~\x80-\xff]/.test(value)) throw new TypeError(`${name}: ${JSON.stringify(value)} is an invalid header value`);
+  return value;
 }
 
 function toError(failure: Failure, outcome: Outcome | undefined, call: Call): CairnError {
@@ -177,7 +147,7 @@ export class Link {
       let failure: Failure;
       try {
         const got = await this.#attempt<T>(this.#servers[node]!, call);
-        if ("body" in got) return { ...got, repeated: doubtSince !== undefined };
+        if ("body" in got) return Object.assign(got, { repeated: doubtSince !== undefined });
         failure = got;
       } catch (error) {
         throw interrupted(error);
@@ -247,74 +217,61 @@ export class Link {
     }
   }
 
-  async #headers(call: Pick<Call, "body" | "headers">): Promise<Headers> {
-    const headers = new Headers({ Accept: "application/json" });
-    if (call.body !== undefined) headers.set("Content-Type", "application/json");
-    if (this.#cluster) headers.set("Cairn-Cluster", this.#cluster);
-    for (const [name, value] of Object.entries(call.headers ?? {})) headers.set(name, value);
+  async #headers(call: Pick<Call, "body" | "headers">): Promise<Record<string, string>> {
+    const headers: Record<string, string> = { Accept: "application/json" };
+    if (call.body !== undefined) headers["Content-Type"] = "application/json";
+    if (this.#cluster) headers["Cairn-Cluster"] = this.#cluster;
+    for (const [name, value] of Object.entries(call.headers ?? {})) headers[name] = headerValue(name, value);
     const token = (typeof this.#token === "function" ? await this.#token() : this.#token)?.trim();
-    // Checked here, because the error of Headers would show the token.
+    // Not headerValue(), whose error would show the token.
     if (token && !/^[!-~]+$/.test(token)) throw new TypeError("the token must be one line of ASCII without spaces");
-    if (token) headers.set("Authorization", `Bearer ${token}`);
+    if (token) headers.Authorization = `Bearer ${token}`;
     return headers;
   }
 
   /** Throws only before it has sent anything. */
-  async #attempt<T>(server: string, call: Call): Promise<Omit<Answer<T>, "repeated"> | Failure> {
-    const query = Object.entries(call.query ?? {})
-      .flatMap(([name, given = []]) => [given].flat().map((value) => `${name}=${encodeURIComponent(value)}`))
-      .join("&");
-    const headers = await this.#headers(call);
-    call.signal?.throwIfAborted();
-
+  async #attempt<T>(server: string, call: Call): Promise<Answer<T> | Failure> {
+    const { method, body, signal, waitMs = 0 } = call;
     const timeoutMs = call.requestTimeoutMs ?? this.#options.requestTimeoutMs ?? 15_000;
-    const attempt = new AbortController();
-    const unwatch = onAbort(call.signal, () => attempt.abort());
-    const watchdog = new Watchdog(timeoutMs, () => attempt.abort(new Error("no answer in time")));
-    let response: Response;
-    let text = "";
+    const headers = await this.#headers(call);
+    const request = { server, method, target: targetOf(call), headers, body, timeoutMs, waitMs, signal };
+    signal?.throwIfAborted();
+    let reply: Reply;
     try {
-      const init = { method: call.method, headers, body: call.body, redirect: "manual", cache: "no-store" } as const;
-      const send = this.#options.fetch ?? fetch;
-      void watchdog.sending(call.body ?? "", call.waitMs ?? 0, async (signal) => {
-        const probe = { ...init, method: "GET", body: undefined, signal };
-        const answer = await send(`${server}/v1/cluster`, { ...probe, headers: await this.#headers({}) });
-        await answer.arrayBuffer();
-      });
-      response = await send(server + call.path + (query && `?${query}`), { ...init, signal: attempt.signal });
-      watchdog.received();
-      const decoder = new TextDecoder();
-      const reader = response.body?.getReader();
-      for (let piece = await reader?.read(); piece?.value; piece = await reader?.read()) {
-        text += decoder.decode(piece.value, { stream: true });
-        watchdog.received();
-      }
+      reply = await this.#send(request);
     } catch (error) {
       return withoutAnswer(error, server, this.#cluster === null);
-    } finally {
-      watchdog.stop();
-      unwatch();
     }
+    return this.#judge(request, reply);
+  }
 
-    let body: Record<string, unknown> | undefined;
+  async #send(request: HttpRequest): Promise<Reply> {
+    const { status, headers, text } = await (!this.#options.fetch && suitsNodeHttp(request)
+      ? sendWithNodeHttp(request)
+      : sendWithFetch(this.#options.fetch ?? fetch, request, () => this.#headers({})));
+    let body: Reply["body"];
     try {
-      const isOurs = response.headers.has("Cairn-Node") || (response.status === 400 && text.includes('"wrong-port"'));
-      if (isOurs) body = parse(text || "{}") as Record<string, unknown>;
+      const isOurs = headers.has("Cairn-Node") || (status === 400 && text.includes('"wrong-port"'));
+      if (isOurs) body = parse(text || "{}") as Reply["body"];
     } catch {
-      // Reported as a bad answer below.
+      // A reply without a body is reported as a bad answer.
     }
-    const cause = response.headers.get("Cairn-Retired");
-    if (call.method === "GET" && this.#passesOver(server, cause)) {
+    return { status, headers, text, body };
+  }
+
+  #judge<T>({ server, method }: HttpRequest, { status, headers, text, body }: Reply): Answer<T> | Failure {
+    const cause = headers.get("Cairn-Retired");
+    if (method === "GET" && this.#passesOver(server, cause)) {
       const message = `${server}: this node is retired (${cause})`;
       return { code: "unavailable", message, mayBeStored: false, mayPass: true };
     }
-    if (body && cause === null && response.status !== 421) this.#foreignSince = undefined;
-    if (!response.ok || !body) {
-      const failure = refusal(response.status, body, text);
+    if (body && cause === null && status !== 421) this.#foreignSince = undefined;
+    if (status < 200 || status >= 300 || !body) {
+      const failure = refusal(status, body, text);
       return failure.facts ? failure : { ...failure, message: `${server}: ${failure.message}` };
     }
     // Another cluster may have replaced that of a retired node.
-    if (cause === null) this.#cluster ??= response.headers.get("Cairn-Cluster");
-    return { status: response.status, headers: response.headers, body: body as T };
+    if (cause === null) this.#cluster ??= headers.get("Cairn-Cluster");
+    return { status, headers, body: body as T, repeated: false };
   }
 }

@@ -2,6 +2,7 @@
 //
 // fetch does not show how far an upload is. But a node itself ends one that is too slow. So until that
 // time, a large upload counts as moving while its node answers other requests.
+import { builtin } from "./runtime.js";
 import { sleep } from "./waiting.js";
 
 /** A node waits for a body this long, and longer by the time that its bytes take at the lowest rate. */
@@ -9,11 +10,16 @@ const UPLOAD_GRACE_MS = 30_000;
 const UPLOAD_BYTES_PER_MS = 64;
 /** A small body gets less of that grace, because its connection is more likely dead than this slow. */
 const CRAWL_BYTES_PER_MS = 4;
-const LARGE_BYTES = 16 << 10;
+export const LARGE_BYTES = 16 << 10;
 /** Another request may have to wait behind this much of an upload. */
 const QUEUED_BYTES = 256 << 10;
 /** Saves building an exception for each request. */
 const ENDED = new Error("the upload has ended");
+
+/** The size of a text in UTF-8. */
+export const byteLength: (text: string) => number =
+  builtin<{ Buffer: { byteLength(text: string): number } }>("node:buffer")?.Buffer.byteLength ??
+  ((text) => (/[\u0080-\uffff]/.test(text) ? new TextEncoder().encode(text).length : text.length));
 
 /** @internal */
 export class Watchdog {
@@ -29,7 +35,7 @@ export class Watchdog {
 
   /** `probe` resolves if the node answers. Never rejects. */
   async sending(body: string, waitMs: number, probe: (signal: AbortSignal) => Promise<unknown>): Promise<void> {
-    const bytes = /[\u0080-\uffff]/.test(body) ? new TextEncoder().encode(body).length : body.length;
+    const bytes = byteLength(body);
     const extraMs = waitMs + Math.min(bytes, QUEUED_BYTES) / UPLOAD_BYTES_PER_MS;
     const graceMs = Math.min(bytes / CRAWL_BYTES_PER_MS, UPLOAD_GRACE_MS);
     const endAt = performance.now() + graceMs + bytes / UPLOAD_BYTES_PER_MS;
