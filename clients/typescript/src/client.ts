@@ -4,7 +4,7 @@ import { escaped, Link } from "./link.js";
 import { Log } from "./log.js";
 import type { CallOptions, ClientOptions, QueryOptions } from "./options.js";
 import { LogProducer, type ProducerOptions } from "./producer.js";
-import { type Append, appendCall, encodeAppends, type Receipt, receiptOf, type WriteOptions } from "./records.js";
+import { type Append, atomicCall, encodeAppends, type Receipt, receiptOf, type WriteOptions } from "./records.js";
 import { MovableLink } from "./routing.js";
 import { Stream, type StreamInfo, type StreamSettings } from "./stream.js";
 import { Subscription } from "./subscription.js";
@@ -51,7 +51,7 @@ export class Cairn {
   /** Appends to several streams, exactly once: all conditions hold and everything is stored, or nothing is. */
   async appendAtomic(appends: readonly Append[], options: AtomicOptions = {}): Promise<Receipt[]> {
     checkFields("options", options, ["signal", "idempotencyKey", "retryConflicts"]);
-    const call = appendCall("/v1/append", `{"appends":${encodeAppends(appends, this.#link.strict)}}`, options, appends);
+    const call = atomicCall(encodeAppends(appends, this.#link.strict), options, appends);
     return (await this.#link.call<{ appends: object[] }>(call)).body.appends.map(fromApi<Receipt>).map(receiptOf);
   }
 

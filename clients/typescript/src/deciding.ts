@@ -7,7 +7,7 @@ import { CairnError, checkFields, checkRange, hasCode } from "./errors.js";
 import { escaped, type Link } from "./link.js";
 import type { CallOptions } from "./options.js";
 import { readPages } from "./pages.js";
-import { appendCall, decodeRecord, encodeAppends, encodeRecord } from "./records.js";
+import { atomicCall, decodeRecord, encodeAppends, encodeRecord } from "./records.js";
 import type { NewRecord, StreamRecord, Tombstone } from "./records.js";
 import { sleep } from "./waiting.js";
 
@@ -165,7 +165,7 @@ export class Decider<T> {
   async #store(appends: string): Promise<Decision> {
     const expected = [{ stream: this.#stream, expectedOffset: this.#next }];
     const options = { ...this.#options, retryConflicts: true };
-    const call = appendCall("/v1/append", `{"appends":${appends}}`, options, expected);
+    const call = atomicCall(appends, options, expected);
     try {
       const { body, headers } = await this.#link.call<{ appends: [{ offset: number }] }>(call);
       return { offset: body.appends[0].offset, repeated: headers.has("Cairn-Replayed") };

@@ -5,8 +5,9 @@
 import { CairnError, checkFields, checkRange, type ErrorCode, type Facts, type Outcome } from "./errors.js";
 import { type Failure, refusal, withoutAnswer } from "./failures.js";
 import { fromApi, parse, stringify, toApi } from "./json.js";
-import { sendWithNodeHttp, suitsNodeHttp } from "./node_http.js";
+import { isFetchUntouched, sendWithNodeHttp, suitsNodeHttp } from "./node_http.js";
 import { type CallOptions, type ClientOptions, type QueryOptions, serversOf, tokenOf } from "./options.js";
+import { type BulkItem, SharedAppends } from "./sharing.js";
 import { type HttpRequest, type Reply, type ResponseHeaders, sendWithFetch } from "./transport.js";
 import { sleep } from "./waiting.js";
 
@@ -24,6 +25,8 @@ export interface Call extends CallOptions {
   settledBy?: ErrorCode[];
   /** If given, such a refusal proves it only with these facts. */
   settles?: (facts: Facts) => boolean;
+  /** If given, the first attempt may be sent in this form, together with other appends. */
+  item?: BulkItem | undefined;
   /** How long the node may hold the answer. */
   waitMs?: number;
   requestTimeoutMs?: number;
@@ -81,6 +84,7 @@ export class Link {
   readonly #options: ClientOptions;
   readonly #servers: string[];
   readonly #token: ClientOptions["token"];
+  readonly #shared = new SharedAppends((request) => this.#send(request));
   #current = 0;
   #hasWarned = false;
   /** Addresses. */
@@ -92,13 +96,18 @@ export class Link {
 
   constructor(options: ClientOptions) {
     const known = ["servers", "token", "tokenFile", "retryForMs", "requestTimeoutMs", "strictValues", "onRetry", "fetch"];
-    checkFields("options", options, known);
+    checkFields("options", options, [...known, "shareRequests"]);
     checkRange("requestTimeoutMs", options.requestTimeoutMs ?? 1, 1, TIMER_MS_MAX);
     if (options.retryForMs !== Infinity) checkRange("retryForMs", options.retryForMs ?? 0, 0, TIMER_MS_MAX);
     this.#options = options;
     this.strict = options.strictValues ?? false;
     this.#servers = serversOf(options);
     this.#token = tokenOf(options);
+  }
+
+  /** Whether calls may share a request now. A fetch of the program's own sees one request for each call. */
+  get shares(): boolean {
+    return (this.#options.shareRequests ?? true) && !this.#options.fetch && isFetchUntouched();
   }
 
   /** A link that stays with the present cluster. So a reader or worker that outlives its test reaches no other. */
@@ -146,7 +155,7 @@ export class Link {
       const sentAt = Date.now();
       let failure: Failure;
       try {
-        const got = await this.#attempt<T>(this.#servers[node]!, call);
+        const got = await this.#attempt<T>(this.#servers[node]!, call, count);
         if ("body" in got) return Object.assign(got, { repeated: doubtSince !== undefined });
         failure = got;
       } catch (error) {
@@ -229,19 +238,21 @@ export class Link {
     return headers;
   }
 
-  /** Throws only before it has sent anything. */
-  async #attempt<T>(server: string, call: Call): Promise<Answer<T> | Failure> {
+  /** `count` is 1 for a call's first attempt. Throws only if this attempt has stored nothing. */
+  async #attempt<T>(server: string, call: Call, count: number): Promise<Answer<T> | Failure> {
     const { method, body, signal, waitMs = 0 } = call;
     const timeoutMs = call.requestTimeoutMs ?? this.#options.requestTimeoutMs ?? 15_000;
     const headers = await this.#headers(call);
     const request = { server, method, target: targetOf(call), headers, body, timeoutMs, waitMs, signal };
     signal?.throwIfAborted();
-    let reply: Reply;
+    let reply: Reply | undefined;
     try {
-      reply = await this.#send(request);
+      if (count === 1 && call.item && this.shares) reply = await this.#shared.join(request, call.item);
+      if (!reply && !signal?.aborted) reply = await this.#send(request);
     } catch (error) {
       return withoutAnswer(error, server, this.#cluster === null);
     }
+    if (!reply) throw signal?.reason;
     return this.#judge(request, reply);
   }
 

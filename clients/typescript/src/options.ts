@@ -17,6 +17,8 @@ export interface ClientOptions {
   requestTimeoutMs?: number;
   /** Refuse a value that JSON would change, such as one with a Buffer or an Error in it. Default: warn once. */
   strictValues?: boolean;
+  /** In Node.js, concurrent appends share requests, and so do a worker's acks. False sends each alone. Default true. */
+  shareRequests?: boolean;
   /** Called before each retry. Default: one warning if no node has ever answered. */
   onRetry?: (error: CairnError) => void;
   /** Replaces the global fetch, for example to present a client certificate. */

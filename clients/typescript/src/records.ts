@@ -174,17 +174,31 @@ export function keyedCall(path: string, body: string, options: WriteOptions): Ca
   return { method: "POST", path, body, headers, write: "repeatable", settledBy, signal: options.signal };
 }
 
+type AppendCallOptions = WriteOptions & { retryConflicts?: boolean | undefined };
+type Conditions = readonly Pick<Append, "stream" | "expectedOffset">[];
+
 /** @internal As keyedCall, for the requests that take `retryConflicts`. */
-export function appendCall(
-  path: string,
-  body: string,
-  options: WriteOptions & { retryConflicts?: boolean | undefined },
-  appends: readonly Pick<Append, "stream" | "expectedOffset">[],
-): Call {
+export function appendCall(path: string, body: string, options: AppendCallOptions, appends: Conditions): Call {
   const call = keyedCall(path, body, options);
   if (!options.retryConflicts) return call;
+  call.headers!["Cairn-Retry-Conflicts"] = "true";
   // An attempt may still be on its way. It can do no harm once the stream has passed its offset.
-  const settles = ({ stream, nextOffset = 0 }: Facts) =>
+  call.settles = ({ stream, nextOffset = 0 }: Facts) =>
     appends.some((one) => one.stream === stream && (one.expectedOffset ?? Infinity) < nextOffset);
-  return { ...call, headers: { ...call.headers, "Cairn-Retry-Conflicts": "true" }, settles };
+  return call;
+}
+
+/** @internal Lets a call of appendCall() share a request. `encoded` is a JSON array of `count` appends. */
+export function allowSharing(call: Call, encoded: string, count: number): Call {
+  const { "Idempotency-Key": key, "Cairn-Retry-Conflicts": retries } = call.headers!;
+  // In a header, quotes and spaces around a key are ignored. In JSON they would make it another key.
+  if (typeof key !== "string" || !/^[!#-~]+$/.test(key)) return call;
+  const json = `{"appends":${encoded},"idempotency_key":${JSON.stringify(key)}${retries ? ',"retry_conflicts":true' : ""}}`;
+  call.item = { json, appends: count, hasOneReceipt: call.path !== "/v1/append" };
+  return call;
+}
+
+/** @internal A POST /v1/append. `encoded` is the result of encodeAppends(). */
+export function atomicCall(encoded: string, options: AppendCallOptions, appends: Conditions): Call {
+  return allowSharing(appendCall("/v1/append", `{"appends":${encoded}}`, options, appends), encoded, appends.length);
 }

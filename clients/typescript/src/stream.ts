@@ -2,11 +2,11 @@ import { Cursor } from "./cursor.js";
 import { type Decide, type DecideOptions, Decider, type Decision } from "./deciding.js";
 import { checkFields } from "./errors.js";
 import { fromApi } from "./json.js";
-import { escaped, type Link } from "./link.js";
+import { type Call, escaped, type Link } from "./link.js";
 import type { CallOptions, QueryOptions } from "./options.js";
 import { READ_OPTIONS, type ReadOptions, readPages } from "./pages.js";
 import { Producer, type ProducerOptions } from "./producer.js";
-import { appendCall, decodeRecord, encodeRecord, receiptOf } from "./records.js";
+import { allowSharing, appendCall, decodeRecord, encodeRecord, receiptOf } from "./records.js";
 import type { ApiRecord, NewRecord, Receipt, RecordFields, StreamRecord, Tombstone, WriteOptions } from "./records.js";
 
 /** null: the default. For a limit, that is 0: none. */
@@ -68,6 +68,8 @@ function conditionHeaders({ expectedOffset, expectedStreamId }: RemoveOptions): 
   return headers;
 }
 
+const isPlainCondition = (value: unknown) => value === undefined || Number.isSafeInteger(value);
+
 /** A handle on a name. The first append creates the stream. */
 export class Stream<T = unknown> {
   readonly name: string;
@@ -88,7 +90,7 @@ export class Stream<T = unknown> {
     checkFields("options", options, [...APPEND_OPTIONS, "key", "headers"]);
     const { key, headers, signal, idempotencyKey, expectedOffset, expectedStreamId, retryConflicts } = options;
     const ofBatch = { signal, idempotencyKey, expectedOffset, expectedStreamId, retryConflicts };
-    return this.appendBatch([{ value, key, headers }], ofBatch);
+    return this.#storeBatch([encodeRecord({ value, key, headers }, this.#link.strict)], ofBatch);
   }
 
   /** Stores all of the records or none, exactly once. */
@@ -98,8 +100,9 @@ export class Stream<T = unknown> {
   }
 
   /** As append(), but stores plain text instead of a JSON string. Only readers of the raw bytes see a difference. */
-  appendText(text: string, options: AppendOptions = {}): Promise<Receipt> {
-    return this.#store("text/plain", text, options);
+  async appendText(text: string, options: AppendOptions = {}): Promise<Receipt> {
+    if (typeof text !== "string") throw new TypeError("the text is not a string");
+    return this.#store(this.#appendCall("text/plain", text, options));
   }
 
   /**
@@ -112,15 +115,27 @@ export class Stream<T = unknown> {
   }
 
   #storeBatch(encoded: string[], options: AppendOptions): Promise<Receipt> {
-    return this.#store("application/vnd.cairn.records+json", `{"records":[${encoded.join()}]}`, options);
+    const records = `"records":[${encoded.join()}]`;
+    const call = this.#appendCall("application/vnd.cairn.records+json", `{${records}}`, options);
+    const { expectedOffset, expectedStreamId } = options;
+    // This route refuses an empty batch, and a condition such as NaN. A bulk request might give them a meaning.
+    if (encoded.length > 0 && isPlainCondition(expectedOffset) && isPlainCondition(expectedStreamId)) {
+      const head = { stream: this.name, expected_offset: expectedOffset, expected_stream_id: expectedStreamId };
+      allowSharing(call, `[${JSON.stringify(head).slice(0, -1)},${records}}]`, 1);
+    }
+    return this.#store(call);
   }
 
-  async #store(type: string, body: string, options: AppendOptions): Promise<Receipt> {
-    if (typeof body !== "string") throw new TypeError("the text is not a string");
+  #appendCall(type: string, body: string, options: AppendOptions): Call {
     checkFields("options", options, APPEND_OPTIONS);
-    const call = appendCall(`${this.#path}/records`, body, options, [{ ...options, stream: this.name }]);
-    const headers = { ...call.headers, ...conditionHeaders(options), "Content-Type": type };
-    return receiptOf(fromApi((await this.#link.call({ ...call, headers })).body));
+    const expected = [{ stream: this.name, expectedOffset: options.expectedOffset }];
+    const call = appendCall(`${this.#path}/records`, body, options, expected);
+    Object.assign(call.headers!, conditionHeaders(options), { "Content-Type": type });
+    return call;
+  }
+
+  async #store(call: Call): Promise<Receipt> {
+    return receiptOf(fromApi((await this.#link.call(call)).body));
   }
 
   producer(options: ProducerOptions = {}): Producer<T> {

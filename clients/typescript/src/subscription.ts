@@ -28,6 +28,11 @@ export class Subscription<T = unknown> {
     this.#path = `/v1/subscriptions/${escaped(name)}`;
   }
 
+  /** @internal */
+  get sharesRequests(): boolean {
+    return this.#link.shares;
+  }
+
   /** Also succeeds if the subscription exists with the same settings. */
   async create(settings: SubscriptionSettings, options: CallOptions = {}): Promise<SubscriptionInfo> {
     const { from, ...rest } = settings;

@@ -1,4 +1,21 @@
-// Waits that an AbortSignal ends.
+// Waits that an AbortSignal ends, and that the fake timers of a test do not stop.
+import { builtin, hasSource } from "./runtime.js";
+
+interface Timers {
+  setImmediate(then: () => void): void;
+  setTimeout: typeof setTimeout;
+  clearTimeout: typeof clearTimeout;
+}
+
+/** A copy, because some fake timers also replace the functions of this module. */
+const timers: Partial<Timers> = { ...builtin<Timers>("node:timers") };
+const hasRealImmediate = hasSource("new Immediate(")(timers.setImmediate);
+
+/** Calls `then` after the other callbacks of this turn of the event loop, or sooner if that cannot be arranged. */
+export function afterTurn(then: () => void): void {
+  if (hasRealImmediate) timers.setImmediate!(then);
+  else void Promise.resolve().then(then);
+}
 
 // One listener for each signal: Node warns about more than ten, and AbortSignal.any leaks in Node 20.
 const watchers = new WeakMap<AbortSignal, Set<() => void>>();
@@ -21,8 +38,11 @@ export async function sleep(ms: number, signal?: AbortSignal): Promise<void> {
   let wake = () => {};
   const woken = new Promise<void>((resolve) => (wake = resolve));
   const timer = setTimeout(wake, ms);
+  // A test may advance its fake timers, or leave them stopped. Whichever clock is first ends the wait.
+  const realTimer = setTimeout === timers.setTimeout ? undefined : timers.setTimeout?.(wake, ms);
   const unwatch = onAbort(signal, wake);
   await woken;
   clearTimeout(timer);
+  if (realTimer) timers.clearTimeout!(realTimer);
   unwatch();
 }

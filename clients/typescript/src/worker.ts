@@ -2,6 +2,7 @@
 //
 // Invariants: it holds at most `concurrency` leases, and renews each until its ack is answered. The
 // records of a lease run one after another, and its ack covers exactly those whose handler returned.
+import { SharedAcks } from "./acks.js";
 import { CairnError, checkFields, checkRange, hasCode, share } from "./errors.js";
 import { kindOf, randomId } from "./json.js";
 import type { Call } from "./link.js";
@@ -89,6 +90,7 @@ share(GiveUp, "GiveUp");
 /** What a worker needs of its subscription. */
 interface JobSource<T> {
   readonly name: string;
+  readonly sharesRequests: boolean;
   describe(options: CallOptions): Promise<SubscriptionInfo>;
   pending(options: CallOptions & { state: "parked" }): AsyncIterable<PendingRow>;
   pullWith(options: PullOptions, more: Partial<Call>): Promise<Lease<T>[]>;
@@ -170,6 +172,7 @@ export class Worker<T> {
   readonly #handler: Handler<T>;
   readonly #options: WorkOptions;
   readonly #limit: TimeLimit;
+  readonly #acks = new SharedAcks((acks) => this.#subscription.ackWith(acks, {}, { retryForMs: ACK_RETRY_MS }));
   readonly #held = new Map<string, Held>();
   readonly #stop = new AbortController();
   #failure: { error: unknown } | undefined;
@@ -326,12 +329,14 @@ export class Worker<T> {
   /** Repeats an ack while waiting can help. The lease is renewed meanwhile, so its handlers need not run again. */
   async #insist(ack: Ack, held: Held, record?: StreamRecord, appends?: readonly Append[]): Promise<AckResult> {
     const stop = this.#stop.signal;
-    const options = { appends, idempotencyKey: randomId() };
+    const options = { appends, idempotencyKey: appends && randomId() };
     let [isLast, inDoubt] = [false, false];
     let silentSince: number | undefined; // in renewals
     for (let pauseMs = 250; ; pauseMs = Math.min(2 * pauseMs, ACK_PAUSE_MS_MAX)) {
       try {
-        const result = await this.#subscription.ackWith(ack, options, isLast ? {} : { retryForMs: ACK_RETRY_MS });
+        const result = await (!appends && !isLast && this.#subscription.sharesRequests
+          ? this.#acks.send(ack)
+          : this.#subscription.ackWith(ack, options, isLast ? {} : { retryForMs: ACK_RETRY_MS }));
         return { ...result, repeated: result.repeated || inDoubt };
       } catch (error) {
         if (!(error instanceof CairnError)) throw error;
