@@ -5,7 +5,7 @@ import { createServer } from "node:http";
 import { basename } from "node:path";
 import { test } from "node:test";
 import { dir, startNode, withPage } from "../ui/rig.mjs";
-import { build, needs, root } from "./typescript_rig.mjs";
+import { build, needs, range, root } from "./typescript_rig.mjs";
 
 needs("/usr/bin/chromium", `${root}net/ui/node_modules/playwright-core`);
 await build(dir);
@@ -43,4 +43,45 @@ test("a page appends, follows and works", () =>
     await page.goto(origin);
     const expected = ["bigint 18446744073709551617", "ключ", true, "rejected", 1, [0, 255]];
     assert.deepEqual(await page.evaluate(inPage, node.url), expected);
+  }));
+
+async function followMany(server) {
+  const { Cairn } = await import("/index.js");
+  const warnings = [];
+  const warned = new Promise((resolve) => (console.warn = (text) => resolve(warnings.push(text))));
+  const real = fetch;
+  let [waiting, most] = [0, 0];
+  globalThis.fetch = (url, init) => {
+    const waits = Number(/wait_ms=[1-9]/.test(url));
+    most = Math.max(most, (waiting += waits));
+    return real(url, init).finally(() => (waiting -= waits));
+  };
+  const streams = Array.from({ length: 8 }, (_, n) => new Cairn(server).stream(`many/${n}`));
+  const followed = streams.map((stream) => stream.follow().next());
+  await warned;
+  const got = [];
+  // The last readers poll, and get their records while the first ones still wait.
+  for (let n = 7; n >= 0; n--) {
+    await streams[n].append(n);
+    got.unshift((await followed[n]).value.value);
+  }
+  return { got, most, warnings };
+}
+
+test("eight followers leave a connection for appends, and a refusal by CORS names the flag", () =>
+  withPage(async (page) => {
+    await page.goto(origin);
+    const { got, most, warnings } = await page.evaluate(followMany, node.url);
+    assert.deepEqual([got, most, warnings.length], [range(8), 5, 1]);
+    assert.match(warnings[0], /six HTTP\/1.1 connections/);
+
+    const other = origin.replace("app.", "other.");
+    await page.goto(other);
+    const append = async (options) => {
+      const { Cairn } = await import("/index.js");
+      return new Cairn(options).stream("refused").append(1).catch(String);
+    };
+    assert.match(await page.evaluate(append, { servers: node.url, retryForMs: Infinity }), RegExp(`--cors-origin ${other}`));
+    node.kill();
+    assert.match(await page.evaluate(append, { servers: node.url, retryForMs: 0 }), /Is a node running/);
   }));

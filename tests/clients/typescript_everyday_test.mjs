@@ -249,3 +249,22 @@ test("a field that no record has gets one warning", async (t) => {
     mock.restore();
   }
 });
+
+test("a signal of Next.js is passed on, and a mock's refusal is not retried", async () => {
+  const throwing = (error) => through(() => Promise.reject(error), { onRetry: assert.fail }).stream("next");
+  for (const fields of [
+    { digest: "DYNAMIC_SERVER_USAGE" },
+    { digest: "HANGING_PROMISE_REJECTION" },
+    { code: "NEXT_STATIC_GEN_BAILOUT" },
+    { $$typeof: Symbol.for("react.postpone") },
+  ]) {
+    const signal = Object.assign(new Error("not static"), fields);
+    const stream = throwing(signal);
+    for (const call of [() => values(stream.read()), () => stream.append(1), () => stream.decide(refuse, k)])
+      await assert.rejects(call, (error) => error === signal);
+  }
+  let attempts = 0;
+  const mocked = through(() => (++attempts, Promise.reject(new Error("Nock: Disallowed net connect"))));
+  await assert.rejects(mocked.stream("next").append(1), /Disallowed net connect/);
+  assert.equal(attempts, 1);
+});

@@ -20,6 +20,30 @@ const TOO_OLD: [RegExp, string][] = [
   [/^(unknown|the) header Cairn-Retry-Conflicts($| is not supported)/i, "`retryConflicts`"],
 ];
 
+/** What nock, msw and undici's MockAgent say when a test has not allowed a request. */
+const MOCK_REFUSAL = /^Nock: |^\[MSW\] |^Mock dispatch not matched/;
+/** A proxy's error page may lack the headers of CORS too, so a refusal is final only after about a second. */
+const CORS_ATTEMPTS = 6;
+
+/**
+ * True for what the fetch of Next.js throws instead of sending a request, to end the prerendering of a page.
+ * Next.js must get that very object back.
+ */
+export function isFrameworkSignal(error: unknown): boolean {
+  const { digest, code, $$typeof, message } = Object(error) as Record<string, unknown>;
+  if (typeof digest === "string" && /^(DYNAMIC_SERVER_USAGE|HANGING_PROMISE|BAILOUT_|NEXT_PRERENDER)/.test(digest))
+    return true;
+  const isPostponed = $$typeof === Symbol.for("react.postpone") || /bail out of prerendering/.test(String(message));
+  return isPostponed || code === "NEXT_STATIC_GEN_BAILOUT";
+}
+
+/** `count` is the number of the attempt. */
+export function corsRefusal(failure: Failure, server: string, origin: string, count: number): Failure {
+  const advice = `start each node with --cors-origin ${origin}`;
+  const message = `${server} answers, but does not allow this page's origin (CORS): ${advice}`;
+  return { ...failure, message, mayPass: count < CORS_ATTEMPTS };
+}
+
 /** `isNew`: no node has answered yet, so the address may be wrong. */
 export function withoutAnswer(error: unknown, server: string, isNew: boolean): Failure {
   // Only Node tells why. In a browser, every request that fails may have been sent.
@@ -29,10 +53,11 @@ export function withoutAnswer(error: unknown, server: string, isNew: boolean): F
   const lacksTls = /wrong.version.number|packet.length.too.long/i.test(`${why?.code} ${why?.message}`);
   const mayBeStored = !lacksTls && !unsent.test(`${why?.syscall} ${why?.code}`);
   let reason = why?.message || `${why?.code}`;
+  const isMocked = MOCK_REFUSAL.test(reason);
   if (lacksTls) reason = `this port does not use TLS: use ${server.replace("https:", "http:")}`;
-  else if (isNew && !/CERT|LEAF/.test(`${why?.code}`)) reason += ". Is a node running? Is this its HTTP port?";
+  else if (isNew && !isMocked && !/CERT|LEAF/.test(`${why?.code}`)) reason += ". Is a node running? Is this its HTTP port?";
   const message = `cannot reach ${server}: ${reason}`;
-  return { code: "unreachable", message, cause: error, mayBeStored, mayPass: !(lacksTls && isNew) };
+  return { code: "unreachable", message, cause: error, mayBeStored, mayPass: !(isNew && (lacksTls || isMocked)) };
 }
 
 export function refusal(status: number, problem: Record<string, unknown> | undefined, text: string): Failure {

@@ -2,8 +2,9 @@
 //
 // Invariant: once any attempt at a write may have been stored, the call does not fail as `rejected`,
 // unless a later answer proves that none was.
+import { isRefusedByCors, mustPoll, pageOrigin, pauseAfterPoll, track } from "./browser.js";
 import { CairnError, checkFields, checkRange, type ErrorCode, type Facts, type Outcome } from "./errors.js";
-import { type Failure, refusal, withoutAnswer } from "./failures.js";
+import { corsRefusal, type Failure, isFrameworkSignal, refusal, withoutAnswer } from "./failures.js";
 import { fromApi, parse, stringify, toApi } from "./json.js";
 import { isFetchUntouched, sendWithNodeHttp, suitsNodeHttp } from "./node_http.js";
 import { type CallOptions, type ClientOptions, type QueryOptions, serversOf, tokenOf } from "./options.js";
@@ -152,10 +153,12 @@ export class Link {
     };
     for (let count = 1; ; ++count) {
       const node = this.#current;
-      const sentAt = Date.now();
+      // Next.js can refuse to prerender a page that reads the clock before its first fetch.
+      const sentAt = call.write && Date.now();
       let failure: Failure;
       try {
-        const got = await this.#attempt<T>(this.#servers[node]!, call, count);
+        const server = this.#servers[node]!;
+        const got = await (pageOrigin ? this.#attemptInPage<T>(server, call, count) : this.#attempt<T>(server, call, count));
         if ("body" in got) return Object.assign(got, { repeated: doubtSince !== undefined });
         failure = got;
       } catch (error) {
@@ -250,10 +253,24 @@ export class Link {
       if (count === 1 && call.item && this.shares) reply = await this.#shared.join(request, call.item);
       if (!reply && !signal?.aborted) reply = await this.#send(request);
     } catch (error) {
-      return withoutAnswer(error, server, this.#cluster === null);
+      if (isFrameworkSignal(error)) throw error;
+      const isNew = this.#cluster === null;
+      const failure = withoutAnswer(error, server, isNew);
+      const isCors = isNew && !this.#options.fetch && !signal?.aborted && (await isRefusedByCors(server));
+      return isCors ? corsRefusal(failure, server, pageOrigin!, count) : failure;
     }
     if (!reply) throw signal?.reason;
     return this.#judge(request, reply);
+  }
+
+  /** As #attempt, but keeps one of the browser's connections free. */
+  async #attemptInPage<T>(server: string, call: Call, count: number): Promise<Answer<T> | Failure> {
+    if (!call.query?.wait_ms || !mustPoll(server))
+      return track(server, Boolean(call.waitMs), this.#attempt<T>(server, call, count));
+    const poll = { ...call, query: { ...call.query, wait_ms: 0 }, waitMs: 0 };
+    const got = await this.#attempt<T & { records: unknown[] }>(server, poll, count);
+    if ("body" in got && got.body.records.length === 0) await pauseAfterPoll(call.signal);
+    return got;
   }
 
   async #send(request: HttpRequest): Promise<Reply> {
