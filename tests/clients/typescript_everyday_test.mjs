@@ -5,7 +5,7 @@ import { after, test } from "node:test";
 import { dir, startNode } from "../ui/rig.mjs";
 import { batch, build, first, lossy, range, values } from "./typescript_rig.mjs";
 
-const { Cairn, GiveUp, startDevNode } = await build(dir);
+const { Cairn, effectKey, GiveUp, makeJob, startDevNode } = await build(dir);
 process.env.CAIRND = `${process.env.CAIRN_BIN_DIR ?? "build/release/bin"}/cairnd`;
 const node = await startDevNode();
 after(() => node.stop());
@@ -267,4 +267,14 @@ test("a signal of Next.js is passed on, and a mock's refusal is not retried", as
   const mocked = through(() => (++attempts, Promise.reject(new Error("Nock: Disallowed net connect"))));
   await assert.rejects(mocked.stream("next").append(1), /Disallowed net connect/);
   assert.equal(attempts, 1);
+});
+
+test("every attempt at a job has the effect key of its record", async () => {
+  const [record] = makeJob(1, { stream: "orders/7", offset: 3, timestamp: new Date("2026-01-01T00:00:00.007Z") });
+  assert.equal(effectKey(record), "orders/7:3:1767225600007");
+  const { timestamp } = await cairn.stream("effect").append(1);
+  const [jobs, keys] = [cairn.subscription("effect"), []];
+  await jobs.create({ stream: "effect", retryMs: 1 });
+  await jobs.work((job) => keys.push(effectKey(job)) === 1 && refuse(), { untilIdle: true, onError() {} });
+  assert.deepEqual(keys, Array(2).fill(`effect:0:${+timestamp}`));
 });

@@ -12,4 +12,5 @@ export type * from "./stream.js";
 export type * from "./subscription.js";
 export type * from "./subscription_types.js";
 export { type DevNode, type DevNodeOptions, makeJob, startDevNode } from "./testing.js";
-export { Delay, type Delivery, GiveUp, type Handler, type Result, RetryLater, type WorkOptions } from "./worker.js";
+export { Delay, effectKey, GiveUp, RetryLater } from "./worker.js";
+export type { Delivery, Handler, Result, WorkOptions } from "./worker.js";

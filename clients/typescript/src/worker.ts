@@ -48,6 +48,14 @@ export interface WorkOptions {
   onError?: (error: unknown, record?: StreamRecord) => void;
 }
 
+/**
+ * An idempotency key for what a handler does outside Cairn, such as `orders/7:0:1767225600000`: the record's stream,
+ * offset and time in Unix milliseconds. Unlike the stream's id, these survive a recovery, a restore and a plain undo.
+ */
+export function effectKey({ stream, offset, timestamp }: Pick<StreamRecord, "stream" | "offset" | "timestamp">): string {
+  return `${stream}:${offset}:${timestamp.getTime()}`;
+}
+
 /** Nodes refuse an ack with a longer delay. */
 const DELAY_MS_MAX = 30 * 86_400_000;
 
