@@ -32,8 +32,8 @@ export const kindOf = (value: unknown): string => Object.prototype.toString.call
 export const isDate = (value: unknown): value is Date => kindOf(value) === "Date";
 
 function isLostInJson(value: unknown): boolean {
-  const kinds = [Map, Set, Promise, ArrayBuffer, Blob];
-  return typeof value === "object" && (ArrayBuffer.isView(value) || kinds.some((kind) => value instanceof kind));
+  if (typeof value !== "object" || value === null || Object.getPrototypeOf(value) === Object.prototype) return false;
+  return ArrayBuffer.isView(value) || [Map, Set, Promise, ArrayBuffer, Blob].some((kind) => value instanceof kind);
 }
 
 /** Names `given` if JSON stores it as something else. `value` is the result of its toJSON, if it has one. */
@@ -86,26 +86,41 @@ export function stringify(whole: unknown, strict = false): string {
 }
 
 function renamed(value: unknown, rename: (name: string) => string, dates: string[]): unknown {
-  if (isDate(value)) return value.toISOString();
   if (typeof value !== "object" || value === null || Array.isArray(value)) return value;
-  return Object.fromEntries(
-    Object.entries(value).map(([name, field]) => {
-      // The names of a webhook's headers are the user's.
-      if (name === "headers") return [name, kindOf(field) === "Headers" ? Object.fromEntries(field) : field];
-      const isTime = dates.includes(name) && typeof field === "string";
-      return [rename(name), isTime ? new Date(field) : renamed(field, rename, dates)];
-    }),
-  );
+  if (isDate(value)) return value.toISOString();
+  const result: Record<string, unknown> = {};
+  for (const [name, field] of Object.entries(value)) {
+    // The names of a webhook's headers are the user's.
+    if (name === "headers") result[name] = kindOf(field) === "Headers" ? Object.fromEntries(field) : field;
+    else if (typeof field === "string" && dates.includes(name)) result[rename(name)] = new Date(field);
+    else result[rename(name)] = renamed(field, rename, dates);
+  }
+  return result;
 }
+
+const NAMES_MAX = 1000;
+
+/** Replaces `pattern` in names. It keeps the results, because every receipt and ack has the same few names. */
+function renamer(pattern: RegExp, replace: (found: string) => string): (name: string) => string {
+  const known = new Map<string, string>();
+  return (name) => {
+    if (known.size > NAMES_MAX) known.clear();
+    if (!known.has(name)) known.set(name, name.replace(pattern, replace));
+    return known.get(name)!;
+  };
+}
+
+const toCamelCase = renamer(/_./g, (found) => found.slice(1).toUpperCase());
+const toSnakeCase = renamer(/[A-Z]/g, (capital) => `_${capital.toLowerCase()}`);
 
 const TIMES = ["timestamp", "created", "last_append", "expires", "due", "last_error_time", "from_time"];
 
 /** An object of the API, with names in camel case and times as dates. Not for arrays or users' values. */
 export function fromApi<T>(value: unknown): T {
-  return renamed(value, (name) => name.replace(/_(.)/g, (_, next: string) => next.toUpperCase()), TIMES) as T;
+  return renamed(value, toCamelCase, TIMES) as T;
 }
 
 /** The reverse. Unknown names are kept, so that the node refuses a misspelt one. */
 export function toApi(value: object): object {
-  return renamed(value, (name) => name.replace(/[A-Z]/g, (capital) => `_${capital.toLowerCase()}`), []) as object;
+  return renamed(value, toSnakeCase, []) as object;
 }
