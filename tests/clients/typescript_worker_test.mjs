@@ -72,6 +72,14 @@ test("a subscription starts at a place, seeks and redrives", async () => {
   await assert.rejects(through(lossy(first(/seek/)), jobs).seek("latest"), { outcome: "unknown" });
 });
 
+test("a worker waits for the promises in an array that a handler returns", async () => {
+  const jobs = await filled("promises", 1, 2, { order: "none", maxAttempts: 1 });
+  const handler = ({ value }) => range(2).map(async (n) => assert(n + value < 2));
+  await jobs.work(handler, { untilIdle: true, onError() {} });
+  const { done, parked } = await jobs.describe();
+  assert.deepEqual([done, parked], [1, 1]);
+});
+
 test("settings keep their times and the names of headers", async () => {
   const webhook = { url: node.url, headers: { Authorization: "Bearer x" } };
   const hook = await filled("hook", 1, 1, { paused: true, from: new Date(5000), dueHeader: "due", webhook });

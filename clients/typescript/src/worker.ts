@@ -144,6 +144,14 @@ function isMeantAsAppend(value: unknown): boolean {
   return "stream" in value && ["records", "record", "values", "value"].some((name) => name in value);
 }
 
+/** After `return items.map(async ...)`, the job is not done yet. Waits for all, so that no retry overlaps them. */
+async function finished(returned: unknown): Promise<unknown> {
+  const result = await returned;
+  if (!Array.isArray(result) || !result.some((one) => kindOf(one) === "Promise")) return result;
+  await Promise.allSettled(result);
+  return Promise.all(result);
+}
+
 /** Throws if the result shows that the handler has not done its job, as after `return` in place of `throw`. */
 function checkSucceeded(result: unknown): void {
   for (const one of [result].flat()) {
@@ -376,7 +384,7 @@ export class Worker<T> {
       signal.throwIfAborted();
       if (this.#stop.signal.aborted) return settle({ nextOffset: record.offset });
       try {
-        const result = await this.#limit.run((own) => this.#handler(record, { attempt, signal: own }), signal);
+        const result = await this.#limit.run((own) => finished(this.#handler(record, { attempt, signal: own })), signal);
         checkSucceeded(result);
         const appends = appendsOf(result);
         if (appends.length === 0) continue;
