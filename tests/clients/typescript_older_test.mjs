@@ -23,3 +23,8 @@ test("newer calls name what the node lacks", async () => {
   assert.equal((await values(stream.read({ where: "value.a=[]*=" }))).length, 1);
   assert.equal((await stream.describe()).nextOffset, 1);
 });
+
+test("concurrent appends need no bulk route", async () => {
+  const receipts = await Promise.all([0, 1, 2].map((n) => cairn.stream("concurrent").append(n)));
+  assert.deepEqual(receipts.map((one) => one.offset).sort(), [0, 1, 2]);
+});

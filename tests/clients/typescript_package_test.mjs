@@ -100,6 +100,11 @@ test("appends, works and reads", async () => {
   const { value } = await cairn.stream("bytes").read({ from: structuredClone(new Date(0)) }).next();
   expect([...value.value]).toEqual([97]);
   await expect(cairn.stream("in").append(structuredClone([new Error("x")]))).rejects.toThrow("an Error");
+
+  jest.useFakeTimers();
+  const timed = cairn.stream("timed");
+  await Promise.all([timed.append(0), timed.append(1)]);
+  expect(await timed.producer().append(2)).toBe(2);
 }, 120000);`;
 
 const BOTH_BUILDS = `import assert from "node:assert";

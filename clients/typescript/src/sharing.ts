@@ -50,8 +50,8 @@ function replyFor(item: BulkItem, result: Reply["body"], whole: Reply): Reply | 
   const malformed = () => ({ ...whole, body: undefined });
   if (typeof result?.status !== "number") return malformed();
   const { status, appends } = result;
-  // The message would name fields of the bulk request, which the caller has never seen.
-  if (status === 400 && result.outcome === "rejected") return undefined;
+  // The call's own route describes bad input in the caller's terms, such as which record is too large.
+  if ((status === 400 || status === 413) && result.outcome === "rejected") return undefined;
   if (status >= 300) return { ...whole, status, body: result };
   if (!Array.isArray(appends) || appends.length !== item.appends) return malformed();
   const headers = result.replayed ? withReplayed(whole.headers) : whole.headers;
