@@ -9,8 +9,8 @@ import sys
 from datetime import date
 from decimal import Decimal
 
-import httpx
 from harness.case import main
+from harness.http import Http
 
 SITE = """
 import os, cairn
@@ -51,13 +51,15 @@ class Frameworks(NodeCase):
         listener = self.enterContext(socket.create_server(("127.0.0.1", 0)))
         command = [sys.executable, "-m", "gunicorn", "--bind", f"fd://{listener.fileno()}", "--timeout", "0", *options]
         variables = environment("localhost:%d" % self.node.http_address[1], NAME=self.name, HOME=str(self.dir))
-        url = "http://127.0.0.1:%d" % listener.getsockname()[1]
+
+        def get(target):
+            with Http(listener.getsockname(), LIMIT_S) as http:
+                return http.get(target)
         with subprocess.Popen([*command, "shop"], cwd=self.dir, env=variables, pass_fds=[listener.fileno()],
                               stderr=subprocess.PIPE, text=True) as server:
             try:
-                with httpx.Client(timeout=LIMIT_S, trust_env=False) as http:
-                    requests = [Background(http.get, f"{url}/{n}?together={together}") for n in range(8)]
-                    answers = [request.result() for request in requests]
+                requests = [Background(get, f"/{n}?together={together}") for n in range(8)]
+                answers = [request.result() for request in requests]
             finally:
                 server.terminate()
                 log = server.communicate(timeout=LIMIT_S)[1]

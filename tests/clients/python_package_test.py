@@ -33,7 +33,7 @@ class Package(NodeCase):
         # A copy, because a build writes into its source.
         self.source = shutil.copytree(CLIENT, self.dir / "repository/clients/python",
                                       ignore=shutil.ignore_patterns("build", "*.egg-info", "__pycache__"))
-        # The machine's packages provide pip, setuptools and httpx.
+        # The machine's packages provide pip, setuptools and aiohttp.
         self.call(sys.executable, "-m", "venv", "--system-site-packages", "--without-pip", "venv")
         self.python = self.dir / "venv/bin/python"
 
@@ -58,7 +58,7 @@ class Package(NodeCase):
         [wheel] = self.dir.glob("dist/cairn_client-*-py3-none-any.whl")
         self.install_and_use(wheel)
         (self.dir / "program.py").write_text(TYPED_PROGRAM)
-        (self.dir / "mypy.ini").write_text("[mypy]\n[mypy-httpx.*]\nfollow_imports = skip\n")  # saves most of the time
+        (self.dir / "mypy.ini").write_text("[mypy]\n[mypy-aiohttp.*]\nfollow_imports = skip\n")  # saves much time
         self.call("mypy", "--strict", "--python-executable", self.python, "program.py")
 
     def test_git_url(self):

@@ -2,10 +2,13 @@
 
 from python_support import LIMIT_S, Background, NodeCase, Relay, values
 
+import asyncio
+import os
 import socket
+from unittest import mock
 
 import cairn
-from harness.case import long, main
+from harness.case import long, main, wait_until
 
 
 class Exit(NodeCase):
@@ -67,7 +70,6 @@ class Program(NodeCase):
                 assert random.getstate() == seed
 
             logging.basicConfig(level=logging.INFO, stream=sys.stdout)
-            logging.getLogger("httpx").setLevel(logging.DEBUG)  # where older versions log each request
             client = cairn.Client()
             value = next(client.read(NAME, 1)).value
             for _ in range(499):
@@ -164,6 +166,24 @@ class Connections(NodeCase):
         self.assertIn("Is this its HTTP port?", logs.output[0])
         for call in (self.client.append, self.client.producer().send, cairn.Append):
             self.assertRaisesRegex(TypeError, "first argument is the stream's name", call, {"a": 1}, "a")
+
+    def test_clients_that_are_not_closed_leave_no_connections(self):
+        self.client.append(self.name, 0)
+        before = len(os.listdir("/proc/self/fd"))
+        for n in range(10):
+            cairn.Client(self.node.url).append(self.name, n)
+        wait_until(lambda: len(os.listdir("/proc/self/fd")) <= before + 1, 30, "closed connections")
+
+    def test_a_tool_that_forbids_sockets_is_not_taken_for_an_outage(self):
+        async def append():
+            async with cairn.AsyncClient(self.node.url, retry_for=10 * LIMIT_S) as client:
+                with mock.patch("socket.socket.connect", side_effect=RuntimeError("no sockets in tests")):
+                    await client.append(self.name, 1)
+        self.assertRaisesRegex(cairn.Unavailable, "no sockets in tests", Background(asyncio.run, append()).result)
+
+    def test_an_argument_cannot_add_a_header(self):
+        self.assertRaisesRegex(cairn.Unavailable, "control character", self.client.append_text, self.name, "a",
+                               expected_offset="0\r\nCairn-Key: k")
 
     @long
     def test_a_slow_upload_goes_on_and_one_that_stands_still_fails(self):

@@ -21,10 +21,10 @@ sys.path.insert(0, str(CLIENT))
 from harness.case import SKIPPED, Case
 from harness.node import Node, clean_environment
 
-if importlib.util.find_spec("httpx") is None:
+if importlib.util.find_spec("aiohttp") is None:
     if sys.executable != DEBIAN_PYTHON and os.path.exists(DEBIAN_PYTHON):
         os.execv(DEBIAN_PYTHON, [DEBIAN_PYTHON, "-B", *sys.argv])
-    print("skipped: python3-httpx is missing; scripts/test installs it")
+    print("skipped: python3-aiohttp is missing; scripts/test installs it")
     sys.exit(SKIPPED)
 
 import cairn

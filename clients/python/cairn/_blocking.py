@@ -180,9 +180,9 @@ class Client:
                expected_offset: int | None = None, expected_stream_id: int | None = None,
                idempotency_key: str | None = None, retry_conflicts: bool = False) -> Receipt:
         """Stores one record, once. It is durable when this returns. See `AsyncClient.append`."""
-        return self.append_batch(stream, [Message(value, key, headers)], expected_offset=expected_offset,
-                                 expected_stream_id=expected_stream_id, idempotency_key=idempotency_key,
-                                 retry_conflicts=retry_conflicts)
+        part = Append(stream, Message(value, key, headers), expected_offset=expected_offset,
+                      expected_stream_id=expected_stream_id)
+        return self.append_atomic([part], idempotency_key=idempotency_key, retry_conflicts=retry_conflicts)[0]
 
     def append_batch(self, stream: str, values: Iterable[object], *, expected_offset: int | None = None,
                      expected_stream_id: int | None = None, idempotency_key: str | None = None,

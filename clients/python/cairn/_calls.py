@@ -3,10 +3,9 @@
 from collections.abc import Iterable, Sequence
 from datetime import datetime
 
-from ._info import build
 from ._json import encode, given
 from ._link import Call, Link, segment, store
-from ._records import Ack, Append, Job, Lease, Receipt, content_of, encode_appends, kafka_fields_of
+from ._records import Ack, Append, Job, Lease, Receipt, content_of, encode_appends, kafka_fields_of, receipt_of
 
 _ERROR_CHARACTERS_MAX = 512  # the nodes keep no more
 
@@ -23,7 +22,7 @@ def append_call(appends: Sequence[Append], idempotency_key: str | None, retry_co
 async def append(link: Link, appends: Iterable[Append], idempotency_key: str | None = None,
                  retry_conflicts: bool = False) -> list[Receipt]:
     answer = await link.run(append_call(list(appends), idempotency_key, retry_conflicts))
-    return [build(Receipt, receipt) for receipt in answer.json["appends"]]
+    return list(map(receipt_of, answer.json["appends"]))
 
 
 async def pull(link: Link, name: str, leases: int, records: int, wait_ms: int, worker: str | None,
@@ -60,4 +59,4 @@ async def ack_and_append(link: Link, name: str, acks: Sequence[Ack], appends: Se
     call = store(subscription_path(name) + "/ack", body, idempotency_key)
     call.retry_for = retry_for
     answer = await link.run(call)
-    return [build(Receipt, receipt) for receipt in answer.json["appends"]]
+    return list(map(receipt_of, answer.json["appends"]))

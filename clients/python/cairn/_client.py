@@ -19,7 +19,7 @@ from ._producer import AsyncProducer
 from ._reading import (
     Listing, LogReader, Start, StreamReader, Where, log_cursor_path, move_cursor, read_last, read_one, stream_path,
 )
-from ._records import Ack, Append, Headers, Job, LastRecords, Lease, LogRecord, Message, Receipt, Record
+from ._records import Ack, Append, Headers, Job, LastRecords, Lease, LogRecord, Message, Receipt, Record, receipt_of
 from ._routing import Route
 from ._worker import Result, Worker
 
@@ -94,9 +94,9 @@ class AsyncClient:
         your own `idempotency_key`, you can repeat the call, even from another process. The key repeats a
         ConditionFailed too, unless you set `retry_conflicts`.
         """
-        return await self.append_batch(stream, [Message(value, key, headers)], expected_offset=expected_offset,
-                                       expected_stream_id=expected_stream_id, idempotency_key=idempotency_key,
-                                       retry_conflicts=retry_conflicts)
+        part = Append(stream, Message(value, key, headers), expected_offset=expected_offset,
+                      expected_stream_id=expected_stream_id)
+        return (await _calls.append(self._link, [part], idempotency_key, retry_conflicts))[0]
 
     async def append_batch(self, stream: str, values: Iterable[object], *, expected_offset: int | None = None,
                            expected_stream_id: int | None = None, idempotency_key: str | None = None,
@@ -118,7 +118,7 @@ class AsyncClient:
         call.headers = {"Content-Type": "text/plain", **_condition_headers(expected_offset, expected_stream_id)}
         if retry_conflicts:
             call.retrying_conflicts({stream: expected_offset})
-        return build(Receipt, (await self._link.run(call)).json)
+        return receipt_of((await self._link.run(call)).json)
 
     async def decide(self, stream: str, decide: Callable[[list[Record]], Events | Awaitable[Events]], *,
                      idempotency_key: str, start: First = 0, stream_id: int | None = None,

@@ -1,48 +1,266 @@
-"""One HTTP request, whose timeout counts time without progress. httpx's client would log it, so this uses its pool."""
+"""A pool of HTTP/1.1 connections, whose timeouts count time without progress.
 
+aiohttp's protocol class reads the responses. Its ClientSession is not used: newer versions silently repeat a PUT or a
+DELETE on a broken connection, and only the caller knows whether that is safe. Its cookies, redirects and URL
+objects would also take time in each call.
+"""
+
+import asyncio
+import functools
+import os
+import select
 import socket
-import time
-from collections.abc import AsyncIterator
+import ssl
+import weakref
+from collections import defaultdict, deque
+from collections.abc import Mapping
 from contextlib import suppress
-from typing import Any
+from dataclasses import dataclass
+from typing import Any, cast
+from urllib.parse import quote, urlsplit
 
-import httpx
+from aiohttp import StreamReader
+from aiohttp.client_proto import ResponseHandler
+from aiohttp.http import StreamWriter
+
+from ._green import original
+from ._json import decode
 
 _CONNECT_TIMEOUT_S = 3.0
+_IDLE_S_MAX = 5.0  # after a longer time, a proxy may be about to close the connection
 _PIECE_BYTES = 64 << 10
 # We cannot see bytes move through the buffers on their way. They get the time of the slowest upload that nodes accept.
 _UNSEEN_BYTES = 256 << 10
 _SLOWEST_BYTES_PER_S = 64 << 10
 
 
-async def _limit_unsent(event: str, facts: dict[str, Any]) -> None:
-    """Otherwise the kernel takes megabytes at once, and a slow upload looks like a node that does not answer."""
-    if event == "connection.connect_tcp.complete":
+class NotSent(Exception):
+    """No connection was made, for the reason in `__cause__`. After any other error, the request may have arrived."""
+
+
+@dataclass(slots=True)
+class Request:
+    method: str
+    url: str  #: of the server
+    target: str  #: the path and the query, percent-encoded
+    headers: dict[str, str]
+    body: bytes
+    timeout_s: float
+    wait_s: float = 0  #: how long the node may hold the answer
+
+
+@dataclass(slots=True)
+class Response:
+    status: int
+    headers: Mapping[str, str]
+    content: bytes = b""
+    decoded: Any = None  #: stands for `content`, if this is a part of a larger response
+
+    @property
+    def text(self) -> str:
+        return self.content.decode(errors="replace")
+
+    def json(self) -> Any:
+        """Raises ValueError if the content is neither empty nor JSON."""
+        return decode(self.content) if self.content else self.decoded or {}
+
+
+@functools.lru_cache
+def _host_and_path(url: str) -> tuple[str, str]:
+    parts = urlsplit(url)
+    host = parts.netloc.lower().removesuffix(":443" if parts.scheme == "https" else ":80")
+    return host, quote(parts.path, safe="/%:@!$&'()*+,;=")
+
+
+def _head_of(request: Request) -> bytes:
+    host, path = _host_and_path(request.url)
+    lines = [f"{request.method} {path}{request.target} HTTP/1.1", f"Host: {host}", "User-Agent: cairn-python",
+             "Accept-Encoding: gzip, deflate", *map(": ".join, request.headers.items())]
+    if request.method not in ("GET", "DELETE"):
+        lines.append(f"Content-Length: {len(request.body)}")
+    if not "".join(lines).isprintable():
+        raise NotSent from ValueError("an argument that is sent as a header contains a control character")
+    return "\r\n".join([*lines, "", ""]).encode()
+
+
+class _Connection(ResponseHandler):
+    """Carries one request at a time."""
+
+    def __init__(self, loop: asyncio.AbstractEventLoop, tls: ssl.SSLContext) -> None:
+        super().__init__(loop)
+        self.loop, self.tls = loop, tls
+        self.progress_time = loop.time()
+        self._patience_s = 0.0
+        self._watchdog: asyncio.TimerHandle
+        self._drop_reason: Exception | None = None
+        self._content: StreamReader | None = None
+        self._poller = original("select", "poll")() if hasattr(select, "poll") else None
+
+    def connection_made(self, transport: Any) -> None:
+        super().connection_made(transport)
+        connection = transport.get_extra_info("socket")
+        # Otherwise the buffers take megabytes at once, and a slow upload looks like a node that does not answer.
+        transport.set_write_buffer_limits(_PIECE_BYTES // 4)
         with suppress(AttributeError, OSError):  # not every system has the option
-            connection = facts["return_value"].get_extra_info("socket")
             connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NOTSENT_LOWAT, _PIECE_BYTES)
+        if self._poller:
+            self._poller.register(connection.fileno(), select.POLLIN)
+
+    def data_received(self, data: bytes) -> None:
+        self.progress_time = self.loop.time()
+        super().data_received(data)
+
+    def is_reusable(self) -> bool:
+        """Asks the kernel too, because the loop may not have seen yet that the other side has closed."""
+        return self.is_connected() and not self.should_close and not (self._poller and self._poller.poll(0))
+
+    def drop(self, reason: Exception | None = None) -> None:
+        """Closes at once. A running request raises `reason`."""
+        self._drop_reason = reason
+        if reason and self._content and not self._content.is_eof():  # after a malformed chunk, nothing else wakes it
+            self._content.set_exception(reason)
+        if self.transport:
+            self.transport.abort()
+
+    async def exchange(self, head: bytes, request: Request) -> Response:
+        if self.transport is None:
+            raise NotSent from ConnectionResetError("the server has closed the new connection")
+        self.set_response_params(read_until_eof=True, read_bufsize=1 << 20)
+        self.progress_time = self.loop.time()
+        unseen_s = min(len(request.body), _UNSEEN_BYTES) / _SLOWEST_BYTES_PER_S
+        self._patience_s = request.timeout_s + request.wait_s + unseen_s
+        self._watchdog = self.loop.call_later(self._patience_s, self._check_progress)
+        try:
+            if len(request.body) <= _PIECE_BYTES:
+                self.transport.write(head + request.body)
+            else:
+                await self._upload(head + request.body)
+            message, self._content = await self.read()
+            while message.code < 200:  # a proxy may send interim responses
+                message, self._content = await self.read()
+            content = await self._content.read()
+        except Exception:
+            if self._drop_reason is None:
+                raise
+        finally:
+            self._watchdog.cancel()
+        if self._drop_reason:  # also without an error, since a body without a length ends with its connection
+            raise self._drop_reason
+        return Response(message.code, message.headers, content)
+
+    async def _upload(self, data: bytes) -> None:
+        """Stops if the server answers or closes first. The read that follows tells why."""
+        writer, start = StreamWriter(self, self.loop), self.loop.time()
+        with suppress(OSError):
+            for at in range(0, len(data), _PIECE_BYTES):
+                if self.should_close:
+                    return self.force_close()
+                await writer.write(data[at:at + _PIECE_BYTES])
+                await writer.drain()
+                self.progress_time = self.loop.time()
+        self._patience_s += self.loop.time() - start  # a slow proxy may still hold much of it
+
+    def _check_progress(self) -> None:
+        if (left_s := self.progress_time + self._patience_s - self.loop.time()) > 0:
+            self._watchdog = self.loop.call_later(left_s, self._check_progress)
+        else:
+            self.drop(TimeoutError(f"Timeout after {self._patience_s:.1f} s without progress"))
 
 
-async def send(pool: httpx.AsyncHTTPTransport, method: str, url: str, headers: dict[str, str], body: bytes,
-               timeout_s: float, wait_s: float) -> httpx.Response:
-    """Returns the whole response. The node may hold it for `wait_s`."""
-    patience = timeout_s + min(len(body), _UNSEEN_BYTES) / _SLOWEST_BYTES_PER_S
-    timeouts = {"connect": min(timeout_s, _CONNECT_TIMEOUT_S), "write": patience, "read": patience + wait_s}
+def _drop_unwanted(connecting: asyncio.Task[_Connection]) -> None:
+    if not connecting.cancelled() and connecting.exception() is None:
+        connecting.result().drop()
 
-    async def pieces() -> AsyncIterator[bytes]:  # httpx times each write as a whole
-        start = time.monotonic()
-        for at in range(0, len(body), _PIECE_BYTES):
-            yield body[at:at + _PIECE_BYTES]
-        timeouts["read"] += time.monotonic() - start  # a slow proxy may still hold much of it
 
-    headers = {**headers, "User-Agent": f"python-httpx/{httpx.__version__}", "Accept-Encoding": "gzip, deflate"}
-    if body:
-        headers["Content-Length"] = str(len(body))
-    request = httpx.Request(method, url, headers=headers, content=pieces() if len(body) > _PIECE_BYTES else body,
-                            extensions={"timeout": timeouts, "trace": _limit_unsent})
-    response = await pool.handle_async_request(request)
-    try:
-        await response.aread()
-    finally:
-        await response.aclose()
-    return response
+def _drop_abandoned(idle: Mapping[str, deque[_Connection]], pid: int) -> None:
+    """The loop would keep the connections of a client that was never closed. Any thread may call this."""
+    if pid == os.getpid():
+        with suppress(RuntimeError):  # the loop is closed, and so refers to none
+            for connections in idle.values():
+                for one in connections:
+                    one.loop.call_soon_threadsafe(one.drop)
+
+
+class Pool:
+    """Belongs to the loop that makes it. It has no limit, so that waiting reads never hold up an append or an ack.
+
+    It follows no redirects, keeps no cookies, and ignores proxy variables, as the `cairn` command does.
+    """
+
+    def __init__(self) -> None:
+        self.loop = asyncio.get_running_loop()
+        self._idle: dict[str, deque[_Connection]] = defaultdict(deque)  # by URL, with the oldest first
+        self._busy: set[_Connection] = set()
+        self._connecting: set[asyncio.Task[_Connection]] = set()
+        self._closed = False
+        weakref.finalize(self, _drop_abandoned, self._idle, os.getpid()).atexit = False
+
+    async def close(self) -> None:
+        """Requests that are still running fail."""
+        self._closed = True
+        for task in self._connecting:
+            task.cancel()
+        for connection in self._busy.union(*self._idle.values()):
+            connection.drop(ConnectionAbortedError("the client is closed"))
+        self._idle.clear()
+        await asyncio.sleep(0)  # the sockets are closed in the loop's next turn
+
+    async def send(self, request: Request, tls: ssl.SSLContext) -> Response:
+        """Sends the request at most once, and returns the whole response."""
+        head = _head_of(request)
+        connection = self._take_idle(request.url, tls)
+        if connection is None:
+            connection = await self._connect(request, tls)
+        self._busy.add(connection)
+        try:
+            response = await connection.exchange(head, request)
+        except BaseException:
+            connection.drop()
+            raise
+        finally:
+            self._busy.remove(connection)
+        self._idle[request.url].append(connection)
+        return response
+
+    def _take_idle(self, url: str, tls: ssl.SSLContext) -> _Connection | None:
+        idle, oldest = self._idle[url], self.loop.time() - _IDLE_S_MAX
+        while idle and idle[0].progress_time < oldest:
+            idle.popleft().drop()
+        while idle:
+            connection = idle.pop()
+            if connection.tls is tls and connection.is_reusable():  # another context has old certificates
+                return connection
+            connection.drop()
+        return None
+
+    async def _connect(self, request: Request, tls: ssl.SSLContext) -> _Connection:
+        """Uses a task, so that `close` and the timeout need not cancel the caller's."""
+        if self._closed:
+            raise NotSent
+        task = self.loop.create_task(self._open(request.url, tls))
+        self._connecting.add(task)
+        try:
+            await asyncio.wait([task], timeout=min(request.timeout_s, _CONNECT_TIMEOUT_S))
+            if self._closed or not task.done() or task.cancelled():
+                raise NotSent from TimeoutError("Timeout while connecting")
+            if error := task.exception():
+                raise NotSent from error
+            return task.result()
+        except BaseException:
+            task.cancel()
+            task.add_done_callback(_drop_unwanted)
+            raise
+        finally:
+            self._connecting.remove(task)
+
+    async def _open(self, url: str, tls: ssl.SSLContext) -> _Connection:
+        parts, loop = urlsplit(url), self.loop
+        assert parts.hostname and parts.port
+        connect = functools.partial(loop.create_connection, lambda: _Connection(loop, tls), parts.hostname, parts.port,
+                                    ssl=tls if parts.scheme == "https" else None)
+        opened: Any = None
+        # Tries a name's next address while one hangs. uvloop lacks this, and in Python 3.12 eager tasks break it.
+        if isinstance(loop, asyncio.BaseEventLoop) and loop.get_task_factory() is None:
+            with suppress(IndexError):  # asyncio raises this in place of any error but OSError; below, it shows that
+                opened = await connect(happy_eyeballs_delay=0.25)
+        return cast(_Connection, (opened or await connect())[1])

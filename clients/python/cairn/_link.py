@@ -6,26 +6,26 @@ import re
 import secrets
 import ssl
 import time
+from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, Literal, NoReturn, Self
 from urllib.parse import quote, urlencode
-
-import httpx
 
 from ._access import Access
 from ._background import warn
 from ._errors import (
     ConditionFailed, Error, LeaseLost, OutcomeUnknown, TooLarge, Unauthenticated, Unavailable, error_of,
 )
-from ._http import send
-from ._json import decode, encode, given
+from ._http import NotSent, Pool, Request, Response
+from ._json import encode, given
 
 BODY_BYTES_MAX = 16 << 20
 # The nodes may forget an idempotency key after 10 minutes. A later retry could store the append again.
 _DOUBT_S_MAX = 480.0
 # A program that retried for ever would never learn that its cluster has been replaced.
 _FOREIGN_S_MAX = 30.0
+_KEY = re.compile(r"[!-~]{1,255}")
 _TOO_OLD = re.compile(r"(?:unknown|duplicate) query parameter '(where|where_syntax|last)'"
                       r"|(?:unknown|the) header Cairn-Retry-Conflicts(?:$| is not supported)", re.IGNORECASE)
 
@@ -34,7 +34,7 @@ def segment(name: str) -> str:
     """A name as one part of a path."""
     if not isinstance(name, (str, bytes)):
         raise TypeError(f"a name is a string, not {type(name).__name__}: check the order of the arguments")
-    if name in ("", ".", ".."):  # httpx would resolve them, and so address something else
+    if name in ("", ".", ".."):  # a proxy would resolve them, and so address something else
         raise ValueError(f"invalid name {name!r}")
     return quote(name, safe="")
 
@@ -83,7 +83,7 @@ def change(method: str, path: str, **fields: object) -> Call:
 
 
 def checked_key(key: object) -> str:
-    if not isinstance(key, str) or not re.fullmatch(r"[!-~]{1,255}", key):
+    if not isinstance(key, str) or not _KEY.fullmatch(key):
         raise ValueError(f"invalid idempotency key {key!r}: expected a string of 1 to 255 ASCII characters, no spaces")
     return key
 
@@ -94,10 +94,10 @@ def store(path: str, body: bytes, idempotency_key: str | None) -> Call:
     return Call("POST", path, body, kind="repeatable", idempotency_key=key)
 
 
-@dataclass(frozen=True)
+@dataclass(slots=True)
 class Answer:
     status: int
-    headers: httpx.Headers
+    headers: Mapping[str, str]
     json: Any
 
 
@@ -111,15 +111,6 @@ class _Foreign(_Unusable):
         self.for_s = for_s  # so long, no node of our cluster has answered
 
 
-def _describe(error: BaseException) -> tuple[str, bool]:
-    """The innermost reason, and whether it is a certificate that we refuse."""
-    while inner := error.__cause__ or error.__context__:
-        if isinstance(error, (ssl.SSLError, httpx.TimeoutException)):
-            break
-        error = inner
-    return str(error) or type(error).__name__, isinstance(error, ssl.SSLCertVerificationError)
-
-
 class Link:
     """Belongs to one event loop at a time. In another loop, as after a fork, it opens new connections."""
 
@@ -129,23 +120,15 @@ class Link:
         self._retry_for = retry_for
         self._current = 0  # index of the address in use
         self._cluster: str | None = None  # its id; None until a node has answered
-        self._loop: asyncio.AbstractEventLoop | None = None
-        self._pools: list[httpx.AsyncHTTPTransport] = []  # the last two are in use; others have old certificates
-        self._pool_tls: ssl.SSLContext | None = None
-        self._requests: set[asyncio.Task[httpx.Response]] = set()
+        self._pool: Pool | None = None
         self._closed = False
         self._retired: set[str] = set()  # addresses
         self._foreign_since: float | None = None  # since then, only other clusters have answered
 
     async def close(self) -> None:
         self._closed = True
-        if self._loop is asyncio.get_running_loop():
-            for request in self._requests:
-                request.cancel()
-            if self._requests:
-                await asyncio.wait(self._requests, timeout=1)
-            while self._pools:
-                await self._pools.pop().aclose()
+        if self._pool and self._pool.loop is asyncio.get_running_loop():
+            await self._pool.close()
 
     async def run(self, call: Call) -> Answer:
         """Tries every address at least once, and then goes on for `retry_for` while that may help."""
@@ -203,9 +186,9 @@ class Link:
             probe = await self._exchange(url, Call("GET", "/v1/cluster", timeout=call.timeout))
             self._pass_over_retired(url, probe.headers.get("Cairn-Retired"))
         response = await self._exchange(url, call)
-        status = response.status_code
+        status = response.status
         try:
-            document = decode(response.content) if response.content else {}
+            document = response.json()
         except ValueError:
             call.in_doubt |= call.kind != "read"
             raise Error(f"{url} answered {status} without JSON: {response.text[:200]!r}") from None
@@ -231,38 +214,29 @@ class Link:
         if is_news:
             warn("%s is retired (%s), so its data is old: name the nodes that have taken over", url, cause)
 
-    async def _exchange(self, url: str, call: Call) -> httpx.Response:
+    async def _exchange(self, url: str, call: Call) -> Response:
         """Returns only a response of a node of our cluster."""
         writes = call.kind != "read"
-        request = self._start(url, call, await self._access.current_token())
+        token = await self._access.current_token()
+        if self._closed:
+            self._fail(call, Error("the client is closed"))
         try:
-            # In its own task, because the libraries below httpx can swallow a cancellation while they connect.
-            await asyncio.wait([request])
+            response = await self._send(url, call, token)
         except asyncio.CancelledError:
             call.in_doubt |= writes
-            request.cancel()
             raise
-        if request.cancelled() or request.exception():
-            # Not only httpx's own errors: older versions let those of ssl and anyio through.
-            error = asyncio.CancelledError() if request.cancelled() else request.exception()
-            assert error is not None
-            reason, untrusted = _describe(error)
-            call.in_doubt |= writes and not (untrusted or isinstance(error, (httpx.ConnectError, httpx.ConnectTimeout)))
+        except Exception as error:
+            call.in_doubt |= writes and not isinstance(error, NotSent)
             if self._closed:
                 self._fail(call, Error("the client is closed"))
-            if self._cluster is None and not untrusted:  # the address has never worked
-                if re.search("WRONG_VERSION_NUMBER|RECORD_LAYER_FAILURE", reason):
-                    raise _Unusable(f"this port does not use TLS: use {url.replace('https://', 'http://', 1)}")
-                reason = f"{reason.rstrip('.')}. Is a node running? Is this its HTTP port?"
-            raise _Unusable(reason) if untrusted else Unavailable(reason)
-        response = request.result()
-        status = response.status_code
+            raise self._without_answer(url, error) from error
+        status = response.status
         if status == 421:
             self._foreign_since = self._foreign_since or time.monotonic()
             raise _Foreign(time.monotonic() - self._foreign_since)
         if status == 400 and '"wrong-port"' in response.text and "Cairn-Node" not in response.headers:
             with suppress(ValueError, LookupError, TypeError):
-                raise _Unusable(decode(response.content)["detail"])
+                raise _Unusable(response.json()["detail"])
         if "Cairn-Node" not in response.headers:
             call.in_doubt |= writes and not 400 <= status < 500
             reason = f"HTTP {status}, not from a Cairn node: {response.text[:200]!r}"
@@ -273,31 +247,27 @@ class Link:
             self._foreign_since = None
         return response
 
-    def _start(self, url: str, call: Call, token: str) -> asyncio.Task[httpx.Response]:
-        if self._closed:
-            self._fail(call, Error("the client is closed"))
-        if self._loop is not asyncio.get_running_loop():
-            self._loop, self._pools, self._requests = asyncio.get_running_loop(), [], set()
-        if not self._pools or self._pool_tls is not self._access.current_tls():
-            self._pool_tls = self._access.current_tls()
-            # No limit, so that waiting reads never hold up an ack. No proxy variables, as in the `cairn` command.
-            # httpx counts busy connections towards those that it keeps. So calls that wait have a pool of their own.
-            for kept in (256, None):
-                limits = httpx.Limits(max_connections=None, max_keepalive_connections=kept)
-                self._pools.append(httpx.AsyncHTTPTransport(verify=self._pool_tls, limits=limits, trust_env=False))
-        pool = self._pools[-1 if call.wait_s else -2]
-        headers = {"Accept": "application/json", "Content-Type": call.body and "application/json",
+    def _without_answer(self, url: str, error: Exception) -> Unavailable:
+        cause = error.__cause__ if isinstance(error, NotSent) else error
+        reason = str(cause) or type(cause).__name__
+        # For example, a test tool that forbids sockets raises its own exception. Waiting would not help.
+        is_local = isinstance(error, NotSent) and not isinstance(cause, OSError)
+        if is_local or isinstance(cause, ssl.SSLCertVerificationError):
+            return _Unusable(reason)
+        if self._cluster is None:  # the address has never worked
+            if re.search("WRONG_VERSION_NUMBER|RECORD_LAYER_FAILURE", reason):
+                return _Unusable(f"this port does not use TLS: use {url.replace('https://', 'http://', 1)}")
+            reason = f"{reason.rstrip('.')}. Is a node running? Is this its HTTP port?"
+        return Unavailable(reason)
+
+    async def _send(self, url: str, call: Call, token: str) -> Response:
+        pool = self._pool
+        if pool is None or pool.loop is not asyncio.get_running_loop():
+            pool = self._pool = Pool()
+        headers = {"Accept": "application/json", "Content-Type": "application/json" if call.body else None,
                    "Authorization": token and f"Bearer {token}",
                    "Cairn-Cluster": self._cluster, "Idempotency-Key": call.idempotency_key, **call.headers}
-        target = url + call.path + ("?" + urlencode(call.query, doseq=True, quote_via=quote) if call.query else "")
-        request = asyncio.create_task(send(
-            pool, call.method, target, {name: str(value) for name, value in headers.items() if value},
-            call.body, call.timeout or self.timeout, call.wait_s))
-        self._requests.add(request)
-        request.add_done_callback(self._forget)
-        return request
-
-    def _forget(self, request: asyncio.Task[httpx.Response]) -> None:
-        self._requests.discard(request)
-        if not request.cancelled():
-            request.exception()  # asyncio would log it if the caller has left
+        target = call.path + ("?" + urlencode(call.query, doseq=True, quote_via=quote) if call.query else "")
+        request = Request(call.method, url, target, {name: value for name, value in headers.items() if value},
+                          call.body, call.timeout or self.timeout, call.wait_s)
+        return await pool.send(request, self._access.current_tls())

@@ -1,7 +1,6 @@
 """The two things that the blocking client does to its process: it drains on SIGTERM, and flushes at exit."""
 
 import atexit
-import concurrent.futures.thread  # noqa: F401 - the first request needs it, and at exit it cannot be imported
 import contextlib
 import os
 import signal

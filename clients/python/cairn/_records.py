@@ -30,8 +30,10 @@ class Tombstone:
 def encode_record(value: object, key: str | None = None, headers: Headers | None = None) -> bytes:
     if isinstance(value, Message):
         return encode_record(value.value, value.key if key is None else key, headers or value.headers)
-    texts = {name: rfc3339(one) if isinstance(one, datetime) else one for name, one in dict(headers or {}).items()}
-    fields = given(key=key, headers=texts or None)
+    fields: dict[str, object] = {} if key is None else {"key": key}
+    if headers:
+        fields["headers"] = {name: rfc3339(one) if isinstance(one, datetime) else one
+                             for name, one in dict(headers).items()}
     if isinstance(value, Tombstone):
         fields.update(key=value.key, tombstone=True)
     elif isinstance(value, (bytes, bytearray, memoryview)):
@@ -90,10 +92,16 @@ class Append:
         return f"Append({', '.join(words)})"
 
 
+def _encode_append(one: Append) -> bytes:
+    conditions = b""
+    if one.is_conditional:
+        fields = given(expected_offset=one.expected_offset, expected_stream_id=one.expected_stream_id)
+        conditions = encode(fields)[1:-1] + b","
+    return b'{"stream":%b,%b"records":[%b]}' % (encode(one.stream), conditions, b",".join(one.encoded))
+
+
 def encode_appends(appends: Iterable[Append]) -> bytes:
-    heads = ((encode(given(stream=one.stream, expected_offset=one.expected_offset,
-                           expected_stream_id=one.expected_stream_id)), one) for one in appends)
-    return b"[%b]" % b",".join(b'%b,"records":[%b]}' % (head[:-1], b",".join(one.encoded)) for head, one in heads)
+    return b"[%b]" % b",".join(map(_encode_append, appends))
 
 
 @dataclass(frozen=True, slots=True)
@@ -110,6 +118,11 @@ class Receipt:
     @property
     def next_offset(self) -> int:
         return self.offset + self.count
+
+
+def receipt_of(fields: dict[str, Any]) -> Receipt:
+    return Receipt(fields["stream"], fields["offset"], fields["count"], datetime.fromisoformat(fields["timestamp"]),
+                   fields["position"], fields.get("stream_id", 0))
 
 
 @dataclass(frozen=True, slots=True)
