@@ -113,14 +113,15 @@ class Client:
 
     def __init__(self, servers: str | Sequence[str] | None = None, *, token: Token = None,
                  token_file: File = None, ca: File = None, cert: File = None, key: File = None,
-                 timeout: float = 15, retry_for: float = 30) -> None:
+                 timeout: float = 15, retry_for: float = 30, share_requests: bool = True) -> None:
         """`servers` are the nodes to fail over between. It and the credentials default to the CAIRN_ variables.
 
         An attempt fails after `timeout` seconds without progress. A call is repeated for `retry_for` seconds.
         A function as `token` is asked before each request, on the client's thread: it should not block.
+        With `share_requests`, concurrent appends travel in one request, and so do a worker's acks.
         """
         self._client = AsyncClient(servers, token=token, token_file=token_file, ca=ca, cert=cert, key=key,
-                                   timeout=timeout, retry_for=retry_for)
+                                   timeout=timeout, retry_for=retry_for, share_requests=share_requests)
         self._pid = os.getpid()
 
     @property

@@ -3,6 +3,7 @@
 from collections.abc import Iterable, Sequence
 from datetime import datetime
 
+from ._bulk import item_of
 from ._json import encode, given
 from ._link import Call, Link, segment, store
 from ._records import Ack, Append, Job, Lease, Receipt, content_of, encode_appends, kafka_fields_of, receipt_of
@@ -16,6 +17,8 @@ def subscription_path(name: str) -> str:
 
 def append_call(appends: Sequence[Append], idempotency_key: str | None, retry_conflicts: bool) -> Call:
     call = store("/v1/append", b'{"appends":%b}' % encode_appends(appends), idempotency_key)
+    assert call.idempotency_key is not None
+    call.bulk_item, call.append_count = item_of(call.body, call.idempotency_key, retry_conflicts), len(appends) or 1
     return call.retrying_conflicts({one.stream: one.expected_offset for one in appends}) if retry_conflicts else call
 
 

@@ -52,14 +52,15 @@ class AsyncClient:
 
     def __init__(self, servers: str | Sequence[str] | None = None, *, token: Token = None,
                  token_file: File = None, ca: File = None, cert: File = None, key: File = None,
-                 timeout: float = 15, retry_for: float = 30) -> None:
+                 timeout: float = 15, retry_for: float = 30, share_requests: bool = True) -> None:
         """`servers` are the nodes to fail over between. It and the credentials default to the CAIRN_ variables.
 
         An attempt fails after `timeout` seconds without progress. A call is repeated for `retry_for` seconds.
         A function as `token` is asked before each request, on the event loop: it may be async, and should not block.
+        With `share_requests`, concurrent appends travel in one request, and so do a worker's acks.
         """
         access = Access(servers, token, token_file, ca, cert, key)
-        self._route = Route(access, timeout, retry_for, may_move=servers is None)
+        self._route = Route(access, timeout, retry_for, share_requests, may_move=servers is None)
         self._producers: set[AsyncProducer] = set()
 
     @property

@@ -123,7 +123,7 @@ class Decider:
         try:
             answer = await self._link.run(_calls.append_call([self._append], self._key, retry_conflicts=True))
             if has_records:
-                return Decision(answer.json["appends"][0]["offset"], "Cairn-Replayed" in answer.headers)
+                return Decision(answer.json["appends"][0]["offset"], answer.is_replayed)
         except Error as error:
             if error.code == "key-reused":
                 return await self._find_stored(error)

@@ -8,10 +8,12 @@ import ssl
 import time
 from collections.abc import Mapping
 from contextlib import suppress
+from contextvars import Context
 from dataclasses import dataclass, field
 from typing import Any, Literal, NoReturn, Self
 from urllib.parse import quote, urlencode
 
+from . import _bulk
 from ._access import Access
 from ._background import warn
 from ._errors import (
@@ -19,12 +21,15 @@ from ._errors import (
 )
 from ._http import NotSent, Pool, Request, Response
 from ._json import encode, given
+from ._sharing import Sharing
 
 BODY_BYTES_MAX = 16 << 20
 # The nodes may forget an idempotency key after 10 minutes. A later retry could store the append again.
 _DOUBT_S_MAX = 480.0
 # A program that retried for ever would never learn that its cluster has been replaced.
 _FOREIGN_S_MAX = 30.0
+_BULK_PAUSE_S = 60.0  # after an address has refused /v1/bulk
+_PROBE_PATH = "/v1/cluster"
 _KEY = re.compile(r"[!-~]{1,255}")
 _TOO_OLD = re.compile(r"(?:unknown|duplicate) query parameter '(where|where_syntax|last)'"
                       r"|(?:unknown|the) header Cairn-Retry-Conflicts(?:$| is not supported)", re.IGNORECASE)
@@ -54,6 +59,8 @@ class Call:
     in_doubt: bool = False  #: an attempt may have been stored
     headers: dict[str, str] = field(default_factory=dict)
     expected: dict[str, int | None] | None = None  #: the offset for each stream, if the key does not remember a 412
+    bulk_item: bytes | None = None  #: its form in a shared request, which only the first attempt may use
+    append_count: int = 1
 
     def retrying_conflicts(self, expected: dict[str, int | None]) -> Self:
         self.headers["Cairn-Retry-Conflicts"], self.expected = "true", expected
@@ -100,6 +107,11 @@ class Answer:
     headers: Mapping[str, str]
     json: Any
 
+    @property
+    def is_replayed(self) -> bool:
+        """Whether the node knew the idempotency key. A shared request says so in each item's result."""
+        return "Cairn-Replayed" in self.headers or bool(self.json.get("replayed"))
+
 
 class _Unusable(Unavailable):
     """This address will not work by itself: its certificate is refused, it is too old, or it is not in our cluster."""
@@ -114,13 +126,15 @@ class _Foreign(_Unusable):
 class Link:
     """Belongs to one event loop at a time. In another loop, as after a fork, it opens new connections."""
 
-    def __init__(self, access: Access, timeout: float, retry_for: float) -> None:
-        self.timeout = timeout
+    def __init__(self, access: Access, timeout: float, retry_for: float, share_requests: bool) -> None:
+        self.timeout, self.share_requests = timeout, share_requests
         self._access = access
         self._retry_for = retry_for
         self._current = 0  # index of the address in use
         self._cluster: str | None = None  # its id; None until a node has answered
         self._pool: Pool | None = None
+        self._sharing: Sharing[bytes, Response]  # made with the pool, for the same loop
+        self._no_bulk_until: dict[str, float] = {}  # by address
         self._closed = False
         self._retired: set[str] = set()  # addresses
         self._foreign_since: float | None = None  # since then, only other clusters have answered
@@ -183,7 +197,7 @@ class Link:
 
     async def _attempt(self, url: str, call: Call) -> Answer:
         if self._cluster is None:  # no write goes to an address before we know which cluster is ours
-            probe = await self._exchange(url, Call("GET", "/v1/cluster", timeout=call.timeout))
+            probe = await self._exchange(url, Call("GET", _PROBE_PATH, timeout=call.timeout))
             self._pass_over_retired(url, probe.headers.get("Cairn-Retired"))
         response = await self._exchange(url, call)
         status = response.status
@@ -261,9 +275,31 @@ class Link:
         return Unavailable(reason)
 
     async def _send(self, url: str, call: Call, token: str) -> Response:
-        pool = self._pool
-        if pool is None or pool.loop is not asyncio.get_running_loop():
-            pool = self._pool = Pool()
+        """One attempt, which shares a request with other calls if it can."""
+        if self._pool is None or self._pool.loop is not asyncio.get_running_loop():
+            self._pool, self._sharing = Pool(), Sharing(Context())
+        pool, shared = self._pool, None
+        item, call.bulk_item = call.bulk_item, None
+        if self.share_requests and item and self._no_bulk_until.get(url, 0) <= time.monotonic():
+            shared = await self._sharing.join(item, lambda items: self._send_bulk(pool, url, token, items),
+                                              (url, token), len(item) + len(_bulk.ENVELOPE), call.append_count)
+        elif self.share_requests and call.path == _PROBE_PATH:  # else each first call would open a connection
+            async def probe(items: list[bytes]) -> list[Response]:
+                return [await self._send_alone(pool, url, token, call)] * len(items)
+
+            shared = await self._sharing.join(b"", probe, (url, token, call.timeout), count=0)
+        return shared or await self._send_alone(pool, url, token, call)
+
+    async def _send_bulk(self, pool: Pool, url: str, token: str, items: list[bytes]) -> list[Response] | None:
+        whole = await self._send_alone(pool, url, token, Call("POST", "/v1/bulk", _bulk.ENVELOPE % b",".join(items)))
+        if not _bulk.is_refusal(whole):
+            return _bulk.split(whole, len(items))
+        # An expired token or a busy node says nothing about the route.
+        if whole.status not in (401, 429) or "Cairn-Node" not in whole.headers:
+            self._no_bulk_until[url] = time.monotonic() + _BULK_PAUSE_S
+        return None
+
+    async def _send_alone(self, pool: Pool, url: str, token: str, call: Call) -> Response:
         headers = {"Accept": "application/json", "Content-Type": "application/json" if call.body else None,
                    "Authorization": token and f"Bearer {token}",
                    "Cairn-Cluster": self._cluster, "Idempotency-Key": call.idempotency_key, **call.headers}

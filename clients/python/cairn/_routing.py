@@ -56,9 +56,9 @@ class Route:
     Readers and workers keep the link that they began with, so one that outlives its test reaches no other cluster.
     """
 
-    def __init__(self, access: Access, timeout: float, retry_for: float, may_move: bool) -> None:
-        self._limits = timeout, retry_for
-        self._own, self._own_url = Link(access, *self._limits), access.urls[0]
+    def __init__(self, access: Access, timeout: float, retry_for: float, share_requests: bool, may_move: bool) -> None:
+        self._options = timeout, retry_for, share_requests
+        self._own, self._own_url = Link(access, *self._options), access.urls[0]
         self._may_move, self._has_warned = may_move, False
         self._made_under = _active_target()  # a client that a test makes has the settings that this test wants
 
@@ -73,7 +73,7 @@ class Route:
         if target is None or target is self._made_under:
             return self._own
         return target.links.get(self) or target.links.setdefault(
-            self, Link(Access(target.url, token="", token_file="", ca="", cert="", key=""), *self._limits))
+            self, Link(Access(target.url, token="", token_file="", ca="", cert="", key=""), *self._options))
 
     def has_used(self, target: DevTarget) -> bool:
         return self._may_move and (target is self._made_under or self in target.links)

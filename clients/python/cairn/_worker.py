@@ -6,6 +6,7 @@ import secrets
 import socket
 import time
 from collections.abc import Awaitable, Callable, Iterable
+from contextvars import copy_context
 from dataclasses import dataclass
 from datetime import timedelta
 from typing import Any, TypeVar
@@ -18,6 +19,7 @@ from ._info import PendingRow
 from ._link import Link, get
 from ._reading import Listing
 from ._records import Ack, Append, Job, Lease
+from ._sharing import Sharing
 
 Result = Append | Iterable[Append] | None
 _T = TypeVar("_T")
@@ -121,10 +123,12 @@ class Worker:
         self._held: dict[asyncio.Task[None], _Held] = {}
         self._lease_s = 0.0  # from the settings, because our clock may differ from the cluster's
         self._draining = False
+        self._acks: Sharing[Ack, bool]  # made in `run`, whose context leads warnings to the caller's thread
         self._warned: dict[str | None, float] = {}  # when an ack last said that it waits, by the error's code
 
     async def run(self) -> None:
         """The first cancellation drains, and the second one abandons the leases."""
+        self._acks = Sharing(copy_context())
         about = await self._read_settings()
         # Only the warning about a topic's partitions. It is normal for a worker to start before its streams exist.
         if f"{about['settings'].get('stream')}~" in (about.get("warning") or ""):
@@ -277,7 +281,24 @@ class Worker:
             warn("%s from offset %d: %s", ack.lease.stream, min(results), text)
             # If several records may be the cause, blame none. The subscription then delivers them one at a time.
             ack = Ack(ack.lease, "retry", min(results) if len(results) == 1 else None, text)
-        return not await self._insist(held, lambda retry_for: _calls.ack(link, name, [ack], retry_for=retry_for))
+        return await self._insist(held, lambda retry_for: self._acknowledge(ack, retry_for))
+
+    async def _acknowledge(self, ack: Ack, retry_for: float | None) -> bool:
+        """False if the lease has ended. Acks that travel together free their slots together, for one pull."""
+        if self._link.share_requests and retry_for == 0 and len(self._held) > 1:
+            was_held = await self._acks.join(ack, self._acknowledge_all, size=len(ack.lease.id) + len(ack.error or ""))
+            if was_held is not None:
+                return was_held
+        return not await _calls.ack(self._link, self._subscription, [ack], retry_for=retry_for)
+
+    async def _acknowledge_all(self, acks: list[Ack]) -> list[bool] | None:
+        try:
+            lost = {lease.id for lease in await _calls.ack(self._link, self._subscription, acks, retry_for=0)}
+        except Error as error:
+            if _is_outage(error):
+                raise
+            return None  # one bad ack makes the node refuse all
+        return [ack.lease.id not in lost for ack in acks]
 
     async def _insist(self, held: _Held, send: Callable[[float | None], Awaitable[_T]], gives_back: bool = False) -> _T:
         """Repeats an ack while waiting can help. The lease is renewed meanwhile, so its handlers need not run again.

@@ -1,0 +1,275 @@
+"""Concurrent appends and acks of the Python client share requests, and each call keeps its own result."""
+
+from python_support import LIMIT_S, SMALL, Background, NodeCase, values, within_limit
+
+import asyncio
+import contextvars
+import itertools
+import json
+import random
+import threading
+from collections import Counter
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from unittest import mock
+
+import cairn
+from harness.access import Access, GuardedCluster
+from harness.case import long, main, wait_until
+from harness.secure import SecureCase
+
+
+class Forward(BaseHTTPRequestHandler):
+    """A proxy that notes each request. Its server's `interfere(path, body)` may return a status to answer with."""
+
+    def do_POST(self):
+        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        self.server.seen.append((self.path, body, self.headers["Authorization"]))
+        status, content = self.server.interfere(self.path, body), b"<html>"
+        names = ("Content-Type", "Idempotency-Key", "Cairn-Retry-Conflicts")
+        if not status or status >= 500:
+            with self.server.node.client() as http:
+                answer = http.request(self.command, self.path,
+                                      {name: self.headers[name] for name in names if name in self.headers}, body)
+        self.send_response_only(status or answer.status)
+        if not status:
+            content = answer.body
+            for name, value in answer.headers.items():
+                if name.lower().startswith("cairn-"):
+                    self.send_header(name, value)
+        self.end_headers()
+        self.wfile.write(content)
+
+    do_GET = do_PUT = do_POST
+
+
+class Proxy(ThreadingHTTPServer):
+    request_queue_size = 100
+
+
+def together(calls):
+    return asyncio.gather(*calls, return_exceptions=True)
+
+
+def meeting_of(count):
+    """A function that `count` tasks await. They all go on in the same turn of the loop."""
+    arrivals, complete = itertools.count(1), asyncio.Event()
+
+    async def arrive():
+        if next(arrivals) == count:
+            asyncio.get_running_loop().call_soon(complete.set)
+        await complete.wait()
+    return arrive
+
+
+class Sharing(NodeCase):
+    def setUp(self):
+        super().setUp()
+        self.proxy = self.enterContext(Proxy(("127.0.0.1", 0), Forward))
+        self.proxy.node, self.proxy.seen, self.proxy.interfere = self.node, [], lambda path, body: None
+        Background(self.proxy.serve_forever, 0.01)
+        self.addCleanup(self.proxy.shutdown)
+
+    def use(self, function, **options):
+        async def run():
+            async with cairn.AsyncClient(f"http://127.0.0.1:{self.proxy.server_port}", **options) as client:
+                return await function(client)
+        self.proxy.seen.clear()
+        return within_limit(asyncio.run, run())
+
+    def paths(self):
+        return Counter(path.rpartition("/")[2] for path, *_ in self.proxy.seen)
+
+    def append_four(self, client):
+        return together(client.append(self.name, n) for n in range(4))
+
+    def test_each_call_gets_its_own_result(self):
+        self.client.append(self.name, "first", idempotency_key=self.name)
+        results = self.use(lambda client: together([
+            client.append(self.name, "first", idempotency_key=self.name),
+            client.append(self.name, "second"),
+            client.append_batch(self.name + "/none", [], expected_offset=0),
+            client.append(self.name, "late", expected_offset=0, idempotency_key="late", retry_conflicts=True),
+            client.append("bad name", 1)]))
+        self.assertEqual(self.paths(), {"cluster": 1, "bulk": 1})
+        self.assertEqual([(one.offset, one.count) for one in results[:3]], [(0, 1), (1, 1), (0, 0)])
+        self.assertEqual([(type(one), one.outcome) for one in results[3:]],
+                         [(cairn.ConditionFailed, "rejected"), (cairn.InvalidRequest, "rejected")])
+        self.assertEqual(self.client.append(self.name, "third", idempotency_key="late").offset, 2)
+
+    def test_any_key_means_the_same_alone(self):
+        keys = ['"quoted"', 'a"b', "a\\b", "a,b"]
+        shared = self.use(lambda client: together(client.append(self.name, 1, idempotency_key=key) for key in keys))
+        self.assertEqual([self.client.append(self.name, 1, idempotency_key=key) for key in keys], shared)
+
+    def test_a_decision_knows_that_it_was_repeated(self):
+        all_here = meeting_of(2)
+
+        async def decide(_):
+            await all_here()
+            return [1]
+        found = self.use(lambda client: together(client.decide(self.name, decide, idempotency_key="d") for _ in "ab"))
+        self.assertCountEqual(found, [cairn.Decision(0, False), cairn.Decision(0, True)])
+        self.assertEqual(self.paths()["bulk"], 1)
+
+    def test_lone_and_large_appends_travel_alone_and_all_do_without_the_option(self):
+        self.use(lambda client: together(client.append(self.name, "x" * size) for size in (1, 20_000, 20_000)))
+        self.assertEqual(self.paths(), {"cluster": 1, "append": 3})
+        self.use(self.append_four, share_requests=False)
+        self.assertEqual((self.paths()["bulk"], self.paths()["append"]), (0, 4))
+
+    def test_requests_keep_to_the_limits(self):
+        for parts in ([cairn.Append(self.name, "x" * 15_000)], [cairn.Append(f"many/{n}", n) for n in range(60)]):
+            self.use(lambda client, parts=parts: asyncio.gather(*(client.append_atomic(parts) for _ in range(20))))
+            self.assertEqual(self.paths(), {"cluster": 1, "bulk": 2})
+
+    def test_only_calls_with_the_same_token_share(self):
+        user = contextvars.ContextVar("user", default="")
+
+        async def append(client, name):
+            user.set(name)
+            await client.append(self.name, name)
+        self.use(lambda client: together(append(client, name) for name in ["ada", "bob"] * 3), token=user.get)
+        self.assertCountEqual([(token, body.count(b'"ada"'), body.count(b'"bob"'))
+                               for _, body, token in self.proxy.seen if body],
+                              [("Bearer ada", 3, 0), ("Bearer bob", 0, 3)])
+
+    def test_a_refusal_of_the_route_is_no_error_and_is_remembered_for_a_while(self):
+        async def twice(client):
+            return await self.append_four(client) + await self.append_four(client)
+        for status, pause_s, tries in ((403, 3600, 1), (413, 3600, 1), (404, 0, 2)):
+            self.proxy.interfere = lambda path, _, status=status: path == "/v1/bulk" and status
+            with self.assertNoLogs("cairn"), mock.patch("cairn._link._BULK_PAUSE_S", pause_s):
+                self.assertEqual(len({one.offset for one in self.use(twice, retry_for=0)}), 8)
+            self.assertEqual(self.paths(), {"cluster": 1, "bulk": tries, "append": 8})
+
+    def test_after_a_502_each_call_is_in_doubt_and_is_repeated_alone(self):
+        self.proxy.interfere = lambda path, _: path == "/v1/bulk" and 502
+        for n, error in enumerate(self.use(self.append_four, retry_for=0)):
+            self.assertIsInstance(error, cairn.OutcomeUnknown)
+            self.assertEqual(self.client.append(self.name, n, idempotency_key=error.idempotency_key).offset, n)
+        self.assertEqual([one.offset for one in self.use(self.append_four)], [4, 5, 6, 7])
+        self.assertEqual(self.paths(), {"cluster": 1, "bulk": 1, "append": 4})
+
+    def test_neither_a_cancelled_call_nor_a_stalled_request_holds_up_others(self):
+        arrived, go_on = threading.Event(), threading.Event()
+        self.addCleanup(go_on.set)
+        self.proxy.interfere = lambda _, body: b"stalls" in body and (arrived.set() or not go_on.wait(LIMIT_S))
+
+        async def run(client):
+            await client.create_stream(self.name)
+            calls = [asyncio.create_task(client.append(self.name, one)) for one in ("queued", "sent", "stalls")]
+            await asyncio.sleep(0)
+            calls[0].cancel()
+            await asyncio.to_thread(arrived.wait, LIMIT_S)
+            calls[1].cancel()
+            await self.append_four(client)
+            go_on.set()
+            await calls[2]
+        self.use(run)
+        self.assertEqual(values(self.client.read(self.name)), [0, 1, 2, 3, "sent", "stalls"])
+
+    def work_on_eight(self, handler):
+        """Returns the number of acks in each request."""
+        self.client.append_atomic(cairn.Append(f"{self.name}/{n}", n) for n in range(8))
+        self.client.create_subscription(self.name, prefix=self.name, lease_ms=600_000)
+        all_here, stop = meeting_of(8), asyncio.Event()
+
+        async def handle(job):
+            handler(job)
+            await all_here()
+            stop.set()
+        self.use(lambda client: client.work(self.name, handle, stop=stop))
+        return [len(json.loads(body)["acks"]) for path, body, _ in self.proxy.seen if path.endswith("/ack")]
+
+    def test_acks_travel_together_and_only_the_lost_lease_is_reported(self):
+        with self.assertLogs("cairn") as logs:
+            self.assertEqual(self.work_on_eight(lambda job: job.value or self.client.delete_stream(job.stream)), [8])
+        self.assertEqual([f"{self.name}/0 from offset 0 had ended" in line for line in logs.output], [True])
+        self.assertEqual(self.client.subscription(self.name).done, 7)
+
+    def test_a_bad_ack_takes_no_other_along(self):
+        def ack_of(lease):
+            return cairn.Ack(lease, next_offset=99 if lease.stream.endswith("/0") else None)
+        with mock.patch("cairn._worker.Ack", ack_of):
+            self.assertEqual(self.work_on_eight(lambda job: None), [8] + [1] * 8)
+        self.assertEqual(self.client.subscription(self.name).done, 7)
+
+
+class Failover(SecureCase):
+    async def write(self, client, number):
+        """One task. Its plain stream gets cancelled appends too, and the other one only those with conditions."""
+        rng, offset = random.Random(number), 0
+        for step in itertools.takewhile(lambda _: not self.enough.is_set(), itertools.count()):
+            value, kind = f"{number}-{step}", rng.choice(["plain", "right", "cancel", "wrong", "secret", "full"])
+            stream = {"secret": "secret", "full": "app/full/s", "right": f"app/exact/{number}",
+                      "wrong": f"app/exact/{number}"}.get(kind, f"app/plain/{number % 8}")
+            expected = {"right": offset, "wrong": offset + 10**6}.get(kind)
+            call = asyncio.create_task(client.append(stream, value, expected_offset=expected, idempotency_key=value))
+            if kind == "cancel":
+                asyncio.get_running_loop().call_later(rng.choice([0, 0.001, 0.01]), call.cancel)
+            [result] = await together([call])
+            if kind == "cancel" and call.cancelled():
+                self.cancelled.add(value)
+            elif kind == "full" and isinstance(result, cairn.Receipt):  # a restarted node has not measured it yet
+                self.acknowledged[value] = (stream, result.offset)
+            elif status := {"wrong": 412, "secret": 403, "full": 409}.get(kind):
+                self.assertEqual((result.status, result.idempotency_key), (status, value), result)
+                self.refusals.add(type(result))
+                if kind == "wrong":
+                    self.assertEqual((result.stream, result.next_offset, result.outcome), (stream, offset, "rejected"))
+            else:
+                self.assertEqual(call.result().stream, stream)
+                self.acknowledged[value] = (stream, result.offset)
+                offset += kind == "right"
+
+    def run_through(self, kills):
+        self.certs.add_to_policy("p, app, app/**, append")
+        cluster = self.enterContext(GuardedCluster(self.dir, self.certs, args=SMALL)).start()
+        servers, token = [node.url for node in (cluster.wait_leader(), *cluster.followers())], self.certs.token("app")
+        admin = self.enterContext(cairn.Client(servers, token=self.certs.token("admin"), retry_for=LIMIT_S))
+        Access(cluster.wait_leader()).wait_usable().call(
+            "PATCH", "/v1/quotas", {"prefix": "app/full/", "bytes_max": 0}, 200)
+        for node in cluster:
+            wait_until(lambda node=node: [one["bytes"] for one in node.ask("/v1/quotas", LIMIT_S)["quotas"]] == [0],
+                       LIMIT_S, "a measurement")
+        self.enough, self.acknowledged, self.cancelled, self.refusals = threading.Event(), {}, set(), set()
+        self.addCleanup(self.enough.set)
+
+        async def write_all():
+            async with cairn.AsyncClient(servers, token=token, retry_for=LIMIT_S) as client:
+                await asyncio.gather(*(self.write(client, number) for number in range(64)))
+        writers, shared = Background(asyncio.run, write_all()), 0
+
+        def wait_for_progress():
+            wanted = len(self.acknowledged) + 200
+            wait_until(lambda: len(self.acknowledged) >= wanted or not (writers.is_alive() or writers.result()),
+                       LIMIT_S, cluster.said)
+        for _ in range(kills):
+            wait_for_progress()
+            leader = cluster.wait_leader()
+            shared += leader.metric('cairn_http_requests_total{method="POST",route="/v1/bulk",status="200"}') or 0
+            leader.kill()
+            cluster.wait_leader(but=leader)
+            cluster.restart(leader)
+        wait_for_progress()
+        self.enough.set()
+        writers.result()
+
+        records = list(admin.read_log("app/"))
+        self.assertEqual(len(records), len(set(values(records))))
+        self.assertEqual({one.value: (one.stream, one.offset) for one in records if one.value not in self.cancelled},
+                         self.acknowledged)
+        self.assertRaises(cairn.NotFound, admin.stream, "secret")
+        self.assertLessEqual({cairn.ConditionFailed, cairn.Forbidden, cairn.QuotaExceeded}, self.refusals)
+        self.assertTrue(shared and self.cancelled)
+        self.note(f"{len(self.acknowledged)} acknowledged, {len(self.cancelled)} cancelled")
+
+    def test_64_tasks_get_their_own_results_through_2_kills(self):
+        self.run_through(2)
+
+    @long
+    def test_64_tasks_get_their_own_results_through_20_kills(self):
+        self.run_through(20)
+
+
+main()
