@@ -45,6 +45,41 @@ def test_afterwards():
     pytest.raises(cairn.Error, next, readers[0])
 """
 
+WIDER_FIXTURES = """
+import os, cairn, pytest
+
+client = cairn.Client(retry_for=0)
+
+def fill():
+    client.append("wide", "setup")
+    cairn.Client(os.environ["CAIRN_SERVER"]).append("wide", "by the variable")
+    yield
+    client.append("wide", "teardown")
+
+@pytest.fixture(scope="session", autouse=True)
+def for_all():
+    yield from fill()
+
+@pytest.fixture(scope="module")
+def for_some():
+    yield from fill()
+
+def setup_module():
+    client.append("wide", "setup_module")
+
+def test_before():
+    client.append("wide", "before")
+
+def test_with_the_node(for_some, cairn_client, monkeypatch):
+    monkeypatch.setattr("cairn._access.DEFAULT_SERVERS", os.environ["REAL"])
+    monkeypatch.delenv("CAIRN_SERVER")
+    cairn.Client().append("wide", 1)
+    assert [one.value for one in cairn_client.read("wide")] == [1]
+
+def test_afterwards():
+    cairn.Client().append("wide", "afterwards")
+"""
+
 
 class CountingRelay(Relay):
     connections = 0
@@ -116,13 +151,22 @@ class Testing(Case):
 class ClientsMadeOnImport(NodeCase):
     """`self.node` stands for the real cluster."""
 
-    def test_they_use_the_node_of_pytest(self):
-        (self.dir / "test_app.py").write_text(APPLICATION_TESTS)
-        variables = environment(self.node.url, CAIRND=str(bin_dir().resolve() / "cairnd"),
+    def run_pytest(self, tests, program="cairnd", code=0):
+        (self.dir / "test_app.py").write_text(tests)
+        variables = environment(self.node.url, CAIRND=str(bin_dir().resolve() / program), REAL=self.node.url,
                                 PYTEST_DISABLE_PLUGIN_AUTOLOAD="1")
         done = subprocess.run([sys.executable, "-m", "pytest", "-p", "cairn._pytest"], cwd=self.dir, env=variables,
                               capture_output=True, text=True, timeout=LIMIT_S)
-        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+        self.assertEqual(done.returncode, code, done.stdout + done.stderr)
+        return done.stdout
+
+    def test_fixtures_of_a_wider_scope_stay_away_too_even_without_the_program(self):
+        self.run_pytest(WIDER_FIXTURES)
+        self.assertIn("must not use the real cluster", self.run_pytest(WIDER_FIXTURES, "missing", code=1))
+        self.assertEqual(values(self.client.read("wide")), ["before", "afterwards"])
+
+    def test_they_use_the_node_of_pytest(self):
+        self.run_pytest(APPLICATION_TESTS)
         self.assertEqual(values(self.client.read("app")), ["on import", "explicit", "explicit", "afterwards"])
 
     def test_they_use_the_dev_node_that_the_variable_names(self):

@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 
 from ._access import Access, variable
 from ._background import warn
+from ._errors import Error
 from ._link import Link
 
 
@@ -18,6 +19,7 @@ class DevTarget:
     url: str
     is_running: bool = True
     links: dict["Route", Link] = field(default_factory=dict)
+    failure: str = ""  #: why the node could not start
 
     async def close(self) -> None:
         self.is_running = False
@@ -36,9 +38,9 @@ def add_target(address: str) -> DevTarget:
 
 
 @contextmanager
-def redirected(address: str) -> Iterator[None]:
+def redirected(target: DevTarget) -> Iterator[None]:
     """The clients that exist already use this node, even if the test changes or clears the variables."""
-    _fixtures.append(_targets[address])
+    _fixtures.append(target)
     try:
         yield
     finally:
@@ -47,7 +49,8 @@ def redirected(address: str) -> Iterator[None]:
 
 def _active_target() -> DevTarget | None:
     named = _targets.get(variable("CAIRN_SERVER").removeprefix("http://").rstrip("/"))
-    return named or (_fixtures[-1] if _fixtures else None)
+    fixtures = list(_fixtures)  # another thread may change it
+    return fixtures[-1] if fixtures and named in (None, *fixtures) else named
 
 
 class Route:
@@ -60,12 +63,15 @@ class Route:
         self._options = timeout, retry_for, share_requests
         self._own, self._own_url = Link(access, *self._options), access.urls[0]
         self._may_move, self._has_warned = may_move, False
-        self._made_under = _active_target()  # a client that a test makes has the settings that this test wants
+        # A client that a test makes has the settings that this test wants, unless it has cleared the variables.
+        self._made_under = _active_target() if variable("CAIRN_SERVER") else None
 
     def link(self) -> Link:
-        if not (_targets and self._may_move):
+        if not ((_targets or _fixtures) and self._may_move):
             return self._own
         target = _active_target()
+        if target and target.failure:
+            raise Error(f"this test has no node of its own, and must not use the real cluster: {target.failure}")
         if target is None and not self._has_warned and any(one.is_running for one in list(_targets.values())):
             self._has_warned = True
             warn("a DevNode is running, but this client uses %s: to move it, set CAIRN_SERVER to the node's url",
