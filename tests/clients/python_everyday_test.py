@@ -202,6 +202,25 @@ class Calls(NodeCase):
             within_limit(producer.flush)
         self.assertEqual(values(self.client.read(self.name)), [0, 1, 2])
 
+    def test_a_result_inside_a_generator_or_a_future_does_not_pass_for_success(self):
+        def generate():
+            yield cairn.Append(self.name + "/out", 1)
+            return cairn.Retry("not yet")
+
+        async def handle(job):
+            future = asyncio.Future()
+            future.set_result(cairn.Retry())
+            return future if job.value else generate()
+
+        async def work():
+            async with cairn.AsyncClient(self.node.url) as client:
+                await client.work(self.name, handle, until_idle=True)
+        self.client.append_batch(self.name, [0, 1])
+        self.client.create_subscription(self.name, stream=self.name, order="none", max_attempts=1)
+        within_limit(asyncio.run, work())
+        self.assertCountEqual([row.last_error for row in self.client.pending(self.name, "parked")],
+                              ["not yet", "TypeError: the handler returned a Future: await it"])
+
     def test_a_retired_node_does_not_choose_the_cluster(self):
         server = self.enterContext(HTTPServer(("127.0.0.1", 0), ReplacedNode))
         Background(server.serve_forever, 0.02)

@@ -5,7 +5,7 @@ import os
 import secrets
 import socket
 import time
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Callable, Generator, Iterable, Iterator
 from contextvars import copy_context
 from dataclasses import dataclass
 from datetime import timedelta
@@ -59,10 +59,22 @@ class GiveUp(Exception):
     """Raise it in a handler if no attempt can succeed. The record is parked, or becomes a dead letter, at once."""
 
 
+def _with_returned(generator: Generator[object, None, object]) -> Iterator[object]:
+    """A loop would drop what the generator returns, such as a `Retry`."""
+    returned = yield from generator
+    yield from appends_of(returned)
+
+
 def appends_of(result: object) -> list[Append]:
+    if result is None:
+        return []
     if isinstance(result, Exception):  # `return` in place of `raise`
         raise result
-    appends = [] if result is None else list(result) if isinstance(result, Iterable) else [result]
+    if isinstance(result, Awaitable):  # a finished task would pass for an empty list
+        raise TypeError(f"the handler returned a {type(result).__name__}: await it")
+    if isinstance(result, Generator):
+        result = _with_returned(result)
+    appends = list(result) if isinstance(result, Iterable) else [result]
     if isinstance(result, (str, bytes, dict)) or not all(isinstance(one, Append) for one in appends):
         raise TypeError(f"a handler must return None, an Append or several, not {type(result).__name__}")
     return appends
