@@ -6,6 +6,7 @@ import asyncio
 import os
 import subprocess
 import sys
+from datetime import datetime
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from unittest import mock
 
@@ -141,6 +142,11 @@ class Testing(Case):
         others = [cairn.Append("s", 1), cairn.Append("t", 1), cairn.Append("s", 2), cairn.Append("s", 1, 1),
                   cairn.Append("s", cairn.Message(1, "k")), cairn.Append("s", 1, expected_offset=0)]
         self.assertEqual(len({*others, cairn.Append("s", 1)}), len(others))
+
+    def test_the_key_for_outside_effects_ignores_the_attempt_and_the_stream_id(self):
+        time = datetime.fromisoformat("2026-01-01T01:00:00.001+01:00")
+        keys = {cairn.effect_key(cairn.Job("a/b", 7, time, stream_id=n, attempt=n)) for n in (1, 2)}
+        self.assertEqual(keys, {"a/b:7:1767225600001"})
 
     def test_a_job_needs_no_fields(self):
         job = cairn.Job(value=1)

@@ -12,7 +12,7 @@ from ._info import (
     LogCursor, OldestRecord, PendingRow, Redriven, Stream, StreamSettings, Subscription, SubscriptionSettings,
 )
 from ._producer import AsyncProducer
-from ._records import Ack, Append, Job, LastRecords, Lease, LogRecord, Message, Receipt, Record, Tombstone
+from ._records import Ack, Append, Job, LastRecords, Lease, LogRecord, Message, Receipt, Record, Tombstone, effect_key
 from ._worker import Delay, GiveUp, Retry
 
 __all__ = [
@@ -21,5 +21,5 @@ __all__ = [
     "LogCursor", "LogRecord", "Message", "NotFound", "OffsetNotWritten", "OffsetTrimmed", "OldestRecord",
     "OutcomeUnknown", "PendingRow", "Producer", "ProducerFailed", "QuotaExceeded", "Receipt", "Record", "Redriven",
     "Retry", "RolledBack", "Stream", "StreamDeleted", "StreamSettings", "Subscription", "SubscriptionSettings",
-    "Tombstone", "TooLarge", "Unauthenticated", "Unavailable",
+    "Tombstone", "TooLarge", "Unauthenticated", "Unavailable", "effect_key",
 ]

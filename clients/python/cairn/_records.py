@@ -3,7 +3,7 @@
 from base64 import b64decode, b64encode
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from typing import Any, Literal, NamedTuple
 
 from ._json import decode, encode, given, rfc3339
@@ -166,6 +166,15 @@ class Job(Record):
     def __post_init__(self) -> None:
         if not isinstance(self.stream, str):
             raise TypeError("the first argument is the stream's name: write Job(value=...)")
+
+
+def effect_key(record: "Record | LogRecord") -> str:
+    """The idempotency key for a job's effects outside Cairn, such as a charge: STREAM:OFFSET:UNIX_MILLISECONDS.
+
+    Every attempt has the same key. Unlike a stream's id, it also stays the same after a recovery or a restore.
+    """
+    since_epoch = record.timestamp.astimezone(UTC) - datetime(1970, 1, 1, tzinfo=UTC)  # a float could be 1 ms off
+    return f"{record.stream}:{record.offset}:{since_epoch // timedelta(milliseconds=1)}"
 
 
 @dataclass(frozen=True, slots=True)
