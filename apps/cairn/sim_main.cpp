@@ -162,6 +162,6 @@ int main(int argc, char** argv) {
   using namespace cairn::cli;
   install_interrupt_handler();
   if (const auto options = sim_options_of({argv + 1, argv + argc})) return run_sim(*options);
-  print_error("run cairn-sim through 'cairn sim' of the same version: see cairn sim --help");
+  print_error("do not run cairn-sim directly: use 'cairn sim' from the same release");
   return exit_usage;
 }

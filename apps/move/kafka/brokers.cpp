@@ -79,7 +79,7 @@ status kafka_link::check_brokers(const std::function<void(const std::string&)>& 
     // A move must be possible while a broker is down.
     if (address != address_ && !check_address(address))
       warn(fmt::format(
-          "broker {} does not answer at {}; it is not used while its cluster id is not checked",
+          "broker {} does not answer at {}; it will not be used until its cluster id is checked",
           one.id, clean_text(address)));
     if (is_stopped()) return failure("list the brokers", {});
   }
