@@ -100,15 +100,15 @@ test("a shared call gets what it would get alone", async (t) => {
       cairn.stream("same/used").append(1, { expectedOffset: 9, idempotencyKey: "free", retryConflicts: true }),
       cairn.stream("same/small").append("x".repeat(200)),
       cairn.stream("bad name").append(1),
-      // These cannot share.
       cairn.stream("same/e").append(1, { idempotencyKey: '"quoted"' }),
+      // These cannot share.
       cairn.stream("same/f").appendText("text", { idempotencyKey: "f" }),
       cairn.stream("same/g").append(1, { expectedOffset: NaN }),
       cairn.stream("same/g").appendBatch([], { expectedOffset: 0 }),
     ].map((call) => call.catch((error) => [error.code, error.message, error.outcome, { ...error.facts, requestId: 0 }]));
   const { cairn, sizes } = await proxied(t);
   assert.deepEqual(await Promise.all(run(cairn)), await Promise.all(run(direct)));
-  assert.deepEqual(sizes(), [7]);
+  assert.deepEqual(sizes(), [8]);
   assert.equal((await direct.stream("same/used").append(1, { idempotencyKey: "free" })).offset, 1);
 });
 

@@ -11,8 +11,7 @@ _ITEM_BYTES_MAX = 16 << 10  # for a larger append, a request of its own is a sma
 
 def item_of(body: bytes, idempotency_key: str, retry_conflicts: bool) -> bytes | None:
     """The item that means the same as this body of /v1/append with its headers. None if it should travel alone."""
-    # A node removes the quotes around a key in a header, but not in an item, so a retry would have another key.
-    if len(body) > _ITEM_BYTES_MAX or idempotency_key.startswith('"'):
+    if len(body) > _ITEM_BYTES_MAX:
         return None
     more = b',"retry_conflicts":true' if retry_conflicts else b""
     return b'%b,"idempotency_key":%b%b}' % (body[:-1], encode(idempotency_key), more)

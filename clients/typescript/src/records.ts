@@ -191,8 +191,8 @@ export function appendCall(path: string, body: string, options: AppendCallOption
 /** @internal Lets a call of appendCall() share a request. `encoded` is a JSON array of `count` appends. */
 export function allowSharing(call: Call, encoded: string, count: number): Call {
   const { "Idempotency-Key": key, "Cairn-Retry-Conflicts": retries } = call.headers!;
-  // In a header, quotes and spaces around a key are ignored. In JSON they would make it another key.
-  if (typeof key !== "string" || !/^[!#-~]+$/.test(key)) return call;
+  // A header loses the spaces around a key, but an item does not.
+  if (typeof key !== "string" || !/^[!-~]+$/.test(key)) return call;
   const json = `{"appends":${encoded},"idempotency_key":${JSON.stringify(key)}${retries ? ',"retry_conflicts":true' : ""}}`;
   call.item = { json, appends: count, hasOneReceipt: call.path !== "/v1/append" };
   return call;
