@@ -94,6 +94,7 @@ class _Connection(ResponseHandler):
         self._watchdog: asyncio.TimerHandle
         self._drop_reason: Exception | None = None
         self._content: StreamReader | None = None
+        self._is_cut_short = False  # a request was sent in part. aiohttp 3.11.0 to 3.11.5 lack force_close()
         self._poller = original("select", "poll")() if hasattr(select, "poll") else None
 
     def connection_made(self, transport: Any) -> None:
@@ -112,7 +113,9 @@ class _Connection(ResponseHandler):
 
     def is_reusable(self) -> bool:
         """Asks the kernel too, because the loop may not have seen yet that the other side has closed."""
-        return self.is_connected() and not self.should_close and not (self._poller and self._poller.poll(0))
+        if self._is_cut_short or self.should_close:
+            return False
+        return self.is_connected() and not (self._poller and self._poller.poll(0))
 
     def drop(self, reason: Exception | None = None) -> None:
         """Closes at once. A running request raises `reason`."""
@@ -154,7 +157,8 @@ class _Connection(ResponseHandler):
         with suppress(OSError):
             for at in range(0, len(data), _PIECE_BYTES):
                 if self.should_close:
-                    return self.force_close()
+                    self._is_cut_short = True
+                    return
                 await writer.write(data[at:at + _PIECE_BYTES])
                 await writer.drain()
                 self.progress_time = self.loop.time()
