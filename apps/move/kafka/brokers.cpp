@@ -4,8 +4,11 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <sys/socket.h>
 #include <thread>
+#include <unistd.h>
 
 namespace cairn::moving {
 namespace {
@@ -60,9 +63,25 @@ int kafka_link::connect_if_checked(int socket, const sockaddr* to, int size, con
       std::thread([link, address] { link->check_address(address); }).detach();
     return EAGAIN;
   }
+  link->socket_addresses_[socket] = address;
   // The socket does not block.
   return ::connect(socket, to, static_cast<socklen_t>(size)) == 0 || errno == EINPROGRESS ? 0
                                                                                           : errno;
+}
+
+// When a broker or a tunnel has gone, another cluster may take its port. librdkafka does not report
+// every lost connection, so the kernel is asked. A refused connection, which has no round-trip
+// time, must not count: localhost may refuse on ::1 each time, and then answer on 127.0.0.1.
+int kafka_link::close_socket(int socket, void* opaque) {
+  auto* const link = static_cast<kafka_link*>(opaque);
+  tcp_info about{};
+  socklen_t size = sizeof about;
+  const bool was_lost = ::getsockopt(socket, IPPROTO_TCP, TCP_INFO, &about, &size) == 0 &&
+                        about.tcpi_state != TCP_ESTABLISHED && about.tcpi_rtt != 0;
+  const std::scoped_lock lock(link->mutex_);
+  if (const auto known = link->socket_addresses_.extract(socket); known && was_lost)
+    link->checked_.erase(known.mapped());
+  return ::close(socket);
 }
 
 status kafka_link::check_brokers(const std::function<void(const std::string&)>& warn) {

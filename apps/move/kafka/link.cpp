@@ -4,6 +4,8 @@
 
 #include <algorithm>
 #include <array>
+#include <cerrno>
+#include <system_error>
 #include <thread>
 
 namespace cairn::moving {
@@ -117,8 +119,10 @@ result<rd_kafka_t*> kafka_link::open(rd_kafka_type_t type, const properties& own
   rd_kafka_conf_set_opaque(conf.get(), this);
   rd_kafka_conf_set_log_cb(conf.get(), note_log_line);
   // Only the client of check_address() has an address of its own.
-  if (own.empty() || own.front().first != "bootstrap.servers")
+  if (own.empty() || own.front().first != "bootstrap.servers") {
     rd_kafka_conf_set_connect_cb(conf.get(), connect_if_checked);
+    rd_kafka_conf_set_closesocket_cb(conf.get(), close_socket);
+  }
   if (delivered != nullptr) rd_kafka_conf_set_dr_msg_cb(conf.get(), delivered);
   rd_kafka_t* const client = rd_kafka_new(type, conf.get(), why.data(), why.size());
   if (client == nullptr)
@@ -133,12 +137,11 @@ void kafka_link::note_log_line(const rd_kafka_t* client, int /*level*/, const ch
       client == nullptr ? nullptr : static_cast<kafka_link*>(rd_kafka_opaque(client));
   if (link == nullptr || (kind != "FAIL"sv && kind != "TXNERR"sv)) return;
   const std::string_view line = text;
+  // connect_if_checked() gives this error, which would hide why the check has failed.
+  if (line.find(std::generic_category().message(EAGAIN)) != std::string::npos) return;
   const std::size_t thread_end = line.starts_with("[thrd:") ? line.find("]: ") : std::string::npos;
   const std::scoped_lock lock(link->mutex_);
   link->trouble_ = line.substr(thread_end == std::string::npos ? 0 : thread_end + 3);
-  // When a broker or a tunnel has gone, another cluster may take its port.
-  if (line.find("Disconnected") != line.npos)
-    std::erase_if(link->checked_, [line](const auto& one) { return line.find(one) != line.npos; });
 }
 
 std::string kafka_link::trouble() {

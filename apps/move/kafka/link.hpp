@@ -8,6 +8,7 @@
 #include <atomic>
 #include <chrono>
 #include <librdkafka/rdkafka.h>
+#include <map>
 #include <mutex>
 #include <set>
 
@@ -105,6 +106,7 @@ private:
   bool check_address(const std::string& address);
   static int connect_if_checked(int socket, const sockaddr* to, int size, const char* name,
                                 void* opaque);
+  static int close_socket(int socket, void* opaque);
 
   const std::string address_;
   const properties given_;
@@ -121,6 +123,7 @@ private:
   bool needs_checks_ = false;
   std::set<std::string> checked_;  // addresses that lead to this cluster
   std::set<std::string> in_check_;
+  std::map<int, std::string> socket_addresses_;
 };
 
 }  // namespace cairn::moving
