@@ -119,6 +119,8 @@ class Seeks(OneNode):
             about = work.call("POST", "/seek", times[1])
             self.assertEqual((about["skipped"], work.drain()), (skipped, {"a/old": [0, 1], "a/new": new}))
             self.assertIn("a repeat", about["warning"])
+        work = self.seek_back("now", times[0])
+        self.assertEqual((work.call("POST", "/seek", self.mark()[1])["skipped"], work.drain()), (4, {}))
         work = self.seek_back("later", times[0])
         self.api.append("a/new", 2)
         self.assertEqual((work.call("POST", "/seek", self.mark()[1])["skipped"], work.drain()), (5, {}))

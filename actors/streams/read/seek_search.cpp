@@ -140,6 +140,15 @@ private:
     if (!passes_kept_ || wanted_.from >= since_last_seek_.from) return {};
     is_repeat_ = passes_only_kept_ && plan_.unreached() == 0;
     if (is_repeat_ || wanted_.from_ms == 0) return {};
+    // A time after the last record, such as "now", asks to skip the backlog.
+    bool has_records = false;
+    const auto later = search_.scan(settings_, wanted_, k_seek_runs_max,
+                                    [&has_records](const auto&, const auto&, live_range) {
+                                      has_records = true;
+                                      return false;
+                                    });
+    if (later.code() == errc::would_block) return later.error();
+    if (later && !has_records) return {};
     is_repeat_ = true;  // also if the records cannot be read
     const auto found = search_.scan(settings_, since_last_seek_, k_seek_runs_max,
                                     [this](const auto&, const storage::run& first, live_range) {
