@@ -366,13 +366,25 @@ struct pause_query {
   bool operator==(const pause_query&) const = default;
 };
 
+struct any_query
+    : std::variant<records_query, log_query, stream_query, list_query, cursors_query,
+                   defaults_query, saved_streams_query, saved_runs_query, removed_query, set_query,
+                   subscriptions_query, pending_query, work_query, backlog_query, log_cursors_query,
+                   stream_cursors_query, topics_query, groups_query, pause_query, last_query,
+                   redrive_query, seek_query, transactions_query, removals_query, quotas_query,
+                   usage_query, tail_query> {
+  using variant::variant;
+  any_query();
+  any_query(const any_query&);
+  any_query(any_query&&) noexcept;
+  any_query& operator=(const any_query&);
+  any_query& operator=(any_query&&) noexcept;
+  ~any_query();
+  bool operator==(const any_query&) const;
+};
+
 struct read_request {
-  std::variant<records_query, log_query, stream_query, list_query, cursors_query, defaults_query,
-               saved_streams_query, saved_runs_query, removed_query, set_query, subscriptions_query,
-               pending_query, work_query, backlog_query, log_cursors_query, stream_cursors_query,
-               topics_query, groups_query, pause_query, last_query, redrive_query, seek_query,
-               transactions_query, removals_query, quotas_query, usage_query, tail_query>
-      what{};
+  any_query what{};
   bool linearizable = false;  ///< learn the end from the leader first
   unix_ms now_ms = 0;         ///< the log's time, for lags. The node sets it if wants_time()
   bool skips_bucket = false;  ///< fail with would_block instead of asking the bucket
@@ -404,10 +416,18 @@ struct resume_point {
 };
 
 /// The reply to a read_request: the type that its query names.
-using read_reply =
-    std::variant<empty_reply, records_reply, last_reply, set_reply, stream_reply, list_reply,
-                 cursors_reply, backup_reply, consumers_reply, topics_reply, groups_reply,
-                 transactions_reply, removals_reply, quotas_reply, usage_reply, tail_reply>;
+struct read_reply
+    : std::variant<empty_reply, records_reply, last_reply, set_reply, stream_reply, list_reply,
+                   cursors_reply, backup_reply, consumers_reply, topics_reply, groups_reply,
+                   transactions_reply, removals_reply, quotas_reply, usage_reply, tail_reply> {
+  using variant::variant;
+  read_reply();
+  read_reply(const read_reply&);
+  read_reply(read_reply&&) noexcept;
+  read_reply& operator=(const read_reply&);
+  read_reply& operator=(read_reply&&) noexcept;
+  ~read_reply();
+};
 
 /// @pre `any` is the read_reply to a query that names `Reply`.
 template <class Reply, class Any>

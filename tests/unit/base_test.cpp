@@ -24,6 +24,29 @@ TEST_CASE("result: holds a value or an error, and converts errors between types"
   CHECK(status{}.ok());
 }
 
+TEST_CASE("result: copies, moves and destroys the side that it holds") {
+  static_assert(!std::is_copy_constructible_v<result<std::unique_ptr<int>>>);
+  const auto shared = std::make_shared<int>(7);
+  const error failure{errc::too_large, std::string(100, 'x')};
+  result<std::shared_ptr<int>> one = shared;
+  {
+    auto other = one;
+    CHECK(shared.use_count() == 3);
+    one = failure;
+    CHECK(shared.use_count() == 2);
+    std::swap(one, other);
+    CHECK(**one == 7);
+    CHECK(other.error() == failure);
+    other = one;
+    CHECK(shared.use_count() == 3);
+  }
+  CHECK(shared.use_count() == 2);
+  one = failure;
+  one = one.error();
+  CHECK(one.error() == failure);
+  CHECK(shared.use_count() == 1);
+}
+
 TEST_CASE("checksum64: pieces hash like the whole, and the seed matters") {
   const std::string whole = "one two three";
   const std::array pieces{as_byte_span("one "), as_byte_span("two"), as_byte_span(" three")};
