@@ -106,7 +106,7 @@ install_packages() { # GROUP...
   local missing log start=$SECONDS
   require_debian
   if [[ $(os_release VERSION_CODENAME) != bookworm && " $* " == *" lint "* ]]; then
-    die "the linters need Debian 12, for its versions of their tools: run them in a container (debian:bookworm)." \
+    die "the linters need the tool versions of Debian 12: run them in a container (debian:bookworm)." \
       "scripts/test works here without --ci and --all."
   fi
   mapfile -t missing < <(missing_packages "$@")
