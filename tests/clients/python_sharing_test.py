@@ -142,6 +142,16 @@ class Sharing(NodeCase):
                 self.assertEqual(len({one.offset for one in self.use(twice, retry_for=0)}), 8)
             self.assertEqual(self.paths(), {"cluster": 1, "bulk": tries, "append": 8})
 
+    def test_a_value_that_the_node_cannot_parse_does_not_stop_the_sharing(self):
+        bad = cairn.Append(self.name, 0)
+        bad.encoded[0] = b'{"value":%b}' % (b"[" * 1001 + b"]" * 1001)  # too deep for json in Python 3.11
+
+        async def run(client):
+            first = await together([client.append_atomic([bad]), client.append(self.name, 1)])
+            return first + await self.append_four(client)
+        self.assertEqual(list(map(type, self.use(run))), [cairn.InvalidRequest] + [cairn.Receipt] * 5)
+        self.assertEqual(self.paths()["bulk"], 2)
+
     def test_after_a_502_each_call_is_in_doubt_and_is_repeated_alone(self):
         self.proxy.interfere = lambda path, _: path == "/v1/bulk" and 502
         for n, error in enumerate(self.use(self.append_four, retry_for=0)):

@@ -148,6 +148,14 @@ test("after a refusal of the route, appends go alone for a minute, without a ret
   }
 });
 
+test("a value that the node cannot parse does not stop the sharing", async (t) => {
+  const { cairn, sizes } = await proxied(t);
+  const refused = (value) => assert.rejects(cairn.stream("unparsed").append(value), { code: "invalid-argument" });
+  await Promise.all([refused(JSON.parse("[".repeat(1001) + "]".repeat(1001))), ...appends(cairn, "deep", 2)]);
+  await Promise.all([refused("\ud83d"), ...appends(cairn, "half", 4)]);
+  assert.deepEqual([sizes(), await stored("deep"), await stored("half")], [[3, 4], range(2), range(4)]);
+});
+
 test("without its result, each call is in doubt, and its key stores it once", async (t) => {
   const withResults = (results) => (answer) => ({ ...answer, body: JSON.stringify({ results }) });
   const damages = [() => {}, () => ({ status: 502 }), withResults([]), withResults([null, { status: 201 }])];

@@ -294,8 +294,8 @@ class Link:
         whole = await self._send_alone(pool, url, token, Call("POST", "/v1/bulk", _bulk.ENVELOPE % b",".join(items)))
         if not _bulk.is_refusal(whole):
             return _bulk.split(whole, len(items))
-        # An expired token or a busy node says nothing about the route.
-        if whole.status not in (401, 429) or "Cairn-Node" not in whole.headers:
+        # A value that the node cannot parse, an expired token or a busy node says nothing about the route.
+        if whole.status not in (400, 401, 429) or "Cairn-Node" not in whole.headers:
             self._no_bulk_until[url] = time.monotonic() + _BULK_PAUSE_S
         return None
 

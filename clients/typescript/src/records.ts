@@ -193,6 +193,8 @@ export function allowSharing(call: Call, encoded: string, count: number): Call {
   const { "Idempotency-Key": key, "Cairn-Retry-Conflicts": retries } = call.headers!;
   // A header loses the spaces around a key, but an item does not.
   if (typeof key !== "string" || !/^[!-~]+$/.test(key)) return call;
+  // For a lone surrogate, as slice() leaves of an emoji, a node refuses the whole request. JSON escapes no whole pair.
+  if (/\\ud[89a-f]/.test(encoded)) return call;
   const json = `{"appends":${encoded},"idempotency_key":${JSON.stringify(key)}${retries ? ',"retry_conflicts":true' : ""}}`;
   call.item = { json, appends: count, hasOneReceipt: call.path !== "/v1/append" };
   return call;

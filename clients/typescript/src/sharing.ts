@@ -128,8 +128,8 @@ export class SharedAppends {
     const reply = await this.#send({ ...model, target: "/v1/bulk", headers, body, signal: group.inFlight.signal });
 
     if (reply.status >= 400 && reply.status < 500 && reply.body?.outcome !== "unknown") {
-      // An expired token, another cluster or a busy node says nothing about the route.
-      const isTemporary = reply.body && [401, 421, 429].includes(reply.status);
+      // One bad value, an expired token, another cluster or a busy node says nothing about the route.
+      const isTemporary = reply.body && [400, 401, 421, 429].includes(reply.status);
       if (!isTemporary) this.#refusedAt.set(model.server, performance.now());
       return [];
     }
