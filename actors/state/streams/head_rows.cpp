@@ -1,5 +1,6 @@
 #include "actors/state/streams/head_rows.hpp"
 
+#include "proto/cairn/v1/compaction.pb.h"
 #include "proto/cairn/v1/state.pb.h"
 
 namespace cairn::actors {
