@@ -277,8 +277,8 @@ void undo_hint::say(const global_options& global, bool has_removed) const {
     text += "\nThat time ends sooner if a disk is short of space.";
     return false;
   };
-  const bool is_known =
-      new_from_ && visit_removals(client_, std::string(first_partition_of(stream_)), look).ok();
+  const std::string topic(first_partition_of(stream_));
+  const bool is_known = new_from_ && visit_removals(client_, topic, std::cref(look)).ok();
   if (text.empty() && has_removed) {
     const auto kept_ms = is_known ? 0 : cluster_setting_of(client_, "undo_ms");
     text = kept_ms == 0U

@@ -65,7 +65,7 @@ void add_identities(actors::state_rows& rows, const old_sessions& sessions,
 }
 
 result<shared_bytes> translate_payload(const raft::entry& old) {
-  const error malformed{errc::corruption, "it is malformed"};
+  error malformed{errc::corruption, "it is malformed"};
   if (old.kind != raft::entry_kind::data) {
     if (old.record_count != 0 || old.kind == raft::entry_kind::control) return malformed;
     if (old.kind == raft::entry_kind::config) return translate_config(old.payload);

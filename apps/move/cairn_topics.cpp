@@ -53,7 +53,7 @@ status read_places(const backup::cluster_access& cluster, std::vector<removed_pl
         {.what = removed_query{.places = {asked.begin(), asked.end()}}, .linearizable = true});
     const auto page = bytes ? proto::decode_page(*bytes) : bytes.error();
     if (!page) return page.error();
-    const error unexpected{errc::corruption, "unexpected response; try another node"};
+    error unexpected{errc::corruption, "unexpected response; try another node"};
     const std::uint64_t first = asked[0].offset;
     std::size_t i = 0;
     for (const proto::saved_run& r : page->runs) {

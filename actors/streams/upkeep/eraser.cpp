@@ -72,7 +72,8 @@ result<pace> eraser::step() {
       cleaner_.settle("erase dead records", made ? status() : made.error(), failure_);
   if (!settled) return settled.error();
 
-  const round ended = *std::exchange(round_, {});
+  const round ended = std::move(*round_);
+  round_.reset();
   CAIRN_CHECK(ended.at.index > files_.content().erased.index, "a later round has ended before");
   schedule_.end(store_.now_ns());
   if (made && ended.at.position != record_offset{}) {
