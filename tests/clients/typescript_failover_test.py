@@ -18,7 +18,7 @@ def bulk_requests(node):
 
 
 def quota_usage(node):
-    return [one["bytes"] for one in Access(node).get("/v1/quotas")["quotas"]]
+    return [one["bytes"] for one in (node.ask("/v1/quotas", 60) or {}).get("quotas", [])]
 
 
 class Failover(Case):
@@ -51,6 +51,8 @@ class Failover(Case):
             leader.kill()
             wait_for_progress()
             cluster.restart(leader)
+            # It may lead next, and enforces no quota until it has measured the usage.
+            wait_until(lambda node=leader: quota_usage(node) == [0], 60, "the quota")
         load.stdin.close()
         self.assertEqual(load.wait(300), 0)
         for name in ("secret", "app%2Ffull"):
