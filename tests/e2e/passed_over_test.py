@@ -5,6 +5,7 @@ import itertools
 import shlex
 
 from harness.case import main, wait_until
+from harness.faults.clocks import Clocks
 from harness.http import EventStream
 from harness.node import cairn
 from harness.rpc import RpcCase, api
@@ -124,6 +125,27 @@ class Seeks(OneNode):
         work = self.seek_back("later", times[0])
         self.api.append("a/new", 2)
         self.assertEqual((work.call("POST", "/seek", self.mark()[1])["skipped"], work.drain()), (5, {}))
+
+    def test_a_seek_by_an_age_keeps_them_when_it_passes_newer_records_or_all(self):
+        clocks = Clocks(self.dir)
+        self.node.kill()
+        self.node.env = clocks.environment("n1")
+        self.api = Streams(self.node.start(), PATIENCE_S)
+        self.api.append_many({"a/old": [0, 1]})
+        _, first = self.mark()
+        self.api.append("a/new", 0)
+        busy, quiet = (self.seek_back(name, first) for name in ("busy", "quiet"))
+        self.api.append("a/later", 0)
+        _, second = self.mark()
+        self.api.append("a/later", 1)
+        _, third = self.mark()
+        with self.subTest("a record follows"):
+            busy.call("POST", "/seek", second)
+            self.assertEqual(busy.drain(), {"a/old": [0, 1], "a/new": [0], "a/later": [1]})
+        clocks.write("n1", "+10m")
+        wait_until(lambda: quiet.describe()["lag_ms"] >= 590_000, PATIENCE_S, "the node's new time")
+        quiet.call("POST", "/seek", third)
+        self.assertEqual(quiet.drain(), {"a/old": [0, 1], "a/new": [0]})
 
     def test_an_earlier_seek_does_not_protect_a_newer_redriven_record(self):
         for n in (0, 1):

@@ -8,6 +8,8 @@ namespace {
 
 /// One scan looks at no more runs, so that it does not keep a reader's thread for long.
 constexpr std::size_t k_seek_runs_max = 16 * k_look_rows * k_look_rows;
+/// A time that is at most this old may stand for "now".
+constexpr std::uint64_t k_seek_present_ms = 30'000;
 
 class seek_search {
 public:
@@ -56,8 +58,7 @@ private:
     unscanned_ = s.is_behind() ? unscanned_of(s) : log_stretch{end};
     unscanned_.end = end;
     // Older cluster versions do not store where the last seek was made.
-    const std::uint64_t last_seek = s.saved().started_at() != 0 ? s.saved().started_at() : end;
-    since_last_seek_ = {std::max(last_seek, lowest), end};
+    last_seek_ = s.saved().started_at() != 0 ? s.saved().started_at() : end;
     passes_only_kept_ = s.seeks() != 0;
     plan_.set_seeks(s.seeks());
     plan_.set_redrives(s.saved().redrives());
@@ -67,7 +68,7 @@ private:
     for (const auto& [time_ms, id] : s.ranges().by_time()) {
       const range& r = *s.ranges().find(id);
       held_[r.stream].ranges[r.end] = {r.next, is_scheduled(r), r.redriven,
-                                       s.seeks() != 0 && r.position < last_seek};
+                                       s.seeks() != 0 && r.position < last_seek_};
       has_backlog_ |= !r.redriven && !is_scheduled(r) &&
                       (r.state != v1::PendingRow::DELAYED || r.end > r.next + 1);
     }
@@ -135,28 +136,23 @@ private:
 
   // Workers may have pulled later records since a seek back, and that backlog must not turn its
   // repeat into a seek forward. The earlier start is not stored, and "10 minutes ago" is later each
-  // time. So any time counts as a repeat, until it passes a record that came after the last seek.
+  // time. So every past time counts as a repeat.
   status find_repeat() {
-    if (!passes_kept_ || wanted_.from >= since_last_seek_.from) return {};
+    if (!passes_kept_ || wanted_.from >= last_seek_) return {};
     is_repeat_ = passes_only_kept_ && plan_.unreached() == 0;
     if (is_repeat_ || wanted_.from_ms == 0) return {};
-    // A time after the last record, such as "now", asks to skip the backlog.
-    bool has_records = false;
+    is_repeat_ = search_.age_ms(oldest_record{.time_ms = wanted_.from_ms}) > k_seek_present_ms;
+    if (is_repeat_) return {};
+    // "Now" asks to skip the backlog. A time that a record follows is in the past, however recent.
     const auto later = search_.scan(settings_, wanted_, k_seek_runs_max,
-                                    [&has_records](const auto&, const auto&, live_range) {
-                                      has_records = true;
+                                    [this](const auto&, const auto&, live_range) {
+                                      is_repeat_ = true;
                                       return false;
                                     });
     if (later.code() == errc::would_block) return later.error();
-    if (later && !has_records) return {};
-    is_repeat_ = true;  // also if the records cannot be read
-    const auto found = search_.scan(settings_, since_last_seek_, k_seek_runs_max,
-                                    [this](const auto&, const storage::run& first, live_range) {
-                                      is_repeat_ = first.time_ms >= wanted_.from_ms;
-                                      return false;
-                                    });
+    if (!later) is_repeat_ = true;  // in doubt, the records stay
     search_.outcome().lost = false;
-    return found.code() == errc::would_block ? status(found.error()) : status();
+    return {};
   }
 
   /// Without `all`, only those in scheduled ranges.
@@ -243,8 +239,9 @@ private:
                       redriven_before_));
     } else if (keeps && is_repeat_ && (has_backlog_ || skipped > 0)) {
       reply.set_warning(
-          fmt::format("This looks like a repeat of an earlier seek, so it has kept the unfinished "
-                      "records before its start ({}){}. To skip all, seek to a later position.",
+          fmt::format("This may be a repeat of an earlier seek, so it has kept the unfinished "
+                      "records before its start ({}){}. To skip them, seek to 'latest' or to a "
+                      "later position.",
                       passes_only_kept_ ? redriven_before_ : plan_.in_ranges(),
                       skipped > 0 ? ", except those that no pull had reached" : ""));
     }
@@ -259,7 +256,7 @@ private:
   v1::SubscriptionSettings settings_;
   log_stretch wanted_;
   log_stretch unscanned_;
-  log_stretch since_last_seek_;
+  std::uint64_t last_seek_ = 0;                // the end of the log at that time
   std::map<std::uint64_t, held_stream> held_;  // by id
   v1::SeekPlan plan_;
   std::uint64_t redriven_before_ = 0;  // records before the start that a seek forward skips
