@@ -13,6 +13,7 @@ from harness.uploads import DirectoryTarget
 
 MIB = 1024 * 1024
 PATIENCE_S = 300
+RAFT = "/v1/log/raft"
 NAMES = [f"s{i}" for i in range(1000)]
 ERASE = ("--erase-within-ms", "3s")
 COMPRESS = ("--compress-after-ms", "1")
@@ -236,6 +237,34 @@ class FullState(Case):
     def test_a_million_streams_fit_and_more_are_refused(self):
         self.assertGreater(self.fill(lambda i: self.append(f"{i:0100}/{name}" for name in NAMES), "streams"), 1000)
         self.assertEqual(self.append(["default"], "k").status, 201)
+
+
+class CatchUp(Case):
+    @long
+    def test_a_member_without_memory_for_two_states_starts_again_with_the_copy(self):
+        cluster = self.enterContext(Cluster(self.dir, 0))
+        for _ in range(3):
+            cluster.make(SmallMember).start(PATIENCE_S)
+        cluster.wait_voters(["n1", "n2", "n3"], PATIENCE_S)
+        api, late = Streams(cluster.wait_leader(), 120), cluster.followers()[0]
+        for i in range(700):
+            api.append_many({f"{i:0240}/{name}": [1] for name in NAMES})
+        late.wait_idle().stop()
+        api.append_many({"missed": [1], "erased": [1]})
+        missed = cluster.wait_leader().ask(RAFT, 120)["last_index"]
+        # An erasure removes the log that the member would need.
+        self.assertEqual(cluster.command("settings", "set", "erase_within_ms", "3s").returncode, 0)
+        api.call("DELETE", path("erased"), status=204)
+        for node in cluster.live():
+            node.wait_for(lambda node=node: (node.ask(RAFT) or {}).get("first_index", 0) > missed, "the erasure")
+        for _ in range(3):
+            late.spawn()
+            late.wait_listening(PATIENCE_S)
+            wait_until(lambda: not late.alive() or late.ask(path("missed")), PATIENCE_S, late.output)
+            if late.alive():
+                break
+        self.assertTrue(late.alive(), late.output())
+        self.assertEqual(Streams(late, 120).values("missed"), [1])
 
 
 if __name__ == "__main__":

@@ -5,6 +5,34 @@
 #include "actors/streams/files/byte_origin.hpp"
 
 namespace cairn::actors {
+namespace {
+
+/// Checks all blocks of a state file, but loads only its last entry, its cluster version and its
+/// round of compaction. Nothing else of the result may be used.
+result<std::unique_ptr<stream_state>> read_state_head(const stream_files& disk,
+                                                      const state_file_info& file) {
+  const auto key_of = [](row_subkind head) {
+    return static_cast<std::uint64_t>(head) << k_row_kind_bits |
+           static_cast<std::uint64_t>(row_kind::other);
+  };
+  auto head = std::make_unique<stream_state>();
+  status row;
+  const status read = disk.read_rows({&file, 1}, [&](std::uint64_t key, std::string_view value) {
+    if (key == static_cast<std::uint64_t>(row_kind::log) || key == key_of(row_subkind::rules) ||
+        key == key_of(row_subkind::rounds))
+      row = head->restore(key, value);
+    return row.ok();
+  });
+  if (!read) return row ? read.error() : row.error();
+  return head;
+}
+
+/// A copy may fill the whole budget. Only a small state is sure to fit beside it.
+bool may_lack_memory_for_copy(const applied_streams& streams) {
+  return streams.memory_bytes() >= streams.memory.budget_bytes() / 16;
+}
+
+}  // namespace
 
 void catch_up_copy::begin(const copy_wanted& wanted, copy_receiver* running) {
   offered_ = std::max(offered_, wanted.index);
@@ -167,12 +195,20 @@ status catch_up_copy::take(const wire::copy_answer& answer) {
 }
 
 // The copy is committed, so readers may see it at once, although the log is still behind.
+//
+// They need the old state until the new one is loaded, and the memory may not hold both. So a node
+// with a large state writes the new manifest first. If it then runs out of memory, its next start
+// loads only the copy.
 status catch_up_copy::finish() {
   CAIRN_CHECK(!writer_ && !state_writer_, "a file of the copy is unfinished");
-  auto state = files_.disk().read_state({&state_, 1});
+  const error overtaken{errc::unavailable, "this node has caught up and no longer needs the copy"};
+  const stream_files& disk = files_.disk();
+  const bool saves_first = may_lack_memory_for_copy(*store_.streams);
+  auto state = saves_first ? read_state_head(disk, state_) : disk.read_state({&state_, 1});
   if (!state) return state.error();
   const applied_point at = (*state)->applied();
-  if (at.next_position != wanted_.end) return k_bad_portion;
+  if (at.next_position != wanted_.end || at.entry.index != state_.index) return k_bad_portion;
+  if (at.entry.index < store_.applied().entry.index) return overtaken;
   const auto old =
       files_.tables().slice(replaces_all_ ? 0 : files_.cleaned_count(), files_.tables().size());
   file_edit edit{old, copied_, state_, true, at, run_files{}};
@@ -182,9 +218,26 @@ status catch_up_copy::finish() {
   edit.round = std::min({copied_round(), (*state)->compaction().round(),
                          keeps_files ? files_.content().round : UINT64_MAX});
   const auto next = files_.after(edit);
-  if (!next && at.entry.index >= store_.applied().entry.index) return next.error();
-  if (!next || !store_.streams->replace(*std::move(state), next->tables))
-    return error{errc::unavailable, "this node has caught up and no longer needs the copy"};
+  if (!next) return next.error();
+
+  // The manifest on the disk may name the copy, so its files must stay and the node must stop.
+  const auto in_doubt = [this](const status& written) {
+    state_ = {};
+    return error{errc::io_error, written.error().detail};
+  };
+  bool is_saved = false;
+  if (saves_first) {
+    const status written = disk.write_manifest(*next);
+    if (!written && written.code() != errc::disk_full) return in_doubt(written);
+    is_saved = written.ok();
+    state = disk.read_state({&state_, 1});
+    if (state) edit.saved = (*state)->applied();  // with the fields that depend on other rows
+  }
+  if (!state || !store_.streams->replace(std::move(*state), next->tables)) {
+    const status undone = is_saved ? disk.write_manifest(files_.content()) : status();
+    if (!undone) return in_doubt(undone);
+    return state ? overtaken : state.error();
+  }
   files_.apply(edit);
   state_ = {};
   stop();

@@ -388,6 +388,27 @@ TEST_CASE("store: a copy fits if the live records do, even with room for less th
   CHECK(holes_of(s).empty());
 }
 
+TEST_CASE("store: with little memory, a copy is durable by the time that its state is loaded") {
+  stored_streams leader;
+  stored_streams s;
+  for (stored_streams* each : {&leader, &s})
+    each->fill(50, 1);
+  leader.fill(20, 1);
+  REQUIRE(leader.store->save().ok());
+  s.log->streams()->memory.set_budget(0);
+  const actors::copy_wanted offer = offer_of(leader);
+  s.store->catch_up(offer);
+  for (int i = 0; i < 60 && s.log->streams()->summary().applied.entry.index < offer.index; ++i)
+    s.work(1, &leader);
+  CHECK(s.has(leader.kept));
+  s.env.crash(crash_keep::at_random);
+  REQUIRE(s.open().ok());
+  CHECK(s.has(leader.kept));
+  s.store->catch_up(offer);
+  s.work(10, &leader);
+  CHECK(s.copied);
+}
+
 TEST_CASE("store: a copy of a checkpoint has holes where the sender has trimmed later") {
   stored_streams leader;
   leader.fill(20, 1);
