@@ -43,7 +43,7 @@ class Forward(BaseHTTPRequestHandler):
 
 
 class Proxy(ThreadingHTTPServer):
-    request_queue_size = 100
+    request_queue_size = 500
 
 
 def together(calls):
@@ -159,6 +159,39 @@ class Sharing(NodeCase):
             self.assertEqual(self.client.append(self.name, n, idempotency_key=error.idempotency_key).offset, n)
         self.assertEqual([one.offset for one in self.use(self.append_four)], [4, 5, 6, 7])
         self.assertEqual(self.paths(), {"cluster": 1, "bulk": 1, "append": 4})
+
+    def test_a_lone_surrogate_fails_only_its_own_call(self):
+        results = self.use(lambda client: together(client.append(self.name, one) for one in (0, "\ud83d", 1)))
+        self.assertEqual(list(map(type, results)), [cairn.Receipt, UnicodeEncodeError, cairn.Receipt])
+        self.assertEqual(self.paths(), {"cluster": 1, "bulk": 1})
+
+    def stall_appends(self, bulk_status):
+        """Until the returned event is set."""
+        go_on = threading.Event()
+        self.addCleanup(go_on.set)
+        self.proxy.interfere = lambda path, body: (
+            bulk_status if path == "/v1/bulk" else b"stalls" in body and not go_on.wait(LIMIT_S))
+        return go_on
+
+    def test_appends_that_fall_back_or_are_retried_use_100_connections_and_hold_up_no_read(self):
+        async def run(client, status):
+            go_on = self.stall_appends(status)
+            calls = together(client.append(self.name, "stalls") for _ in range(130))
+            await asyncio.to_thread(wait_until, lambda: len(self.proxy.seen) >= 102, LIMIT_S, "the appends")
+            await client.stream("default")
+            sent = self.paths()["append"]
+            go_on.set()
+            return sent, len({one.offset for one in await calls})
+        for status in (404, 502):
+            self.assertEqual(self.use(lambda client, status=status: run(client, status), timeout=LIMIT_S), (100, 130))
+
+    def test_appends_that_wait_behind_a_silent_node_fail_unsent(self):
+        self.stall_appends(404)
+        self.proxy.handle_error = lambda *_: None  # its late answer finds the connection closed
+        with mock.patch("cairn._link._UNSHARED_MAX", 1):
+            errors = self.use(lambda client: together(client.append(self.name, "stalls") for _ in range(3)),
+                              timeout=3, retry_for=0)
+        self.assertEqual([one.outcome for one in errors], ["unknown", "rejected", "rejected"])
 
     def test_neither_a_cancelled_call_nor_a_stalled_request_holds_up_others(self):
         arrived, go_on = threading.Event(), threading.Event()

@@ -172,6 +172,45 @@ test("without its result, each call is in doubt, and its key stores it once", as
   assert.deepEqual([sizes(), seen.length, await stored("retried")], [[3], 4, range(3)]);
 });
 
+test("appends that fall back or are retried use 100 connections, and hold up no read", async (t) => {
+  for (const status of [404, 502]) {
+    const [full, release, stop] = [gate(), gate(), new AbortController()];
+    let count = 0;
+    const stall = ({ method, path }, pass) => {
+      if (path === BULK) return { status };
+      if (method === "GET") return pass();
+      if (++count === 100) full.open();
+      return release.then(pass);
+    };
+    const { cairn } = await proxied(t, stall, { requestTimeoutMs: 300_000 });
+    const stream = cairn.stream(`bounded/${status}`);
+    const calls = appends(cairn, stream.name, 130);
+    await full;
+    const cancelled = status === 404 && stream.append(-1, { signal: stop.signal }).catch((reason) => reason);
+    await values(cairn.stream("default").read());
+    stop.abort("unsent");
+    const [sent, reason] = [count, await cancelled];
+    release.open();
+    await Promise.all(calls);
+    assert.deepEqual([sent, reason, await stored(stream.name)], [100, status === 404 && "unsent", range(130)]);
+  }
+});
+
+test("appends that wait behind a silent node fail unsent", async (t) => {
+  const silent = ({ path }) => (path === BULK ? { status: 404 } : gate());
+  const { cairn } = await proxied(t, silent, { requestTimeoutMs: 3000, retryForMs: 0 });
+  const results = await Promise.allSettled(appends(cairn, "silent", 102));
+  assert.deepEqual(results.slice(100).map(({ reason }) => reason.outcome), ["rejected", "rejected"]);
+});
+
+test("a lone surrogate fails only its own call to a producer", async () => {
+  const producer = direct.stream("halves").producer();
+  const good = ["😀", "\\ud83d"];
+  const calls = [good[0], "\ud83d", "\\\ude00", good[1]].map((value) => producer.append(value).catch(({ code }) => code));
+  assert.deepEqual(await Promise.all(calls), [0, "invalid-argument", "invalid-argument", 1]);
+  assert.deepEqual(await values(direct.stream("halves").read()), good);
+});
+
 test("a cancelled call leaves the others alone, and a stalled request holds up no later one", async (t) => {
   const [arrived, release] = [gate(), gate()];
   const stall = ({ body }, pass) => (body.includes("cancel") ? (arrived.open(), release.then(pass)) : pass());

@@ -6,6 +6,7 @@ import re
 import secrets
 import ssl
 import time
+from collections import defaultdict
 from collections.abc import Mapping
 from contextlib import suppress
 from contextvars import Context
@@ -29,6 +30,8 @@ _DOUBT_S_MAX = 480.0
 # A program that retried for ever would never learn that its cluster has been replaced.
 _FOREIGN_S_MAX = 30.0
 _BULK_PAUSE_S = 60.0  # after an address has refused /v1/bulk
+_UNSHARED_MAX = 100  # connections to one address, for small appends that are retried or whose bulk request is refused
+_BULK_REFUSED = Response(0, {})  # an item's result if it must be sent alone
 _PROBE_PATH = "/v1/cluster"
 _KEY = re.compile(r"[!-~]{1,255}")
 _TOO_OLD = re.compile(r"(?:unknown|duplicate) query parameter '(where|where_syntax|last)'"
@@ -60,6 +63,7 @@ class Call:
     headers: dict[str, str] = field(default_factory=dict)
     expected: dict[str, int | None] | None = None  #: the offset for each stream, if the key does not remember a 412
     bulk_item: bytes | None = None  #: its form in a shared request, which only the first attempt may use
+    is_retry: bool = False
     append_count: int = 1
 
     def retrying_conflicts(self, expected: dict[str, int | None]) -> Self:
@@ -134,6 +138,7 @@ class Link:
         self._cluster: str | None = None  # its id; None until a node has answered
         self._pool: Pool | None = None
         self._sharing: Sharing[bytes, Response]  # made with the pool, for the same loop
+        self._unshared: dict[str, asyncio.Semaphore]  # likewise; by address
         self._no_bulk_until: dict[str, float] = {}  # by address
         self._closed = False
         self._retired: set[str] = set()  # addresses
@@ -278,11 +283,16 @@ class Link:
         """One attempt, which shares a request with other calls if it can."""
         if self._pool is None or self._pool.loop is not asyncio.get_running_loop():
             self._pool, self._sharing = Pool(), Sharing(Context())
+            self._unshared = defaultdict(lambda: asyncio.Semaphore(_UNSHARED_MAX))
         pool, shared = self._pool, None
-        item, call.bulk_item = call.bulk_item, None
-        if self.share_requests and item and self._no_bulk_until.get(url, 0) <= time.monotonic():
+        is_retry, call.is_retry = call.is_retry, True
+        if self.share_requests and (item := call.bulk_item):
+            if is_retry or self._no_bulk_until.get(url, 0) > time.monotonic():
+                return await self._send_unshared(pool, url, token, call)
             shared = await self._sharing.join(item, lambda items: self._send_bulk(pool, url, token, items),
                                               (url, token), len(item) + len(_bulk.ENVELOPE), call.append_count)
+            if shared is _BULK_REFUSED:
+                return await self._send_unshared(pool, url, token, call)
         elif self.share_requests and call.path == _PROBE_PATH:  # else each first call would open a connection
             async def probe(items: list[bytes]) -> list[Response]:
                 return [await self._send_alone(pool, url, token, call)] * len(items)
@@ -290,14 +300,23 @@ class Link:
             shared = await self._sharing.join(b"", probe, (url, token, call.timeout), count=0)
         return shared or await self._send_alone(pool, url, token, call)
 
-    async def _send_bulk(self, pool: Pool, url: str, token: str, items: list[bytes]) -> list[Response] | None:
+    async def _send_bulk(self, pool: Pool, url: str, token: str, items: list[bytes]) -> list[Response]:
         whole = await self._send_alone(pool, url, token, Call("POST", "/v1/bulk", _bulk.ENVELOPE % b",".join(items)))
         if not _bulk.is_refusal(whole):
             return _bulk.split(whole, len(items))
         # A value that the node cannot parse, an expired token or a busy node says nothing about the route.
         if whole.status not in (400, 401, 429) or "Cairn-Node" not in whole.headers:
             self._no_bulk_until[url] = time.monotonic() + _BULK_PAUSE_S
-        return None
+        return [_BULK_REFUSED] * len(items)
+
+    async def _send_unshared(self, pool: Pool, url: str, token: str, call: Call) -> Response:
+        """Otherwise one failed bulk request could open 1,000 connections. No long poll counts towards the limit."""
+        since = pool.loop.time()
+        async with self._unshared[url]:
+            # Behind a silent node, all waiting calls move on after one timeout, and not each after its own.
+            if pool.loop.time() - since > (call.timeout or self.timeout) / 2:
+                raise NotSent from TimeoutError("Timeout while waiting for a free connection")
+            return await self._send_alone(pool, url, token, call)
 
     async def _send_alone(self, pool: Pool, url: str, token: str, call: Call) -> Response:
         headers = {"Accept": "application/json", "Content-Type": "application/json" if call.body else None,

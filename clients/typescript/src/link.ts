@@ -250,7 +250,7 @@ export class Link {
     signal?.throwIfAborted();
     let reply: Reply | undefined;
     try {
-      if (count === 1 && call.item && this.shares) reply = await this.#shared.join(request, call.item);
+      if (call.item && this.shares) reply = await this.#shared.join(request, call.item, count > 1);
       if (!reply && !signal?.aborted) reply = await this.#send(request);
     } catch (error) {
       if (isFrameworkSignal(error)) throw error;

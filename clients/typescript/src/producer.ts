@@ -2,7 +2,7 @@ import { CairnError, checkFields, checkRange } from "./errors.js";
 import { fromApi, stringify } from "./json.js";
 import type { Link } from "./link.js";
 import type { CallOptions } from "./options.js";
-import { encodeRecord, keyedCall, type Receipt, type RecordFields } from "./records.js";
+import { encodeRecord, hasLoneSurrogate, keyedCall, type Receipt, type RecordFields } from "./records.js";
 import { sleep } from "./waiting.js";
 
 export interface ProducerOptions extends CallOptions {
@@ -118,6 +118,10 @@ export class Producer<T = unknown> {
     if (typeof stream !== "string") throw new TypeError("the first argument is the stream's name, a string");
     checkFields("options", fields, ["key", "headers"]);
     const record = encodeRecord({ value, key: fields.key, headers: fields.headers }, this.#link.strict);
+    if (hasLoneSurrogate(record)) {
+      const message = "the record has a lone surrogate, such as half of an emoji: use toWellFormed() on its strings";
+      throw new CairnError("invalid-argument", message, { outcome: "rejected" });
+    }
     const link = this.#link.pinned();
     let batch = this.#open;
     const isFull = ({ count, parts, size }: Batch) =>

@@ -188,13 +188,18 @@ export function appendCall(path: string, body: string, options: AppendCallOption
   return call;
 }
 
+/** @internal A node refuses a whole request for one lone surrogate, such as slice() can leave of an emoji. */
+export function hasLoneSurrogate(json: string): boolean {
+  // Escaped backslashes and whole pairs do not count.
+  return json.includes("\\ud") && /\\ud[89a-f]/i.test(json.replace(/\\\\|\\ud[89ab]..\\ud[c-f]/gi, "-"));
+}
+
 /** @internal Lets a call of appendCall() share a request. `encoded` is a JSON array of `count` appends. */
 export function allowSharing(call: Call, encoded: string, count: number): Call {
   const { "Idempotency-Key": key, "Cairn-Retry-Conflicts": retries } = call.headers!;
   // A header loses the spaces around a key, but an item does not.
   if (typeof key !== "string" || !/^[!-~]+$/.test(key)) return call;
-  // For a lone surrogate, as slice() leaves of an emoji, a node refuses the whole request. JSON escapes no whole pair.
-  if (/\\ud[89a-f]/.test(encoded)) return call;
+  if (hasLoneSurrogate(encoded)) return call;
   const json = `{"appends":${encoded},"idempotency_key":${JSON.stringify(key)}${retries ? ',"retry_conflicts":true' : ""}}`;
   call.item = { json, appends: count, hasOneReceipt: call.path !== "/v1/append" };
   return call;

@@ -2,6 +2,7 @@
 //
 // This lies below the retry loop: each call gets the reply that its own request would have got.
 // Invariant: a call is sent alone instead only if it is certain that no bulk request has stored it.
+import { ConnectionLimit } from "./connection_limit.js";
 import type { HttpRequest, Reply, ResponseHeaders } from "./transport.js";
 import { afterTurn, onAbort } from "./waiting.js";
 import { byteLength, LARGE_BYTES } from "./watchdog.js";
@@ -17,7 +18,8 @@ export interface BulkItem {
 
 interface Member {
   item: BulkItem;
-  resolve(reply: Reply | undefined): void;
+  request: HttpRequest;
+  resolve(reply: Reply | undefined | Promise<Reply | undefined>): void;
   reject(error: unknown): void;
   unwatch(): void;
 }
@@ -58,12 +60,13 @@ function replyFor(item: BulkItem, result: Reply["body"], whole: Reply): Reply | 
   return { status, headers, text: whole.text, body: item.hasOneReceipt ? appends[0] : result };
 }
 
-/** The appends of one client that wait for the end of the turn. None waits for an earlier request. */
+/** The appends of one client that wait for the end of the turn. No bulk request waits for an earlier one. */
 export class SharedAppends {
   readonly #send: (request: HttpRequest) => Promise<Reply>;
   readonly #open = new Set<Group>();
-  /** By server. */
+  /** Both by server. */
   readonly #refusedAt = new Map<string, number>();
+  readonly #limits = new Map<string, ConnectionLimit>();
 
   constructor(send: (request: HttpRequest) => Promise<Reply>) {
     this.#send = send;
@@ -73,15 +76,16 @@ export class SharedAppends {
    * Resolves with the reply to `item`. Undefined means that nothing is stored, and that the caller must send `request`
    * itself, unless its signal has aborted. Rejects if there is no reply, or if the signal aborts after sending.
    */
-  join(request: HttpRequest, item: BulkItem): Promise<Reply | undefined> | undefined {
+  join(request: HttpRequest, item: BulkItem, isRetry: boolean): Promise<Reply | undefined> | undefined {
     const bytes = byteLength(item.json) + ",".length;
     const refusedAt = this.#refusedAt.get(request.server);
-    if (bytes >= LARGE_BYTES || (refusedAt !== undefined && performance.now() - refusedAt < REFUSED_MS)) return undefined;
+    if (bytes >= LARGE_BYTES) return undefined;
+    if (isRetry || (refusedAt !== undefined && performance.now() - refusedAt < REFUSED_MS)) return this.#sendAlone(request);
     const group = this.#groupFor(request, bytes, item.appends);
     group.bytes += bytes;
     group.appends += item.appends;
     return new Promise((resolve, reject) => {
-      const member = { item, resolve, reject, unwatch: () => {} };
+      const member = { item, request, resolve, reject, unwatch: () => {} };
       group.members.add(member);
       member.unwatch = onAbort(request.signal, () => {
         group.members.delete(member);
@@ -90,6 +94,11 @@ export class SharedAppends {
         if (group.members.size === 0) group.inFlight.abort();
       });
     });
+  }
+
+  #sendAlone(request: HttpRequest): Promise<Reply | undefined> {
+    if (!this.#limits.has(request.server)) this.#limits.set(request.server, new ConnectionLimit(this.#send));
+    return this.#limits.get(request.server)!.send(request);
   }
 
   #groupFor(request: HttpRequest, bytes: number, appends: number): Group {
@@ -110,8 +119,10 @@ export class SharedAppends {
     this.#open.delete(group);
     const members = [...group.members];
     try {
-      const replies = members.length > 1 ? await this.#exchange(group, members) : [];
-      members.forEach((member, index) => member.resolve(replies[index]));
+      if (members.length > 1) {
+        const replies = await this.#exchange(group, members);
+        members.forEach((member, index) => member.resolve(replies[index] ?? this.#sendAlone(member.request)));
+      } else members[0]?.resolve(undefined);
     } catch (error) {
       for (const member of members) member.reject(error);
     }
