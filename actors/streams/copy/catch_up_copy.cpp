@@ -27,11 +27,6 @@ result<std::unique_ptr<stream_state>> read_state_head(const stream_files& disk,
   return head;
 }
 
-/// A copy may fill the whole budget. Only a small state is sure to fit beside it.
-bool may_lack_memory_for_copy(const applied_streams& streams) {
-  return streams.memory_bytes() >= streams.memory.budget_bytes() / 16;
-}
-
 }  // namespace
 
 void catch_up_copy::begin(const copy_wanted& wanted, copy_receiver* running) {
@@ -196,15 +191,14 @@ status catch_up_copy::take(const wire::copy_answer& answer) {
 
 // The copy is committed, so readers may see it at once, although the log is still behind.
 //
-// They need the old state until the new one is loaded, and the memory may not hold both. So a node
-// with a large state writes the new manifest first. If it then runs out of memory, its next start
-// loads only the copy.
+// They need the old state until the new one is loaded, and the memory may not hold both. So the
+// new manifest is written first. If the node then runs out of memory, its next start loads only the
+// copy.
 status catch_up_copy::finish() {
   CAIRN_CHECK(!writer_ && !state_writer_, "a file of the copy is unfinished");
   const error overtaken{errc::unavailable, "this node has caught up and no longer needs the copy"};
   const stream_files& disk = files_.disk();
-  const bool saves_first = may_lack_memory_for_copy(*store_.streams);
-  auto state = saves_first ? read_state_head(disk, state_) : disk.read_state({&state_, 1});
+  auto state = read_state_head(disk, state_);
   if (!state) return state.error();
   const applied_point at = (*state)->applied();
   if (at.next_position != wanted_.end || at.entry.index != state_.index) return k_bad_portion;
@@ -225,16 +219,12 @@ status catch_up_copy::finish() {
     state_ = {};
     return error{errc::io_error, written.error().detail};
   };
-  bool is_saved = false;
-  if (saves_first) {
-    const status written = disk.write_manifest(*next);
-    if (!written && written.code() != errc::disk_full) return in_doubt(written);
-    is_saved = written.ok();
-    state = disk.read_state({&state_, 1});
-    if (state) edit.saved = (*state)->applied();  // with the fields that depend on other rows
-  }
+  const status saved = disk.write_manifest(*next);
+  if (!saved && saved.code() != errc::disk_full) return in_doubt(saved);
+  state = disk.read_state({&state_, 1});
+  if (state) edit.saved = (*state)->applied();  // with the fields that depend on other rows
   if (!state || !store_.streams->replace(std::move(*state), next->tables)) {
-    const status undone = is_saved ? disk.write_manifest(files_.content()) : status();
+    const status undone = saved ? disk.write_manifest(files_.content()) : status();
     if (!undone) return in_doubt(undone);
     return state ? overtaken : state.error();
   }

@@ -388,14 +388,13 @@ TEST_CASE("store: a copy fits if the live records do, even with room for less th
   CHECK(holes_of(s).empty());
 }
 
-TEST_CASE("store: with little memory, a copy is durable by the time that its state is loaded") {
+TEST_CASE("store: a copy is durable by the time that its state is loaded") {
   stored_streams leader;
   stored_streams s;
   for (stored_streams* each : {&leader, &s})
     each->fill(50, 1);
   leader.fill(20, 1);
   REQUIRE(leader.store->save().ok());
-  s.log->streams()->memory.set_budget(0);
   const actors::copy_wanted offer = offer_of(leader);
   s.store->catch_up(offer);
   for (int i = 0; i < 60 && s.log->streams()->summary().applied.entry.index < offer.index; ++i)
