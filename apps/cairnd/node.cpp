@@ -3,6 +3,7 @@
 #include "actors/cluster/roster.hpp"
 #include "actors/type_ids.hpp"
 #include "apps/cairnd/applied_access.hpp"
+#include "apps/cairnd/background_threads.hpp"
 #include "apps/cairnd/backup_schedule.hpp"
 #include "apps/cairnd/departure.hpp"
 #include "apps/cairnd/dev_node.hpp"
@@ -133,11 +134,7 @@ struct running_node {
   ~running_node() { stop(); }
   /// Idempotent.
   void stop() {
-    backups = {};
-    webhooks = {};
-    migrated_start = {};
-    cursor_watch = {};
-    dev_addresses = {};
+    background.join_all();
     ports = {};
     gateway.reset();
     tracer.reset();
@@ -187,11 +184,7 @@ struct running_node {
   std::optional<net::append_tracer> tracer;
   std::unique_ptr<net::gateway> gateway;
   client_ports ports;
-  std::jthread backups;
-  std::jthread webhooks;
-  std::jthread migrated_start;
-  std::jthread cursor_watch;
-  std::jthread dev_addresses;
+  background_threads background;
   bool ports_written = false;
 };
 
@@ -287,8 +280,7 @@ void follow_retirement(running_node& node) {
     node.hub->forget(link.node);  // unlike stop(), this tells the actors
   node.hub->stop();
   if (node.gateway) node.gateway->retire();
-  for (std::jthread* const job : {&node.backups, &node.webhooks, &node.migrated_start})
-    job->request_stop();
+  node.background.stop_writers();
   // No leader will bring the rules up to date, and the policy file's owners do not need them.
   if (node.actors && node.actors->has_log() && node.actors->streams()->awaits_access())
     node.actors->streams()->trust_access();
@@ -408,17 +400,13 @@ int end_node(running_node& node, const data_directory& data) {
   const auto begun = clock::now();
   node.guard.resign();
   node.lifecycle.stopping(failure);
-  node.backups.request_stop();
-  node.webhooks.request_stop();
-  node.migrated_start = {};
-  node.cursor_watch = {};
-  node.dev_addresses = {};
+  node.background.begin_shutdown();
   if (!failure) depart_from_cluster(node.config, *node.actors);
   const auto drain = failure ? k_fenced_drain_ms : k_drain_ms;
   const auto drained = clock::now() + drain;
   node.gateway->stop(drain);
   if (node.tracer) node.tracer->stop(std::min(drained, clock::now() + k_last_traces_ms));
-  if (!failure) node.webhooks = {};  // it has given its leases back meanwhile
+  if (!failure) node.background.webhooks = {};  // it has given its leases back meanwhile
   if (!node.env->is_gone()) data.remove_ports();
   node.retired_file.save();
   if (failure) {
@@ -465,9 +453,8 @@ int serve(running_node& node, data_directory& data) {
   node.lifecycle.started(recovery, actors.reader()->end_offset().value());
   if (data.identity().number == 1 || member.recovering) {
     // This node has written the first configuration of its cluster.
-    if (auto begun = data.log_begun(); !begun) {
+    if (auto begun = data.log_begun(); !begun)
       return failed("cannot write to the data directory", begun.error());
-    }
   }
   node.sampler->sources.set({.env = node.env.get(),
                              .started_ms = node.started_ms,
@@ -487,10 +474,11 @@ int serve(running_node& node, data_directory& data) {
   add_node_log_metrics(*node.registry, node.log);
   node.registry->add_source([&node](metric_families& to) { node.retired_file.report(to); });
   node.subscriptions.start(*node.registry, *node.sampler->sources.get(), node.security.keeper);
-  node.cursor_watch = watch_cursors(*node.registry, *node.sampler->sources.get(), *node.backend);
-  node.migrated_start = share_migrated_start(*node.env, data, *node.backend);
+  background_threads& jobs = node.background;
+  jobs.cursor_watch = watch_cursors(*node.registry, *node.sampler->sources.get(), *node.backend);
+  jobs.migrated_start = share_migrated_start(*node.env, data, *node.backend);
   if (!config.backup.target.empty())
-    node.backups =
+    jobs.backups =
         start_backup_schedule(config.backup, member.cluster_id, *node.backend, *node.registry);
   if (auto up = start_gateway(node, data); !up) return failed("cannot serve HTTP", up.error());
   caf::anon_send(actors.cluster(), actors::serves_clients{advertised(config, http_address(node))});
@@ -498,9 +486,9 @@ int serve(running_node& node, data_directory& data) {
   node.lifecycle.serving(config.scheme(), *node.http->get(), member.self.peer, config.data_dir,
                          took.count());
   if (config.dev.on)
-    node.dev_addresses = print_addresses(config, http_address(node), actors, *node.backend);
-  const auto push = [&node] {
-    keep_pushing(node.webhooks, node.config, node.security.webhooks, *node.backend, *node.registry);
+    jobs.dev_addresses = print_addresses(config, http_address(node), actors, *node.backend);
+  const auto push = [&node, &jobs] {
+    keep_pushing(jobs.webhooks, node.config, node.security.webhooks, *node.backend, *node.registry);
   };
   for (push(); node.end.wait_for_wake(k_look_ms); push()) {
     caf::anon_send(actors.log(), caf::ping_atom_v);  // has its directory been deleted?
