@@ -22,6 +22,7 @@ cairn_library(node KIND cold
     cairnd/anchored_env.cpp
     cairnd/applied_access.cpp
     cairnd/client_ports.cpp
+    cairnd/copy_check.cpp
     cairnd/departure.cpp
     cairnd/dev_node.cpp
     cairnd/end_signal.cpp

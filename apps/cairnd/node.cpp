@@ -5,6 +5,7 @@
 #include "apps/cairnd/applied_access.hpp"
 #include "apps/cairnd/background_threads.hpp"
 #include "apps/cairnd/backup_schedule.hpp"
+#include "apps/cairnd/copy_check.hpp"
 #include "apps/cairnd/departure.hpp"
 #include "apps/cairnd/dev_node.hpp"
 #include "apps/cairnd/disk_fit.hpp"
@@ -331,6 +332,14 @@ status start_gateway(running_node& node, const data_directory& data) {
   return {};
 }
 
+/// Reports the signal or failure that has interrupted the start, and returns the exit code.
+int end_before_serving(running_node& node) {
+  const auto failure = node.end.wait();
+  node.lifecycle.stopping(failure);
+  if (!failure) log_info(log_component::node).say("stopped");
+  return failure ? k_exit_failed : k_exit_ok;
+}
+
 void start_actors(running_node& node, const data_directory& data) {
   auto parts = actors_config(node.config, data, *node.hub, node.end);
   parts.observer = make_log_metrics(*node.registry, k_log_name, node.sampler->syncs);
@@ -345,6 +354,8 @@ void start_actors(running_node& node, const data_directory& data) {
   parts.await_members = [&node](std::uint64_t number, const raft::boot_state& boot) {
     node.guard.log_opened(number, boot);
     node.hub->await_members(k_first_dials_ms);
+    if (!check_for_original(raft::node_id(number), boot, *node.hub, node.retirement, node.end))
+      end_process(node.log, end_before_serving(node));  // no write is in flight yet
   };
   parts.pause = [&node, &data](milliseconds time) {
     (void)start_gateway(node, data);  // an error is reported when the log is open
@@ -373,12 +384,7 @@ std::optional<int> become_member(running_node& node, data_directory& data) {
                       answer->set(outcome);
                       end.wake();
                     });
-  if (!node.end.wait_for_wake()) {
-    const auto failure = node.end.wait();
-    node.lifecycle.stopping(failure);
-    if (!failure) log_info(log_component::node).say("stopped");
-    return failure ? k_exit_failed : k_exit_ok;
-  }
+  if (!node.end.wait_for_wake()) return end_before_serving(node);
   const auto outcome = answer->get();
   if (outcome->code != errc::none) {
     failed("cannot join the cluster", {outcome->code, outcome->detail});

@@ -57,6 +57,8 @@ probe_answer address_probe::read(const peer_frame& frame) const {
     return {};
   auto welcome = decode_hello(frame.body);
   if (!welcome || is_observer(*welcome) || !how_.is_certified(*welcome, *connection_)) return {};
+  // A node can have several names, so the address may lead back to this process.
+  if (welcome->incarnation == how_.self.incarnation) return {.refusal = peer_refusal::own_id};
   return {.hello = *std::move(welcome)};
 }
 

@@ -177,6 +177,61 @@ class Copies(Case):
         self.wait_retired(copy)
         self.assert_nobody_retired()
 
+    def only_voter(self, tls=False):
+        """Its standby is down, and so cannot tell it from a copy."""
+        self.begin(tls, size=1)
+        standby = self.cluster.make_standby().start()
+        self.settle([standby])
+        standby.stop()
+        return self.cluster["n1"]
+
+    def start_copies_of_an_only_voter(self, tls):
+        voter = self.only_voter(tls)
+        snapshot = self.snapshot(voter)
+        copies = [self.copy_of(voter, snapshot)]
+        if not tls:  # this clone waits only a second, which a handshake can take on a busy machine
+            copies.append(self.copy_of(voter, snapshot, "--advertise-host", "127.0.0.1"))
+            copies[-1].peer = voter.peer.replace("127.0.0.1", "127.0.0.2")
+        for copy in copies:
+            copy.spawn().wait_listening()
+            self.assertEqual(append(copy, "at once").status, 503)
+            self.wait_retired(copy)
+            self.assertIn(voter.peer, readiness(copy))
+        self.assertEqual(append(voter, "still here").status, 201)
+
+    def test_the_copy_of_an_only_voter_finds_its_original_without_a_standby(self):
+        self.start_copies_of_an_only_voter(False)
+
+    def test_the_copy_of_an_only_voter_finds_its_original_with_tls(self):
+        self.start_copies_of_an_only_voter(True)
+
+    def test_an_only_voter_moves_unless_its_original_answers(self):
+        voter = self.only_voter()
+        with self.subTest("nobody listens at the stored address"):
+            voter.stop()
+            move(voter)
+            self.assertEqual(append(voter.start(), "moved").status, 201)
+            wait_until(lambda: self.cluster.members()["n1"]["peer"] == voter.peer, 60, self.cluster.said)
+
+        with self.subTest("the stored address leads to the process itself"):
+            voter.stop()
+            voter.args += ["--advertise-host", "localhost"]
+            self.assertEqual(append(voter.start(), "renamed").status, 201)
+
+        with self.subTest("another cluster has the stored address"):
+            voter.stop()
+            stranger = self.enterContext(Member(self.dir / "stranger", "n1"))
+            stranger.peer = voter.peer
+            stranger.start()
+            move(voter)
+            self.assertEqual(append(voter.start(), "moved again").status, 201)
+
+    @long
+    def test_an_only_voter_moves_from_a_silent_address(self):
+        voter = self.only_voter()
+        voter.pause()
+        self.assertEqual(append(self.copy_of(voter, voter.directory).start(), "moved").status, 201)
+
     def test_a_standby_never_mixes_the_records_of_an_only_voter_and_its_old_copy(self):
         self.begin(size=1)
         original, standby = self.cluster["n1"], self.cluster.make_standby().start()
