@@ -4,6 +4,7 @@
 #include "proto/command.hpp"
 #include "storage/base/planted_bug.hpp"
 
+#include <charconv>
 #include <utility>
 
 namespace cairn::groups {
@@ -37,6 +38,31 @@ bool is_expelled(const group& g, const std::string& member, const table_reader& 
     found = stored != nullptr && std::ranges::binary_search(stored->row.expelled(), member);
   });
   return found;
+}
+
+/// The salt in a member id, which group::join() has built as PREFIX-SALT-NUMBER.
+std::optional<std::uint64_t> salt_of_member(std::string_view id) {
+  constexpr std::size_t k_salt_digits = 16;
+  const std::size_t dash = id.rfind('-');
+  if (dash == std::string_view::npos || dash <= k_salt_digits) return std::nullopt;
+  const char* const end = id.data() + dash;
+  std::uint64_t salt = 0;
+  if (std::from_chars(end - k_salt_digits, end, salt, 16).ptr != end) return std::nullopt;
+  return salt;
+}
+
+/// A refusal repeats the member id if the consumer's offsets may count other records than ours.
+/// The Kafka port then refuses its commits until it joins again (docs/internals/kafka.md#groups).
+/// That is so after a merge, and for an id from another tenure, which a lost cluster may have
+/// issued. It is not so for a member that has joined in this tenure, and whose session has expired.
+void mark_stale_member(group_context& context, call_id id, const std::string& sender,
+                       bool was_merged) {
+  if (context.out.answers.empty() || context.out.answers.back().first != id) return;  // it waits
+  v1::GroupAnswer& answer = context.out.answers.back().second;
+  if (answer.error() != v1::GROUP_UNKNOWN_MEMBER && answer.error() != v1::GROUP_ILLEGAL_GENERATION)
+    return;
+  if (was_merged || salt_of_member(sender).value_or(context.salt) != context.salt)
+    answer.set_member(sender);
 }
 
 }  // namespace
@@ -135,25 +161,29 @@ void coordinator::serve(call_id id, const v1::GroupCall& call) {
   if (call.has_list()) return list(id);
   if (!proto::is_group_id(call.group()) && !call.has_describe())
     return context_.answer(id, v1::GROUP_INVALID_ID);
+  const std::string& sender = call.has_join() ? call.join().member().id() : call.member();
   group* g = find(call.group());
   if (g == nullptr) {
     if (call.has_describe()) return context_.answer(id, v1::GROUP_OK);
-    if (call.has_check_commit() && call.generation() >= 0)
-      return context_.answer(id, v1::GROUP_ILLEGAL_GENERATION);
+    if (call.has_check_commit() && call.generation() >= 0) {
+      context_.answer(id, v1::GROUP_ILLEGAL_GENERATION);
+      return mark_stale_member(context_, id, sender, false);
+    }
     v1::GroupRow fresh;
     fresh.set_id(call.group());
     fresh.set_owner(call.subject());
     g = &groups_.try_emplace(call.group(), context_, fresh, false).first->second;
   }
   if (call.has_heartbeat()) follow_state(*g, stored_);
-  const std::string& sender = call.has_join() ? call.join().member().id() : call.member();
-  if (sender.empty() || !is_expelled(*g, sender, stored_)) {
+  const bool was_merged = !sender.empty() && is_expelled(*g, sender, stored_);
+  if (!was_merged) {
     g->call(id, call);
   } else {
     // The answer to a transaction's commit goes to the producer, so the member does not know yet.
     if (!call.check_commit().transactional()) g->expel_for_merge(sender);
     context_.answer(id, v1::GROUP_UNKNOWN_MEMBER);
   }
+  mark_stale_member(context_, id, sender, was_merged);
   if (call.has_check_commit()) context_.out.answers.back().second.set_term(term_.value());
   settle(*g);
 }

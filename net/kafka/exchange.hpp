@@ -58,6 +58,8 @@ public:
   bool waits_for_room = false;       ///< it is in port_context::waiting
   queue_key queue = k_shared_queue;  ///< of its open requests
   std::uint64_t produced_bytes = 0;  ///< what its latest Produce request held, after decompression
+  /// The group that this consumer must join again before it commits; see note_membership().
+  std::optional<std::string> group_to_rejoin;
 
   /// Takes no more requests, and closes after the responses to the open ones. Logs `why`, unless it
   /// is empty.

@@ -180,27 +180,51 @@ void send_command(exchange& x, const v1::KafkaCommand& c, std::int32_t timeout_m
           });
 }
 
+namespace {
+
+// When aiokafka hears that it is no member, it commits its offsets with generation -1, and only
+// then joins again. After a recovery that has kept 100 of the 120 records that it has read, it
+// would commit 120, and skip 20 new records. An operator's reset is the same request, so only the
+// connection tells them apart. The coordinator marks the refusals that count with the member's id.
+void note_membership(session& client, const v1::GroupCall& call, const v1::GroupAnswer& answer) {
+  if (answer.member().empty() || call.check_commit().transactional()) return;
+  if (answer.error() == v1::GROUP_UNKNOWN_MEMBER ||
+      answer.error() == v1::GROUP_ILLEGAL_GENERATION) {
+    client.group_to_rejoin = call.group();
+  } else if (call.has_join() && answer.error() == v1::GROUP_OK &&
+             client.group_to_rejoin == call.group()) {
+    client.group_to_rejoin.reset();
+  }
+}
+
+bool is_stale_commit(const session& client, const v1::GroupCall& call) {
+  return call.has_check_commit() && !call.check_commit().transactional() && call.generation() < 0 &&
+         client.group_to_rejoin == call.group();
+}
+
+}  // namespace
+
 void ask_coordinator(exchange& x, v1::GroupCall call,
                      const std::function<void(error_code, const v1::GroupAnswer&)>& done,
                      std::chrono::milliseconds wait) {
   const error_code refused = call.has_list() ? error_code::none : check_group(x, call.group());
   if (refused != error_code::none) return done(refused, {});
+  if (is_stale_commit(x.client, call))
+    return done(static_cast<error_code>(v1::GROUP_UNKNOWN_MEMBER), {});
   call.set_subject(x.who.id());
-  x.coordinate(std::make_shared<const v1::GroupCall>(std::move(call)), wait,
-               [&x, done](const outcome<group_answer>& got) {
-                 // Every call expects no_coordinator, and looks for the coordinator again.
-                 if (const auto* const failed = std::get_if<failure>(&got))
-                   return done(
-                       failed->denied ? error_code::group_forbidden : error_code::no_coordinator,
-                       {});
-                 const v1::GroupAnswer& answer = *std::get<group_answer>(got);
-                 constexpr std::uint64_t k_row_bytes = 256;
-                 const int rows = answer.groups_size() + answer.generation().members_size();
-                 if (!x.memory()->grow(answer.ByteSizeLong() +
-                                       k_row_bytes * static_cast<std::uint64_t>(rows)))
-                   return done(error_code::no_coordinator, {});
-                 done(static_cast<error_code>(answer.error()), answer);
-               });
+  const auto sent = std::make_shared<const v1::GroupCall>(std::move(call));
+  x.coordinate(sent, wait, [&x, done, sent](const outcome<group_answer>& got) {
+    // Every call expects no_coordinator, and looks for the coordinator again.
+    if (const auto* const failed = std::get_if<failure>(&got))
+      return done(failed->denied ? error_code::group_forbidden : error_code::no_coordinator, {});
+    const v1::GroupAnswer& answer = *std::get<group_answer>(got);
+    constexpr std::uint64_t k_row_bytes = 256;
+    const int rows = answer.groups_size() + answer.generation().members_size();
+    if (!x.memory()->grow(answer.ByteSizeLong() + k_row_bytes * static_cast<std::uint64_t>(rows)))
+      return done(error_code::no_coordinator, {});
+    note_membership(x.client, *sent, answer);
+    done(static_cast<error_code>(answer.error()), answer);
+  });
 }
 
 }  // namespace cairn::net::kafka
