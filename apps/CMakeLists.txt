@@ -41,6 +41,7 @@ cairn_library(node KIND cold
     cairnd/retirement_keeper.cpp
     cairnd/service_manager.cpp
     cairnd/stopped_node.cpp
+    cairnd/voter_survey.cpp
     config/node_config.cpp
     config/node_options.cpp
     logging/last_words.cpp

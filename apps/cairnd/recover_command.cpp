@@ -16,6 +16,7 @@
 #include "actors/streams/stream_store.hpp"
 #include "apps/cairnd/node.hpp"
 #include "apps/cairnd/stopped_node.hpp"
+#include "apps/cairnd/voter_survey.hpp"
 #include "net/explain/settings_text.hpp"
 #include "proto/breaks.hpp"
 #include "storage/base/checksum.hpp"
@@ -336,6 +337,50 @@ void print_fate_of_old_cluster(const remains& found, bool replaces) {
       first_names(found.risks.webhooks));
 }
 
+std::string_view voter_reply_text(voter_reply reply) {
+  switch (reply) {
+    case voter_reply::running:
+      return "answers: it is still running";
+    case voter_reply::unidentified:
+      return "answers without an identity, as a running node with TLS does";
+    case voter_reply::stranger:
+      return "does not answer: a node outside this cluster has its address";
+    case voter_reply::none:
+      break;
+  }
+  return "does not answer";
+}
+
+void print_running_voters(const node_identity& node, const remains& found) {
+  auto voters = actors::current_members(found.members, found.context);
+  if (voters.size() < 2) return;  // no other node would dial this one, and retire
+  std::erase_if(voters, [&found](const proto::cluster_member& member) {
+    return !found.members.is_voter(raft::node_id(member.number));
+  });
+  const std::vector<voter_reply> replies = survey_voters(voters, node.cluster_id);
+  std::string lines;
+  bool any_answers = false;
+  for (std::size_t i = 0; i < voters.size(); ++i) {
+    const bool answers =
+        replies[i] == voter_reply::running || replies[i] == voter_reply::unidentified;
+    any_answers = any_answers || answers;
+    // This node is stopped. If its address answers, the directory is a copy.
+    if (!answers && voters[i].number == node.number) continue;
+    lines += fmt::format("  {} at {} {}\n", voters[i].node_id, voters[i].peer,
+                         voter_reply_text(replies[i]));
+  }
+  if (lines.empty()) return;
+  fmt::print("\nThe voters of the old cluster, as seen from this machine:\n{}", lines);
+  if (!any_answers) {
+    fmt::print("A broken network looks the same, so make sure that they are stopped.\n");
+    return;
+  }
+  fmt::print(
+      "WARNING: the old cluster may still be running. Check it with 'cairn cluster members'.\n"
+      "If it has a leader, you need no recovery{}.\n",
+      can_replace(found) ? ", and --replace would STOP it" : "");
+}
+
 status preview_recovery(storage::env& env, const data_directory& data, const remains& found,
                         const recover_options& asked) {
   const auto damaged = print_damage(env, data);
@@ -361,6 +406,7 @@ status preview_recovery(storage::env& env, const data_directory& data, const rem
                                          "neither, add --accept-damage"};
     }
   }
+  print_running_voters(data.identity(), found);
   const std::string command = fmt::format("cairnd recover --data-dir {} --confirm {}{}",
                                           data.path(), confirmation_code(data.identity(), found),
                                           asked.accepts_holes ? " --accept-holes" : "");

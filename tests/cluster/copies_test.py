@@ -3,9 +3,10 @@
 import contextlib
 import itertools
 import shutil
+import subprocess
 import threading
 
-from harness.case import Case, long, main, wait_until
+from harness.case import Case, bin_dir, long, main, wait_until
 from harness.cluster import LOG, STREAM, Cluster, Member, free_ports
 from harness.http import NotSent, Unknown
 from harness.node import STEADY_LEADER, start_all
@@ -42,6 +43,11 @@ def readiness(node):
             return client.get("/readyz").body.decode()
     except (NotSent, Unknown):
         return ""
+
+
+def preview_recovery(directory):
+    return subprocess.check_output([bin_dir() / "cairnd", "recover", "--data-dir", directory, "--replace"], text=True,
+                                   stderr=subprocess.STDOUT)
 
 
 def move(node):
@@ -231,6 +237,35 @@ class Copies(Case):
         voter = self.only_voter()
         voter.pause()
         self.assertEqual(append(self.copy_of(voter, voter.directory).start(), "moved").status, 201)
+
+    def test_the_preview_of_a_recovery_says_which_voters_answer(self):
+        self.begin(size=2)
+        first, second = self.cluster
+        standby = self.cluster.make_standby().start()
+        self.settle([standby])
+        standby.stop()
+        for directory in (standby.directory, self.snapshot(first)):
+            said = preview_recovery(directory)
+            for node in (first, second):
+                self.assertIn(f"{node.node_id} at {node.peer} answers: it is still running", said)
+            self.assertIn("--replace would STOP it", said)
+        self.assertEqual(append(first, "still here").status, 201)
+
+        first.kill()
+        second.kill()
+        stranger = self.enterContext(Member(self.dir / "stranger", "n2"))
+        stranger.peer = second.peer
+        stranger.start()
+        said = preview_recovery(standby.directory)
+        self.assertIn(f"n1 at {first.peer} does not answer\n", said)
+        self.assertIn(f"n2 at {second.peer} does not answer: a node outside", said)
+        self.assertNotIn("would STOP", said)
+
+    def test_the_preview_of_a_recovery_notices_a_voter_with_tls(self):
+        voter = self.only_voter(tls=True)
+        said = preview_recovery(self.cluster["n2"].directory)
+        self.assertIn(f"n1 at {voter.peer} answers", said)
+        self.assertIn("--replace would STOP it", said)
 
     def test_a_standby_never_mixes_the_records_of_an_only_voter_and_its_old_copy(self):
         self.begin(size=1)
