@@ -27,6 +27,7 @@
 
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
+#include <set>
 
 namespace cairn::apps {
 
@@ -72,6 +73,28 @@ at_risk find_risks(const actors::stream_state& state) {
   return found;
 }
 
+/// The subscriptions that may still have to deliver a record from `position` on, for which
+/// --replace keeps no previous stream id. If all entries are known to be committed, that happens
+/// only in the streams of open transactions.
+std::vector<std::string> find_rekeyed(const actors::stream_state& state, record_offset position,
+                                      bool all_committed) {
+  std::set<std::string_view> open_streams;
+  for (const auto& [start, range] : state.transactions().open_ranges().all())
+    open_streams.insert(state.find(start.first)->name);
+  std::vector<std::string> names;
+  for (const auto& item : state.subscriptions().all()) {
+    const actors::subscription& one = *item.second;
+    if (one.match_end() <= position.value()) continue;
+    if (!one.is_behind() && one.ranges().by_time().empty()) continue;
+    const auto is_selected = [&one](std::string_view stream) {
+      return proto::selects(one.settings(), stream);
+    };
+    if (!all_committed || std::ranges::any_of(open_streams, is_selected))
+      names.push_back(one.name());
+  }
+  return names;
+}
+
 std::string first_names(std::span<const std::string> names) {
   constexpr std::size_t k_named_max = 100;
   if (names.size() <= k_named_max) return fmt::format("{}", fmt::join(names, ", "));
@@ -112,8 +135,9 @@ struct remains {
   std::map<std::string, std::uint64_t> holes{};  // see actors::find_holes
   set_values settings{};
   at_risk risks{};
-  std::uint64_t rules = 0;        // see stream_state
-  record_offset sure_position{};  // from here on, the old cluster may have shown other records
+  std::uint64_t rules = 0;             // see stream_state
+  record_offset sure_position{};       // from here on, the old cluster may have shown other records
+  std::vector<std::string> rekeyed{};  // see find_rekeyed
 };
 
 struct recover_options {
@@ -131,6 +155,10 @@ result<remains> read_remains(actors::log_store& store, raft::node_id self) {
   if (!members) return members.error();
   const auto context = actors::context_of(*members);
   if (!context) return context.error();
+  const bool is_doubted = actors::has_doubtful_tail(found->boot, self);
+  const record_offset sure = is_doubted ? found->stable_before_tail : found->stable;
+  auto rekeyed = store.streams()->with_state(
+      [&](const auto& state, const auto&) { return find_rekeyed(state, sure, !is_doubted); });
   return remains{.members = *members,
                  .context = *context,
                  .last = {found->boot.last, store.log().last_term()},
@@ -143,9 +171,8 @@ result<remains> read_remains(actors::log_store& store, raft::node_id self) {
                  .risks = store.streams()->with_state(
                      [](const auto& state, const auto&) { return find_risks(state); }),
                  .rules = store.streams()->summary().rules,
-                 .sure_position = actors::has_doubtful_tail(found->boot, self)
-                                      ? found->stable_before_tail
-                                      : found->stable};
+                 .sure_position = sure,
+                 .rekeyed = std::move(rekeyed)};
 }
 
 status check_holes(const std::string& path, const remains& found, bool accepted) {
@@ -288,9 +315,25 @@ void print_doubted_places(const remains& found) {
   fmt::print(
       "- If the old cluster went on to elect a leader or commit a transaction, it may have shown\n"
       "  other records from position {0} on. With --replace, their readers are refused, EXCEPT\n"
-      "  those with a saved position from {1} to {2}: revert these to position {0} yourself.\n"
-      "  The records from there on can get new idempotency keys, and be processed twice.\n",
+      "  those with a saved position from {1} to {2}: revert these to position {0} yourself.\n",
       found.sure_position.value(), found.sure_position.next().value(), found.next_position.value());
+}
+
+void print_changed_keys(const remains& found) {
+  const std::vector<std::string>& earlier = found.risks.with_previous_ids;
+  if (found.rekeyed.empty() && earlier.empty()) return;
+  if (!found.rekeyed.empty()) {
+    fmt::print(
+        "- WARNING: --replace can change idempotency keys in these subscriptions: {}\n"
+        "  Their records from position {} on can get a new stream id and webhook-id. If the old\n"
+        "  cluster has delivered one of them, a worker may apply it twice.\n",
+        first_names(found.rekeyed), found.sure_position.value());
+  }
+  if (!earlier.empty()) {
+    fmt::print("- WARNING: with --replace, {}.\n",
+               proto::changed_keys_text(found.risks.breaks, first_names(earlier)));
+  }
+  fmt::print("  Effect keys (STREAM:OFFSET:UNIX_MILLISECONDS) do not change.\n");
 }
 
 void print_fate_of_clients(const remains& found, bool replaces) {
@@ -307,11 +350,9 @@ void print_fate_of_clients(const remains& found, bool replaces) {
     fmt::print(
         "- Without --replace, readers with saved offsets or positions may SKIP new records.\n");
   }
-  if (found.rules >= proto::k_cluster_version_breaks) print_doubted_places(found);
-  if (found.risks.with_previous_ids.empty()) return;
-  fmt::print(
-      "- WARNING: with --replace, {}.\n",
-      proto::changed_keys_text(found.risks.breaks, first_names(found.risks.with_previous_ids)));
+  if (found.rules < proto::k_cluster_version_breaks) return;
+  print_doubted_places(found);
+  print_changed_keys(found);
 }
 
 void print_fate_of_old_cluster(const remains& found, bool replaces) {

@@ -181,13 +181,17 @@ class Recovery(BreakCase):
             survivor, others = cluster.wait_leader(), cluster.followers()
             self.api = Streams(survivor)
             self.api.append_many({"s": [0, 1], "idle": [0]})
+            for stream in ("s", "idle"):
+                work = Subscription(survivor, f"of-{stream}").create(stream=stream)
+                work.wait_for(lag_records=len(self.api.values(stream)))  # the count takes a position
             old, idle, committed = self.id_of("s"), self.id_of("idle"), self.end()
             for node in others:
                 node.pause()
             self.assertGreaterEqual(self.api.call("POST", path("s", "/records"), 2).status, 500)
             for node in (survivor, *others):
                 node.kill()
-            self.assertIn(f"revert these to position {committed}", recover(survivor, "--replace"))
+            said = recover(survivor, "--replace")
+            self.assertIn(f"revert these to position {committed}", said)
             self.api = Streams(survivor.start())
             self.assertEqual(self.api.values("s"), [0, 1, 2])
             self.assert_rolled_back(self.read("s", 3, old, 410), resume_offset=2)
@@ -195,6 +199,7 @@ class Recovery(BreakCase):
             self.assert_rolled_back(self.api.get(f"/v1/log/records?from={committed + 50}", 410),
                                     resume_position=committed)
             self.assertEqual(self.log_from(committed), [2])
+            self.assertIn("keys in these subscriptions: of-s\n", said)
 
     def test_a_standby_has_no_record_that_another_leader_could_replace(self):
         with Cluster(self.dir, 2, STEADY_LEADER) as cluster:

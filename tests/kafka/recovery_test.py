@@ -17,6 +17,7 @@ from harness.kafka.transactions import Transactor
 from harness.kafka.wire import PATIENCE_S, Connection, Error
 from harness.node import STEADY_LEADER, cairn, recover
 from harness.streams import Streams, path
+from harness.subscriptions import Subscription
 from harness.uploads import SMALL, DirectoryTarget, store, wait_moved
 
 
@@ -73,6 +74,18 @@ class Recovery(Case):
         self.survivor.kill()
         halved.kafka = self.connect(self.survivor.start())
         self.ok(halved.commit())  # a later start ends nothing
+
+    def test_the_preview_lists_the_subscriptions_behind_an_open_transaction(self):
+        kafka = self.start()
+        producer = Transactor(kafka, "open")
+        self.ok(kafka.create("debits"), producer.init())
+        for stream in ("debits", "idle"):
+            Subscription(self.leader, f"of-{stream}").create(stream=stream)
+        Streams(self.leader).append("idle", "before")
+        self.ok(producer.write("debits", b"open"))
+        Streams(self.leader).append("debits", "behind")
+        self.stop_survivor()
+        self.assertIn("keys in these subscriptions: of-debits\n", self.recover())
 
     def test_the_bucket_keeps_the_keys_that_a_stopped_member_needs(self):
         target = DirectoryTarget(self.dir / "bucket")
