@@ -26,9 +26,10 @@ result<shared_bytes> sole_membership(storage::env& env, const std::string& log_d
   const auto members = raft::decode_configuration(configs->back().payload);
   if (!members) return members.error();
   if (members->members().size() == 1) return configs->back().payload;
-  return error{errc::invalid_argument,
-               "this node has other members, and repairs itself from them. If it does not start, "
-               "replace it. If no member has a good copy, first remove all other members"};
+  return error{
+      errc::invalid_argument,
+      "the cluster has other members, and this node repairs itself from them. If it does not "
+      "start, replace it. If no member has a good copy, first remove all other members"};
 }
 
 std::string describe_loss(const actors::stream_loss& loss) {
@@ -58,8 +59,8 @@ std::string describe_loss(const actors::stream_loss& loss) {
 void print_loss_preview(const actors::stream_loss& loss, const std::string& path,
                         const std::string& code, bool replaces) {
   fmt::print(
-      "\nIf you accept this:\n- The cleaner and backups work again. Set a new backup target, and "
-      "keep\n"
+      "\nIf you accept this:\n"
+      "- The node can free disk space and take backups again. Set a new backup target, and keep\n"
       "  the old one: pruning it could remove the last good copy.\n"
       "- Releases before 0.3.0 cannot open this directory any more.\n");
   if (!loss.records.empty())
@@ -70,12 +71,12 @@ void print_loss_preview(const actors::stream_loss& loss, const std::string& path
         "  gets a new id.\n");
     fmt::print(
         "- With --replace, a reader that has seen dropped writes gets the error 'rolled-back'.\n"
-        "  That needs cluster version {}. Without it, such readers may SKIP new records.\n",
+        "  That needs cluster version {}. Otherwise, such readers may SKIP new records.\n",
         proto::k_cluster_version_breaks);
   }
   fmt::print(
       "\nNothing has been given up yet. A backup may still have these records.\n"
-      "To go on without them, run:\n"
+      "To continue without them, run:\n"
       "  cairnd accept-loss --data-dir {} --confirm {}{}\n",
       path, code, replaces ? " --replace" : "");
 }
@@ -96,11 +97,11 @@ status accept_loss_in(const std::string& path, const std::string& confirmation, 
   const auto loss = acceptor.assess();
   if (loss.code() == errc::corruption) {
     return error{errc::corruption,
-                 loss.error().detail + ". So it is unknown what is lost: restore a backup"};
+                 loss.error().detail + ". The lost records cannot be listed: restore a backup"};
   }
   if (!loss) return loss.error();
   if (!loss->damaged) {
-    fmt::print("No record is damaged. Start the node: it mends all other files itself.\n");
+    fmt::print("No record is damaged. Start the node: it repairs all other files itself.\n");
     return {};
   }
   // The code is valid only for this loss in this directory.
@@ -136,8 +137,8 @@ status accept_loss_in(const std::string& path, const std::string& confirmation, 
 
 int run_accept_loss(int argc, char** argv) {
   CLI::App app{
-      "Gives up the damaged records of a stopped node that is the only member, and keeps all\n"
-      "others. Without --confirm, it only shows what is lost.",
+      "Discards the damaged records of a stopped node, and keeps all other records. The node must\n"
+      "be the only member of its cluster. Without --confirm, it only shows what is lost.",
       "cairnd accept-loss"};
   std::string path;
   std::string confirmation;
@@ -145,7 +146,7 @@ int run_accept_loss(int argc, char** argv) {
   app.add_option("--confirm", confirmation, "confirmation code; run without --confirm to get it")
       ->type_name("CODE");
   bool replaces = false;
-  app.add_flag("--replace", replaces, "if writes are dropped, refuse readers' places in them");
+  app.add_flag("--replace", replaces, "if the newest writes are lost, give their readers an error");
   try {
     app.parse(argc, argv);
   } catch (const CLI::ParseError& e) {

@@ -183,7 +183,7 @@ status check_holes(const std::string& path, const remains& found, bool accepted)
   return error{
       errc::unavailable,
       fmt::format(
-          "{} has not finished copying the log, and {} holes: it lacks some records. Use "
+          "{} has not finished copying the log, and {} holes (missing records). Use "
           "another node, or a backup. If the other nodes still run, start this one and wait "
           "until it is ready. As a last resort, add --accept-holes; after the recovery, trim "
           "each stream marked HOLE to the offset shown",
@@ -292,14 +292,14 @@ void print_remains(const node_identity& node, const remains& found) {
   const bool is_awaited = found.context.version >= proto::k_cluster_version_one_history;
   // Also if it knows no pack: the others may have begun to upload while it was down.
   fmt::print(
-      "- With --history-target, a takeover of the bucket must follow. Packs may have been\n"
-      "  rewritten while this node was down; it cannot read their records until then.\n"
-      "  If the other nodes {} before the takeover, they can DELETE packs that it needs.\n",
+      "- With --history-target, a takeover of the bucket must follow ('cairn history takeover').\n"
+      "  Until then, this node cannot read objects that were rewritten while it was down.\n"
+      "  If the other nodes {} before the takeover, they can DELETE objects that it needs.\n",
       !stands_by   ? "return"
       : is_awaited ? "remove it"
                    : "still run");
   if (found.context.version < proto::k_cluster_version_settings) {
-    fmt::print("  Packs that were rewritten below cluster version {} are LOST to it.\n",
+    fmt::print("  Objects that were rewritten below cluster version {} are LOST to it.\n",
                proto::k_cluster_version_settings);
   }
 }
@@ -313,8 +313,8 @@ bool can_replace(const remains& found) {
 void print_doubted_places(const remains& found) {
   if (found.sure_position >= found.next_position) return;
   fmt::print(
-      "- If the old cluster went on to elect a leader or commit a transaction, it may have shown\n"
-      "  other records from position {0} on. With --replace, their readers are refused, EXCEPT\n"
+      "- If the old cluster later elected a leader or committed a transaction, its readers may\n"
+      "  have seen other records from position {0} on. With --replace, they get an error, EXCEPT\n"
       "  those with a saved position from {1} to {2}: revert these to position {0} yourself.\n",
       found.sure_position.value(), found.sure_position.next().value(), found.next_position.value());
 }
@@ -340,12 +340,13 @@ void print_fate_of_clients(const remains& found, bool replaces) {
   if (found.rules < proto::k_cluster_version_breaks) {
     fmt::print(
         "- WARNING: readers with saved offsets or positions may SKIP new records. Reset them.\n"
-        "  From cluster version {}, --replace refuses their places instead.\n",
+        "  From cluster version {}, --replace gives them an error instead.\n",
         proto::k_cluster_version_breaks);
   } else if (replaces) {
     fmt::print(
-        "- With --replace, stream ids change and positions jump. A reader that has seen lost\n"
-        "  records gets the error 'rolled-back'. Reset the readers that save only an offset.\n");
+        "- With --replace, streams get new ids, and new records get much higher positions.\n"
+        "  A reader that has seen lost records gets the error 'rolled-back'. A reader that saves\n"
+        "  an offset without its stream id gets no error: reset it.\n");
   } else {
     fmt::print(
         "- Without --replace, readers with saved offsets or positions may SKIP new records.\n");
@@ -365,15 +366,17 @@ void print_fate_of_old_cluster(const remains& found, bool replaces) {
         proto::k_cluster_version_one_history, found.context.version);
   } else if (replaces) {
     fmt::print(
-        "- With --replace, each old node retires when it reaches this one at its old address.\n");
+        "- With --replace, each old node retires (stops accepting writes) when it reaches this\n"
+        "  one. So keep this node at its old address.\n");
   } else {
     fmt::print(
-        "- Without --replace, the old cluster is left alone, as a drill needs. If it is gone, add\n"
-        "  --replace: each old node then retires when it reaches this one at its old address.\n");
+        "- Without --replace, the old cluster is left alone, which suits a test of a copy.\n"
+        "  If it is gone, add --replace: each old node then retires (stops accepting writes) when\n"
+        "  it reaches this one at its old address.\n");
   }
   if (replaces || found.risks.webhooks.empty()) return;
   fmt::print(
-      "- A drill would CALL these webhooks, unless the node starts without --webhook-allow:\n  "
+      "- A test copy would CALL these webhooks, unless it starts without --webhook-allow:\n  "
       "{}\n",
       first_names(found.risks.webhooks));
 }
@@ -430,7 +433,8 @@ status preview_recovery(storage::env& env, const data_directory& data, const rem
   if (!retired) return retired.error();
   print_remains(data.identity(), found);
   if (const std::optional<retirement_facts>& facts = *retired) {
-    fmt::print("- The recovery ends its retirement: {}.\n", facts->what());
+    fmt::print("- After the recovery, the node accepts writes again. At present, {}.\n",
+               facts->what());
   } else if (!found.members.joint() &&
              found.members.voters == raft::node_set{raft::node_id(data.identity().number)}) {
     fmt::print("- This node is the only voter. Unless this directory is a copy, just start it.\n");
@@ -456,7 +460,7 @@ status preview_recovery(storage::env& env, const data_directory& data, const rem
       "1. On each remaining node, run 'cairnd recover' WITHOUT --confirm.\n"
       "2. Choose the node with the highest term; if equal, the highest index.\n"
       "3. Keep all other nodes stopped. On the chosen node only, run one of these.\n"
-      "   For a drill, or any other copy of a cluster that still runs:\n  {0}\n"
+      "   For a test copy of a cluster that still runs:\n  {0}\n"
       "   If the old cluster is gone:\n  {0} --replace\n",
       command);
   return {};
@@ -465,10 +469,11 @@ status preview_recovery(storage::env& env, const data_directory& data, const rem
 void print_next_steps(const node_identity& node) {
   fmt::print(
       "Node {} is now the only member of cluster {}.\n"
-      "1. If it has a backup target, set a new one. Keep the old one: it may have lost records.\n"
+      "1. If it has a backup target, set a new one. Keep the old backups: they may contain\n"
+      "   records that this node lacks.\n"
       "2. Start the node as usual.\n"
       "3. With --history-target, keep the target, and run 'cairn history takeover'. It rebuilds\n"
-      "   the packs that were rewritten while this node was down. (Below cluster version 7,\n"
+      "   the objects that were rewritten while this node was down. (Below cluster version 7,\n"
       "   delete the object 'owner' instead; see docs/reference/versions.md.) To save lost\n"
       "   records from the bucket, first run 'cairn restore --history' into another cluster.\n"
       "4. Add nodes with empty data directories and --join.\n"
@@ -543,9 +548,9 @@ status recover_directory(const recover_options& asked) {
 int run_recover(int argc, char** argv) {
   CLI::App app{
       "Makes a stopped node the only member of a new cluster, with the records that it has.\n"
-      "Use it if a majority is lost permanently: acknowledged records may be lost.\n"
-      "Use it also before you start a copy of a data directory, and to end a retirement.\n"
-      "Without --confirm, it only shows what would happen.",
+      "Use it if a majority of the voters is lost permanently. Acknowledged records may be lost.\n"
+      "Use it also before you start a copy of a data directory, or to let a retired node accept\n"
+      "writes again. Without --confirm, it only shows what would happen, and which voters answer.",
       "cairnd recover"};
   recover_options asked;
   app.add_option("--data-dir", asked.path, "the node's data directory")
@@ -555,11 +560,12 @@ int run_recover(int argc, char** argv) {
                  "confirmation code; run without --confirm to get it")
       ->type_name("CODE");
   app.add_flag("--replace", asked.replaces,
-               "the old cluster is gone: retire it, tell its readers. Not for a drill");
+               "declare the old cluster gone: its nodes stop accepting writes, and\n"
+               "readers of lost records get an error. Do not use it on a test copy");
   app.add_flag("--accept-damage", asked.accepts_damage,
-               "print the code even if stored data is damaged");
+               "print the confirmation code even if stored data is damaged");
   app.add_flag("--accept-holes", asked.accepts_holes,
-               "continue even if the node was still catching up");
+               "continue even if the node was still catching up, and lacks records");
   try {
     app.parse(argc, argv);
   } catch (const CLI::ParseError& e) {
