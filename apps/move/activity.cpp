@@ -21,6 +21,18 @@ std::string some_lines(const std::vector<std::string>& lines) {
                                : fmt::format("{}\n  and {} more", text, lines.size() - shown);
 }
 
+std::vector<std::string> skipped_topic_lines(const std::set<std::string>& unselected) {
+  std::vector<std::string> lines;
+  for (const std::string& name : unselected) {
+    if (name.starts_with("__") && !is_internal_topic(name))
+      lines.push_back(
+          fmt::format("topic '{}' is skipped: its name starts with __", cli::visible_text(name)));
+  }
+  if (!lines.empty())
+    lines.emplace_back("To copy all topics, also these, use --topic '*' --topic '__*'.");
+  return lines;
+}
+
 std::vector<std::string> signs_of_clients(const activity& before, const activity& now) {
   std::vector<std::string> signs;
   for (const auto& [id, group] : now.groups) {
@@ -30,6 +42,8 @@ std::vector<std::string> signs_of_clients(const activity& before, const activity
     } else if (!group.offsets.empty() &&
                (was == before.groups.end() || was->second.offsets != group.offsets)) {
       signs.push_back(group_name(id) + " has committed new offsets");
+    } else if (group.is_opaque && was == before.groups.end()) {
+      signs.push_back(group_name(id) + " is new, and may read these topics");
     }
   }
   for (const auto& [id, is] : now.bounds) {

@@ -1,7 +1,9 @@
-// Decides whether the clients of a cluster have stopped. Pure.
+// Decides whether the clients of a cluster have stopped, and words what a move reports. Pure.
 #pragma once
 
 #include "apps/move/partition.hpp"
+
+#include <set>
 
 namespace cairn::moving {
 
@@ -10,6 +12,10 @@ namespace cairn::moving {
 
 /// The first ten, each on a new and indented line, and how many more there are.
 [[nodiscard]] std::string some_lines(const std::vector<std::string>& lines);
+
+/// Lines for the summary, about those `unselected` topics that a user may not expect to be skipped:
+/// applications' topics that start with two underscores, such as "__debezium-heartbeat.shop".
+[[nodiscard]] std::vector<std::string> skipped_topic_lines(const std::set<std::string>& unselected);
 
 /// One line for each open transaction, group with members, and change since `before`.
 /// @pre both are about the same partitions.

@@ -30,6 +30,13 @@ status written_by_others(const partition_id& id, std::uint64_t offset) {
                                        offset));
 }
 
+std::string topic_config_text(const topic_config& config) {
+  std::string text;
+  for (const auto& [name, one] : std::views::reverse(config))  // the retention comes first
+    text += fmt::format("{}{}={}", text.empty() ? "" : ", ", name, one.value);
+  return text;
+}
+
 /// Reads all pages of /v1/NAME.
 status list_all(cli::backup_link& link, const char* name,
                 const std::function<void(const boost::json::object&)>& take) {
@@ -93,6 +100,7 @@ public:
     const bool writes = !job_.flags.dry_run;
     status done = watch_.begin(job_.flags.finish);
     if (done) done = compare_topics();
+    if (done) done = choose_new_settings();
     // Before the progress is read, so that no earlier export can add to it.
     if (done && writes) done = writer_.start(batch_bytes_);
     if (done) done = find_progress();
@@ -100,6 +108,7 @@ public:
     if (done) done = compare_last_records();
     if (done && writes) done = copy();
     if (done && writes) done = check_target();
+    if (done) done = warn_of_single_replicas();
     if (done && writes && job_.flags.finish) done = finish();
     if (done) summarize();
     return done;
@@ -109,7 +118,11 @@ private:
   /// The first look chooses the partitions.
   result<activity> look_at_source() {
     auto now = list_cairn_topics(job_.cluster, job_.flags.stream_prefix(),
-                                 [this](auto& name) { return job_.flags.selects(name); });
+                                 [this](const std::string& name) {
+                                   if (job_.flags.selects(name)) return true;
+                                   unselected_.insert(name);
+                                   return false;
+                                 });
     if (!now) return now.error();
     if (source_.topics.empty()) source_ = *now;
     const auto id_of = [](const auto& one) { return one.second.id; };
@@ -128,6 +141,8 @@ private:
   status compare_topics() {
     job_.report.warn("these streams stay behind, because Kafka forbids their names",
                      source_.forbidden);
+    for (const std::string& line : skipped_topic_lines(unselected_))
+      job_.report.say(line);
     std::vector<partition_id> all;
     all.reserve(source_.partitions.size());
     for (const auto& [id, s] : source_.partitions)
@@ -173,6 +188,30 @@ private:
         shorter);
     job_.report.warn(
         "with LogAppendTime, Kafka gives new timestamps to the records of these topics", restamped);
+    return {};
+  }
+
+  /// Reads the records of the missing topics, because only they show how large a batch must be.
+  status choose_new_settings() {
+    if (missing_.empty()) return {};
+    std::vector<offset_range> all;
+    for (const partition_id& id : partitions_of(missing_)) {
+      const partition_bounds own = source_.partitions.at(id).offsets();
+      all.push_back({id, own.first, own.stable});
+    }
+    std::map<std::string, std::uint64_t> largest;
+    const status read = read_cairn(job_.cluster, source_, all, [&](auto i, auto, auto& record) {
+      std::uint64_t& bytes = largest[all[i].partition.topic];
+      bytes = std::max(bytes, single_batch_bytes(record));
+      return status();
+    });
+    if (!read) return read.error();
+    const topic_config defaults = topic_defaults(job_.kafka);
+    for (auto& [name, topic] : missing_)
+      topic.config = export_settings(source_.topics.at(name), defaults, largest[name]);
+    // The broker's limit may be lower than usual, so batches stay small if it is not known.
+    const std::uint64_t limit = import_settings(defaults, 0).stream.max_record_bytes;
+    batch_bytes_ = std::min<std::uint64_t>(batch_bytes_, limit != 0 ? limit : 100'000);
     return {};
   }
 
@@ -294,13 +333,39 @@ private:
     });
   }
 
-  status copy() {
+  status create_missing() {
     for (const auto& [name, topic] : missing_) {
-      if (auto created = create_topic(job_.kafka, name, topic); !created) return created;
+      if (auto created = create_topic(job_.kafka, name, topic); !created)
+        return error{created.code(),
+                     fmt::format("{}\n  If Kafka refuses a setting, create the topic there with "
+                                 "{}, and repeat the command. The export has asked for {}.",
+                                 created.error().detail,
+                                 cli::count_of(source_.topics.at(name).partitions, "partition"),
+                                 topic_config_text(topic.config))};
       existing_[name] = topic;
     }
-    // Waits for the new topics. After a kill, only the progress tells that they are new.
-    status done = look_at_target();
+    return look_at_target();  // waits for the new topics
+  }
+
+  /// Existing topics count too, because an interrupted export may have created them.
+  status warn_of_single_replicas() {
+    const auto now =
+        describe_topics(job_.kafka, [this](auto& name) { return existing_.contains(name); });
+    if (!now) return now.error();
+    backup::name_set single;
+    for (const auto& [name, topic] : *now) {
+      if (topic.replicas == 1) single.insert(name);
+    }
+    job_.report.warn(
+        "with only one replica in Kafka, one failed disk loses records. Use "
+        "kafka-reassign-partitions.sh to raise the replication factor of these topics",
+        single);
+    return {};
+  }
+
+  status copy() {
+    status done = create_missing();
+    // After a kill, only the progress tells that the topics are new.
     if (done) done = commit_all();
     const auto check_purge = [this](std::size_t i, std::uint64_t first, std::uint64_t purged) {
       const partition_id& id = ranges_[i].partition;
@@ -371,11 +436,11 @@ private:
       if (is_ahead) (is_repeat ? kept : rewound).insert(id.topic);
       if (is_repeat && (is_ahead || there == offsets.at(id))) offsets.erase(id);
     }
-    job_.report.warn(group_name(name) + " is further in Kafka, and stays there in these topics",
-                     kept);
+    job_.report.warn(
+        group_name(name) + " is ahead in Kafka, and keeps those offsets in these topics", kept);
     job_.report.warn(
         group_name(name) +
-            " was further in Kafka, and goes back to where it is in Cairn in these topics",
+            " was ahead in Kafka, and is rewound to its position in Cairn in these topics",
         rewound);
     return offsets.empty() ? status() : commit_offsets(job_.kafka, name, offsets);
   }
@@ -398,8 +463,8 @@ private:
     move_report& report = job_.report;
     report.summarize(job_.flags.dry_run);
     for (const auto& [name, topic] : missing_)
-      report.say(fmt::format("topic '{}' is new in Kafka, with retention.ms={}", name,
-                             topic.config.at("retention.ms").value));
+      report.say(fmt::format("topic '{}' is new in Kafka, with {}", name,
+                             topic_config_text(topic.config)));
     std::map<std::string, std::vector<std::int32_t>> shifted;
     for (const auto& [id, part] : parts_) {
       if (part.progress.same_below != part.progress.kafka_next)
@@ -417,6 +482,10 @@ private:
           fmt::format("Nothing was changed, and the right to write was not checked. The export's "
                       "transactional id and group are '{}'.",
                       name_));
+    if (job_.flags.finish)
+      report.say(
+          "Exported partitions end with a transaction marker. If one holds Debezium's schema "
+          "history, append a null record to it: see docs/runbooks/kafka_move.md.");
     report.say(job_.flags.finish
                    ? "Finished. Start the clients on Kafka, with isolation.level=read_committed."
                    : "Stop the clients, and repeat with --finish, which also copies the groups.");
@@ -426,6 +495,7 @@ private:
   const std::string name_ = std::string(k_export_prefix) + job_.cluster.id;
   client_watch watch_{[this] { return look_at_source(); }};
   cairn_topics source_;
+  std::set<std::string> unselected_;
   kafka_topics existing_;
   kafka_topics missing_;  // before this pass
   std::uint64_t batch_bytes_ = 1'000'000;

@@ -190,7 +190,7 @@ void warn_of_cluster_retention(const move_job& job, const kafka_topics& topics) 
     }
     job.report.warn(
         fmt::format("the cluster's {} ({}) removes the oldest records of all streams, even during "
-                    "the import; see 'cairn settings'. It can take records that Kafka keeps in "
+                    "the import; see 'cairn settings'. It can remove records that Kafka keeps in "
                     "these topics",
                     name, is_age ? cli::duration_text(*limit) : cli::bytes_text(*limit)),
         affected);
@@ -230,14 +230,68 @@ void warn_of_hidden_groups(const move_job& job, const kafka_topics& topics) {
       offsets_of(job.kafka, "any-other-group", {{topics.begin()->first, 0}}, open_commits::ignore);
   if (!any)
     job.report.warn(
-        "this login may not see all groups, and those stay behind without a word. Give it Describe "
+        "this login may not see all groups, and hidden groups are not imported. Give it Describe "
         "on all groups and on the cluster. " +
         any.error().detail);
+}
+
+/// Cairn has no share groups, so their consumers would silently get no more records after the move.
+/// Nothing shows whether such a group reads these topics, so the operator must decide. An opaque
+/// group with committed offsets is a Streams group, because share groups commit none.
+status check_opaque_groups(const move_job& job, const kafka_topics& topics) {
+  if (!job.flags.finish || topics.empty()) return {};
+  const auto groups = listed_groups(job.kafka);
+  if (!groups) return groups.error();
+  std::vector<std::string> unknown;
+  for (const auto& [id, group] : *groups) {
+    if (!group.is_opaque) continue;
+    const auto offsets = offsets_of(job.kafka, id, partitions_of(topics), open_commits::ignore);
+    if (!offsets) return offsets.error();
+    if (offsets->empty()) {
+      unknown.push_back(group_name(id));
+    } else {
+      job.report.warn(
+          fmt::format("cannot see whether {} has members. Make sure that its application has "
+                      "stopped, and start it on Cairn with group.protocol=classic",
+                      group_name(id)));
+    }
+  }
+  if (unknown.empty()) return {};
+  const std::string text =
+      "a share group may still read these topics, and Cairn has no share groups:" +
+      some_lines(unknown);
+  if (job.flags.force) {
+    job.report.warn(text);
+    return {};
+  }
+  return error{errc::unavailable,
+               "not finished, because " + text +
+                   "\nCheck with 'kafka-share-groups.sh --describe'. If these groups have stopped "
+                   "or read other topics, add --force. That also accepts losses through retention, "
+                   "so first read the warnings of --dry-run."};
+}
+
+result<kafka_topics> select_topics(const move_job& job, std::set<std::string>& unselected) {
+  auto topics = describe_topics(job.kafka, [&](const std::string& name) {
+    if (job.flags.selects(name)) return true;
+    unselected.insert(name);
+    return false;
+  });
+  if (!topics) return topics;
+  // Every Cairn has this stream, so it is no topic to move while it is unused.
+  const auto usual = topics->find(std::string(k_default_stream));
+  if (usual == topics->end() || usual->second.partitions != 1) return topics;
+  const auto bounds = bounds_of(job.kafka, {{usual->first, 0}});
+  if (!bounds) return bounds.error();
+  if (bounds->begin()->second.end == 0) topics->erase(usual);
+  return topics;
 }
 
 }  // namespace
 
 std::string_view why_left_out(const std::string& id, const group_state& group) {
+  if (group.offsets.empty() && group.is_opaque)
+    return "it may be a share group, which cannot move to Cairn, so --finish needs --force";
   if (group.offsets.empty()) return "it has no offset in these topics";
   if (id.starts_with(k_export_prefix)) return "it is the progress of an export";
   if (!proto::is_group_id(id)) return "its id is empty or too long";
@@ -259,21 +313,17 @@ error start_again(const std::string& topic, std::string_view why) {
 }
 
 result<kafka_topics> selected_topics(const move_job& job) {
-  auto topics = describe_topics(job.kafka, [&job](auto& name) { return job.flags.selects(name); });
-  if (!topics) return topics;
-  // Every Cairn has this stream, so it is no topic to move while it is unused.
-  const auto usual = topics->find(std::string(k_default_stream));
-  if (usual == topics->end() || usual->second.partitions != 1) return topics;
-  const auto bounds = bounds_of(job.kafka, {{usual->first, 0}});
-  if (!bounds) return bounds.error();
-  if (bounds->begin()->second.end == 0) topics->erase(usual);
-  return topics;
+  std::set<std::string> unselected;
+  return select_topics(job, unselected);
 }
 
 result<import_plan> plan_import(const move_job& job) {
   const auto is_wanted = [&job](const std::string& name) { return job.flags.selects(name); };
-  auto source = selected_topics(job);
+  std::set<std::string> unselected;
+  auto source = select_topics(job, unselected);
   if (!source) return source.error();
+  for (const std::string& line : skipped_topic_lines(unselected))
+    job.report.say(line);
   const status fine =
       job.flags.check_selection(partitions_of(*source), "that this login sees in Kafka");
   auto copies =
@@ -308,6 +358,7 @@ result<import_plan> plan_import(const move_job& job) {
                    fmt::format("topic '{}' has over {} partitions", name, k_partitions_max)};
   }
   if (auto same = check_finished(job, plan.copies, finished); !same) return same.error();
+  if (auto known = check_opaque_groups(job, plan.source); !known) return known.error();
   job.report.warn(
       "Kafka no longer shows these topics, so they stay unfinished until you delete them", orphans);
   return plan;

@@ -15,7 +15,8 @@ struct import_plan {
 
 result<kafka_topics> selected_topics(const move_job& job);
 
-/// already_exists: a name is taken; not_found: no topic matches; limit_reached.
+/// already_exists: a name is taken; not_found: no topic matches; limit_reached; unavailable: a
+/// share group prevents --finish. It reports the topics that it skips.
 result<import_plan> plan_import(const move_job& job);
 
 /// Returns the topics of which compaction has left no copied record to compare. invalid_argument: a

@@ -26,7 +26,7 @@ status refuse_clients(const result<std::string>& signs) {
 }  // namespace
 
 bool move_flags::selects(const std::string& topic) const {
-  if (topic == "__consumer_offsets" || topic == "__transaction_state") return false;
+  if (is_internal_topic(topic)) return false;
   // As with a dot in the name of a file, a pattern must spell out the underscores.
   const bool is_hidden = topic.starts_with("__");
   if (patterns.empty()) return !is_hidden;

@@ -60,7 +60,8 @@ void add_move_flags(CLI::App& command, const char* address_flag, const char* fin
   command.add_flag("--finish", flags->finish, finish_help);
   if (action == moving::import_topics)
     command.add_flag("--force", flags->force,
-                     "Go on if retention would remove imported records, or those of other streams");
+                     "Continue if retention would remove imported records or those of other "
+                     "streams, or if Kafka has a share group");
   command.callback([flags, action, &global, &code] {
     auto given = read_properties(flags->config);
     if (!given) {

@@ -19,6 +19,12 @@ struct partition_id {
   }
 };
 
+/// The brokers keep their own state in these topics, so they never move.
+[[nodiscard]] inline bool is_internal_topic(std::string_view name) {
+  return name == "__consumer_offsets" || name == "__transaction_state" ||
+         name == "__share_group_state";
+}
+
 template <class T>
 using by_partition = std::map<partition_id, T>;
 
@@ -40,6 +46,9 @@ struct committed_offset {
 struct group_state {
   by_partition<committed_offset> offsets;
   bool has_members = false;
+  /// A share group, or a Streams group of Kafka 4. librdkafka can read neither its type, nor its
+  /// members, nor its topics.
+  bool is_opaque = false;
 };
 using group_states = std::map<std::string, group_state>;  ///< by id
 

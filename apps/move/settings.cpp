@@ -22,8 +22,39 @@ constexpr std::string_view k_acting_settings[] = {"cleanup.policy",
                                                   "retention.bytes",
                                                   "retention.ms"};
 
+/// With another value than Cairn's, Kafka would delete records or replace their timestamps.
+bool protects_records(std::string_view name) {
+  return name.starts_with("retention.") || name == "cleanup.policy" ||
+         name == "message.timestamp.type";
+}
+
+/// max.message.bytes for a new topic. `set` is its value in Cairn, if it has one.
+std::uint64_t exported_size_limit(const topic_info& topic, const std::string* set,
+                                  std::string_view unsent, std::uint64_t batch_bytes) {
+  std::uint64_t limit =
+      net::parse_exact_u64(set != nullptr ? std::string_view(*set) : unsent).value_or(0);
+  // A limit that was set as the stream's max_record_bytes does not count Kafka's framing.
+  if (set != nullptr && *set != proto::stored_setting(topic.row.get(), k_size_setting))
+    limit += k_kib_bytes;
+  if (batch_bytes <= limit) return limit;
+  // Rounding up leaves room for similar records in later passes.
+  return std::min<std::uint64_t>(std::bit_ceil(batch_bytes),
+                                 (batch_bytes / k_mib_bytes + 1) * k_mib_bytes);
+}
+
 bool acts(std::string_view name) {
   return std::ranges::count(k_acting_settings, name) != 0;
+}
+
+/// The value that a new topic gets if the export sends none. Empty if it is unsafe to assume one.
+std::string_view value_if_unsent(const net::kafka::known_setting& known,
+                                 const topic_config& defaults) {
+  if (known.name.starts_with("retention.")) return {};
+  if (const auto found = defaults.find(known.name); found != defaults.end())
+    return found->second.value;
+  if (protects_records(known.name)) return {};
+  if (known.name == k_size_setting) return "1048588";
+  return known.name == "compression.type" ? "producer" : known.usual;
 }
 
 }  // namespace
@@ -47,19 +78,25 @@ imported_settings import_settings(const topic_config& source, std::uint64_t larg
   return to;
 }
 
-topic_config export_settings(const topic_info& topic) {
+std::uint64_t single_batch_bytes(const proto::new_record& record) {
+  // A batch's header has 61 bytes. Lengths and deltas add up to 36, and 10 for each record header.
+  return 61 + 36 + 10 * record.headers.size() + size_of(record);
+}
+
+topic_config export_settings(const topic_info& topic, const topic_config& defaults,
+                             std::uint64_t batch_bytes) {
   const net::kafka::topic_settings own(topic);
   topic_config all;
   for (const net::kafka::known_setting& known : net::kafka::known_settings()) {
-    const std::string* const value = own.find(known.name);
-    // With Cairn's default, Kafka would decompress what producers send.
-    if (acts(known.name) && (value != nullptr || known.name != "compression.type"))
-      all[std::string(known.name)] = {value != nullptr ? *value : std::string(known.usual), true};
+    if (!acts(known.name)) continue;
+    const std::string* const set = own.find(known.name);
+    const std::string_view unsent = value_if_unsent(known, defaults);
+    std::string value(protects_records(known.name) ? known.usual : unsent);
+    if (set != nullptr) value = *set;
+    if (known.name == k_size_setting)
+      value = std::to_string(exported_size_limit(topic, set, unsent, batch_bytes));
+    if (value != unsent) all[std::string(known.name)] = {std::move(value), true};
   }
-  // Without a limit of its own, a stream may have records of any size. Kafka also counts framing.
-  const std::uint64_t limit = topic.settings.max_record_bytes;
-  all[k_size_setting].value =
-      std::to_string((limit != 0 ? limit : net::kafka::k_batch_bytes_max) + k_kib_bytes);
   return all;
 }
 

@@ -19,7 +19,17 @@ struct imported_settings {
 [[nodiscard]] imported_settings import_settings(const topic_config& source,
                                                 std::uint64_t largest_bytes);
 
-/// Those with an effect in Cairn. So no default of the broker removes a record.
-[[nodiscard]] topic_config export_settings(const topic_info& topic);
+/// An upper bound for the size of a Kafka batch that has only this record.
+[[nodiscard]] std::uint64_t single_batch_bytes(const proto::new_record& record);
+
+/// The settings with which an export creates a topic. Managed services refuse many, so these are
+/// only the retention, those that were set, and those that the records need.
+///
+/// An import stores the source's defaults as if they were set. So a value is left out if the topic
+/// gets it anyway: from `defaults`, which are the broker's as far as known, or else from Kafka's.
+/// `batch_bytes` is the largest single_batch_bytes() of the topic's records.
+[[nodiscard]] topic_config export_settings(const topic_info& topic,
+                                           const topic_config& defaults = {},
+                                           std::uint64_t batch_bytes = 0);
 
 }  // namespace cairn::moving

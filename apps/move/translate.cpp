@@ -48,7 +48,7 @@ result<std::vector<std::uint64_t>> find_in_kafka(const move_job& job, const cair
           errc::not_found,
           fmt::format("Kafka has deleted records of {} that a group has not read. Delete the topic "
                       "in Kafka, "
-                      "and export it again. Or move the group on with 'cairn groups reset'",
+                      "and export it again. Or skip them with 'cairn groups reset'",
                       id.text())};
     found.push_back(searches[i].found().value_or(exported.at(id).in_kafka.end));
   }
@@ -79,7 +79,7 @@ status translate_offsets(const move_job& job, const cairn_topics& source,
       if (!is_same(next) && next < copy.progress.next) wanted[id][next].push_back(&one.offset);
     }
     job.report.warn(
-        group_name(name) + " passes unread records that Cairn has removed from these topics",
+        group_name(name) + " skips unread records that Cairn has removed from these topics",
         behind);
   }
   // Each round takes one offset of each partition.

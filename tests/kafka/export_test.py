@@ -1,13 +1,16 @@
 """`cairn kafka export`."""
 
 import itertools
+import subprocess
 
 from harness.kafka.moving import COMPACT, MoveCase, odd_records
 
 from harness.case import long, main
 from harness.kafka import wire
+from harness.kafka.brokers import BrokerCluster
 from harness.kafka.clients import LIMIT_S, wait_consumed
 from harness.kafka.transactions import Transactor
+from harness.pages import blocks, steps
 from harness.streams import Streams
 
 
@@ -35,6 +38,46 @@ class Export(MoveCase):
             self.assertEqual(self.kafka.records(topic), self.cairn.records(topic))
             self.assertEqual(self.kafka.settings(topic)["retention.ms"], "-1")
         self.assertEqual([self.kafka.committed("g", "t", each) for each in (1, 2)], [(2, "a text"), (0, "")])
+
+    def test_a_new_topic_gets_only_the_settings_that_were_set_or_that_its_records_need(self):
+        self.begin()  # the import stores the source's defaults
+        self.kafka.delete("t")
+        chosen = {"cleanup.policy": "compact", "delete.retention.ms": "5000", "max.message.bytes": "3000"}
+        self.cairn.create("chosen", 1, chosen)
+        self.cairn.create("plain")
+        self.cairn.create("large", 2, {"max.message.bytes": "3000000"})
+        self.cairn.put("large", (None, b"x" * 2_500_000), 1, partition=1)
+        self.command("streams", "set", "large", "--max-record-bytes", "none")
+        self.move_out()
+        for topic, own in (("plain", {}), ("t", {}), ("chosen", chosen), ("large", {"max.message.bytes": "3145728"})):
+            self.assertEqual(self.kafka.settings(topic, only_own=True),
+                             {"retention.ms": "-1", "retention.bytes": "-1", **own}, topic)
+        self.assertEqual(self.kafka.bounds("large", 1), [0, 2])
+
+    def test_it_reports_skipped_topics_and_those_with_one_replica(self):
+        for topic in ("t", "__heartbeat"):
+            self.cairn.create(topic)
+        for flags in ([], ["--dry-run"]):
+            printed = self.move_out(*flags)
+            self.assertRegex(printed, "warning.*one replica.*'t'")
+            self.assertIn("'__heartbeat' is skipped", printed)
+
+    @long
+    def test_it_does_not_warn_of_a_topic_with_three_replicas(self):
+        self.cairn.create("t")
+        three = self.enterContext(BrokerCluster(self.dir)).start()
+        self.assertNotIn("one replica", self.command("kafka", "export", "--to", three.bootstrap))
+
+    def test_the_runbook_ends_a_schema_history_with_a_null_record(self):
+        self.cairn.create("schema-history")
+        self.cairn.put("schema-history", 1)
+        printed = self.move_out("--finish")
+        (self.dir / "kafka.properties").write_text("security.protocol=PLAINTEXT\n")
+        ((line, _),) = steps(*blocks("runbooks/kafka_move", language="console"))
+        subprocess.run(["sh", "-c", line.replace("kafka1:9093", self.kafka.node.bootstrap)], cwd=self.dir, check=True,
+                       timeout=LIMIT_S)
+        self.assertEqual([each.value for each in self.kafka.records("schema-history")], [b"1", None])
+        self.assertIn("Debezium", printed)
 
     def test_only_new_records_go_back_and_each_group_goes_on_at_its_next_one(self):
         self.begin()

@@ -5,7 +5,7 @@ import os
 import subprocess
 import threading
 
-from harness.kafka.moving import COMPACT, MoveCase, Side, now_ms, odd_records
+from harness.kafka.moving import COMPACT, ImportCase, Side, now_ms, odd_records
 
 from harness.backups import fill
 from harness.case import bin_dir, long, main
@@ -19,24 +19,6 @@ from harness.secure import Certs
 from harness.streams import Streams, path
 
 DAY_MS = 86_400_000
-
-
-class ImportCase(MoveCase):
-    def assert_same(self, topic, partitions=1):
-        for each in range(partitions):
-            self.assertEqual(self.cairn.bounds(topic, each), self.kafka.bounds(topic, each))
-            self.assertEqual(self.cairn.records(topic, each), self.kafka.records(topic, each))
-
-    def assert_unfinished(self, topic):
-        self.assertEqual(self.cairn.wire.produce(topic, batch(Record(b"x", b"k")))[0], 6)
-
-    def streams(self):
-        return [each["stream"] for each in Streams(self.node).get("/v1/streams")["streams"]]
-
-    def begin(self, settings=None):
-        self.kafka.create("t", 1, settings)
-        self.kafka.put("t", (b"a", b"0"), (b"b", b"1"), (b"c", b"2"))
-        self.move_in()
 
 
 class Copies(ImportCase):
@@ -84,6 +66,14 @@ class Copies(ImportCase):
         self.assertIn("'my group' has committed new offsets", self.move_in("--finish", code=1))
         self.kafka.put("t", 11, partition=1)
         self.assertIn("partition 1 has grown by offsets 11 to 11", self.move_in("--finish", code=1))
+
+    def test_skipped_topics_are_listed_with_the_flags_that_copy_them(self):
+        for topic in ("t", "__debezium-heartbeat.x"):
+            self.kafka.create(topic)
+        for flags in (["--dry-run"], ["--topic", "*"]):
+            self.assertRegex(self.move_in(*flags), r"'__debezium-heartbeat.x' is skipped.*\n.*--topic '__\*'")
+        self.assertNotIn("skipped", self.move_in("--topic", "*", "--topic", "__*"))
+        self.assertEqual(self.streams(), ["default", "kafka:__debezium-heartbeat.x", "t"])
 
     def test_aborted_records_become_gaps_and_an_open_transaction_refuses_the_finish(self):
         self.kafka.create("t")

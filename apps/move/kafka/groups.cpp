@@ -78,9 +78,14 @@ kafka_reply list_groups(kafka_link& link, group_states& into) {
   const auto code = rd_kafka_list_groups(client->get(), nullptr, &found, link.attempt_ms() / 2);
   const owned<const rd_kafka_group_list, rd_kafka_group_list_destroy> held(found);
   if (code != 0) return {code == RD_KAFKA_RESP_ERR__PARTIAL ? RD_KAFKA_RESP_ERR__TIMED_OUT : code};
-  for (const auto& one : std::span(found->groups, static_cast<std::size_t>(found->group_cnt)))
+  // It describes only groups of the classic protocol. Kafka reports all others as dead.
+  for (const auto& one : std::span(found->groups, static_cast<std::size_t>(found->group_cnt))) {
     into[one.group].has_members = one.member_cnt > 0;
-  // Only this one shows the state of groups with the new protocol.
+    into[one.group].is_opaque =
+        std::string_view(one.state) == "Dead" || one.err == RD_KAFKA_RESP_ERR_GROUP_ID_NOT_FOUND;
+  }
+  // This call shows the state of consumer groups with the new protocol. librdkafka drops share
+  // groups and Streams groups from its answer, so only those stay opaque.
   return link.ask(
       client->get(),
       [&](auto* options, auto* queue) {
@@ -88,7 +93,9 @@ kafka_reply list_groups(kafka_link& link, group_states& into) {
       },
       [&into](rd_kafka_event_t* event) {
         for (const auto* one : items_of(rd_kafka_ListConsumerGroups_result_valid, event)) {
-          into[rd_kafka_ConsumerGroupListing_group_id(one)].has_members =
+          group_state& group = into[rd_kafka_ConsumerGroupListing_group_id(one)];
+          group.is_opaque = false;
+          group.has_members =
               rd_kafka_ConsumerGroupListing_state(one) != RD_KAFKA_CONSUMER_GROUP_STATE_EMPTY;
         }
         const auto failures = items_of(rd_kafka_ListConsumerGroups_result_errors, event);
@@ -98,11 +105,19 @@ kafka_reply list_groups(kafka_link& link, group_states& into) {
 
 }  // namespace
 
+result<group_states> listed_groups(kafka_link& link) {
+  group_states all;
+  const status done = link.patiently("list the groups", [&] { return list_groups(link, all); });
+  if (!done) return done.error();
+  return all;
+}
+
 result<group_states> groups_of(kafka_link& link, const std::vector<partition_id>& partitions,
                                open_commits open) {
-  group_states all;
-  status done = link.patiently("list the groups", [&] { return list_groups(link, all); });
-  for (auto next = all.begin(); done && next != all.end(); ++next) {
+  auto all = listed_groups(link);
+  if (!all) return all;
+  status done;
+  for (auto next = all->begin(); done && next != all->end(); ++next) {
     auto& [id, group] = *next;
     auto offsets = offsets_of(link, id, partitions, open);
     if (!offsets) return offsets.error();

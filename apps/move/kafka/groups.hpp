@@ -10,7 +10,9 @@ enum class open_commits : std::uint8_t {
   refuse,  ///< fails if an open transaction has an offset for one of the partitions
 };
 
-/// All groups that the login may describe. @pre `partitions` is sorted.
+/// All groups that the login may describe, without offsets. Their members may read any topic.
+result<group_states> listed_groups(kafka_link& link);
+/// The same groups, with their offsets and members in `partitions`. @pre `partitions` is sorted.
 result<group_states> groups_of(kafka_link& link, const std::vector<partition_id>& partitions,
                                open_commits open);
 result<by_partition<committed_offset>> offsets_of(kafka_link& link, const std::string& group,

@@ -248,7 +248,7 @@ kafka_reply kafka_link::ask(rd_kafka_t* client, const admin_call& send,
 }
 
 error kafka_link::failure(std::string_view what, const kafka_reply& reply) {
-  if (stop_) return {errc::unavailable, "interrupted; repeat the command to go on"};
+  if (stop_) return {errc::unavailable, "interrupted; repeat the command to continue"};
   if (has_foreign_) return {errc::unavailable, foreign_};
   std::string cause = reply.detail;
   // These codes of librdkafka itself name only a consequence.

@@ -1,5 +1,7 @@
 #include "apps/move/kafka/topics.hpp"
 
+#include <algorithm>
+
 namespace cairn::moving {
 namespace {
 
@@ -53,12 +55,27 @@ result<kafka_topics> describe_topics(kafka_link& link,
         return {one.err != 0 ? one.err : RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE,
                 fmt::format("topic '{}'", one.topic)};
       found[one.topic].partitions = one.partition_cnt;
+      const std::span partitions(one.partitions, static_cast<std::size_t>(one.partition_cnt));
+      found[one.topic].replicas =
+          std::ranges::min(partitions, {}, &rd_kafka_metadata_partition_t::replica_cnt).replica_cnt;
     }
     return {};
   });
   if (done) done = add_configs(link, found);
   if (!done) return done.error();
   return found;
+}
+
+topic_config topic_defaults(kafka_link& link) {
+  std::string first;
+  const auto sample = describe_topics(link, [&first](const std::string& name) {
+    if (first.empty()) first = name;
+    return name == first;
+  });
+  if (!sample || sample->empty()) return {};
+  topic_config defaults = sample->begin()->second.config;
+  std::erase_if(defaults, [](const auto& one) { return one.second.is_own; });
+  return defaults;
 }
 
 std::vector<partition_id> partitions_of(const kafka_topics& topics) {

@@ -1,18 +1,21 @@
 """The base of the tests of `cairn kafka`. A second Cairn stands in for Kafka."""
 
+import socket
 import socketserver
 import subprocess
 import threading
 import time
+from contextlib import suppress
 from http.server import BaseHTTPRequestHandler
 
 from .clients import LIMIT_S, Rdkafka, results
 
 from confluent_kafka import OFFSET_BEGINNING, KafkaError, Producer, TopicPartition
-from confluent_kafka.admin import ConfigResource
+from confluent_kafka.admin import CONFIG_SOURCE_DYNAMIC_TOPIC_CONFIG, ConfigResource
 
 from ..case import Case, bin_dir, wait_until
 from ..node import cairn, clean_environment
+from ..streams import Streams
 from . import wire
 from .batch import Record, batch
 from .brokers import Broker
@@ -99,9 +102,10 @@ class Side:
         self.case.assertNotEqual(offset, -1)
         return [int(record.value) for record in self.records(topic, partition, offset)]
 
-    def settings(self, topic):
+    def settings(self, topic, only_own=False):
         (found,) = results(self.rd.admin.describe_configs([ConfigResource("topic", topic)]))
-        return {name: entry.value for name, entry in found.items()}
+        return {name: entry.value for name, entry in found.items()
+                if not only_own or entry.source == CONFIG_SOURCE_DYNAMIC_TOPIC_CONFIG}
 
     def configure(self, topic, settings):
         results(self.rd.admin.alter_configs([ConfigResource("topic", topic, settings)]))
@@ -110,6 +114,36 @@ class Side:
     def wait_gone(self, topic, offset):
         """Until compaction has removed that record."""
         wait_until(lambda: offset not in [record.offset for record in self.records(topic)], LIMIT_S, "compaction")
+
+
+class Tunnel(socketserver.ThreadingTCPServer):
+    """Forwards Kafka's requests to the address `target`. It replaces bytes of the responses as `edits` says."""
+
+    daemon_threads = True
+    request_queue_size = 64
+
+    def __init__(self, case):
+        super().__init__(("127.0.0.1", 0), None)
+        self.bootstrap = "%s:%d" % self.server_address
+        self.target, self.edits, self.clients = None, {}, []
+        threading.Thread(target=self.serve_forever, args=[0.05]).start()
+        for cleanup in (self.server_close, self.disconnect, self.shutdown):
+            case.addCleanup(cleanup)
+
+    def finish_request(self, client, _):
+        self.clients.append(client)
+        with suppress(OSError, wire.Closed), Connection(self.target) as broker, client.makefile("rb") as file:
+            while size := file.read(4):
+                broker.write(size + file.read(int.from_bytes(size)))
+                response = broker.read_frame()
+                for old, new in self.edits.items():
+                    response = response.replace(old, new)
+                client.sendall(wire.sized(response))
+
+    def disconnect(self):
+        for client in self.clients.copy():
+            with suppress(OSError):
+                client.shutdown(socket.SHUT_RDWR)
 
 
 class MoveCase(Case):
@@ -169,6 +203,24 @@ class MoveCase(Case):
                 process.kill()
                 server.shutdown()
         return process.returncode, printed
+
+
+class ImportCase(MoveCase):
+    def assert_same(self, topic, partitions=1):
+        for each in range(partitions):
+            self.assertEqual(self.cairn.bounds(topic, each), self.kafka.bounds(topic, each))
+            self.assertEqual(self.cairn.records(topic, each), self.kafka.records(topic, each))
+
+    def assert_unfinished(self, topic):
+        self.assertEqual(self.cairn.wire.produce(topic, batch(Record(b"x", b"k")))[0], 6)
+
+    def streams(self):
+        return [each["stream"] for each in Streams(self.node).get("/v1/streams")["streams"]]
+
+    def begin(self, settings=None):
+        self.kafka.create("t", 1, settings)
+        self.kafka.put("t", (b"a", b"0"), (b"b", b"1"), (b"c", b"2"))
+        self.move_in()
 
 
 def odd_records():

@@ -103,6 +103,23 @@ TEST_CASE("move: a broker's defaults come along only if they have an effect") {
   CHECK(export_settings({}).at("retention.ms").value == "-1");
 }
 
+TEST_CASE("move: an export overrides only those defaults of a broker that would harm records") {
+  const topic_config unknown = export_settings({});
+  CHECK(unknown.size() == 4);
+  CHECK(unknown.at("cleanup.policy").value == "delete");
+  const topic_config defaults{{"cleanup.policy", {"delete"}},
+                              {"max.message.bytes", {"2000"}},
+                              {"message.timestamp.type", {"LogAppendTime"}},
+                              {"min.cleanable.dirty.ratio", {"0.1"}},
+                              {"retention.ms", {"-1"}}};
+  const topic_config known = export_settings({}, defaults, 2000);
+  CHECK(known.size() == 3);
+  CHECK(known.at("retention.ms").value == "-1");
+  CHECK(known.at("message.timestamp.type").value == "CreateTime");
+  CHECK(export_settings({}, defaults, 2001).at("max.message.bytes").value == "2048");
+  CHECK(export_settings({}, {}, 5'000'000).at("max.message.bytes").value == "5242880");
+}
+
 TEST_CASE("move: the stored progress of an export keeps its format") {
   const committed_offset stored{1, "cairn1 2 3 4 5 6 7"};
   CHECK(export_progress::of(stored) == export_progress{1, 2, 3, 4, 5, 6, 7});
