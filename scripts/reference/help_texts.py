@@ -5,8 +5,41 @@ import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
+# An option with its description, which may continue on further lines.
+OPTION = re.compile(r"(?m)^  (?:-\w,)?(--[\w-]+).*\n(?: {20,}.*\n)*")
+COMMON_OPTION = re.compile(r"(?m)^  (-h,--help .*|-j,--json +The same as -o json)\n")
+REPEATED_WORDS_MIN = 12  # a link would be no shorter than less text
 
-def section(programs: Path, program: str, *words: str) -> Iterator[str]:
+
+def link(command: str) -> str:
+    return f"[{command.partition(' ')[2] or command}](#{command.replace(' ', '-')})"
+
+
+def without_repeats(text: str, command: str, shown: dict[str, str]) -> tuple[str, str]:
+    """Removes the options and notes that an earlier command has shown. Returns the rest, and links to those commands.
+
+    `shown` has the first command of each option and note. Those of `command` are added.
+    """
+    options: dict[str, list[re.Match[str]]] = {}
+    for option in OPTION.finditer(text):
+        if (first := shown.setdefault(option[0], command)) != command and option[1] != "--output":
+            options.setdefault(first, []).append(option)
+    links = []
+    for first, same in options.items():
+        if sum(len(option[0].split()) for option in same) >= REPEATED_WORDS_MIN:
+            for option in same:
+                text = text.replace(option[0], "")
+            links.append(f"Also takes {', '.join(f'`{option[1]}`' for option in same)}, like {link(first)}.")
+    for note in text.strip().split("\n\n")[1:]:
+        is_note = note.startswith("Example") or "\n  " not in note
+        is_long = len(note.split()) >= REPEATED_WORDS_MIN
+        if is_note and is_long and (first := shown.setdefault(note, command)) != command:
+            text = text.replace("\n\n" + note, "")
+            links.append(f"See also {link(first)}.")
+    return re.sub(r"\nOptions:\n(?=\n|\Z)", "", text), " ".join(dict.fromkeys(links))
+
+
+def section(programs: Path, shown: dict[str, str], program: str, *words: str) -> Iterator[str]:
     """The help of a command, and of all commands below it."""
     text = subprocess.check_output([program, *words, "--help"], executable=programs / program, text=True,
                                    env={"LC_ALL": "C"})
@@ -17,19 +50,28 @@ def section(programs: Path, program: str, *words: str) -> Iterator[str]:
              for name in re.findall(r"(?m)^  ([a-z][\w-]*)", body)]
     yield f"{'###' if words[1:] else '##'} {' '.join([program, *words])}"
     yield ", ".join(f"[{name}](#{'-'.join([program, *words, name])})" for name in names)
-    yield "```text\n" + re.sub(r"(?m) +$", "", text).strip() + "\n```"
+    text = re.sub(r"(?m) +$", "", text).strip() + "\n"
+    if words:
+        # The links above list the subcommands, and each one's section begins with its summary.
+        text = re.sub(r"\nSubcommands:\n(.+\n)+", "", COMMON_OPTION.sub("", text))
+        text = re.sub(r"(TEXT:\{(\w+),json\}=\w+)\s+\2 or json\n", r"\1\n", text)
+    text, links = without_repeats(text, " ".join([program, *words]), shown)
+    yield f"```text\n{text.strip()}\n```"
+    yield links
     for name in names:
-        yield from section(programs, program, *words, name)
+        yield from section(programs, shown, program, *words, name)
 
 
 def commands(programs: Path) -> Iterator[str]:
     yield "# Commands"
     yield "The help of `cairn`. `source <(cairn completion bash)` completes the commands."
-    yield from section(programs, "cairn")
+    yield "Every command takes `-h,--help`. Where `-o,--output` offers `json`, `-j` and `--json` are short for that."
+    yield from section(programs, {}, "cairn")
 
 
 def flags(programs: Path) -> Iterator[str]:
     yield "# Flags of a node"
-    yield from section(programs, "cairnd")
+    shown: dict[str, str] = {}
+    yield from section(programs, shown, "cairnd")
     for command in ("recover", "accept-loss"):
-        yield from section(programs, "cairnd", command)
+        yield from section(programs, shown, "cairnd", command)

@@ -11,6 +11,7 @@ from markup import table
 Json = dict[str, Any]
 Row = tuple[str, str, str, str]
 PARAMETER_HEAD = ("parameter", "in", "type", "meaning")
+SAME_EVERYWHERE = ("`consistency`", "`timeout_ms`")  # so a route need not describe them
 METHODS = ("get", "head", "post", "put", "patch", "delete")
 FACTS = {"default": "default", "minimum": "at least", "maximum": "at most", "maxItems": "items up to",
          "maxLength": "length up to"}
@@ -49,11 +50,26 @@ def fields(schema: Json, path: str = "") -> Iterator[tuple[str, str, str]]:
         yield from fields(field.get("items", field), f"{path}{name}.")
 
 
+def field_table(schema: Json) -> str:
+    """Fields of one object share a row if type and meaning are equal. A few bare fields need no table."""
+    alike: dict[tuple[str, str, str], list[str]] = {}
+    for name, kind, meaning in fields(schema):
+        alike.setdefault((name.rpartition(".")[0], kind, meaning), []).append(name)
+    rows = [(", ".join(names), kind, meaning) for (_, kind, meaning), names in alike.items()]
+    if 0 < len(rows) <= 4 and not any(meaning for _, _, meaning in rows):
+        return f"Fields: {'; '.join(f'{names} ({kind})' for names, kind, _ in rows)}."
+    return table(("field", "type", "meaning"), rows)
+
+
 def content(title: str, message: Json) -> Iterator[str]:
     schemas = {kind: one.get("schema", {}) for kind, one in message.get("content", {}).items()}
     forms = [f"`{kind}`" + (f" ({type_of(one)})" if "$ref" in one else "") for kind, one in schemas.items()]
-    yield f"{title}: " + "; ".join(filter(None, [message.get("description", "").rstrip("."), ", ".join(forms)])) + "."
-    yield table(("field", "type", "meaning"), fields(schemas.get("application/json", {})))
+    if list(schemas) == ["application/json"]:  # the page says once that this is the default
+        only = schemas["application/json"]
+        forms = [type_of(only)] if "$ref" in only else [] if any(fields(only)) else forms
+    text = "; ".join(filter(None, [message.get("description", "").rstrip("."), ", ".join(forms)]))
+    yield f"{title}: {text}." if text else f"{title}:"
+    yield field_table(schemas.get("application/json", {}))
 
 
 def parameter_rows(api: Json, path: str, method: str) -> list[Row]:
@@ -72,6 +88,10 @@ def common_rows(rows: list[Row]) -> list[Row]:
     return [by_name[name] for name in sorted(by_name)]
 
 
+def is_common(row: Row, common: list[Row]) -> bool:
+    return row in common or (row[0] in SAME_EVERYWHERE and not row[3] and any(row[:3] == one[:3] for one in common))
+
+
 def operation(api: Json, path: str, method: str, common: list[Row]) -> Iterator[str]:
     call = api["paths"][path][method]
     ways = [", ".join(f"`{one}`" for one in way["token"]) for way in call.get("security", []) if way.get("token")]
@@ -79,9 +99,9 @@ def operation(api: Json, path: str, method: str, common: list[Row]) -> Iterator[
     yield f"{call['summary']}. {call.get('description', '')}".strip()
     yield f"Permission: {' or '.join(ways)}." if ways else ""
     rows = parameter_rows(api, path, method)
-    if names := [row[0] for row in rows if row in common]:
+    if names := [row[0] for row in rows if is_common(row, common)]:
         yield f"[Common parameters](#common-parameters): {', '.join(names)}."
-    yield table(PARAMETER_HEAD, (row for row in rows if row not in common))
+    yield table(PARAMETER_HEAD, (row for row in rows if not is_common(row, common)))
     if "requestBody" in call:
         yield from content("Body", call["requestBody"])
     for status, response in call["responses"].items():
@@ -99,6 +119,7 @@ def page(root: Path) -> Iterator[str]:
     yield ", ".join(f"[{name}](#{name})" for name in [*groups, "objects"])
     yield "Every node serves this as `/openapi.json`. See also the [error codes](errors.md)."
     yield api["info"]["description"]
+    yield "A body or answer with fields or an object is `application/json`, unless it lists content types."
     common = common_rows([row for calls in groups.values() for call in calls for row in parameter_rows(api, *call)])
     yield "## Common parameters"
     yield "Each route lists those that it takes."
@@ -111,4 +132,4 @@ def page(root: Path) -> Iterator[str]:
     for name, schema in sorted(api["components"]["schemas"].items()):
         yield f"### {name} object"
         yield schema.get("description", "")
-        yield table(("field", "type", "meaning"), fields(schema)) or type_of(schema)
+        yield field_table(schema) or type_of(schema)
