@@ -31,5 +31,5 @@ cairn_unit(storage hot storage objects)
 cairn_unit(archives cold s3 backup history_plan first_release_data config_values)
 
 # CLI11 and Boost.JSON.
-cairn_unit(commands cold cli_consumers cli console doctor move command_line)
-cairn_unit(input hot cli_base move_rules)
+cairn_unit(commands cold session cli_consumers cli console doctor move command_line)
+cairn_unit(input hot session_base cli_base move_rules)

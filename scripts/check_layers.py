@@ -55,6 +55,7 @@ ROOMS = [
     "apps/sim/base/", "apps/sim/model/", "apps/sim/cluster/", "apps/sim/faults/",
     "apps/sim/workloads/streams/", "apps/sim/workloads/subscriptions/", "apps/sim/workloads/kafka/",
     "apps/sim/workloads/keys/", "apps/sim/workloads/", "apps/sim/",
+    "apps/session/",
     "apps/cairn/", "apps/console/", "apps/doctor/", "apps/move/",
 ]
 

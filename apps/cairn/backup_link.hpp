@@ -2,7 +2,7 @@
 #pragma once
 
 #include "apps/backup/backup.hpp"
-#include "apps/cairn/context.hpp"
+#include "apps/session/context.hpp"
 #include "net/client/cluster_link.hpp"
 
 namespace cairn::cli {

@@ -1,7 +1,7 @@
 #include "apps/cairn/backup_names.hpp"
 
-#include "apps/cairn/context.hpp"
-#include "apps/cairn/name_advice.hpp"
+#include "apps/session/context.hpp"
+#include "apps/session/name_advice.hpp"
 #include "net/text/scan.hpp"
 #include "storage/base/topic.hpp"
 

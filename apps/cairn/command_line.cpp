@@ -2,11 +2,11 @@
 
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/first_release_commands.hpp"
-#include "apps/cairn/numbers.hpp"
-#include "apps/cairn/screen.hpp"
 #include "apps/cairn/suggestion.hpp"
 #include "apps/config/variables.hpp"
 #include "apps/config/version.hpp"
+#include "apps/session/numbers.hpp"
+#include "apps/session/screen.hpp"
 
 #include <algorithm>
 #include <cstdlib>

@@ -1,7 +1,7 @@
 #pragma once
 // Each function adds a subcommand to the parser; its callback sets the exit `code`.
 
-#include "apps/cairn/context.hpp"
+#include "apps/session/context.hpp"
 
 #include <CLI/CLI.hpp>
 #include <string>

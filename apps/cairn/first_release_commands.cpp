@@ -1,8 +1,8 @@
 #include "apps/cairn/first_release_commands.hpp"
 
-#include "apps/cairn/choice.hpp"
-#include "apps/cairn/json_fields.hpp"
-#include "apps/cairn/numbers.hpp"
+#include "apps/session/json_fields.hpp"
+#include "apps/session/numbers.hpp"
+#include "apps/session/options.hpp"
 
 #include <algorithm>
 #include <array>

@@ -2,7 +2,7 @@
 // Commands and options of the first release (UPGRADING.md). They belong to no group, which
 // hides them from the help, from completion and from suggestions.
 
-#include "apps/cairn/append_session.hpp"
+#include "apps/cairn/append/append_session.hpp"
 
 #include <CLI/CLI.hpp>
 

@@ -1,10 +1,10 @@
 // `cairn history`: the two decisions about the bucket that a cluster leaves to its operator.
 #include "apps/cairn/backup_link.hpp"
 #include "apps/cairn/commands.hpp"
-#include "apps/cairn/json_fields.hpp"
-#include "apps/cairn/numbers.hpp"
-#include "apps/cairn/removal.hpp"
-#include "apps/cairn/visible_text.hpp"
+#include "apps/cairn/without_session.hpp"
+#include "apps/session/json_fields.hpp"
+#include "apps/session/numbers.hpp"
+#include "apps/session/visible_text.hpp"
 
 #include <fmt/format.h>
 #include <thread>

@@ -1,7 +1,7 @@
 #include "apps/cairn/restore_flags.hpp"
 
-#include "apps/cairn/numbers.hpp"
-#include "apps/cairn/read_start.hpp"
+#include "apps/cairn/read/read_start.hpp"
+#include "apps/session/numbers.hpp"
 #include "net/text/rfc3339.hpp"
 #include "storage/base/text.hpp"
 

@@ -1,7 +1,7 @@
 #include "apps/cairn/room_check.hpp"
 
-#include "apps/cairn/json_fields.hpp"
-#include "apps/cairn/removal.hpp"
+#include "apps/cairn/without_session.hpp"
+#include "apps/session/json_fields.hpp"
 #include "net/explain/human.hpp"
 #include "proto/saved_consumers.hpp"
 

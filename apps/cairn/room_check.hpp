@@ -3,7 +3,7 @@
 #pragma once
 
 #include "apps/backup/copy_size.hpp"
-#include "apps/cairn/context.hpp"
+#include "apps/session/context.hpp"
 #include "proto/cairn/v1/undo.pb.h"
 
 namespace cairn::cli {

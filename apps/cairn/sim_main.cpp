@@ -1,7 +1,7 @@
 // cairn-sim: runs the seeds for `cairn sim`. It is a program of its own, so that nobody has to
 // compile the simulator to get the command line.
-#include "apps/cairn/context.hpp"
-#include "apps/cairn/sim_options.hpp"
+#include "apps/cairn/inspect/sim_options.hpp"
+#include "apps/session/context.hpp"
 #include "apps/sim/run.hpp"
 
 #include <charconv>

@@ -2,8 +2,8 @@
 // The table of console commands: name, arguments, questions to the nodes, output. The shell runs
 // those that continue until stopped (top, watch, events --follow).
 
-#include "apps/cairn/screen.hpp"
 #include "apps/console/asker.hpp"
+#include "apps/session/screen.hpp"
 
 #include <cstdint>
 #include <map>

@@ -1,10 +1,10 @@
 #include "apps/console/console.hpp"
 
-#include "apps/cairn/context.hpp"
 #include "apps/console/known_words.hpp"
 #include "apps/console/line_editor.hpp"
 #include "apps/console/shell.hpp"
 #include "apps/console/terminal_io.hpp"
+#include "apps/session/context.hpp"
 
 #include <clocale>
 #include <fmt/format.h>

@@ -1,11 +1,11 @@
 // `cairn console`: options and the link to a node.
-#include "apps/cairn/choice.hpp"
 #include "apps/cairn/commands.hpp"
-#include "apps/cairn/json_fields.hpp"
-#include "apps/cairn/numbers.hpp"
 #include "apps/console/console.hpp"
 #include "apps/console/observer.hpp"
 #include "apps/console/terminal_io.hpp"
+#include "apps/session/json_fields.hpp"
+#include "apps/session/numbers.hpp"
+#include "apps/session/options.hpp"
 
 #include <algorithm>
 #include <cstdlib>

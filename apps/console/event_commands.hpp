@@ -1,9 +1,9 @@
 #pragma once
 // Shared by `events` and `events --follow`.
 
-#include "apps/cairn/screen.hpp"
 #include "apps/console/asker.hpp"
 #include "apps/console/commands.hpp"
+#include "apps/session/screen.hpp"
 #include "proto/event_words.hpp"
 
 #include <cstdint>

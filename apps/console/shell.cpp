@@ -1,9 +1,9 @@
 #include "apps/console/shell.hpp"
 
-#include "apps/cairn/context.hpp"
-#include "apps/cairn/visible_text.hpp"
 #include "apps/console/event_commands.hpp"
 #include "apps/console/top.hpp"
+#include "apps/session/context.hpp"
+#include "apps/session/visible_text.hpp"
 #include "net/explain/human.hpp"
 
 #include <boost/json/serialize.hpp>

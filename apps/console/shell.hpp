@@ -37,7 +37,7 @@ public:
 
   shell(asker& ask, console_io& io, options with) : ask_(ask), io_(io), options_(with) {}
 
-  /// Runs a line and returns its exit code (apps/cairn/context.hpp). Ignores blank lines and
+  /// Runs a line and returns its exit code (apps/session/context.hpp). Ignores blank lines and
   /// comments (#).
   int run_line(std::string_view line);
   /// True after `quit`.

@@ -1,6 +1,6 @@
 #include "apps/console/terminal_io.hpp"
 
-#include "apps/cairn/context.hpp"
+#include "apps/session/context.hpp"
 #include "storage/files/write_all.hpp"
 
 #include <algorithm>

@@ -1,8 +1,8 @@
 #pragma once
 // The table of `top`; rates are computed from two samples.
 
-#include "apps/cairn/screen.hpp"
 #include "apps/console/asker.hpp"
+#include "apps/session/screen.hpp"
 
 #include <cstdint>
 #include <map>

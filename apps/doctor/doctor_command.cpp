@@ -1,8 +1,8 @@
-#include "apps/cairn/choice.hpp"
 #include "apps/cairn/commands.hpp"
-#include "apps/cairn/screen.hpp"
 #include "apps/doctor/doctor.hpp"
 #include "apps/doctor/doctor_retirement.hpp"
+#include "apps/session/options.hpp"
+#include "apps/session/screen.hpp"
 
 #include <boost/json/serialize.hpp>
 #include <fmt/format.h>

@@ -1,8 +1,8 @@
 // Kafka clients connect to the addresses that members advertise, whichever node they were given.
 // So a wrong address looks like a node that is down.
 #include "apps/backup/kafka.hpp"
-#include "apps/cairn/json_fields.hpp"
 #include "apps/doctor/doctor.hpp"
+#include "apps/session/json_fields.hpp"
 #include "net/explain/human.hpp"
 #include "net/outbound/url.hpp"
 #include "proto/cluster_version.hpp"

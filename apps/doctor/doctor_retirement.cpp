@@ -1,6 +1,6 @@
 #include "apps/doctor/doctor_retirement.hpp"
 
-#include "apps/cairn/context.hpp"
+#include "apps/session/context.hpp"
 #include "net/client/server_address.hpp"
 #include "net/explain/retirement_text.hpp"
 

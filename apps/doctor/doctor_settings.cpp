@@ -1,7 +1,7 @@
 // Checks that the members' flags fit together.
-#include "apps/cairn/json_fields.hpp"
 #include "apps/config/variables.hpp"
 #include "apps/doctor/doctor.hpp"
+#include "apps/session/json_fields.hpp"
 #include "net/explain/advice.hpp"
 #include "net/text/scan.hpp"
 #include "storage/base/cluster_settings.hpp"

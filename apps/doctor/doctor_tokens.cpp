@@ -1,7 +1,7 @@
 // Checks when the issued tokens end. It reads the metrics, because only owners may list tokens.
 #include "apps/backup/restore.hpp"
-#include "apps/cairn/context.hpp"
 #include "apps/doctor/doctor.hpp"
+#include "apps/session/context.hpp"
 #include "net/explain/advice.hpp"
 #include "net/text/scan.hpp"
 

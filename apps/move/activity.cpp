@@ -1,6 +1,6 @@
 #include "apps/move/activity.hpp"
 
-#include "apps/cairn/visible_text.hpp"
+#include "apps/session/visible_text.hpp"
 
 #include <algorithm>
 

@@ -1,5 +1,4 @@
 // An export keeps its progress in Kafka, in the same transactions as its records.
-#include "apps/cairn/json_fields.hpp"
 #include "apps/move/activity.hpp"
 #include "apps/move/kafka/groups.hpp"
 #include "apps/move/kafka/reader.hpp"
@@ -7,6 +6,7 @@
 #include "apps/move/kafka/writer.hpp"
 #include "apps/move/settings.hpp"
 #include "apps/move/translate.hpp"
+#include "apps/session/json_fields.hpp"
 #include "net/client/answers.hpp"
 
 #include <ranges>

@@ -2,12 +2,12 @@
 
 #include "apps/backup/consumer_restore.hpp"
 #include "apps/cairn/backup_names.hpp"
-#include "apps/cairn/json_fields.hpp"
 #include "apps/move/activity.hpp"
 #include "apps/move/kafka/groups.hpp"
 #include "apps/move/kafka/reader.hpp"
 #include "apps/move/progress.hpp"
 #include "apps/move/settings.hpp"
+#include "apps/session/json_fields.hpp"
 #include "storage/base/text.hpp"
 
 namespace cairn::moving {

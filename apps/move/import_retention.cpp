@@ -1,11 +1,11 @@
 #include "apps/move/import_retention.hpp"
 
-#include "apps/cairn/json_fields.hpp"
 #include "apps/move/activity.hpp"
 #include "apps/move/kafka/groups.hpp"
 #include "apps/move/kafka/reader.hpp"
 #include "apps/move/run_builder.hpp"
 #include "apps/move/settings.hpp"
+#include "apps/session/json_fields.hpp"
 
 namespace cairn::moving {
 namespace {

@@ -2,9 +2,9 @@
 #pragma once
 
 #include "apps/cairn/backup_link.hpp"
-#include "apps/cairn/progress_bar.hpp"
 #include "apps/cairn/room_check.hpp"
 #include "apps/move/kafka/link.hpp"
+#include "apps/session/progress_bar.hpp"
 
 namespace cairn::moving {
 

@@ -1,9 +1,9 @@
 // What users give to the command line: files in any encoding, indented JSON, times, and text for a
 // terminal.
-#include "apps/cairn/line_source.hpp"
-#include "apps/cairn/read_start.hpp"
-#include "apps/cairn/topic_batch.hpp"
-#include "apps/cairn/visible_text.hpp"
+#include "apps/cairn/append/line_source.hpp"
+#include "apps/cairn/append/topic_batch.hpp"
+#include "apps/cairn/read/read_start.hpp"
+#include "apps/session/visible_text.hpp"
 #include "net/records/append_body.hpp"
 #include "net/text/rfc3339.hpp"
 #include "net/text/scan.hpp"

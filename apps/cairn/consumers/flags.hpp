@@ -1,9 +1,9 @@
 #pragma once
 // Options that the commands of this folder share.
 
-#include "apps/cairn/choice.hpp"
-#include "apps/cairn/numbers.hpp"
-#include "apps/cairn/stream_choice.hpp"
+#include "apps/session/numbers.hpp"
+#include "apps/session/options.hpp"
+#include "apps/session/stream_choice.hpp"
 #include "proto/topics.hpp"
 #include "storage/base/amount.hpp"
 #include "storage/base/topic.hpp"

@@ -1,7 +1,7 @@
 // Appends the copies in dead letters to the streams that they came from.
 #pragma once
 
-#include "apps/cairn/context.hpp"
+#include "apps/session/context.hpp"
 
 #include <vector>
 

@@ -1,7 +1,7 @@
 #include "apps/cairn/consumers/subscription_text.hpp"
 
-#include "apps/cairn/context.hpp"
-#include "apps/cairn/visible_text.hpp"
+#include "apps/session/context.hpp"
+#include "apps/session/visible_text.hpp"
 #include "storage/base/topic.hpp"
 
 #include <fmt/format.h>

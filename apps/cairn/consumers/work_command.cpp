@@ -2,7 +2,7 @@
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/consumers/flags.hpp"
 #include "apps/cairn/consumers/worker.hpp"
-#include "apps/cairn/numbers.hpp"
+#include "apps/session/numbers.hpp"
 
 #include <algorithm>
 

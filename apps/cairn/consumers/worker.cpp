@@ -3,7 +3,7 @@
 #include "apps/cairn/consumers/worker.hpp"
 
 #include "apps/cairn/consumers/job_process.hpp"
-#include "apps/cairn/visible_text.hpp"
+#include "apps/session/visible_text.hpp"
 #include "net/text/rfc3339.hpp"
 #include "storage/files/write_all.hpp"
 

@@ -3,7 +3,7 @@
 // docs/build/workers.md.
 
 #include "apps/cairn/consumers/job.hpp"
-#include "apps/cairn/context.hpp"
+#include "apps/session/context.hpp"
 
 #include <cstdint>
 #include <optional>

@@ -1,6 +1,6 @@
 #include "apps/move/kafka/acls.hpp"
 
-#include "apps/cairn/context.hpp"
+#include "apps/session/context.hpp"
 #include "proto/topics.hpp"
 #include "storage/base/text.hpp"
 

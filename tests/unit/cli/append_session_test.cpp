@@ -1,4 +1,4 @@
-#include "apps/cairn/append_session.hpp"
+#include "apps/cairn/append/append_session.hpp"
 
 #include "tests/support/mentions.hpp"
 #include "tests/support/temporary_directory.hpp"

@@ -1,5 +1,5 @@
 // The program itself: what it prints and how it exits.
-#include "apps/cairn/context.hpp"
+#include "apps/session/context.hpp"
 #include "storage/files/posix_env.hpp"
 #include "storage/log/segmented_log.hpp"
 #include "tests/support/mentions.hpp"

@@ -1,4 +1,4 @@
-#include "apps/cairn/line_source.hpp"
+#include "apps/cairn/append/line_source.hpp"
 
 #include "storage/base/text.hpp"
 #include "tests/support/mentions.hpp"

@@ -1,4 +1,4 @@
-#include "apps/cairn/record_printer.hpp"
+#include "apps/cairn/read/record_printer.hpp"
 #include "net/client/record_json.hpp"
 
 #include <array>

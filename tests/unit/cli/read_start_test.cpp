@@ -1,4 +1,4 @@
-#include "apps/cairn/read_start.hpp"
+#include "apps/cairn/read/read_start.hpp"
 
 #include "net/text/rfc3339.hpp"
 

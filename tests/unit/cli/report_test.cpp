@@ -1,6 +1,6 @@
-#include "apps/cairn/context.hpp"
-#include "apps/cairn/latency_histogram.hpp"
-#include "apps/cairn/progress_bar.hpp"
+#include "apps/cairn/inspect/latency_histogram.hpp"
+#include "apps/session/context.hpp"
+#include "apps/session/progress_bar.hpp"
 
 #include <algorithm>
 #include <doctest/doctest.h>

@@ -1,4 +1,4 @@
-#include "apps/cairn/request_schedule.hpp"
+#include "apps/cairn/inspect/request_schedule.hpp"
 
 #include <doctest/doctest.h>
 

@@ -1,5 +1,5 @@
 // Numbers for people, texts that fit, JSON from any message.
-#include "apps/cairn/screen.hpp"
+#include "apps/session/screen.hpp"
 #include "net/explain/human.hpp"
 #include "net/explain/to_json.hpp"
 #include "tests/unit/console/fake_inspector.hpp"

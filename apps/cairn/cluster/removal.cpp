@@ -1,0 +1,360 @@
+#include "apps/cairn/cluster/removal.hpp"
+
+#include "apps/cairn/read/read_start.hpp"
+#include "apps/session/json_fields.hpp"
+#include "apps/session/visible_text.hpp"
+#include "net/client/server_address.hpp"
+#include "net/text/rfc3339.hpp"
+#include "storage/base/topic.hpp"
+
+#include <algorithm>
+#include <cctype>
+#include <chrono>
+#include <fmt/format.h>
+#include <poll.h>
+#include <tuple>
+#include <unistd.h>
+
+namespace cairn::cli {
+
+namespace {
+
+struct stream_extent {
+  std::uint64_t lowest_offset = 0;
+  std::uint64_t next_offset = 0;
+  std::uint64_t bytes = 0;
+  std::uint64_t idle_ms = 0;
+  std::uint32_t partitions = 1;  // of the Kafka topic that starts with this stream
+  bool has_gaps = false;         // by compaction, so a count of offsets is too high
+
+  [[nodiscard]] std::uint64_t count() const { return next_offset - lowest_offset; }
+};
+
+struct removal_forecast {
+  stream_extent before;  // with several partitions, the offsets are sums
+  std::uint64_t count = 0;
+  std::uint64_t count_by_size = 0;  // an estimate, because records differ in size
+  bool deletes = false;
+  std::uint32_t topic_partitions = 1;  // also those that a trim leaves alone
+  std::string cause{};                 // for a setting, whose unit may have been mistaken
+};
+
+std::uint64_t wall_clock_ms() {
+  const auto now = std::chrono::system_clock::now().time_since_epoch();
+  return static_cast<std::uint64_t>(
+      std::chrono::duration_cast<std::chrono::milliseconds>(now).count());
+}
+
+// Linearizable, so that it counts the records that were appended a moment ago.
+result<stream_extent> extent_of(net::log_client& client, const std::string& stream) {
+  const auto body = client.get(net::stream_path(stream) + "?consistency=linearizable");
+  if (!body) return body.error();
+  const auto told = net::answer_object(*body);
+  const auto lowest = net::number_of(told, "lowest_offset");
+  const auto next = net::number_of(told, "next_offset");
+  if (!lowest || next < lowest) return error{errc::corruption, "invalid response from the node"};
+  unix_ms active_ms = 0;
+  for (const char* name : {"created", "last_append"})
+    active_ms = std::max(active_ms, net::parse_time(net::text_of(told, name)).value_or(0));
+  const std::uint64_t now_ms = wall_clock_ms();
+  const std::uint64_t partitions = std::clamp<std::uint64_t>(
+      net::number_of(told, "partitions").value_or(1), 1, k_partitions_max);
+  return stream_extent{
+      *lowest,
+      next.value_or(0),
+      net::number_of(told, "bytes").value_or(0),
+      now_ms - std::min(now_ms, static_cast<std::uint64_t>(active_ms)),
+      static_cast<std::uint32_t>(partitions),
+      told.contains("live_bytes") || net::number_of(told, "compacted_offset") > 0U};
+}
+
+/// 0: the change sets no such limit.
+std::uint64_t new_limit(const removal& change, const std::string& name) {
+  const auto found = change.settings.find(name);
+  return found == change.settings.end() ? 0 : found->second.value_or(0);
+}
+
+bool may_remove(const removal& change) {
+  const auto names = {"retention_ms", "retention_bytes", "retention_records", "expire_ms"};
+  return change.deletes || change.before_offset ||
+         std::ranges::any_of(names, [&](const char* name) { return new_limit(change, name) > 0; });
+}
+
+result<removal_forecast> forecast_of_stream(net::log_client& client, const removal& change) {
+  const auto now = extent_of(client, change.stream);
+  if (!now) return now.error();
+  removal_forecast made{.before = *now, .deletes = change.deletes};
+  const auto keep_from = [&](std::uint64_t offset, std::string cause) {
+    // The node refuses a trim beyond the end.
+    if (offset <= now->lowest_offset + made.count || offset > now->next_offset) return;
+    made.count = offset - now->lowest_offset;
+    made.cause = std::move(cause);
+  };
+  keep_from(change.deletes ? now->next_offset : change.before_offset.value_or(0), "");
+  if (const auto kept = new_limit(change, "retention_records"); kept > 0 && kept < now->count())
+    keep_from(now->next_offset - kept, "only the newest " + count_text(kept) + " are kept");
+  if (const auto age_ms = new_limit(change, "retention_ms"); age_ms > 0) {
+    const std::uint64_t now_ms = wall_clock_ms();
+    const auto first = offset_in_stream(
+        client, change.stream, {{.time = std::to_string(now_ms - std::min(now_ms, age_ms))}});
+    if (!first) return first.error();
+    keep_from(std::min(first->offset.value_or(0), now->next_offset),
+              "records are kept for " + duration_text(age_ms));
+  }
+  if (const auto kept = new_limit(change, "retention_bytes"); kept > 0 && kept < now->bytes) {
+    const double share = 1 - static_cast<double>(kept) / static_cast<double>(now->bytes);
+    made.count_by_size = std::max<std::uint64_t>(
+        1, static_cast<std::uint64_t>(share * static_cast<double>(now->count())));
+    if (made.count_by_size > made.count) made.cause = "the size limit is " + bytes_text(kept);
+  }
+  // The node refuses to let `default` expire.
+  if (const auto idle_ms = new_limit(change, "expire_ms");
+      idle_ms > 0 && idle_ms <= now->idle_ms && change.stream != "default") {
+    made.deletes = true;
+    made.count = now->count();
+    made.cause = "the stream is deleted after " + duration_text(idle_ms) + " without an append";
+  }
+  return made;
+}
+
+// A trim concerns one stream; settings and deletions concern all partitions of a topic.
+result<removal_forecast> forecast_of(net::log_client& client, const removal& change) {
+  auto all = forecast_of_stream(client, change);
+  if (!all) return all;
+  all->topic_partitions = all->before.partitions;
+  if (change.before_offset) all->before.partitions = 1;
+  removal part = change;
+  for (std::uint32_t i = 1; i < all->before.partitions; ++i) {
+    part.stream = partition_stream(change.stream, i);
+    const auto one = forecast_of_stream(client, part);
+    if (!one) return one.error();
+    all->before.lowest_offset += one->before.lowest_offset;
+    all->before.next_offset += one->before.next_offset;
+    all->count += one->count;
+    all->count_by_size += one->count_by_size;
+    if (all->cause.empty()) all->cause = one->cause;
+  }
+  return all;
+}
+
+result<std::uint64_t> sum_of_lowest_offsets(net::log_client& client, const std::string& stream,
+                                            std::uint32_t partitions) {
+  std::uint64_t sum = 0;
+  for (std::uint32_t i = 0; i < partitions; ++i) {
+    const auto now = extent_of(client, partition_stream(stream, i));
+    if (!now) return now.error();
+    sum += now->lowest_offset;
+  }
+  return sum;
+}
+
+std::string removal_text(const removal& change, const removal_forecast& forecast,
+                         std::uint64_t count) {
+  const std::uint64_t total = std::max(count, forecast.before.count());
+  const std::uint32_t partitions = forecast.before.partitions;
+  return fmt::format("{} of {} from {}{}{}", count_of(count, "record"), count_text(total),
+                     partitions > 1 ? fmt::format("the {} partitions of ", partitions) : "",
+                     change.stream, forecast.cause.empty() ? "" : ": " + forecast.cause);
+}
+
+void warn_of_partitions(const removal& change, std::uint32_t partitions) {
+  if (partitions == 1) return;
+  if (change.before_offset) {
+    print_error(
+        fmt::format("warning: {0} is a topic with {1} partitions, and this trims only "
+                    "partition 0. Each has its own offsets: trim {0}~1 and the others "
+                    "too, or use 'cairn streams set {0} --retention-ms TIME'",
+                    change.stream, partitions));
+  } else if (new_limit(change, "retention_records") + new_limit(change, "retention_bytes") > 0) {
+    print_error(fmt::format("note: the limit applies to each of the {} partitions of {}",
+                            partitions, change.stream));
+  }
+}
+
+// Empty: nothing would be removed.
+std::string removal_question(const removal& change, const result<removal_forecast>& forecast) {
+  if (!forecast) {
+    return fmt::format("This may remove records from {}. They cannot be counted: {}.",
+                       change.stream, forecast.error().detail);
+  }
+  const std::uint64_t count = std::max(forecast->count, forecast->count_by_size);
+  if (count == 0) return {};
+  const char* const doubt = count > forecast->count ? "about " : "";
+  return fmt::format("This removes {}{}.", forecast->before.has_gaps ? "up to " : doubt,
+                     removal_text(change, *forecast, count));
+}
+
+void say_removed(net::log_client& client, const removal& change,
+                 const result<removal_forecast>& counted) {
+  if (!counted) return print_error("cannot count the removed records: " + counted.error().detail);
+  const removal_forecast& forecast = *counted;
+  // Expiry by age can be late, so the forecast counts too.
+  std::uint64_t count = forecast.count;
+  const bool has_count = count > 0 && new_limit(change, "retention_records") > 0 &&
+                         new_limit(change, "retention_ms") == 0;
+  if ((forecast.count_by_size > 0 || has_count) && !forecast.deletes) {
+    const auto after = sum_of_lowest_offsets(client, change.stream, forecast.before.partitions);
+    const std::uint64_t lowest = forecast.before.lowest_offset;
+    // With compaction or transactions, the leader must first count what is live.
+    if (after && *after == lowest && (has_count || forecast.before.has_gaps))
+      return print_visibly(stderr,
+                           "Any records over the limit are removed shortly. Replaced and aborted "
+                           "ones do not count.\n");
+    if (after && has_count) count = 0;
+    count = std::max(count, after ? *after - std::min(*after, lowest) : forecast.count_by_size);
+  }
+  print_visibly(
+      stderr, fmt::format("Removed {}{}.\n", forecast.before.has_gaps && count > 0 ? "up to " : "",
+                          removal_text(change, forecast, count)));
+}
+
+// Where a question would be seen and answered; null: nowhere.
+std::FILE* question_screen() {
+  if (::isatty(STDIN_FILENO) != 1 || ::isatty(STDOUT_FILENO) != 1) return nullptr;
+  // Reading would stop a background job.
+  const pid_t foreground = ::tcgetpgrp(STDIN_FILENO);
+  if (foreground > 0 && foreground != ::getpgrp()) return nullptr;
+  return ::isatty(STDERR_FILENO) == 1 ? stderr : stdout;
+}
+
+}  // namespace
+
+status visit_removals(net::log_client& client, const std::string& prefix,
+                      const std::function<bool(const boost::json::object&)>& take) {
+  const std::string path =
+      "/v1/removals?consistency=linearizable&prefix=" + net::url_escaped(prefix);
+  for (std::string after;;) {
+    const auto body = client.get(path + after);
+    if (!body) return body.error();
+    const auto page = net::answer_object(*body);
+    const auto next = net::number_of(page, "next");
+    if (!std::ranges::all_of(objects_in(page, "removals"), take) || !next) return {};
+    after = fmt::format("&after={}", *next);
+  }
+}
+
+std::optional<std::uint64_t> cluster_setting_of(net::log_client& client, std::string_view name) {
+  const auto body = client.get("/v1/settings?consistency=linearizable");
+  if (!body) return std::nullopt;
+  const auto answer = net::answer_object(*body);
+  return net::number_of(net::object_of(net::object_of(answer, "settings"), name), "value");
+}
+
+undo_hint::undo_hint(net::log_client& client, std::string stream)
+    : client_(client), stream_(std::move(stream)), new_from_(0) {
+  const status listed = visit_removals(client_, "", [this](const auto& newest) {
+    new_from_ = net::number_of(newest, "position").value_or(0) + 1;
+    return false;
+  });
+  if (!listed) new_from_.reset();
+}
+
+void undo_hint::say(const global_options& global, bool has_removed) const {
+  std::string text;
+  const auto look = [&](const boost::json::object& one) {
+    const std::uint64_t position = net::number_of(one, "position").value_or(0);
+    if (position < new_from_) return false;
+    const std::string stream = net::text_of(one, "stream");
+    if (stream != stream_ && first_partition_of(stream) != stream_) return true;
+    text = fmt::format("To undo it, until {}: ", text_in(one, "until"));
+    if (stream_.empty()) {
+      text +=
+          fmt::format("correct the setting, and run: cairn undo --position {} --as old/", position);
+    } else if (text_in(one, "kind") == "delete") {
+      text += "cairn undo " + stream_;
+    } else {
+      text += fmt::format("cairn undo {} --as old/{}", stream_, first_partition_of(stream_));
+    }
+    for (const std::string& word : connection_words(global))
+      text += ' ' + quoted_for_shell(word);
+    // A merge cannot undo the cluster's retention, or replace the stream 'default'.
+    if (!stream_.empty() && first_partition_of(stream_) != k_default_stream) {
+      text +=
+          text_in(one, "kind") == "delete"
+              ? "\nIf a writer has created the stream again, add --merge."
+              : "\nTo put the records back into the stream itself, use --merge instead of --as.";
+    }
+    text += "\nThat time ends sooner if a disk is short of space.";
+    return false;
+  };
+  const std::string topic(first_partition_of(stream_));
+  const bool is_known = new_from_ && visit_removals(client_, topic, std::cref(look)).ok();
+  if (text.empty() && has_removed) {
+    const auto kept_ms = is_known ? 0 : cluster_setting_of(client_, "undo_ms");
+    text = kept_ms == 0U
+               ? "This cannot be undone, except from a backup."
+               : fmt::format("An admin may be able to undo it within {}: see 'cairn undo'.",
+                             kept_ms ? duration_text(*kept_ms) : "the cluster's undo_ms");
+  }
+  if (!text.empty()) print_visibly(stderr, text + '\n');
+}
+
+bool user_agrees(const std::string& question) {
+  std::FILE* const screen = question_screen();
+  if (screen == nullptr) return true;
+  print_visibly(screen, question + " Continue? [y/N] ");
+  std::ignore = std::fflush(screen);
+  constexpr int k_signal_check_ms = 100;
+  constexpr std::size_t k_answer_bytes_max = 16;
+  std::string answer;
+  for (pollfd input{STDIN_FILENO, POLLIN, 0}; !interrupted().load();) {
+    if (::poll(&input, 1, k_signal_check_ms) <= 0) continue;
+    unsigned char key = 0;
+    if (::read(STDIN_FILENO, &key, 1) != 1) break;
+    if (key == '\n' || key == '\r') return answer == "y" || answer == "yes";
+    if (key != ' ' && answer.size() < k_answer_bytes_max)
+      answer += static_cast<char>(std::tolower(key));
+  }
+  print_visibly(screen, "\n");
+  return false;
+}
+
+bool can_ask_user() {
+  return question_screen() != nullptr;
+}
+
+int confirm(const std::string& question) {
+  if (user_agrees(question)) return exit_ok;
+  print_error("nothing was changed");
+  return interrupted().load() ? exit_interrupted : exit_failed;
+}
+
+int run_removal(const removal& change, const global_options& global,
+                const std::function<status(net::log_client&)>& apply, const std::string& done) {
+  const auto client = open_client(global);
+  if (!client) return exit_usage;
+  const bool asks = !change.confirmed && can_ask_user();
+  const bool compacts = new_limit(change, "compact") != 0;
+  const std::string of_compaction =
+      "This removes all but the latest record of each key from " + change.stream + ".";
+  if (const int code = asks && compacts ? confirm(of_compaction) : exit_ok; code != exit_ok)
+    return code;
+  std::optional<result<removal_forecast>> counted;
+  if (may_remove(change) && (asks || !global.quiet || change.before_offset)) {
+    auto forecast = forecast_of(*client, change);
+    if (!forecast && exit_code_of(client->failure()) != exit_failed)
+      return report_failure(*client, forecast.error(), global);
+    if (forecast) warn_of_partitions(change, forecast->topic_partitions);
+    const bool missing = forecast.code() == errc::not_found;  // `apply` will say so
+    const std::string question = asks && !missing ? removal_question(change, forecast) : "";
+    if (!question.empty()) {
+      if (const int code = confirm(question); code != exit_ok) return code;
+      forecast = forecast_of(*client, change);  // time has passed
+    }
+    counted = std::move(forecast);
+  }
+  std::optional<undo_hint> hint;
+  if (counted && !global.quiet) hint.emplace(*client, change.stream);
+  if (const status applied = apply(*client); !applied)
+    return report_failure(*client, applied.error(), global);
+  if (global.quiet) return exit_ok;
+  fmt::print("{}\n", done);
+  std::ignore = std::fflush(stdout);
+  if (compacts && !asks) print_visibly(stderr, of_compaction + '\n');
+  if (counted) say_removed(*client, change, *counted);
+  if (hint && counted)
+    hint->say(global, !*counted || (*counted)->count + (*counted)->count_by_size > 0);
+  return exit_ok;
+}
+
+}  // namespace cairn::cli

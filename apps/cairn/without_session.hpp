@@ -1,0 +1,4 @@
+#pragma once
+// What the commands that copy records share with the other commands.
+
+#include "apps/cairn/cluster/removal.hpp"

@@ -1,0 +1,36 @@
+#include "apps/session/json_fields.hpp"
+
+#include "apps/session/context.hpp"
+
+#include <boost/json/parse.hpp>
+
+namespace cairn::cli {
+
+std::optional<boost::json::object> parse_object(std::string_view text) {
+  boost::system::error_code failure;
+  auto parsed = boost::json::parse(text, failure);
+  if (!parsed.is_object()) return std::nullopt;
+  return std::move(parsed.as_object());
+}
+
+std::optional<boost::json::object> parse_response(const std::string& text) {
+  auto parsed = parse_object(text);
+  if (!parsed) print_error("invalid response from the node: " + text.substr(0, 200));
+  return parsed;
+}
+
+std::string text_in(const boost::json::object& object, boost::json::string_view name) {
+  const auto text = net::text_of(object, name);
+  return text.empty() ? "-" : text;
+}
+
+std::vector<boost::json::object> objects_in(const boost::json::object& object,
+                                            boost::json::string_view name) {
+  std::vector<boost::json::object> found;
+  for (const auto& one : net::array_of(object, name)) {
+    if (one.is_object()) found.push_back(one.as_object());
+  }
+  return found;
+}
+
+}  // namespace cairn::cli
