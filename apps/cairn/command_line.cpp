@@ -210,8 +210,9 @@ bool told_better(const CLI::App& app, const CLI::ParseError& problem) {
   return false;
 }
 
-void add_all_commands(CLI::App& app, const global_options& global, int& code,
+void add_all_commands(CLI::App& app, command_session& session, int& code,
                       std::vector<std::string> words) {
+  const global_options& global = session.options;
   // The help shows the commands that were added since the last call under this heading.
   const auto group_as = [&app](const char* heading) {
     for (CLI::App* one : app.get_subcommands({})) {
@@ -259,21 +260,21 @@ void add_all_commands(CLI::App& app, const global_options& global, int& code,
 
 int run_command_line(int argc, char** argv) {
   CLI::App app{"cairn: append to and read from the streams of a Cairn cluster", "cairn"};
-  global_options global;
+  command_session session;
   int code = exit_ok;
   app.require_subcommand(1);
   app.fallthrough();
   app.formatter(std::make_shared<wrapping_formatter>());
   app.set_version_flag("--version", fmt::format("cairn {}", cairn::apps::k_version),
                        "Print the version and exit");
-  add_global_options(app, global);
+  add_global_options(app, session.options);
   app.footer(std::string(k_exit_codes_help) +
              "\n\nExamples:\n"
              "  cairn append events.ndjson\n"
              "  cairn read --from 0 --limit 10\n"
              "  cairn tail -f\n"
              "  cairn help COMMAND\n");
-  add_all_commands(app, global, code, {argv, argv + argc});
+  add_all_commands(app, session, code, {argv, argv + argc});
   // Called by shell completion. Not a CLI11 command, because any words may follow.
   if (argc > 1 && std::string_view(argv[1]) == "complete-words") {
     for (const std::string& word : completions(app, {argv + 2, argv + argc}))
@@ -304,7 +305,7 @@ int run_command_line(int argc, char** argv) {
     // --help and --version also arrive here; everything else is wrong usage.
     return app.exit(problem) == 0 ? exit_ok : exit_usage;
   }
-  return code;
+  return code != exit_ok ? code : session.code();
 }
 
 }  // namespace cairn::cli

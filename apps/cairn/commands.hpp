@@ -1,7 +1,7 @@
 #pragma once
-// Each function adds a subcommand to the parser; its callback sets the exit `code`.
+// Each function adds a subcommand to the parser. The session must outlive the parser.
 
-#include "apps/session/context.hpp"
+#include "apps/session/options.hpp"
 
 #include <CLI/CLI.hpp>
 #include <string>

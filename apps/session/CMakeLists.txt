@@ -5,5 +5,6 @@ cairn_library(session_base
 
 # The base of all commands.
 cairn_library(session KIND cold
-  SRCS json_fields.cpp name_advice.cpp numbers.cpp progress_bar.cpp screen.cpp stream_choice.cpp
+  SRCS cluster_api.cpp json_fields.cpp name_advice.cpp numbers.cpp progress_bar.cpp screen.cpp session.cpp
+    stream_choice.cpp
   DEPS cairn::json cairn::net_text cairn::proto cairn::session_base CLI11::CLI11)

@@ -1,5 +1,6 @@
 #include "apps/session/context.hpp"
 
+#include "apps/session/error_causes.hpp"
 #include "apps/session/visible_text.hpp"
 #include "net/client/server_address.hpp"
 #include "storage/files/write_all.hpp"
@@ -132,7 +133,7 @@ int report_failure(const net::log_client& client, const error& why, const global
     fmt::print(stderr, "  Authenticate with --cert and --key, --token-file or CAIRN_TOKEN.\n");
   } else if (refused && refused->code == "https-required") {
     fmt::print(stderr, "  Add --ca FILE, or start the address with https://.\n");
-  } else if (!refused && why.detail.find("certificate") != std::string::npos) {
+  } else if (!refused && is_about_certificate(why)) {
     fmt::print(stderr, "  Check --ca, --cert and --key, and the host name in --server.\n");
   } else if (code == exit_unreachable) {
     fmt::print(

@@ -10,6 +10,7 @@
 #include <chrono>
 #include <cstdint>
 #include <cstdio>
+#include <fmt/format.h>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -46,6 +47,8 @@ struct global_options {
   double timeout_s = 30;
   double retry_s = 0;
   bool quiet = false;
+  bool json = false;  ///< -o json, for the commands that have it
+  bool yes = false;   ///< --yes, for the commands that have it
 };
 
 /// Set by SIGINT and SIGTERM after install_interrupt_handler().
@@ -73,6 +76,11 @@ void install_interrupt_handler();
 
 /// Prints "cairn: ..." to stderr; on a terminal, with control characters made visible.
 void print_error(std::string_view sentence);
+/// The same with "warning: ". --quiet does not suppress it.
+template <class... Args>
+void print_warning(fmt::format_string<Args...> format, Args&&... args) {
+  print_error("warning: " + fmt::format(format, std::forward<Args>(args)...));
+}
 
 /// The exit code after a failed call.
 [[nodiscard]] int exit_code_of(const net::client_failure& failure);

@@ -33,4 +33,12 @@ std::vector<boost::json::object> objects_in(const boost::json::object& object,
   return found;
 }
 
+std::vector<std::string> strings_in(const boost::json::object& object, std::string_view name) {
+  std::vector<std::string> all;
+  for (const boost::json::value& one : net::array_of(object, name)) {
+    if (const auto* const text = one.if_string()) all.emplace_back(*text);
+  }
+  return all;
+}
+
 }  // namespace cairn::cli

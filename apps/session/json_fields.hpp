@@ -21,5 +21,8 @@ namespace cairn::cli {
 /// The objects in an array; none if the member is missing or not an array.
 [[nodiscard]] std::vector<boost::json::object> objects_in(const boost::json::object& object,
                                                           boost::json::string_view name);
+/// The same for strings.
+[[nodiscard]] std::vector<std::string> strings_in(const boost::json::object& object,
+                                                  std::string_view name);
 
 }  // namespace cairn::cli

@@ -1,5 +1,7 @@
 #pragma once
-// Options with a fixed set of values.
+// Options and words that many commands have.
+
+#include "apps/session/session.hpp"
 
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
@@ -40,6 +42,33 @@ inline void add_output_option(CLI::App& command, std::string& into, const std::s
       ->capture_default_str();
   command.add_flag_callback(
       "--json,-j", [&into] { into = "json"; }, "The same as -o json");
+}
+
+/// Adds --json, and --output, which is "json" or `usual`.
+inline void add_output_option(CLI::App& command, command_session& session, const std::string& usual,
+                              const std::string& help = {}) {
+  std::vector<std::string> forms{usual};
+  if (usual != "json") forms.emplace_back("json");
+  const auto take = [&session](const std::string& form) { session.options.json = form == "json"; };
+  command
+      .add_option_function<std::string>(
+          "--output,-o", take, help.empty() ? fmt::format("{}", fmt::join(forms, " or ")) : help)
+      ->check(CLI::IsMember(forms))
+      ->default_str(usual);
+  command.add_flag_callback(
+      "--json,-j", [take] { take("json"); }, "The same as -o json");
+}
+
+/// Runs `list` for `cairn COMMAND` and for `cairn COMMAND list`. Both take the options of
+/// `command`.
+inline void add_list_word(CLI::App& command, std::function<void()> list) {
+  command.require_subcommand(0, 1);
+  const CLI::App* const word =
+      command.add_subcommand("list", "The same as 'cairn " + command.get_name() + "'")
+          ->footer("Example:\n  cairn " + command.get_name() + " list -o json\n");
+  command.callback([&command, word, list = std::move(list)] {
+    if (command.get_subcommands().empty() || word->parsed()) list();
+  });
 }
 
 }  // namespace cairn::cli

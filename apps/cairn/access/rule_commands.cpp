@@ -49,14 +49,6 @@ int refuse_usage(const error& why) {
   return exit_usage;
 }
 
-rule_list strings_in(const boost::json::object& object, std::string_view name) {
-  rule_list all;
-  for (const boost::json::value& one : net::array_of(object, name)) {
-    if (const auto* const text = one.if_string()) all.emplace_back(*text);
-  }
-  return all;
-}
-
 std::string difference_text(const rule_patch& patch) {
   std::string text;
   for (const auto& [sign, rules] : {std::pair('-', &patch.remove), std::pair('+', &patch.add)}) {

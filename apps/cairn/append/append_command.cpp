@@ -3,6 +3,7 @@
 #include "apps/cairn/append/append_target.hpp"
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/first_release_commands.hpp"
+#include "apps/session/error_causes.hpp"
 #include "apps/session/numbers.hpp"
 #include "apps/session/options.hpp"
 #include "apps/session/progress_bar.hpp"
@@ -98,13 +99,6 @@ bool holds_json(const append_options& options) {
     if (!batch) return !is_first;
     if (is_first && batch->body.find_first_of("{[") == 0) return true;
   }
-}
-
-/// The node's advice for a compacted stream is about HTTP.
-error with_key_advice(error why, std::string_view advice) {
-  const std::size_t at = why.detail.find("Over HTTP, send the header Cairn-Key");
-  if (at != std::string::npos) why.detail.erase(at).append(advice);
-  return why;
 }
 
 void print_summary(const append_options& options, const append_outcome& outcome, double elapsed_s) {

@@ -1,7 +1,6 @@
 // `cairn quotas` and `cairn usage`: what a prefix may store, and what it does.
 #include "apps/cairn/commands.hpp"
 #include "apps/session/json_fields.hpp"
-#include "apps/session/list_word.hpp"
 #include "apps/session/name_advice.hpp"
 #include "apps/session/numbers.hpp"
 #include "apps/session/options.hpp"

@@ -8,12 +8,9 @@
 #include "storage/base/topic.hpp"
 
 #include <algorithm>
-#include <cctype>
 #include <chrono>
 #include <fmt/format.h>
-#include <poll.h>
 #include <tuple>
-#include <unistd.h>
 
 namespace cairn::cli {
 
@@ -208,15 +205,6 @@ void say_removed(net::log_client& client, const removal& change,
                           removal_text(change, forecast, count)));
 }
 
-// Where a question would be seen and answered; null: nowhere.
-std::FILE* question_screen() {
-  if (::isatty(STDIN_FILENO) != 1 || ::isatty(STDOUT_FILENO) != 1) return nullptr;
-  // Reading would stop a background job.
-  const pid_t foreground = ::tcgetpgrp(STDIN_FILENO);
-  if (foreground > 0 && foreground != ::getpgrp()) return nullptr;
-  return ::isatty(STDERR_FILENO) == 1 ? stderr : stdout;
-}
-
 }  // namespace
 
 status visit_removals(net::log_client& client, const std::string& prefix,
@@ -289,28 +277,8 @@ void undo_hint::say(const global_options& global, bool has_removed) const {
   if (!text.empty()) print_visibly(stderr, text + '\n');
 }
 
-bool user_agrees(const std::string& question) {
-  std::FILE* const screen = question_screen();
-  if (screen == nullptr) return true;
-  print_visibly(screen, question + " Continue? [y/N] ");
-  std::ignore = std::fflush(screen);
-  constexpr int k_signal_check_ms = 100;
-  constexpr std::size_t k_answer_bytes_max = 16;
-  std::string answer;
-  for (pollfd input{STDIN_FILENO, POLLIN, 0}; !interrupted().load();) {
-    if (::poll(&input, 1, k_signal_check_ms) <= 0) continue;
-    unsigned char key = 0;
-    if (::read(STDIN_FILENO, &key, 1) != 1) break;
-    if (key == '\n' || key == '\r') return answer == "y" || answer == "yes";
-    if (key != ' ' && answer.size() < k_answer_bytes_max)
-      answer += static_cast<char>(std::tolower(key));
-  }
-  print_visibly(screen, "\n");
-  return false;
-}
-
 bool can_ask_user() {
-  return question_screen() != nullptr;
+  return command_session().would_ask();
 }
 
 int confirm(const std::string& question) {

@@ -2,7 +2,7 @@
 // Runs the commands that can remove records. On a terminal it asks first, and everywhere it says on
 // stderr how many went. The counts are for people: other writers and clocks can make them inexact.
 
-#include "apps/session/context.hpp"
+#include "apps/session/session.hpp"
 
 #include <boost/json/object.hpp>
 #include <cstdint>
@@ -48,9 +48,6 @@ private:
   std::optional<std::uint64_t> new_from_;  // a position; nothing: removals cannot be listed
 };
 
-/// Asks on the terminal. True if the answer is yes, or if nobody is there to ask: standard input or
-/// output is not a terminal, or this is a background job.
-[[nodiscard]] bool user_agrees(const std::string& question);
 [[nodiscard]] bool can_ask_user();
 /// exit_ok if user_agrees(). Otherwise it says that nothing was changed.
 [[nodiscard]] int confirm(const std::string& question);

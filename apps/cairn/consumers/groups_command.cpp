@@ -3,7 +3,6 @@
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/read/read_start.hpp"
 #include "apps/session/json_fields.hpp"
-#include "apps/session/list_word.hpp"
 #include "apps/session/options.hpp"
 #include "apps/session/screen.hpp"
 #include "apps/session/stream_choice.hpp"
