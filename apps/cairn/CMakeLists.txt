@@ -18,6 +18,7 @@ cairn_library(cli_consumers KIND cold
 cairn_library(cli KIND cold
   SRCS completion_command.cpp first_release_commands.cpp suggestion.cpp
     append/append_advice.cpp append/append_command.cpp append/append_target.cpp
+    append/first_release_options.cpp
     cluster/cluster_command.cpp cluster/largest_streams.cpp cluster/quotas_command.cpp
     cluster/removal.cpp cluster/settings_command.cpp cluster/streams_command.cpp
     consumers/cursors_command.cpp consumers/groups_command.cpp consumers/subscriptions_command.cpp

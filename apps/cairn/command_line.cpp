@@ -1,7 +1,6 @@
 #include "apps/cairn/command_line.hpp"
 
 #include "apps/cairn/commands.hpp"
-#include "apps/cairn/first_release_commands.hpp"
 #include "apps/cairn/suggestion.hpp"
 #include "apps/config/variables.hpp"
 #include "apps/config/version.hpp"
@@ -219,7 +218,7 @@ void add_all_commands(CLI::App& app, command_session& session, int& code,
       if (one->get_group() == app.get_group()) one->group(heading);
     }
   };
-  add_append_command(app, global, code);
+  add_append_command(app, session);
   add_read_command(app, global, code);
   add_tail_command(app, global, code);
   add_streams_command(app, global, code);

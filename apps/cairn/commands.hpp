@@ -9,7 +9,7 @@
 
 namespace cairn::cli {
 
-void add_append_command(CLI::App& app, const global_options& global, int& code);
+void add_append_command(CLI::App& app, command_session& session);
 void add_read_command(CLI::App& app, const global_options& global, int& code);
 void add_tail_command(CLI::App& app, const global_options& global, int& code);
 void add_streams_command(CLI::App& app, const global_options& global, int& code);
@@ -40,6 +40,8 @@ void add_recorder_command(CLI::App& app, const global_options& global, int& code
 void add_replay_command(CLI::App& app, const global_options& global, int& code);
 void add_sim_command(CLI::App& app, const global_options& global, int& code);
 void add_completion_command(CLI::App& app, const global_options& global, int& code);
+/// Adds `cairn logs`, and --log to the commands that had it. @pre `app` has all other commands
+void add_first_release_commands(CLI::App& app, const global_options& global, int& code);
 
 /// Completions for the last of `words` (the words after `cairn` up to the cursor; the last may be
 /// partial or empty): commands, options and fixed values, sorted. Empty: complete file names.

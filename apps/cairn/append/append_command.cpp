@@ -1,11 +1,10 @@
 #include "apps/cairn/append/append_advice.hpp"
 #include "apps/cairn/append/append_session.hpp"
 #include "apps/cairn/append/append_target.hpp"
+#include "apps/cairn/append/first_release_options.hpp"
 #include "apps/cairn/commands.hpp"
-#include "apps/cairn/first_release_commands.hpp"
 #include "apps/session/error_causes.hpp"
 #include "apps/session/numbers.hpp"
-#include "apps/session/options.hpp"
 #include "apps/session/progress_bar.hpp"
 #include "apps/session/stream_choice.hpp"
 #include "apps/session/visible_text.hpp"
@@ -22,6 +21,7 @@
 #include <filesystem>
 #include <fmt/format.h>
 #include <sys/stat.h>
+#include <tuple>
 #include <unistd.h>
 
 namespace cairn::cli {
@@ -44,7 +44,6 @@ struct append_options : append_settings {
   std::optional<std::uint64_t> batch_records;
   std::uint64_t batch_bytes = k_mib_bytes;
   std::uint64_t from_line = 1;
-  std::string output = "text";
   bool atomic = false;
   bool keeps_partitions = false;
 };
@@ -120,12 +119,12 @@ void print_summary(const append_options& options, const append_outcome& outcome,
   }
 }
 
-append_invocation invocation_of(const append_options& options, const global_options& global) {
+append_invocation invocation_of(const append_options& options, command_session& session) {
   append_invocation made{{"cairn", "append"}, options.file, options.batch_records, {}};
   const auto add = [&](const char* flag, const std::string& value, const std::string& usual = {}) {
     if (value != usual) made.words.insert(made.words.end(), {flag, value});
   };
-  std::ranges::move(connection_words(global), std::back_inserter(made.words));
+  std::ranges::move(connection_words(session.options), std::back_inserter(made.words));
   add(options.topic_prefix ? "--topic" : "--stream", options.stream);
   add("--format", options.format == line_format::records ? "records" : "");
   if (options.strings != string_kind::unknown)
@@ -151,10 +150,11 @@ append_invocation invocation_of(const append_options& options, const global_opti
   return made;
 }
 
-void print_json(const append_options& options, const append_outcome& outcome, double elapsed_s) {
+std::string outcome_json(const append_options& options, const append_outcome& outcome,
+                         double elapsed_s) {
   std::string log;
   net::append_json_string(log, options.stream);
-  fmt::print(
+  return fmt::format(
       "{{\"stream\":{},\"stored\":{},\"already_there\":{},\"unknown\":{},\"first_offset\":{},"
       "\"next_offset\":{},\"next_line\":{},\"seconds\":{:.3f},\"log\":{}}}\n",
       log, outcome.stored_count, outcome.found_count, outcome.unknown_count,
@@ -203,50 +203,43 @@ result<std::string> atomic_body(line_source& source) {
   return R"({"appends":[)" + lines + "]}";
 }
 
-int append_atomically(line_source& source, const append_options& options,
-                      const global_options& global) {
+status append_atomically(line_source& source, const append_options& options,
+                         command_session& session) {
   const auto body = atomic_body(source);
-  if (!body) {
-    print_error(body.error().detail);
-    return exit_code_of({});
+  if (!body) return session.fail(body.error().detail, exit_code_of({}));
+  if (auto connected = session.connect(); !connected) return connected;
+  const auto receipts = session.client().append_many_json(*body, options.idempotency_key);
+  if (!receipts) return with_key_advice(receipts.error(), R"(Give each a "key")");
+  for (const net::receipt& one : *receipts) {
+    const auto line =
+        fmt::format("{{\"offset\":{},\"count\":{},\"replayed\":{},\"stream_id\":{}}}\n", one.offset,
+                    one.count, one.replayed, one.stream_id);
+    session.tell(line, line);
   }
-  const auto client = open_client(global);
-  if (!client) return exit_usage;
-  const auto receipts = client->append_many_json(*body, options.idempotency_key);
-  if (!receipts)
-    return report_failure(*client, with_key_advice(receipts.error(), R"(Give each a "key")"),
-                          global);
-  if (global.quiet && options.output != "json") return exit_ok;
-  for (const net::receipt& one : *receipts)
-    fmt::print("{{\"offset\":{},\"count\":{},\"replayed\":{},\"stream_id\":{}}}\n", one.offset,
-               one.count, one.replayed, one.stream_id);
-  return exit_ok;
+  return {};
 }
 
-int run_append(const append_options& options, const global_options& global) {
+status run_append(const append_options& options, command_session& session) {
   const input_file input(options.file);
   if (input.descriptor() < 0 || input.is_directory()) {
-    print_error(fmt::format("{}: {}{}", options.file,
-                            input.descriptor() < 0 ? std::strerror(errno) : "is a directory",
-                            options.file_advice));
-    return exit_failed;
+    return session.fail(fmt::format(
+        "{}: {}{}", options.file, input.descriptor() < 0 ? std::strerror(errno) : "is a directory",
+        options.file_advice));
   }
   const auto total_bytes = input.size_bytes();
   // No progress bar while the user types the input.
-  progress_bar bar(!global.quiet && ::isatty(input.descriptor()) != 1);
+  progress_bar bar(!session.options.quiet && ::isatty(input.descriptor()) != 1);
   auto source_options = source_options_of(options, total_bytes.has_value());
   source_options.warn = [&](const std::string& warning) {
     bar.clear();
-    print_error("warning: " + warning);
+    print_warning("{}", warning);
   };
   line_source source(input.descriptor(), std::move(source_options));
-  if (auto good = source.skip_lines(options.from_line - 1); !good) {
-    print_error(good.error().detail);
-    return exit_failed;
-  }
-  if (options.atomic) return append_atomically(source, options, global);
+  if (auto good = source.skip_lines(options.from_line - 1); !good)
+    return session.fail(good.error().detail);
+  if (options.atomic) return append_atomically(source, options, session);
   progress shown;
-  auto patient = client_options_of(global);
+  auto patient = client_options_of(session.options);
   // After a signal we still wait for the answer to the current batch.
   patient.interrupted = nullptr;
   patient.on_retry = [&](const error& why) {
@@ -254,10 +247,9 @@ int run_append(const append_options& options, const global_options& global) {
     bar.update(shown);
     return !interrupted().load();
   };
-  const auto client = open_client(std::move(patient));
-  if (!client) return exit_usage;
+  if (auto connected = session.connect(std::move(patient)); !connected) return connected;
   auto outcome =
-      append_session(*client, source, options)
+      append_session(session.client(), source, options)
           .run([&](const append_outcome& now, std::string waits_for) {
             shown = {now.stored_count + now.found_count, now.stored_bytes + now.found_bytes,
                      source.is_converted() ? std::nullopt : total_bytes, std::move(waits_for)};
@@ -267,27 +259,28 @@ int run_append(const append_options& options, const global_options& global) {
   const auto elapsed_s = bar.elapsed_s();
   bar.clear();
   if (outcome.failure) {
-    if (outcome.code != exit_unknown && outcome.code == exit_code_of(client->failure())) {
-      report_failure(*client, with_key_advice(*outcome.failure, k_key_advice), global);
+    if (outcome.code != exit_unknown && outcome.code == exit_code_of(session.client().failure())) {
+      std::ignore = session.report(with_key_advice(*outcome.failure, k_key_advice));
     } else {
       print_error(outcome.failure->detail);
     }
   }
   const bool anything = outcome.stored_count + outcome.found_count + outcome.unknown_count > 0;
-  if (outcome.failure ? anything : !global.quiet) print_summary(options, outcome, elapsed_s);
+  if (outcome.failure ? anything : !session.options.quiet)
+    print_summary(options, outcome, elapsed_s);
   if (outcome.failure) {
-    auto command = invocation_of(options, global);
-    if (total_bytes) command.own_producer = client->producer_id();
+    auto command = invocation_of(options, session);
+    if (total_bytes) command.own_producer = session.client().producer_id();
     print_visibly(stderr, append_advice(command, options, outcome));
   }
-  if (!outcome.failure && !global.quiet && source.is_one_array())
+  if (!outcome.failure && !session.options.quiet && source.is_one_array())
     print_error(fmt::format("note: the array is stored as one record{}", k_split_array_advice));
-  if (!outcome.failure && !global.quiet && source.is_printed())
+  if (!outcome.failure && !session.options.quiet && source.is_printed())
     print_error(
         "note: each line is stored as a value; to load what 'cairn read' printed, with keys and "
         "headers, use --format records");
-  if (options.output == "json") print_json(options, outcome, elapsed_s);
-  return outcome.code;
+  session.print(outcome_json(options, outcome, elapsed_s), "");
+  return session.end_with(outcome.code);
 }
 
 /// Without --format, the file's name decides. But JSON stays JSON under any name.
@@ -318,25 +311,24 @@ void settle_format(const CLI::App& command, append_options& options) {
         "the input has the keys and headers; leave out the options that set them");
 }
 
-/// Returns the exit code.
-int settle_target(const CLI::App& command, append_options& options, const global_options& global) {
+status settle_target(const CLI::App& command, append_options& options, command_session& session) {
   if (options.atomic && names_stream(command))
-    print_error("warning: --stream is ignored: with --atomic each line names its stream");
-  if (options.atomic) return exit_ok;
+    print_warning("--stream is ignored: with --atomic each line names its stream");
+  if (options.atomic) return {};
   if (options.topic_prefix) {
     options.stream = topic_of_prefix(*options.topic_prefix);
     if (options.format == line_format::text && options.strings == string_kind::unknown) {
-      print_error(
-          "warning: lines are stored as JSON strings, so Kafka consumers get them in quotes. "
+      print_warning(
+          "lines are stored as JSON strings, so Kafka consumers get them in quotes. "
           "For plain text, use --strings text");
     }
-    return find_topic_layout(options, global);
+    return find_topic_layout(options, session);
   }
   options.stream = options.named_stream.value_or(options.stream);
   if (!names_stream(command)) options.file_advice = stream_advice(options.file);
   if (options.labels.key || options.format == line_format::records)
-    warn_of_partitions(options.stream, global);
-  return exit_ok;
+    warn_of_partitions(options.stream, session);
+  return {};
 }
 
 std::string check_utf8(const std::string& word) {
@@ -479,7 +471,7 @@ constexpr const char* k_append_footer =
 
 }  // namespace
 
-void add_append_command(CLI::App& app, const global_options& global, int& code) {
+void add_append_command(CLI::App& app, command_session& session) {
   auto options = std::make_shared<append_options>();
   auto* command = app.add_subcommand("append", "Append the lines of a file, one record each");
   command->add_option("FILE", options->file, "File to append; - for standard input")
@@ -536,14 +528,14 @@ void add_append_command(CLI::App& app, const global_options& global, int& code) 
       ->option_text(" ")  // the list of what it excludes is too wide for the help
       ->excludes("--producer", "--format", "--batch-records", "--batch-bytes", "--topic");
   add_label_options(*command, options->labels);
-  add_output_option(*command, options->output);
+  add_output_option(*command, session, "text");
   add_first_release_append_options(*command, *options);
   command->footer(k_append_footer);
-  command->callback([command, options, &global, &code] {
+  command->callback(session.callback([command, options, &session] {
     settle_format(*command, *options);
-    code = settle_target(*command, *options, global);
-    if (code == exit_ok) code = run_append(*options, global);
-  });
+    const status settled = settle_target(*command, *options, session);
+    return settled ? run_append(*options, session) : settled;
+  }));
 }
 
 }  // namespace cairn::cli

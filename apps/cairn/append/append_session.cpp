@@ -1,5 +1,6 @@
 #include "apps/cairn/append/append_session.hpp"
 
+#include "apps/session/error_causes.hpp"
 #include "net/client/answers.hpp"
 #include "net/client/cluster_link.hpp"
 #include "storage/base/topic.hpp"
@@ -295,13 +296,11 @@ bool append_session::on_refused(const line_batch& batch, const error& why) {
 }
 
 void append_session::on_refused_record(const line_batch& batch, const error& why) {
-  constexpr std::string_view k_place = "line 1: ";
   const bool too_large = why.code == errc::too_large;
   const bool is_array = batch.body.starts_with('[') && !batch.has_bytes();
-  fail_call({why.code,
-             fmt::format("{}: {}{}", lines_text(batch.first_line(), batch.next_line()),
-                         why.detail.substr(why.detail.starts_with(k_place) ? k_place.size() : 0),
-                         too_large && is_array ? k_split_array_advice : "")});
+  fail_call({why.code, fmt::format("{}: {}{}", lines_text(batch.first_line(), batch.next_line()),
+                                   without_line_number(why),
+                                   too_large && is_array ? k_split_array_advice : "")});
   if (!too_large || outcome_.code == exit_unknown || !settings_.idempotency_key.empty()) return;
   outcome_.next_line = batch.first_line();
   outcome_.line_after_invalid = batch.next_line();

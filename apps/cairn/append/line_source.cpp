@@ -4,6 +4,7 @@
 #include "apps/cairn/append/raw_json.hpp"
 #include "apps/cairn/append/topic_batch.hpp"
 #include "apps/session/context.hpp"
+#include "apps/session/error_causes.hpp"
 #include "apps/session/visible_text.hpp"
 #include "net/text/file_kind.hpp"
 #include "net/text/json_out.hpp"
@@ -314,7 +315,7 @@ void line_source::take_csv(std::string_view line) {
   } else if (!refuse_other_file(line)) {
     std::string why = object.error().detail;
     // The rows before it are stored by now.
-    if (why.ends_with("windows-1252")) why += fmt::format(" --from-line {}", next_line_);
+    if (suggests_other_encoding(object.error())) why += fmt::format(" --from-line {}", next_line_);
     // The lines that a stray quote has swallowed are rows of their own.
     refuse(why, row_.fault.empty() ? line_ : next_line_ + 1);
   }
