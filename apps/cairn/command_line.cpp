@@ -219,8 +219,8 @@ void add_all_commands(CLI::App& app, command_session& session, int& code,
     }
   };
   add_append_command(app, session);
-  add_read_command(app, global, code);
-  add_tail_command(app, global, code);
+  add_read_command(app, session);
+  add_tail_command(app, session);
   add_streams_command(app, global, code);
   group_as("Write and read records");
   add_subscriptions_command(app, global, code);

@@ -10,8 +10,8 @@
 namespace cairn::cli {
 
 void add_append_command(CLI::App& app, command_session& session);
-void add_read_command(CLI::App& app, const global_options& global, int& code);
-void add_tail_command(CLI::App& app, const global_options& global, int& code);
+void add_read_command(CLI::App& app, command_session& session);
+void add_tail_command(CLI::App& app, command_session& session);
 void add_streams_command(CLI::App& app, const global_options& global, int& code);
 /// Below `cairn streams`.
 void add_cursors_command(CLI::App& streams, const global_options& global, int& code);

@@ -26,12 +26,12 @@ result<log_place> place_in_log(net::log_client& client, const reading_plan& plan
   return log_place{*from, plan.prefix.value_or("")};
 }
 
-result<log_place> open_log_cursor(net::log_client& client, const reading_plan& plan,
-                                  const global_options& global) {
+result<log_place> open_log_cursor(const reading_plan& plan, command_session& session) {
+  net::log_client& client = session.client();
   const auto cursor = client.log_cursor(plan.cursor);
   if (cursor) {
     if (plan.prefix.value_or(cursor->prefix) == cursor->prefix) {
-      mention_unused_start(plan, global);
+      mention_unused_start(plan, session);
       return log_place{{cursor->position}, cursor->prefix};
     }
     // It would move past records that were not printed.
@@ -60,12 +60,12 @@ result<log_place> print_last(net::log_client& client, const std::string& prefix,
   return log_place{{*position}, prefix};
 }
 
-result<log_place> open_log(net::log_client& client, const reading_plan& plan,
-                           const global_options& global, record_printer& printer,
-                           std::uint64_t& left) {
+result<log_place> open_log(const reading_plan& plan, command_session& session,
+                           record_printer& printer, std::uint64_t& left) {
   if (!plan.from_last)
-    return plan.cursor.empty() ? place_in_log(client, plan) : open_log_cursor(client, plan, global);
-  auto place = print_last(client, plan.prefix.value_or(""), printer, left);
+    return plan.cursor.empty() ? place_in_log(session.client(), plan)
+                               : open_log_cursor(plan, session);
+  auto place = print_last(session.client(), plan.prefix.value_or(""), printer, left);
   if (!plan.follow) left = 0;
   return place;
 }
@@ -87,16 +87,20 @@ bool is_in_period(const net::stored_record& record, const reading_plan& plan) {
 
 }  // namespace
 
-int print_log_records(net::log_client& client, const reading_plan& plan,
-                      const global_options& global) {
+status print_log_records(const reading_plan& plan, command_session& session) {
+  net::log_client& client = session.client();
   output out;
   record_printer printer(plan.format, out);
   auto left = plan.limit;
-  const auto place = open_log(client, plan, global, printer, left);
+  const auto place = open_log(plan, session, printer, left);
   out.flush();
-  if (!place) return report_failure(client, place.error(), global);
-  const auto saver = plan.cursor.empty() ? nullptr : open_saver(client, global);
-  if (!plan.cursor.empty() && !saver) return exit_usage;
+  if (!place) return place.error();
+  std::unique_ptr<net::log_client> saver;
+  if (!plan.cursor.empty()) {
+    auto opened = session.open(side_client::ignores_signals);
+    if (!opened) return session.usage(opened.error().detail);
+    saver = *std::move(opened);
+  }
   auto saved = place->from.offset;
   const bool has_period = !saver && (plan.since || plan.until);
   net::read_call call{.from = place->from, .linearizable = true, .where = plan.where};
@@ -112,14 +116,14 @@ int print_log_records(net::log_client& client, const reading_plan& plan,
       return true;
     });
     out.flush();
-    if (!page) return report_failure(client, page.error(), global);
+    if (!page) return page.error();
     warning.add_page(page->warning, page->fields_found);
     // A move takes a position itself, so an idle follower must not move after every wait.
     if (saver && (page->count > 0 || page->expired_before != 0 || !plan.follow ||
                   has_passed_records(client, place->prefix, call, page->next_position))) {
       const net::log_cursor_change move{.position = page->next_position, .expected = saved};
       if (auto moved = saver->set_log_cursor(plan.cursor, move); !moved)
-        return report_failure(*saver, moved.error(), global);
+        return session.report(moved.error(), saver.get());
       saved = page->next_position;
     }
     if (!end) end = page->end_position;
@@ -135,7 +139,7 @@ int print_log_records(net::log_client& client, const reading_plan& plan,
   }
   printer.finish();
   warning.show();
-  return exit_ok;
+  return {};
 }
 
 }  // namespace cairn::cli

@@ -2,11 +2,11 @@
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/read/reading.hpp"
 #include "apps/session/numbers.hpp"
-#include "apps/session/options.hpp"
 #include "apps/session/stream_choice.hpp"
 #include "proto/field_survey.hpp"
 #include "proto/record_filter.hpp"
 #include "storage/base/amount.hpp"
+#include "storage/base/invalid.hpp"
 #include "storage/base/text.hpp"
 #include "storage/base/topic.hpp"
 
@@ -66,34 +66,28 @@ std::string_view slip_in(std::string_view condition) {
 }
 
 // Before any request, so that a mistake creates no cursor.
-bool check_where(const std::vector<std::string>& where) {
+status check_where(const std::vector<std::string>& where) {
   const auto filter = proto::record_filter::parse(where);
-  if (!filter) {
-    print_error("--" + filter.error().detail);
-    return false;
-  }
+  if (!filter) return invalid("--{}", filter.error().detail);
   for (const std::string& condition : where) {
     if (const std::string_view slip = slip_in(condition); !slip.empty())
-      print_error(fmt::format("warning: --where {}: {}", clean_text(condition, 100), slip));
+      print_warning("--where {}: {}", clean_text(condition, 100), slip);
   }
-  return true;
+  return {};
 }
 
-/// Completes the plan. False: the error has been printed.
-bool settle_plan(read_options& options, bool needs_from) {
-  if (!check_where(options.where)) return false;
+/// Completes the plan. An error is wrong usage.
+status settle_plan(read_options& options, bool needs_from) {
+  if (auto valid = check_where(options.where); !valid) return valid;
   options.from_last = options.from == k_from_last;
   const auto start = parse_start_option(
       options.from_last || (options.from.empty() && !needs_from) ? "earliest" : options.from,
       options.from_time);
   const std::string wrong = start ? read_conflict(options) : start.error().detail;
-  if (!wrong.empty()) {
-    print_error(wrong);
-    return false;
-  }
+  if (!wrong.empty()) return invalid("{}", wrong);
   options.start = *start;
   if (options.since) options.start.from.time = std::to_string(std::max<unix_ms>(*options.since, 0));
-  return true;
+  return {};
 }
 
 // Numbers count positions, of which a few streams have only a part. --all says as much.
@@ -102,16 +96,16 @@ void mention_positions(const read_options& options) {
   const std::string_view topic = topic_of_prefix(prefix);
   if (prefix.empty()) return;
   if (const auto count = options.start.before_end; count && *count > 0) {
-    print_error(
-        fmt::format("warning: --from -{0} counts positions in the log of all streams. For the last "
-                    "{0} records: cairn tail {1} {2} -n {0}",
-                    *count, topic.empty() ? "--prefix" : "--topic",
-                    topic.empty() ? prefix : std::string(topic)));
+    print_warning(
+        "--from -{0} counts positions in the log of all streams. For the last "
+        "{0} records: cairn tail {1} {2} -n {0}",
+        *count, topic.empty() ? "--prefix" : "--topic",
+        topic.empty() ? prefix : std::string(topic));
   } else if (options.start.from.offset > 0U && !options.all) {
-    print_error(
-        fmt::format("warning: --from {} is a position in the log of all streams, not an offset. "
-                    "For offsets, read one stream with --stream",
-                    options.from));
+    print_warning(
+        "--from {} is a position in the log of all streams, not an offset. "
+        "For offsets, read one stream with --stream",
+        options.from);
   }
 }
 
@@ -119,11 +113,11 @@ void mention_empty_choice(net::log_client& client, const read_options& options) 
   const std::string prefix = options.prefix.value_or("");
   if (const std::string_view topic = topic_of_prefix(prefix); !topic.empty()) {
     if (client.describe(topic).code() == errc::not_found)
-      print_error(fmt::format("warning: there is no topic {} yet", topic));
+      print_warning("there is no topic {} yet", topic);
   } else if (!prefix.empty() && !options.all) {
     if (const auto found = client.list({.prefix = prefix, .limit = 1});
         found && found->streams.empty() && found->next.empty())
-      print_error(fmt::format("warning: no stream starts with {} yet", prefix));
+      print_warning("no stream starts with {} yet", prefix);
   }
 }
 
@@ -141,44 +135,39 @@ void check_start_time(net::log_client& client, const read_options& options) {
   if (!exists) throw CLI::ValidationError(wrong);
 }
 
-int print_chosen(const read_options& options, const global_options& global) {
-  const auto client = open_client(global);
-  if (!client) return exit_usage;
-  check_start_time(*client, options);
+status print_chosen(const read_options& options, command_session& session) {
+  if (auto connected = session.connect(); !connected) return connected;
+  check_start_time(session.client(), options);
   // A reader that leaves after its N records must not end this before the cursor is saved.
   if (options.follow && (options.cursor.empty() || options.limit == k_no_limit))
     end_without_reader();
-  if (!options.reads_log()) return print_stream_records(*client, options, global);
-  if (!global.quiet) {
+  if (!options.reads_log()) return print_stream_records(options, session);
+  if (!session.options.quiet) {
     mention_positions(options);
-    mention_empty_choice(*client, options);
+    mention_empty_choice(session.client(), options);
   }
-  return print_log_records(*client, options, global);
+  return print_log_records(options, session);
 }
 
-int run_read(const CLI::App& command, read_options& options, const global_options& global) {
-  if (!settle_plan(options, command.count("--from") > 0)) return exit_usage;
+status run_read(const CLI::App& command, read_options& options, command_session& session) {
+  if (auto settled = settle_plan(options, command.count("--from") > 0); !settled)
+    return session.usage(settled.error().detail);
   // Only --stream was ever accepted beside --all.
-  if (options.all && options.stream && command.count("STREAM") > 0) {
-    print_error(fmt::format("'{}' and --all exclude each other", *options.stream));
-    return exit_usage;
-  }
-  if (!options.cursor.empty() && !options.reads_log() && !options.stream) {
-    print_error("--cursor requires --all, --prefix, --topic or a stream");
-    return exit_usage;
-  }
+  if (options.all && options.stream && command.count("STREAM") > 0)
+    return session.usage(fmt::format("'{}' and --all exclude each other", *options.stream));
+  if (!options.cursor.empty() && !options.reads_log() && !options.stream)
+    return session.usage("--cursor requires --all, --prefix, --topic or a stream");
   if (options.reads_log() && names_stream(command) && command.count("STREAM") == 0)
-    print_error(
-        "warning: --stream is ignored beside --all or --topic; for one stream, give only --stream");
-  return print_chosen(options, global);
+    print_warning(
+        "--stream is ignored beside --all or --topic; for one stream, give only --stream");
+  return print_chosen(options, session);
 }
 
-int run_tail(read_options& options, const global_options& global) {
-  if (!settle_plan(options, false)) return exit_usage;
-  if (options.follow && options.format == print_format::json) {
-    print_error("--format json cannot be used with -f: use ndjson");
-    return exit_usage;
-  }
+status run_tail(read_options& options, command_session& session) {
+  if (auto settled = settle_plan(options, false); !settled)
+    return session.usage(settled.error().detail);
+  if (options.follow && options.format == print_format::json)
+    return session.usage("--format json cannot be used with -f: use ndjson");
   const char* const start = options.since                ? "--since"
                             : !options.from_time.empty() ? "--from-time"
                             : !options.from.empty()      ? "--from"
@@ -187,17 +176,17 @@ int run_tail(read_options& options, const global_options& global) {
   if (!options.cursor.empty()) {
     options.limit = options.count.value_or(k_no_limit);
   } else if (start != nullptr && options.count) {
-    print_error(fmt::format("--lines and {} exclude each other, unless you give --cursor", start));
-    return exit_usage;
+    return session.usage(
+        fmt::format("--lines and {} exclude each other, unless you give --cursor", start));
   } else if (start == nullptr && options.reads_log()) {
     options.start.from.last = count;
   } else if (start == nullptr) {
     options.start.before_end = count;
-    if (!options.where.empty() && !options.follow && !global.quiet)
+    if (!options.where.empty() && !options.follow && !session.options.quiet)
       print_error(fmt::format("searching only the last {}; 'cairn read --where' searches all",
                               count_of(count, "offset")));
   }
-  return print_chosen(options, global);
+  return print_chosen(options, session);
 }
 
 /// True for a number that was hardly meant as epoch milliseconds.
@@ -209,8 +198,7 @@ bool is_in_1970(const std::string& time) {
 
 void warn_if_in_1970(const std::string& time) {
   if (is_in_1970(time))
-    print_error(
-        fmt::format("warning: --from-time {} is in 1970: a number means milliseconds", time));
+    print_warning("--from-time {} is in 1970: a number means milliseconds", time);
 }
 
 CLI::Option* add_moment(CLI::App& command, const std::string& flag, std::optional<unix_ms>& into,
@@ -290,7 +278,7 @@ void add_read_choice(CLI::App& command, read_options& options,
 
 }  // namespace
 
-void add_read_command(CLI::App& app, const global_options& global, int& code) {
+void add_read_command(CLI::App& app, command_session& session) {
   auto options = std::make_shared<read_options>();
   auto* command = app.add_subcommand("read", "Print the records of a stream, a prefix or a topic");
   add_read_choice(*command, *options,
@@ -327,11 +315,11 @@ void add_read_command(CLI::App& app, const global_options& global, int& code) {
       "  cairn read --prefix devices/ --from last -f\n"
       "  cairn read --topic orders\n"
       "  cairn read | jq .value.MESSAGE\n");
-  command->callback(
-      [options, command, &global, &code] { code = run_read(*command, *options, global); });
+  command->callback(session.callback(
+      [options, command, &session] { return run_read(*command, *options, session); }));
 }
 
-void add_tail_command(CLI::App& app, const global_options& global, int& code) {
+void add_tail_command(CLI::App& app, command_session& session) {
   auto options = std::make_shared<read_options>();
   auto* command =
       app.add_subcommand("tail", "Print the latest records of a stream, a prefix or a topic");
@@ -363,7 +351,7 @@ void add_tail_command(CLI::App& app, const global_options& global, int& code) {
       "  cairn tail -f --stream orders --cursor billing >> orders.ndjson\n"
       "  cairn tail --stream jobs --cursor worker -n 1\n"
       "  cairn tail -f --retry 60 --from latest --format raw\n");
-  command->callback([options, &global, &code] { code = run_tail(*options, global); });
+  command->callback(session.callback(run_tail, options));
 }
 
 }  // namespace cairn::cli

@@ -3,7 +3,7 @@
 
 #include "apps/cairn/read/read_start.hpp"
 #include "apps/cairn/read/record_printer.hpp"
-#include "apps/session/context.hpp"
+#include "apps/session/session.hpp"
 
 #include <chrono>
 #include <cstdint>
@@ -33,20 +33,14 @@ struct reading_plan {
   print_format format = print_format::ndjson;
 };
 
-// These two print the records, or why they cannot, and return the exit code. With a cursor they
-// print a page and then move it, so a crash repeats at most one page.
+// With a cursor, these two print a page and then move it, so a crash repeats at most one page.
+// @pre the session is connected
 
-[[nodiscard]] int print_stream_records(net::log_client& client, const reading_plan& plan,
-                                       const global_options& global);
-[[nodiscard]] int print_log_records(net::log_client& client, const reading_plan& plan,
-                                    const global_options& global);
-
-/// A client that ignores signals, so that a cursor is saved after Ctrl-C. Null: see open_client().
-[[nodiscard]] std::unique_ptr<net::log_client> open_saver(const net::log_client& reader,
-                                                          const global_options& global);
+status print_stream_records(const reading_plan& plan, command_session& session);
+status print_log_records(const reading_plan& plan, command_session& session);
 
 /// For a cursor that exists: warns if the plan names another place to start.
-void mention_unused_start(const reading_plan& plan, const global_options& global);
+void mention_unused_start(const reading_plan& plan, command_session& session);
 
 /// Tells once that no record had a field of the filter, unless some page of the read had it.
 class filter_warning {

@@ -1,10 +1,10 @@
 // Prints the records of one stream.
+#include "apps/backup/backup.hpp"
 #include "apps/cairn/read/reading.hpp"
 #include "apps/session/progress_bar.hpp"
 #include "net/client/answers.hpp"
 #include "net/client/server_address.hpp"
 #include "net/text/rfc3339.hpp"
-#include "storage/base/read.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
@@ -18,10 +18,10 @@ namespace {
 // include every acknowledged record. Without a leader it reads what the node has, with a warning.
 class reading {
 public:
-  reading(net::log_client& client, const global_options& global, print_format format)
-      : client_(client),
+  reading(command_session& session, print_format format)
+      : client_(session.client()),
         printer_(format, out_),
-        bar_(!global.quiet && ::isatty(STDOUT_FILENO) != 1) {}
+        bar_(!session.options.quiet && ::isatty(STDOUT_FILENO) != 1) {}
 
   status run(const std::string& stream, net::read_from start, const reading_plan& plan) {
     std::optional<std::uint64_t> end;
@@ -62,8 +62,8 @@ public:
 private:
   bool goes_on(const error& why) {
     const auto& refused = client_.failure().refused;
-    const bool no_leader = refused && (refused->status == 503 || refused->status == 504) &&
-                           why.detail.find(k_bucket_read_failed) == std::string::npos;
+    const bool no_leader =
+        refused && (refused->status == 503 || refused->status == 504) && !backup::is_of_bucket(why);
     if (!no_leader || without_leader_ || count_ > 0) return false;
     without_leader_ = true;
     bar_.clear();
@@ -83,13 +83,13 @@ private:
 // Whoever takes the stream for the whole topic would miss records without noticing.
 void mention_partitions(const std::string& stream, std::uint64_t count) {
   if (count < 2 || stream.find('~') != std::string::npos) return;
-  print_error(fmt::format(
-      "warning: this is only partition 0 of a Kafka topic with {0} partitions. The {1}. To read "
+  print_warning(
+      "this is only partition 0 of a Kafka topic with {0} partitions. The {1}. To read "
       "all: cairn read --topic {2}",
       count,
       count == 2 ? fmt::format("other is the stream {}~1", stream)
                  : fmt::format("others are the streams {0}~1 to {0}~{1}", stream, count - 1),
-      stream));
+      stream);
 }
 
 void mention_unseen_records(net::log_client& client, const std::string& stream) {
@@ -99,29 +99,29 @@ void mention_unseen_records(net::log_client& client, const std::string& stream) 
   std::fflush(stdout);
   mention_partitions(stream, net::number_of(about, "partitions").value_or(1));
   if (const auto stable = net::number_of(about, "stable_offset")) {
-    print_error(
-        fmt::format("warning: the records from offset {} on wait for an open transaction. To see "
-                    "it: cairn transactions",
-                    *stable));
+    print_warning(
+        "the records from offset {} on wait for an open transaction. To see "
+        "it: cairn transactions",
+        *stable);
   }
 }
 
-int report_stream_failure(net::log_client& client, const error& why, const std::string& stream,
-                          const reading_plan& plan, const global_options& global) {
-  const int code = report_failure(client, why, global);
-  if (why.code != errc::not_found || !plan.start.cursor.empty()) return code;
-  const auto folder = client.list({.prefix = stream + '/', .limit = 1});
+status report_stream_failure(const error& why, const std::string& stream, const reading_plan& plan,
+                             command_session& session) {
+  status failed = session.report(why);
+  if (why.code != errc::not_found || !plan.start.cursor.empty()) return failed;
+  const auto folder = session.client().list({.prefix = stream + '/', .limit = 1});
   if (folder && !folder->streams.empty()) {
     fmt::print(stderr, "  For the streams in the folder of that name, use --prefix {}/\n", stream);
   } else if (plan.follow) {
     fmt::print(stderr, "  To follow it before its first append, run: cairn streams create {}\n",
                stream);
   }
-  return code;
+  return failed;
 }
 
-int follow_stream(net::log_client& client, const std::string& stream, const net::read_from& start,
-                  const reading_plan& plan, const global_options& global) {
+status follow_stream(const std::string& stream, const net::read_from& start,
+                     const reading_plan& plan, command_session& session) {
   output out;
   record_printer printer(plan.format, out);
   auto left = plan.limit;
@@ -130,17 +130,18 @@ int follow_stream(net::log_client& client, const std::string& stream, const net:
     out.flush();
     return --left > 0;
   };
-  const auto ended = client.follow(stream, start, print, plan.where);
-  if (interrupted().load()) return exit_interrupted;
-  if (!ended) return report_stream_failure(client, ended.error(), stream, plan, global);
+  const auto ended = session.client().follow(stream, start, print, plan.where);
+  if (interrupted().load()) return session.end_with(exit_interrupted);
+  if (!ended) return report_stream_failure(ended.error(), stream, plan, session);
   printer.finish();
-  return exit_ok;
+  return {};
 }
 
-result<net::read_from> open_cursor(net::log_client& client, const std::string& stream,
-                                   const reading_plan& plan, const global_options& global) {
+result<net::read_from> open_cursor(const std::string& stream, const reading_plan& plan,
+                                   command_session& session) {
+  net::log_client& client = session.client();
   auto place = client.cursor_place(stream, plan.cursor);
-  if (place) mention_unused_start(plan, global);
+  if (place) mention_unused_start(plan, session);
   if (place.code() != errc::not_found) return place;
   place = offset_in_stream(client, stream, plan.start);
   if (!place) return place;
@@ -162,13 +163,13 @@ status move_cursor(net::log_client& client, const std::string& stream, const rea
   return client.set_cursor(stream, plan.cursor, to, from.offset);
 }
 
-int print_at_cursor(net::log_client& client, const std::string& stream, const reading_plan& plan,
-                    const global_options& global) {
-  const auto opened = open_cursor(client, stream, plan, global);
-  if (!opened) return report_stream_failure(client, opened.error(), stream, plan, global);
-  if (!global.quiet) mention_unseen_records(client, stream);
-  const auto saver = open_saver(client, global);
-  if (!saver) return exit_usage;
+status print_at_cursor(const std::string& stream, const reading_plan& plan,
+                       command_session& session) {
+  const auto opened = open_cursor(stream, plan, session);
+  if (!opened) return report_stream_failure(opened.error(), stream, plan, session);
+  if (!session.options.quiet) mention_unseen_records(session.client(), stream);
+  const auto saver = session.open(side_client::ignores_signals);
+  if (!saver) return session.usage(saver.error().detail);
   output out;
   record_printer printer(plan.format, out);
   net::read_call call{.stream = stream,
@@ -181,17 +182,17 @@ int print_at_cursor(net::log_client& client, const std::string& stream, const re
   for (auto left = plan.limit; left > 0;) {
     std::optional<std::uint64_t> next;
     call.limit = std::min(left, k_page_records);
-    const auto page = client.read(call, [&](const net::stored_record& record) {
+    const auto page = session.client().read(call, [&](const net::stored_record& record) {
       printer.print(record);
       next = record.offset + 1;
       return true;
     });
     out.flush();
     if (page && page->next.offset > call.from.offset) next = page->next.offset;  // passes a gap
-    if (auto moved = next ? move_cursor(*saver, stream, plan, call.from, *next) : status(); !moved)
-      return report_failure(*saver, moved.error(), global);
-    if (interrupted().load()) return exit_interrupted;
-    if (!page) return report_failure(client, page.error(), global);
+    if (auto moved = next ? move_cursor(**saver, stream, plan, call.from, *next) : status(); !moved)
+      return session.report(moved.error(), saver->get());
+    if (interrupted().load()) return session.end_with(exit_interrupted);
+    if (!page) return page.error();
     left -= page->count;
     if (!end) end = page->end_offset;
     warning.add_page(page->warning, page->fields_found);
@@ -204,25 +205,25 @@ int print_at_cursor(net::log_client& client, const std::string& stream, const re
   }
   printer.finish();
   warning.show();
-  return exit_ok;
+  return {};
 }
 
 }  // namespace
 
-int print_stream_records(net::log_client& client, const reading_plan& plan,
-                         const global_options& global) {
+status print_stream_records(const reading_plan& plan, command_session& session) {
+  net::log_client& client = session.client();
   const std::string stream = plan.stream.value_or("default");
-  if (!plan.cursor.empty()) return print_at_cursor(client, stream, plan, global);
+  if (!plan.cursor.empty()) return print_at_cursor(stream, plan, session);
   const auto start = start_in_stream(client, stream, plan.start);
-  if (!start) return report_stream_failure(client, start.error(), stream, plan, global);
+  if (!start) return report_stream_failure(start.error(), stream, plan, session);
   if (plan.follow) {
-    if (!global.quiet) mention_unseen_records(client, stream);
-    return follow_stream(client, stream, *start, plan, global);
+    if (!session.options.quiet) mention_unseen_records(client, stream);
+    return follow_stream(stream, *start, plan, session);
   }
-  if (auto done = reading(client, global, plan.format).run(stream, *start, plan); !done)
-    return report_stream_failure(client, done.error(), stream, plan, global);
-  if (!global.quiet) mention_unseen_records(client, stream);
-  return exit_ok;
+  if (auto done = reading(session, plan.format).run(stream, *start, plan); !done)
+    return report_stream_failure(done.error(), stream, plan, session);
+  if (!session.options.quiet) mention_unseen_records(client, stream);
+  return {};
 }
 
 }  // namespace cairn::cli
