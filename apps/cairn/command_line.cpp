@@ -221,12 +221,12 @@ void add_all_commands(CLI::App& app, command_session& session, int& code,
   add_append_command(app, session);
   add_read_command(app, session);
   add_tail_command(app, session);
-  add_streams_command(app, global, code);
+  add_streams_command(app, session, code);
   group_as("Write and read records");
-  add_subscriptions_command(app, global, code);
-  add_work_command(app, global, code, std::move(words));
-  add_groups_command(app, global, code);
-  add_transactions_command(app, global, code);
+  add_subscriptions_command(app, session);
+  add_work_command(app, session, std::move(words));
+  add_groups_command(app, session);
+  add_transactions_command(app, session);
   group_as("Process records");
   add_backup_commands(app, global, code);
   add_undo_command(app, global, code);

@@ -12,14 +12,13 @@ namespace cairn::cli {
 void add_append_command(CLI::App& app, command_session& session);
 void add_read_command(CLI::App& app, command_session& session);
 void add_tail_command(CLI::App& app, command_session& session);
-void add_streams_command(CLI::App& app, const global_options& global, int& code);
+void add_streams_command(CLI::App& app, command_session& session, int& code);
 /// Below `cairn streams`.
-void add_cursors_command(CLI::App& streams, const global_options& global, int& code);
-void add_subscriptions_command(CLI::App& app, const global_options& global, int& code);
-void add_groups_command(CLI::App& app, const global_options& global, int& code);
+void add_cursors_command(CLI::App& streams, command_session& session);
+void add_subscriptions_command(CLI::App& app, command_session& session);
+void add_groups_command(CLI::App& app, command_session& session);
 /// `words`: the whole command line.
-void add_work_command(CLI::App& app, const global_options& global, int& code,
-                      std::vector<std::string> words);
+void add_work_command(CLI::App& app, command_session& session, std::vector<std::string> words);
 void add_backup_commands(CLI::App& app, const global_options& global, int& code);
 void add_undo_command(CLI::App& app, const global_options& global, int& code);
 void add_kafka_command(CLI::App& app, const global_options& global, int& code);
@@ -31,7 +30,7 @@ void add_settings_command(CLI::App& app, const global_options& global, int& code
 void add_quotas_command(CLI::App& app, const global_options& global, int& code);
 void add_usage_command(CLI::App& app, const global_options& global, int& code);
 void add_history_command(CLI::App& app, const global_options& global, int& code);
-void add_transactions_command(CLI::App& app, const global_options& global, int& code);
+void add_transactions_command(CLI::App& app, command_session& session);
 void add_console_command(CLI::App& app, const global_options& global, int& code);
 void add_security_commands(CLI::App& app, const global_options& global, int& code);
 void add_verify_command(CLI::App& app, const global_options& global, int& code);

@@ -14,9 +14,9 @@ bool ends_at_a_border(const std::string& prefix) {
 /// With each folder as one name.
 std::vector<std::string> names_starting_with(const global_options& global,
                                              const std::string& prefix) {
-  global_options once = global;
-  once.retry_s = 0;
-  const auto client = net::log_client::open(client_options_of(once));
+  command_session lookup;
+  lookup.options = global;
+  const auto client = lookup.open(side_client::ignores_retry_flag);
   if (!client) return {};
   auto page = (*client)->list({.prefix = prefix, .delimiter = "/", .limit = 1000});
   if (!page) return {};
@@ -61,6 +61,15 @@ void explain_if_not_stream(const global_options& global, const std::string& name
   print_error(fmt::format(
       "'{0}/' is a folder, but this command takes one stream: see 'cairn streams list {0}/'",
       stem));
+}
+
+status explain_if_not_stream(const status& done, const std::string& name,
+                             command_session& session) {
+  if (done) return {};
+  status failed = session.report(done.error());
+  session.disconnect();
+  if (session.code() == exit_failed) explain_if_not_stream(session.options, name);
+  return failed;
 }
 
 }  // namespace cairn::cli

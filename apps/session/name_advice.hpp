@@ -2,7 +2,7 @@
 // Advice for names that mean more or less than they seem to. All of it goes to stderr. A lookup
 // that fails gives none, so it never stops a command.
 
-#include "apps/session/context.hpp"
+#include "apps/session/session.hpp"
 
 #include <string>
 #include <vector>
@@ -16,5 +16,8 @@ void warn_of_wide_prefix(const global_options& global, const std::string& prefix
 
 /// After a command for one stream has failed: says so if `name` is a folder or a whole topic.
 void explain_if_not_stream(const global_options& global, const std::string& name);
+
+/// Ends a command for one stream: reports a failure, and adds if `name` is a folder or a topic.
+status explain_if_not_stream(const status& done, const std::string& name, command_session& session);
 
 }  // namespace cairn::cli

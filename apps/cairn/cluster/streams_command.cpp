@@ -312,7 +312,8 @@ void add_list_options(CLI::App& command, net::list_call& list) {
 
 }  // namespace
 
-void add_streams_command(CLI::App& app, const global_options& global, int& code) {
+void add_streams_command(CLI::App& app, command_session& session, int& code) {
+  const global_options& global = session.options;
   auto* streams = app.add_subcommand("streams", "List, create, change and delete streams");
   streams->require_subcommand(1);
   streams->footer(
@@ -335,7 +336,7 @@ void add_streams_command(CLI::App& app, const global_options& global, int& code)
                    "-o json | jq -r '.streams[].stream'");
   auto& describe = add("describe", describe_stream, "Show offsets, size and settings of a stream",
                        "default -o json | jq .next_offset");
-  add_cursors_command(*streams, global, code);
+  add_cursors_command(*streams, session);
   auto& create = add("create", create_stream, "Create a stream with the given settings",
                      "orders --retention-ms 30d");
   auto& set = add("set", set_stream, "Change a stream's settings; 'none' clears a setting",

@@ -18,35 +18,30 @@ namespace {
 struct cursors_options {
   std::string stream = "default";
   bool all = false;
-  std::string output = "table";
   std::string deleted;
   std::string moved;
   std::string to = "earliest";
   std::optional<std::string> prefix;
 };
 
-status print_stream_cursors(net::log_client& client, const cursors_options& options) {
-  const auto cursors = client.cursors(options.stream);
+status print_stream_cursors(const cursors_options& options, command_session& session) {
+  const auto cursors = session.client().cursors(options.stream);
   if (!cursors) return cursors.error();
-  if (options.output == "json") {
-    std::string members;
-    for (const auto& [name, offset] : *cursors) {
-      net::append_json_string(members += members.empty() ? "" : ",", name);
-      members += fmt::format(":{}", offset);
-    }
-    fmt::print("{{{}}}\n", members);
-    return {};
+  std::string members;
+  std::string text = fmt::format("{:<32} {:>14}\n", "CURSOR", "OFFSET");
+  for (const auto& [name, offset] : *cursors) {
+    net::append_json_string(members += members.empty() ? "" : ",", name);
+    members += fmt::format(":{}", offset);
+    text += fmt::format("{:<32} {:>14}\n", name, offset);
   }
-  fmt::print("{:<32} {:>14}\n", "CURSOR", "OFFSET");
-  for (const auto& [name, offset] : *cursors)
-    fmt::print("{:<32} {:>14}\n", name, offset);
+  session.print('{' + members + "}\n", text);
   return {};
 }
 
-status print_log_cursors(net::log_client& client, const cursors_options& options) {
-  const auto cursors = client.log_cursors();
+status print_log_cursors(command_session& session) {
+  const auto cursors = session.client().log_cursors();
   if (!cursors) return cursors.error();
-  if (options.output == "json") {
+  if (session.options.json) {
     std::string members;
     for (const auto& one : *cursors) {
       net::append_json_string(members += members.empty() ? "" : ",", one.name);
@@ -60,10 +55,10 @@ status print_log_cursors(net::log_client& client, const cursors_options& options
   for (const auto& one : *cursors) {
     fmt::print(k_row, one.name, one.position, duration_text(one.lag_ms), prefix_text(one.prefix));
     if (one.expired_before == 0) continue;
-    print_error(
-        fmt::format("warning: {} is behind the cluster's retention: the log has expired "
-                    "before position {}",
-                    one.name, one.expired_before));
+    print_warning(
+        "{} is behind the cluster's retention: the log has expired "
+        "before position {}",
+        one.name, one.expired_before);
   }
   return {};
 }
@@ -109,65 +104,62 @@ void warn_of_topic_or_group(net::log_client& client, const cursors_options& opti
                           options.all ? "" : " --topic ", options.all ? "" : topic);
   }
   if (partitions && *partitions > 1) {
-    return print_error(fmt::format(
-        "warning: {0} is a topic with {1} partitions, and this is only about partition 0; the next "
+    return print_warning(
+        "{0} is a topic with {1} partitions, and this is only about partition 0; the next "
         "is {0}~1. For all of them, use '{2}'",
-        options.stream, *partitions, instead));
+        options.stream, *partitions, instead);
   }
   if (name.empty()) return;
   // The list refuses nobody, so this leaves no denial in the audit log.
-  const auto groups = client.get("/v1/groups?limit=1000&details=false");
+  const auto groups = cluster_api(client).group_names();
   if (!groups) return;
-  for (const auto& group : objects_in(net::answer_object(*groups), "groups")) {
+  for (const auto& group : objects_in(groups->fields, "groups")) {
     if (net::text_of(group, "cursor") != name) continue;
     if (!options.all && net::text_of(group, "state") == "empty") continue;
-    print_error(fmt::format("warning: {} is a Kafka group, {}; use '{}'", name,
-                            options.all ? "which has no cursor on the log"
-                                        : "and its running members will overwrite this cursor",
-                            instead));
+    print_warning("{} is a Kafka group, {}; use '{}'", name,
+                  options.all ? "which has no cursor on the log"
+                              : "and its running members will overwrite this cursor",
+                  instead);
   }
 }
 
-int run_cursors(const cursors_options& options, const global_options& global) {
+status run_cursors(const cursors_options& options, command_session& session) {
   const auto to = parse_start_option(options.to, {});
-  if (!to) {
-    print_error("--to" + to.error().detail.substr(std::string_view("--from").size()));
-    return exit_usage;
-  }
+  if (!to)
+    return session.usage("--to" + to.error().detail.substr(std::string_view("--from").size()));
   const std::string wrong = to->from.time ? check_typed_time(options.to, time_use::change) : "";
   if (!wrong.empty()) throw CLI::ValidationError("--to", wrong);
-  const auto client = open_client(global);
-  if (!client) return exit_usage;
+  if (auto connected = session.connect(); !connected) return connected;
   status done;
   std::string told;
   if (!options.moved.empty()) {
-    const auto set = set_any_cursor(*client, options, *to);
-    if (!set) return report_failure(*client, set.error(), global);
+    const auto set = set_any_cursor(session.client(), options, *to);
+    if (!set) return set.error();
     told = *set;
   } else if (!options.deleted.empty()) {
-    const std::string place = place_of_cursor(*client, options);
-    done = options.all ? client->remove_log_cursor(options.deleted)
-                       : client->remove_cursor(options.stream, options.deleted);
+    const std::string place = place_of_cursor(session.client(), options);
+    done = options.all ? session.client().remove_log_cursor(options.deleted)
+                       : session.client().remove_cursor(options.stream, options.deleted);
     told = fmt::format("The cursor {} was deleted.", options.deleted);
-    if (done && !place.empty() && !global.quiet)
+    if (done && !place.empty() && !session.options.quiet)
       fmt::print(stderr, "{} was at {}.\n", options.deleted, place);
   }
   if (options.all && to->before_end) {
     print_error(
         fmt::format("note: --to {} counts positions of the whole log, not records", options.to));
   }
-  if (options.output == "json") told.clear();
+  if (session.options.json) told.clear();
   if (done && told.empty())
-    done = (options.all ? print_log_cursors : print_stream_cursors)(*client, options);
-  if (!done) return report_failure(*client, done.error(), global);
-  if (!told.empty() && !global.quiet) fmt::print("{}\n", told);
-  warn_of_topic_or_group(*client, options);
-  return exit_ok;
+    done = options.all ? print_log_cursors(session) : print_stream_cursors(options, session);
+  if (!done) return done.error();
+  if (!told.empty()) session.tell(told + '\n');
+  warn_of_topic_or_group(session.client(), options);
+  return {};
 }
 
 }  // namespace
 
-void add_cursors_command(CLI::App& streams, const global_options& global, int& code) {
+void add_cursors_command(CLI::App& streams, command_session& session) {
   auto options = std::make_shared<cursors_options>();
   auto* command = streams.add_subcommand(
       "cursors", "List the cursors of a stream or of the whole log, or set or delete one");
@@ -188,20 +180,19 @@ void add_cursors_command(CLI::App& streams, const global_options& global, int& c
       ->needs(set)
       ->needs(all);
   add_topic_option(*command, options->prefix, "Its reader gets only this topic")->needs(set);
-  add_output_option(*command, options->output);
+  add_output_option(*command, session, "table");
   command->footer(
       "Examples:\n"
       "  cairn streams cursors orders\n"
       "  cairn streams cursors orders --set billing --to 2026-11-22\n"
       "  cairn streams cursors --all --set totals --to earliest --prefix orders/\n");
-  command->callback([options, &global, &code] {
+  command->callback(session.callback([options, &session] {
     if (options->prefix && !options->all) {
       throw CLI::ValidationError(
           "--topic", "needs --all; for a Kafka group, use 'cairn groups reset GROUP --topic'");
     }
-    code = run_cursors(*options, global);
-    if (code == exit_failed) explain_if_not_stream(global, options->stream);
-  });
+    return explain_if_not_stream(run_cursors(*options, session), options->stream, session);
+  }));
 }
 
 }  // namespace cairn::cli

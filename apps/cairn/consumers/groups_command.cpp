@@ -1,12 +1,9 @@
 // cairn groups: Kafka's consumer groups.
-#include "apps/cairn/cluster/removal.hpp"
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/read/read_start.hpp"
 #include "apps/session/json_fields.hpp"
-#include "apps/session/options.hpp"
 #include "apps/session/screen.hpp"
 #include "apps/session/stream_choice.hpp"
-#include "apps/session/visible_text.hpp"
 #include "net/client/server_address.hpp"
 #include "proto/topics.hpp"
 #include "storage/base/text.hpp"
@@ -21,11 +18,9 @@ namespace {
 constexpr auto k_number_column = console::table::align::right;
 
 struct groups_options {
-  std::string output = "table";
   std::string id;
   std::string to;  ///< as the route takes it
   std::optional<std::string> topic_prefix;
-  bool confirmed = false;
 };
 
 /// Clients choose their ids, which may have any bytes.
@@ -60,9 +55,7 @@ struct group_lag {
   std::vector<boost::json::object> partitions;
 };
 
-int list_groups(const groups_options& options, const global_options& global) {
-  const auto client = open_client(global);
-  if (!client) return exit_usage;
+status list_groups(command_session& session) {
   boost::json::array all;
   console::table rows({{"GROUP"},
                        {"STATE"},
@@ -70,34 +63,26 @@ int list_groups(const groups_options& options, const global_options& global) {
                        {"LAG", k_number_column},
                        {"OLDEST", k_number_column},
                        {"TOPICS"}});
-  for (std::string after;;) {
-    const auto body = client->get("/v1/groups?limit=1000" + after);
-    if (!body) return report_failure(*client, body.error(), global);
-    const auto page = parse_response(*body);
-    if (!page) return exit_failed;
-    for (const boost::json::object& group : objects_in(*page, "groups")) {
-      const group_lag lag(group);
-      std::set<std::string> topics;
-      for (const boost::json::object& one : lag.partitions)
-        topics.emplace(proto::topic_of_stream(first_partition_of(net::text_of(one, "stream"))));
-      rows.add({group_text(group, "id"), text_in(group, "state"),
-                std::to_string(net::array_of(group, "members").size()), count_text(lag.records),
-                lag.records == 0 ? "-" : duration_text(lag.age_ms),
-                fmt::format("{}", fmt::join(topics, ", "))});
-      all.push_back(group);
-    }
-    if (!page->contains("next")) break;
-    after = "&after=" + net::url_escaped(net::text_of(*page, "next"));
-  }
-  if (options.output == "json") {
-    print_visibly(stdout, fmt::format("{{\"groups\":{}}}\n", boost::json::serialize(all)));
-  } else {
-    print_visibly(stdout, all.empty() ? "There is no consumer group.\n" : rows.text({}));
-  }
-  return exit_ok;
+  const status listed = session.api().groups([&](const boost::json::object& group) {
+    const group_lag lag(group);
+    std::set<std::string> topics;
+    for (const boost::json::object& one : lag.partitions)
+      topics.emplace(proto::topic_of_stream(first_partition_of(net::text_of(one, "stream"))));
+    rows.add({group_text(group, "id"), text_in(group, "state"),
+              std::to_string(net::array_of(group, "members").size()), count_text(lag.records),
+              lag.records == 0 ? "-" : duration_text(lag.age_ms),
+              fmt::format("{}", fmt::join(topics, ", "))});
+    all.push_back(group);
+    return true;
+  });
+  if (!listed) return listed.error();
+  session.print(fmt::format("{{\"groups\":{}}}\n", boost::json::serialize(all)),
+                all.empty() ? "There is no consumer group.\n" : rows.text({}));
+  return {};
 }
 
-std::string group_page(const boost::json::object& group) {
+std::string group_page(const json_answer& answer) {
+  const boost::json::object& group = answer.fields;
   group_lag lag(group);
   std::ranges::sort(lag.partitions, {}, [](const boost::json::object& one) {
     const std::string stream = net::text_of(one, "stream");
@@ -129,14 +114,9 @@ std::string group_page(const boost::json::object& group) {
   return members.empty() ? text : text + '\n' + rows.text({});
 }
 
-int describe_group(const groups_options& options, const global_options& global) {
-  const auto show = [&](net::log_client&, const std::string& body) -> int {
-    const auto group = parse_response(body);
-    if (!group) return exit_failed;
-    print_visibly(stdout, options.output == "json" ? body : group_page(*group));
-    return exit_ok;
-  };
-  return with_response(global, group_target(options.id) + "&consistency=linearizable", show);
+status describe_group(const groups_options& options, command_session& session) {
+  return session.show(session.api(read_mode::linearizable).get(group_target(options.id)),
+                      group_page);
 }
 
 std::string moved_offsets_text(const boost::json::object& answer) {
@@ -154,34 +134,29 @@ std::string moved_offsets_text(const boost::json::object& answer) {
 }
 
 /// Resets the group, or without `to` deletes it.
-int change_group(const groups_options& options, const global_options& global) {
+status change_group(const groups_options& options, command_session& session) {
   const bool deletes = options.to.empty();
   const std::string name = console::printable(options.id, true);
   const std::string question =
       deletes ? fmt::format("This deletes the group {} with its offsets.", name)
               : fmt::format("This moves the offsets of the group {} to {}.", name, options.to);
-  if (const int code = options.confirmed ? exit_ok : confirm(question); code != exit_ok)
-    return code;
-  const auto client = open_client(global);
-  if (!client) return exit_usage;
+  if (auto agreed = session.confirm(question); !agreed) return agreed;
+  const cluster_api api = session.api();
   boost::json::object body{{"to", options.to}};
   bool is_new = false;
   if (options.topic_prefix) {
     body["topic"] = std::string(proto::topic_of_stream(topic_of_prefix(*options.topic_prefix)));
-    is_new = client->get(group_target(options.id) + "&details=false").code() == errc::not_found;
+    is_new = api.get(group_target(options.id) + "&details=false").code() == errc::not_found;
   }
-  const auto answer = deletes ? client->change("DELETE", group_target(options.id), "")
-                              : client->change("POST", group_target(options.id, "/reset"),
-                                               boost::json::serialize(body));
-  if (!answer) return report_failure(*client, answer.error(), global);
+  const auto answer =
+      deletes ? api.send("DELETE", group_target(options.id), "")
+              : api.send("POST", group_target(options.id, "/reset"), boost::json::serialize(body));
+  if (!answer) return answer.error();
   if (is_new) print_error(fmt::format("note: there was no group {}, so it was created", name));
   // Even with --quiet, because nothing else keeps the old offsets.
-  const bool as_json = options.output == "json";
-  print_visibly(stdout, as_json ? *answer : moved_offsets_text(net::answer_object(*answer)));
-  if (!as_json && !global.quiet)
-    print_visibly(stdout,
-                  fmt::format("The group {} was {}.\n", name, deletes ? "deleted" : "reset"));
-  return exit_ok;
+  session.print(*answer, moved_offsets_text(net::answer_object(*answer)));
+  session.tell("", fmt::format("The group {} was {}.\n", name, deletes ? "deleted" : "reset"));
+  return {};
 }
 
 std::string target_of_reset(const std::string& word) {
@@ -204,22 +179,22 @@ std::string target_of_reset(const std::string& word) {
 
 }  // namespace
 
-void add_groups_command(CLI::App& app, const global_options& global, int& code) {
+void add_groups_command(CLI::App& app, command_session& session) {
   auto options = std::make_shared<groups_options>();
   auto* groups = app.add_subcommand("groups", "List, reset and delete Kafka's consumer groups");
-  add_output_option(*groups, options->output);
+  add_output_option(*groups, session, "table");
   groups->footer(
       "LAG also counts the partitions in which a group has no offset yet.\n\n"
       "Examples:\n  cairn groups\n  cairn groups describe billing\n"
       "  cairn groups reset billing --to earliest\n");
-  add_list_word(*groups, [options, &global, &code] { code = list_groups(*options, global); });
+  add_list_word(*groups, session.callback([&session] { return list_groups(session); }));
   const auto add = [&](const char* name, auto action, const char* help, const char* footer) {
     auto* command = groups->add_subcommand(name, help)->footer(footer);
     command->add_option("GROUP", options->id, "Its group.id")
         ->required()
         ->check([](const std::string& word) { return word.empty() ? "the id is empty" : ""; });
-    add_output_option(*command, options->output);
-    command->callback([options, action, &global, &code] { code = action(*options, global); });
+    add_output_option(*command, session, "table");
+    command->callback(session.callback(action, options));
     return command;
   };
   add("describe", describe_group, "Show the members, offsets and lag of a group",
@@ -242,7 +217,7 @@ void add_groups_command(CLI::App& app, const global_options& global, int& code) 
   auto* remove = add("delete", change_group, "Delete a group without members, and its offsets",
                      "Example:\n  cairn groups delete billing\n");
   for (auto* command : {reset, remove})
-    command->add_flag("--yes,-y", options->confirmed, "Do not ask first");
+    command->add_flag("--yes,-y", session.options.yes, "Do not ask first");
 }
 
 }  // namespace cairn::cli

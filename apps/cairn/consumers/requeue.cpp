@@ -27,8 +27,10 @@ result<net::append_part> original_of(const net::client_record& letter) {
 
 }  // namespace
 
-int requeue_letters(net::log_client& client, const std::string& stream,
-                    const std::vector<letter_span>& spans, const global_options& global) {
+status requeue_letters(const std::string& stream, const std::vector<letter_span>& spans,
+                       command_session& session) {
+  if (auto connected = session.connect(); !connected) return connected;
+  net::log_client& client = session.client();
   std::uint64_t wanted = 0;
   std::uint64_t appended = 0;
   std::uint64_t repeated = 0;
@@ -42,7 +44,7 @@ int requeue_letters(net::log_client& client, const std::string& stream,
         if (letter.offset <= span.last) letters.push_back(letter);
         return true;
       });
-      if (!page) return report_failure(client, page.error(), global);
+      if (!page) return page.error();
       if (letters.empty()) break;
       call.from = page->next;
       for (const net::stored_record& letter : letters) {
@@ -57,18 +59,15 @@ int requeue_letters(net::log_client& client, const std::string& stream,
             fmt::format("offset {} of {}: {}", letter.offset, stream, stored.error().detail));
         // One stream that refuses its record must not hold up the others.
         if (const int code = exit_code_of(client.failure()); part && code != exit_failed)
-          return code;
+          return session.end_with(code);
       }
     }
   }
-  if (!global.quiet) {
-    fmt::print("{} appended{}.\n", count_of(appended, "record"),
-               repeated > 0 ? fmt::format(", {} already stored", repeated) : "");
-  }
-  if (appended + repeated == wanted) return exit_ok;
-  print_error(fmt::format("found nothing to append at {} of {}",
-                          count_of(wanted - appended - repeated, "offset"), stream));
-  return exit_failed;
+  session.tell(fmt::format("{} appended{}.\n", count_of(appended, "record"),
+                           repeated > 0 ? fmt::format(", {} already stored", repeated) : ""));
+  if (appended + repeated == wanted) return {};
+  return session.fail(fmt::format("found nothing to append at {} of {}",
+                                  count_of(wanted - appended - repeated, "offset"), stream));
 }
 
 }  // namespace cairn::cli

@@ -1,7 +1,7 @@
 // Appends the copies in dead letters to the streams that they came from.
 #pragma once
 
-#include "apps/session/context.hpp"
+#include "apps/session/session.hpp"
 
 #include <vector>
 
@@ -13,9 +13,9 @@ struct letter_span {
   std::uint64_t last = 0;
 };
 
-/// Prints the result, and each letter that it cannot append. Returns the exit code. A second run
+/// Prints the result, and each letter that it cannot append. A second run
 /// stores nothing twice, as long as the cluster remembers idempotency keys.
-int requeue_letters(net::log_client& client, const std::string& stream,
-                    const std::vector<letter_span>& spans, const global_options& global);
+status requeue_letters(const std::string& stream, const std::vector<letter_span>& spans,
+                       command_session& session);
 
 }  // namespace cairn::cli

@@ -1,5 +1,4 @@
 // cairn subscriptions.
-#include "apps/cairn/cluster/removal.hpp"
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/consumers/flags.hpp"
 #include "apps/cairn/consumers/offset_position.hpp"
@@ -29,65 +28,62 @@ namespace {
 
 struct subscriptions_options {
   std::string name;
-  std::string output = "table";
   net::subscription_settings settings;
   std::optional<std::uint64_t> from_offset;  ///< becomes `settings.from_position`
   bool is_from_bare_number = false;
-  bool confirmed = false;
   std::string state;
   std::uint64_t limit = UINT64_MAX;
   net::resume_call resume;
 };
 
-/// One run of a subcommand. Each function returns the exit code.
+/// One run of a subcommand. @pre the session is connected
 class subscriptions_run {
 public:
-  subscriptions_run(net::log_client& client, const subscriptions_options& options,
-                    const global_options& global)
-      : client_(client), named_(client, options.name), options_(options), global_(global) {}
+  subscriptions_run(const subscriptions_options& options, command_session& session)
+      : named_(session.client(), options.name), options_(options), session_(session) {}
 
-  int list() {
-    const auto all = net::subscription::list(client_);
-    if (!all) return failed(all.error());
-    std::string text = as_json() ? R"({"subscriptions":[)" : subscription_heading();
-    const char* comma = "";
-    for (const auto& one : *all)
-      text += as_json() ? std::exchange(comma, ",") + one.json : subscription_line(one);
-    print_visibly(stdout, as_json() ? text + "]}\n" : text);
-    return exit_ok;
+  status list() {
+    const auto all = net::subscription::list(session_.client());
+    if (!all) return all.error();
+    std::string rows;
+    std::string text = subscription_heading();
+    for (const auto& one : *all) {
+      rows += (rows.empty() ? "" : ",") + one.json;
+      text += subscription_line(one);
+    }
+    session_.print(R"({"subscriptions":[)" + rows + "]}\n", text);
+    return {};
   }
 
-  int describe() {
+  status describe() {
     const auto about = named_.describe();
-    if (!about) return failed(about.error());
-    print_visibly(stdout, as_json() ? about->json + "\n" : subscription_page(*about));
-    return exit_ok;
+    if (!about) return about.error();
+    session_.print(about->json + "\n", subscription_page(*about));
+    return {};
   }
 
-  int create() {
+  status create() {
     if (options_.settings.stream.has_value() == options_.settings.prefix.has_value()) {
-      print_error(
+      return session_.usage(
           "give either --stream or --prefix, or else --topic; --prefix '' selects all streams");
-      return exit_usage;
     }
     net::subscription_settings to = options_.settings;
-    if (const int code = resolve_start(to, to); code != exit_ok) return code;
+    if (auto resolved = resolve_start(to, to); !resolved) return resolved;
     const auto about = named_.create(to);
-    if (about && about->created && to.prefix) warn_of_wide_prefix(global_, *to.prefix);
-    if (about && !about->warning.empty() && !global_.quiet)
-      print_error("warning: " + about->warning);
+    if (about && about->created && to.prefix) warn_of_wide_prefix(session_.options, *to.prefix);
+    if (about && !about->warning.empty() && !session_.options.quiet)
+      print_warning("{}", about->warning);
     return changed(about,
                    about && about->created ? "was created." : "already exists with these settings.",
                    true);
   }
 
-  int set() {
+  status set() {
     const net::subscription_settings& to = options_.settings;
     if (!to.lease_ms && !to.max_attempts && !to.retry_ms && !to.retry_max_ms && !to.dead_letter &&
         !to.paused && !to.webhook.url && !to.webhook.concurrency && !to.webhook.timeout_ms &&
         !to.webhook.headers && !to.span_gaps) {
-      print_error("missing setting: see cairn subscriptions set --help");
-      return exit_usage;
+      return session_.usage("missing setting: see cairn subscriptions set --help");
     }
     const std::vector<std::string> before =
         to.webhook.headers || to.webhook.url ? header_names() : std::vector<std::string>();
@@ -99,88 +95,91 @@ public:
     return changed(about, "has the new settings.", to.webhook.url.has_value());
   }
 
-  int pause() { return changed(named_.configure({.paused = true}), "is paused.", false); }
-  int unpause() { return changed(named_.configure({.paused = false}), "was unpaused.", false); }
+  status pause() { return changed(named_.configure({.paused = true}), "is paused.", false); }
+  status unpause() { return changed(named_.configure({.paused = false}), "was unpaused.", false); }
 
-  int remove() {
+  status remove() {
     const auto about = named_.describe();
-    if (!about) return failed(about.error());
+    if (!about) return about.error();
     const std::string left = about->lag_records ? count_of(*about->lag_records, "unfinished record")
                                                 : "its unfinished records";
-    if (!agrees(
-            fmt::format("This deletes {}, and forgets its position and {}.", about->name, left)))
-      return declined();
-    if (const status removed = named_.remove(); !removed) return failed(removed.error());
-    return tell(options_.name + " was deleted.");
+    const auto question =
+        fmt::format("This deletes {}, and forgets its position and {}.", about->name, left);
+    if (auto agreed = announce(question); !agreed) return agreed;
+    if (const status removed = named_.remove(); !removed) return removed.error();
+    session_.tell(options_.name + " was deleted.\n");
+    return {};
   }
 
   // Prints row by row, because there may be 100,000.
-  int pending() {
-    const std::string heading = as_json() ? R"({"rows":[)" : pending_heading();
+  status pending() {
+    const auto print_heading = [this] { session_.print(R"({"rows":[)", pending_heading()); };
     std::uint64_t count = 0;
     const status listed = named_.pending(options_.state, [&](const net::pending_row& row) {
-      print_visibly(stdout, count == 0 ? heading : as_json() ? "," : "");
-      print_visibly(stdout, as_json() ? row.json : pending_line(row));
+      if (count == 0) print_heading();
+      session_.print((count == 0 ? "" : ",") + row.json, pending_line(row));
       return ++count < options_.limit;
     });
-    if (!listed) return failed(listed.error());
-    fmt::print("{}{}", count == 0 ? heading : "", as_json() ? "]}\n" : "");
-    return exit_ok;
+    if (!listed) return listed.error();
+    if (count == 0) print_heading();
+    session_.print("]}\n", "");
+    return {};
   }
 
-  int resume() {
+  status resume() {
     const net::resume_call& call = options_.resume;
     const auto about = named_.describe();
-    if (!about) return failed(about.error());
+    if (!about) return about.error();
     if (call.skip && about->parked > 0) {
       const auto which = call.stream ? "the parked records of " + *call.stream
                                      : count_of(about->parked, "parked record");
-      if (!agrees(fmt::format("{} will never deliver {}.", about->name, which))) return declined();
+      const auto question = fmt::format("{} will never deliver {}.", about->name, which);
+      if (auto agreed = announce(question); !agreed) return agreed;
     }
     // A call takes 1,000 rows. Workers may park more meanwhile, so `parked` ends the loop.
     constexpr std::uint64_t k_rows_of_a_call = 1000;
     std::uint64_t total = 0;
     for (bool more = true; more && total < about->parked;) {
       const auto rows = named_.resume(call);
-      if (!rows) return failed(rows.error());
+      if (!rows) return rows.error();
       total += *rows;
       more = *rows >= k_rows_of_a_call;
     }
     if (call.stream && about->parked > 0 && total == 0) {
-      print_error(
-          fmt::format("warning: --stream means exactly one stream or partition, and {} has "
-                      "nothing parked; see 'cairn subscriptions pending {}'",
-                      *call.stream, about->name));
+      print_warning(
+          "--stream means exactly one stream or partition, and {} has "
+          "nothing parked; see 'cairn subscriptions pending {}'",
+          *call.stream, about->name);
     }
     if (about->settings.paused == true)
       print_error(fmt::format("{0} is paused: run 'cairn subscriptions unpause {0}'", about->name));
-    if (!as_json())
-      return tell(fmt::format("{} {}.", call.skip ? "Skipped" : "Resumed",
+    session_.tell(fmt::format("{{\"resumed\":{}}}\n", total),
+                  fmt::format("{} {}.\n", call.skip ? "Skipped" : "Resumed",
                               count_of(total, "parked record")));
-    fmt::print("{{\"resumed\":{}}}\n", total);
-    return exit_ok;
+    return {};
   }
 
-  int seek() {
+  status seek() {
     net::subscription_settings to = options_.settings;
     const auto about = named_.describe();
-    if (!about) return failed(about.error());
-    if (const int code = resolve_start(about->settings, to); code != exit_ok) return code;
-    if (!agrees(fmt::format(
-            "{} will lose its leases, and deliver every record from {} on, also "
-            "finished ones. {}",
-            about->name, start_text(to),
-            to.from_latest == true
-                ? "It will skip all earlier ones, also jobs that wait for their time."
-                : "A seek back keeps earlier unfinished ones; a seek forward will skip them.")))
-      return declined();
+    if (!about) return about.error();
+    if (auto resolved = resolve_start(about->settings, to); !resolved) return resolved;
+    const auto question = fmt::format(
+        "{} will lose its leases, and deliver every record from {} on, also "
+        "finished ones. {}",
+        about->name, start_text(to),
+        to.from_latest == true
+            ? "It will skip all earlier ones, also jobs that wait for their time."
+            : "A seek back keeps earlier unfinished ones; a seek forward will skip them.");
+    if (auto agreed = announce(question); !agreed) return agreed;
     const auto now = named_.seek({to.from_latest, to.from_position, to.from_time});
-    if (!now) return failed(now.error());
-    if (!now->warning.empty()) print_error("warning: " + now->warning);
+    if (!now) return now.error();
+    if (!now->warning.empty()) print_warning("{}", now->warning);
     std::string how = fmt::format("now delivers from {}.", start_text(to));
     if (now->skipped > about->skipped) {
       how += fmt::format(" It has skipped {}.", count_of(now->skipped - about->skipped, "record"));
-      if (as_json() || global_.quiet) print_error(fmt::format("{} {}", now->name, how));
+      if (session_.options.json || session_.options.quiet)
+        print_error(fmt::format("{} {}", now->name, how));
     }
     if (now->delayed > 0)
       how += fmt::format(" It keeps {}.", count_of(now->delayed, "waiting job"));
@@ -188,14 +187,14 @@ public:
   }
 
   // Records may die again meanwhile, so the first `end_offset` ends the loop.
-  int redrive() {
+  status redrive() {
     net::redrive_summary all;
     std::uint64_t left = options_.limit;
     bool is_stuck = false;
     for (bool is_first = true; left > 0 && !is_stuck; is_first = false) {
       const std::uint64_t asked = std::min(left, proto::k_redriven_max);
       const auto some = named_.redrive(asked);
-      if (!some) return failed(some.error());
+      if (!some) return some.error();
       const std::uint64_t read =
           is_first ? asked : some->next_offset - std::min(some->next_offset, all.next_offset);
       all = {all.redriven + some->redriven, all.missing + some->missing, some->next_offset,
@@ -210,47 +209,42 @@ public:
                       "its workers have caught up",
                       options_.name, count_of(left, "dead letter")));
     }
-    if (as_json()) {
-      fmt::print("{{\"redriven\":{},\"missing\":{},\"next_offset\":{},\"end_offset\":{}}}\n",
-                 all.redriven, all.missing, all.next_offset, all.end_offset);
-    } else if (!global_.quiet) {
-      fmt::print("{} redriven, {} missing{}.\n", count_of(all.redriven, "record"), all.missing,
-                 all.missing > 0 ? " (removed from their streams)" : "");
-    }
-    return is_stuck ? exit_failed : exit_ok;
+    session_.tell(
+        fmt::format("{{\"redriven\":{},\"missing\":{},\"next_offset\":{},\"end_offset\":{}}}\n",
+                    all.redriven, all.missing, all.next_offset, all.end_offset),
+        fmt::format("{} redriven, {} missing{}.\n", count_of(all.redriven, "record"), all.missing,
+                    all.missing > 0 ? " (removed from their streams)" : ""));
+    return session_.end_with(is_stuck ? exit_failed : exit_ok);
   }
 
 private:
-  [[nodiscard]] bool as_json() const { return options_.output == "json"; }
-  [[nodiscard]] int failed(const error& why) const { return report_failure(client_, why, global_); }
-
   /// Turns offset:N into a position, and warns if a position looks like an offset.
-  int resolve_start(const net::subscription_settings& selects, net::subscription_settings& to) {
+  status resolve_start(const net::subscription_settings& selects, net::subscription_settings& to) {
     const std::string stream = selects.stream.value_or("");
     if (options_.is_from_bare_number && to.from_position > 0U) {
-      print_error(fmt::format(
-          "warning: --from {0} is a position in the log of all streams, not an offset; write "
+      print_warning(
+          "--from {0} is a position in the log of all streams, not an offset; write "
           "{1}--from position:{0}{2}",
           to.from_position.value_or(0),
           stream.empty() ? ""
                          : fmt::format("--from offset:{} for that offset of {}, or ",
                                        to.from_position.value_or(0), stream),
           stream.empty() ? " if you mean that"
-                         : ". To move a subscription that exists: cairn subscriptions seek"));
+                         : ". To move a subscription that exists: cairn subscriptions seek");
     }
-    if (!options_.from_offset) return exit_ok;
+    if (!options_.from_offset) return {};
     if (stream.empty()) {
-      print_error("--from offset:N needs a subscription to one stream; use a time, or position:N");
-      return exit_usage;
+      return session_.usage(
+          "--from offset:N needs a subscription to one stream; use a time, or position:N");
     }
     if (*options_.from_offset == 0) {
       to.from_latest = false;
-      return exit_ok;
+      return {};
     }
-    const auto position = position_of_offset(client_, stream, *options_.from_offset);
-    if (!position) return failed(position.error());
+    const auto position = position_of_offset(session_.client(), stream, *options_.from_offset);
+    if (!position) return position.error();
     to.from_position = *position;
-    return exit_ok;
+    return {};
   }
 
   std::vector<std::string> header_names() {
@@ -258,39 +252,26 @@ private:
     return about ? about->settings.webhook.header_names : std::vector<std::string>();
   }
 
-  [[nodiscard]] bool agrees(const std::string& question) const {
-    if (!options_.confirmed && can_ask_user()) return user_agrees(question);
-    if (!global_.quiet) print_visibly(stderr, question + '\n');
-    return true;
-  }
-  static int declined() {
-    print_error("nothing was changed");
-    return interrupted().load() ? exit_interrupted : exit_failed;
+  /// Asks, or else says what is about to happen.
+  status announce(const std::string& question) const {
+    if (session_.would_ask()) return session_.confirm(question);
+    if (!session_.options.quiet) print_visibly(stderr, question + '\n');
+    return {};
   }
 
-  [[nodiscard]] int tell(const std::string& sentence) const {
-    if (!global_.quiet) print_visibly(stdout, sentence + "\n");
-    return exit_ok;
-  }
-
-  [[nodiscard]] int changed(const result<net::subscription_summary>& about, std::string_view how,
-                            bool shows_secret) const {
-    if (!about) return failed(about.error());
-    if (as_json()) {
-      print_visibly(stdout, about->json + "\n");
-      return exit_ok;
-    }
-    const int code = tell(fmt::format("{} {}", about->name, how));
+  status changed(const result<net::subscription_summary>& about, std::string_view how,
+                 bool shows_secret) const {
+    if (!about) return about.error();
+    session_.tell(about->json + "\n", fmt::format("{} {}\n", about->name, how));
     // Even with --quiet, because `describe` does not show it.
     if (shows_secret && !about->secret.empty())
-      print_visibly(stdout, fmt::format("Webhook secret: {}\n", about->secret));
-    return code;
+      session_.print("", fmt::format("Webhook secret: {}\n", about->secret));
+    return {};
   }
 
-  net::log_client& client_;
   net::subscription named_;
   const subscriptions_options& options_;
-  const global_options& global_;
+  command_session& session_;
 };
 
 void add_either(CLI::App& command, const std::string& flag, std::optional<bool>& into,
@@ -400,7 +381,7 @@ void add_changeable_settings(CLI::App& command, net::subscription_settings& to) 
       ->option_text("FILE");
 }
 
-void add_requeue_command(CLI::App& group, const global_options& global, int& code) {
+void add_requeue_command(CLI::App& group, command_session& session) {
   const auto stream = std::make_shared<std::string>();
   const auto spans = std::make_shared<std::vector<letter_span>>();
   auto* command = group.add_subcommand(
@@ -424,27 +405,25 @@ void add_requeue_command(CLI::App& group, const global_options& global, int& cod
       ->option_text("N,N-N,... REQUIRED");
   command->footer(
       "Example:\n  cairn subscriptions requeue --dead-letter dead/mailer --offsets 3,5-9\n");
-  command->callback([stream, spans, &global, &code] {
-    const auto client = open_client(global);
-    code = client ? requeue_letters(*client, *stream, *spans, global) : exit_usage;
-  });
+  command->callback(session.callback(
+      [stream, spans, &session] { return requeue_letters(*stream, *spans, session); }));
 }
 
 /// The warning of a redrive ends with a command, which must reach the same cluster.
-std::unique_ptr<net::log_client> open_advising_client(const global_options& global) {
-  net::client_options options = client_options_of(global);
-  options.on_warning = [&global](const std::string& sentence) {
+status connect_for_redrive(command_session& session) {
+  net::client_options options = client_options_of(session.options);
+  options.on_warning = [&session](const std::string& sentence) {
     std::string text = "warning: " + sentence;
-    for (const std::string& word : connection_words(global))
+    for (const std::string& word : connection_words(session.options))
       text += ' ' + quoted_for_shell(word);
     print_error(text);
   };
-  return open_client(std::move(options));
+  return session.connect(std::move(options));
 }
 
 }  // namespace
 
-void add_subscriptions_command(CLI::App& app, const global_options& global, int& code) {
+void add_subscriptions_command(CLI::App& app, command_session& session) {
   using run = subscriptions_run;
   auto* group =
       app.add_subcommand("subscriptions", "Share records between workers, and watch them");
@@ -455,17 +434,17 @@ void add_subscriptions_command(CLI::App& app, const global_options& global, int&
       "  cairn work mailer -- ./send-mail\n"
       "  cairn subscriptions pending mailer --state parked\n");
   auto options = std::make_shared<subscriptions_options>();
-  const auto add = [&](const char* name, int (run::*action)(), const char* help,
+  const auto add = [&](const char* name, status (run::*action)(), const char* help,
                        const char* example) -> CLI::App& {
     auto* command = group->add_subcommand(name, help);
     command->footer(fmt::format("Example:\n  cairn subscriptions {} {}\n", name, example));
     if (action != &run::list) add_subscription_operand(*command, options->name);
-    if (action != &run::remove) add_output_option(*command, options->output);
-    command->callback([options, action, &global, &code] {
-      const auto client =
-          action == &run::redrive ? open_advising_client(global) : open_client(global);
-      code = client ? (run(*client, *options, global).*action)() : exit_usage;
-    });
+    if (action != &run::remove) add_output_option(*command, session, "table");
+    command->callback(session.callback([options, action, &session] {
+      const status connected =
+          action == &run::redrive ? connect_for_redrive(session) : session.connect();
+      return connected ? (run(*options, session).*action)() : connected;
+    }));
     return *command;
   };
   add("list", &run::list, "List subscriptions with their lag",
@@ -491,7 +470,7 @@ void add_subscriptions_command(CLI::App& app, const global_options& global, int&
       .add_option("--limit,-n", options->limit, "Maximum number of dead letters to read")
       ->transform(whole_number(1))
       ->option_text("COUNT [all]");
-  add_requeue_command(*group, global, code);
+  add_requeue_command(*group, session);
   add_fixed_settings(create, *options);
   for (auto* command : {&create, &set})
     add_changeable_settings(*command, options->settings);
@@ -503,7 +482,7 @@ void add_subscriptions_command(CLI::App& app, const global_options& global, int&
   add_text_option(resume, "--stream", options->resume.stream, "Only this stream");
   resume.add_flag("--skip", options->resume.skip, "Drop the parked records, and go on after them");
   for (auto* command : {&remove, &resume, &seek})
-    command->add_flag("--yes,-y", options->confirmed, "Do not ask before dropping records");
+    command->add_flag("--yes,-y", session.options.yes, "Do not ask before dropping records");
 }
 
 }  // namespace cairn::cli

@@ -1,11 +1,8 @@
 // `cairn transactions`: lists Kafka's open transactions, and aborts one.
-#include "apps/cairn/cluster/removal.hpp"
 #include "apps/cairn/commands.hpp"
 #include "apps/session/json_fields.hpp"
 #include "apps/session/numbers.hpp"
-#include "apps/session/options.hpp"
 #include "apps/session/screen.hpp"
-#include "apps/session/visible_text.hpp"
 #include "net/explain/human.hpp"
 
 #include <fmt/format.h>
@@ -14,13 +11,12 @@ namespace cairn::cli {
 namespace {
 
 struct transactions_options {
-  std::string output = "table";
   std::string id;
   std::optional<std::uint64_t> position;
-  bool confirmed = false;
 };
 
-std::string transactions_text(const boost::json::object& answer) {
+std::string transactions_text(const json_answer& page) {
+  const boost::json::object& answer = page.fields;
   const auto listed = objects_in(answer, "transactions");
   if (listed.empty()) return "No transaction is open.\n";
   console::table rows({{"ID"}, {"POSITION"}, {"AGE"}, {"TIMEOUT"}, {"STREAMS"}});
@@ -38,47 +34,40 @@ std::string transactions_text(const boost::json::object& answer) {
                      net::number_of(answer, "open").value_or(0));
 }
 
-int abort_transaction(const transactions_options& options, const global_options& global) {
-  const auto client = open_client(global);
-  if (!client) return exit_usage;
+status abort_transaction(const transactions_options& options, command_session& session) {
+  if (auto connected = session.connect(); !connected) return connected;
   const char* const question =
       "This DISCARDS the records of the transaction, and fences its producer.\nA program that "
       "commits after a restart, such as Flink, loses them.";
-  if (const int code = options.confirmed ? 0 : confirm(question); code != exit_ok) return code;
-  const auto answer = client->change(
+  if (auto agreed = session.confirm(question); !agreed) return agreed;
+  const auto answer = session.client().change(
       "POST", fmt::format("/v1/transactions/{}/abort", net::url_escaped(options.id)),
       options.position ? fmt::format(R"({{"position":{}}})", *options.position) : "{}");
-  if (!answer) return report_failure(*client, answer.error(), global);
-  if (!global.quiet)
-    print_visibly(stdout, fmt::format("Aborted the transaction of {}.\n", options.id));
-  return exit_ok;
+  if (!answer) return answer.error();
+  session.tell(fmt::format("Aborted the transaction of {}.\n", options.id));
+  return {};
 }
 
 }  // namespace
 
-void add_transactions_command(CLI::App& app, const global_options& global, int& code) {
+void add_transactions_command(CLI::App& app, command_session& session) {
   auto options = std::make_shared<transactions_options>();
   auto* list = app.add_subcommand("transactions", "List Kafka's open transactions, or abort one");
-  add_output_option(*list, options->output);
+  add_output_option(*list, session, "table");
   list->footer(
       "Readers of a stream wait at its first open record. The oldest transaction comes first.\n\n"
       "Examples:\n  cairn transactions\n  cairn transactions abort billing-1\n");
-  add_list_word(*list, [options, &global, &code] {
-    const auto show = [&](net::log_client&, const std::string& body) -> int {
-      const auto answer = parse_response(body);
-      if (!answer) return exit_failed;
-      print_visibly(stdout, options->output == "json" ? body : transactions_text(*answer));
-      return exit_ok;
-    };
-    code = with_response(global, "/v1/transactions", show);
-  });
+  const auto show = [&session] {
+    return session.show(session.api().get("/v1/transactions"), transactions_text);
+  };
+  add_list_word(*list, session.callback(show));
   auto* end = list->add_subcommand("abort", "Discard an open transaction, and fence its producer");
   end->add_option("ID", options->id, "The transactional id, as listed")->required();
   end->add_option("--position", options->position, "Only the transaction listed with this position")
       ->transform(whole_number(0));
-  end->add_flag("--yes,-y", options->confirmed, "Do not ask first");
+  end->add_flag("--yes,-y", session.options.yes, "Do not ask first");
   end->footer("Example:\n  cairn transactions abort billing-1 --position 5120\n");
-  end->callback([options, &global, &code] { code = abort_transaction(*options, global); });
+  end->callback(session.callback(abort_transaction, options));
 }
 
 }  // namespace cairn::cli

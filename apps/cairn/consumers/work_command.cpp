@@ -10,27 +10,24 @@ namespace cairn::cli {
 
 namespace {
 
-int run_work(work_options options, const std::vector<std::string>& words,
-             const global_options& global) {
+status run_work(work_options options, const std::vector<std::string>& words,
+                command_session& session) {
   constexpr std::uint64_t k_max_time_ms_max = std::uint64_t{365} * 86'400'000;
   // CLI11 splits a word such as "[1,2]" into a list, so the command is taken as it was typed.
   auto first = std::ranges::find(words, "--");
   if (first == words.end() || ++first == words.end() || *first != options.command.front()) {
-    print_error("put the command after --: cairn work NAME [OPTION...] -- COMMAND [ARG...]");
-    return exit_usage;
+    return session.usage(
+        "put the command after --: cairn work NAME [OPTION...] -- COMMAND [ARG...]");
   }
   options.command.assign(first, words.end());
-  if (options.max_time_ms == 0U || options.max_time_ms > k_max_time_ms_max) {
-    print_error("--max-time: expected a time from 1ms to 365d");
-    return exit_usage;
-  }
-  return run_worker(options, global);
+  if (options.max_time_ms == 0U || options.max_time_ms > k_max_time_ms_max)
+    return session.usage("--max-time: expected a time from 1ms to 365d");
+  return run_worker(options, session);
 }
 
 }  // namespace
 
-void add_work_command(CLI::App& app, const global_options& global, int& code,
-                      std::vector<std::string> words) {
+void add_work_command(CLI::App& app, command_session& session, std::vector<std::string> words) {
   auto options = std::make_shared<work_options>();
   auto* command = app.add_subcommand("work", "Run a command for each record of a subscription");
   add_subscription_operand(*command, options->subscription);
@@ -69,9 +66,9 @@ void add_work_command(CLI::App& app, const global_options& global, int& code,
       "Examples:\n"
       "  cairn work mailer --jobs 4 -- ./send-mail\n"
       "  cairn work mailer --until-empty -- sh -c 'echo \"$CAIRN_WORK_STREAM: $(cat)\"'\n");
-  command->callback([options, words = std::move(words), &global, &code] {
-    code = run_work(*options, words, global);
-  });
+  command->callback(session.callback([options, words = std::move(words), &session] {
+    return run_work(*options, words, session);
+  }));
 }
 
 }  // namespace cairn::cli

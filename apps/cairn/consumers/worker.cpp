@@ -302,20 +302,17 @@ void supervise(std::list<job_slot>& slots, work_state& shared) {
 
 }  // namespace
 
-int run_worker(const work_options& options, const global_options& global) {
+status run_worker(const work_options& options, command_session& session) {
   CAIRN_CHECK(!options.command.empty() && options.jobs > 0, "nothing to run");
-  if (const status found = find_program(options.command.front()); !found) {
-    print_error(found.error().detail);
-    return exit_failed;
-  }
-  const auto client = open_client(global);
-  if (!client) return exit_usage;
-  const auto about = net::subscription(*client, options.subscription).describe();
-  if (!about) return report_failure(*client, about.error(), global);
+  if (const status found = find_program(options.command.front()); !found)
+    return session.fail(found.error().detail);
+  if (auto connected = session.connect(); !connected) return connected;
+  const auto about = net::subscription(session.client(), options.subscription).describe();
+  if (!about) return about.error();
   if (about->settings.paused == true) say(about->name + " is paused; waiting");
   if (!about->warning.empty()) say("warning: " + about->warning);
 
-  auto connection = client_options_of(global);
+  auto connection = client_options_of(session.options);
   work_state shared{.options = options,
                     .environment = {},
                     .lease_time = milliseconds(about->settings.lease_ms.value_or(0)),
@@ -323,29 +320,27 @@ int run_worker(const work_options& options, const global_options& global) {
   if (options.worker.empty()) shared.options.worker = default_worker_name();
   for (char** one = ::environ; *one != nullptr; ++one)
     shared.environment.emplace_back(*one);
-  connection.cluster_id = client->cluster_id();
+  connection.cluster_id = session.client().cluster_id();
   connection.retry_for = connection.failover_for;  // tries_again() ends the retries
   // A node that hangs must leave time to extend the lease through another one.
   connection.request_timeout =
       std::min(connection.request_timeout, std::max<milliseconds>(shared.lease_time / 3, 10s));
   std::list<job_slot> slots;
   while (slots.size() < options.jobs) {
-    if (const status opened = slots.emplace_back(shared).connect(connection); !opened) {
-      print_error(opened.error().detail);
-      return exit_usage;
-    }
+    if (const status opened = slots.emplace_back(shared).connect(connection); !opened)
+      return session.usage(opened.error().detail);
   }
 
   std::ignore = std::signal(SIGPIPE, SIG_IGN);
   std::ignore = std::signal(SIGCHLD, SIG_DFL);
   handle_stop_signals(count_stop_signal);
-  if (interrupted().load()) return exit_interrupted;
+  if (interrupted().load()) return session.end_with(exit_interrupted);
   supervise(slots, shared);
-  if (!global.quiet) {
+  if (!session.options.quiet) {
     say(fmt::format("{} succeeded, {} failed", count_of(shared.succeeded.load(), "job"),
                     count_text(shared.failed.load())));
   }
-  return shared.aborted.load() ? exit_interrupted : shared.code.load();
+  return session.end_with(shared.aborted.load() ? exit_interrupted : shared.code.load());
 }
 
 }  // namespace cairn::cli

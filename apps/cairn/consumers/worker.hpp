@@ -3,7 +3,7 @@
 // docs/build/workers.md.
 
 #include "apps/cairn/consumers/job.hpp"
-#include "apps/session/context.hpp"
+#include "apps/session/session.hpp"
 
 #include <cstdint>
 #include <optional>
@@ -26,7 +26,7 @@ struct work_options {
   std::string worker;  ///< empty: HOST:PID
 };
 
-/// Takes over the handling of signals, so call it only once. Returns the exit code.
-[[nodiscard]] int run_worker(const work_options& options, const global_options& global);
+/// Takes over the handling of signals, so call it only once.
+status run_worker(const work_options& options, command_session& session);
 
 }  // namespace cairn::cli
