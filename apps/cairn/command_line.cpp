@@ -238,7 +238,7 @@ void add_all_commands(CLI::App& app, command_session& session, int& code,
   add_quotas_command(app, global, code);
   add_usage_command(app, global, code);
   group_as("Run the cluster");
-  add_security_commands(app, global, code);
+  add_security_commands(app, session);
   group_as("Control access");
   add_doctor_command(app, global, code);
   add_ready_command(app, global, code);

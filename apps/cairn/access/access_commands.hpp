@@ -9,21 +9,9 @@
 namespace cairn::cli {
 
 /// Below `cairn auth`.
-void add_rule_commands(CLI::App& auth, const global_options& global, int& code);
+void add_rule_commands(CLI::App& auth, command_session& session);
 /// Below `cairn tokens`.
-void add_issued_token_commands(CLI::App& tokens, const global_options& global, int& code);
-
-/// Reads through the leader, or with a warning without it. `target` ends in `?` or `&`.
-[[nodiscard]] result<std::string> get_latest(net::log_client& client, const std::string& target);
-
-struct cluster_rules {
-  std::uint64_t revision = 0;
-  std::vector<std::string> rules;  ///< sorted
-};
-
-/// Fetches the latest rules, and passes them to `use`. Prints any error, and returns the exit code.
-int with_cluster_rules(const global_options& global,
-                       const std::function<int(net::log_client&, const cluster_rules&)>& use);
+void add_issued_token_commands(CLI::App& tokens, command_session& session);
 
 /// Warns on stderr of the members that a change has not reached, even with --quiet.
 void warn_of_members_behind(const boost::json::object& answer);

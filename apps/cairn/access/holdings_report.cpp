@@ -2,7 +2,6 @@
 
 #include "apps/cairn/access/access_commands.hpp"
 #include "apps/session/json_fields.hpp"
-#include "apps/session/options.hpp"
 #include "apps/session/visible_text.hpp"
 #include "net/auth/issued_token.hpp"
 
@@ -52,12 +51,12 @@ constexpr std::string_view k_not_listed =
     "somebody else. Open connections obey a change within a second, and leases run out.\n";
 
 /// `names` has commas between them, and is escaped.
-result<std::string> get_holdings(net::log_client& client, const std::string& names) {
-  return get_latest(client, "/v1/holdings?subjects=" + names + '&');
+result<json_answer> get_holdings(command_session& session, const std::string& names) {
+  return session.api(read_mode::leader_if_any).get("/v1/holdings?subjects=" + names);
 }
 
 /// Quotas belong to no subject, so this adds those within the prefixes that `rules` append to.
-void add_quotas(net::log_client& client, std::span<const net::policy_rule> rules,
+void add_quotas(command_session& session, std::span<const net::policy_rule> rules,
                 holding_list& to) {
   std::set<std::string> starts;
   for (const net::policy_rule& rule : rules) {
@@ -65,9 +64,11 @@ void add_quotas(net::log_client& client, std::span<const net::policy_rule> rules
       starts.insert(rule.object.substr(0, rule.object.find('*')));
   }
   starts.erase("");
-  const auto body = starts.empty() ? result<std::string>("{}") : client.get("/v1/quotas");
-  for (const auto& quota : objects_in(net::answer_object(body ? *body : ""), "quotas")) {
-    const std::string prefix = net::text_of(quota, "prefix");
+  if (starts.empty()) return;
+  const auto listed = session.api().quotas();
+  if (!listed) return;
+  for (const listed_quota& quota : listed->quotas) {
+    const std::string& prefix = quota.prefix;
     if (!prefix.empty() && std::ranges::any_of(starts, [&](const std::string& start) {
           return prefix.starts_with(start) || prefix == start.substr(0, start.size() - 1);
         }))
@@ -76,14 +77,14 @@ void add_quotas(net::log_client& client, std::span<const net::policy_rule> rules
 }
 
 /// With the quotas of its rules.
-holding_list all_holdings_in(net::log_client& client, const std::string& body) {
-  holding_list all = objects_in(net::answer_object(body), "holdings");
+holding_list all_holdings_in(command_session& session, const json_answer& answer) {
+  holding_list all = objects_in(answer.fields, "holdings");
   std::vector<net::policy_rule> rules;
   for (const auto& one : all) {
     if (!net::text_of(one, "kind").ends_with("rule")) continue;
     if (const auto rule = net::read_spelled_rule(net::text_of(one, "name"))) rules.push_back(*rule);
   }
-  add_quotas(client, rules, all);
+  add_quotas(session, rules, all);
   return all;
 }
 
@@ -108,47 +109,42 @@ std::string holdings_text(const holding_list& all, std::size_t limit, bool only_
   return text;
 }
 
-void print_report(const holding_list& all, const global_options& global) {
+void print_report(const holding_list& all, command_session& session) {
   constexpr std::size_t k_reported_max = 20;
-  const std::string text = holdings_text(all, k_reported_max, global.quiet);
+  const std::string text = holdings_text(all, k_reported_max, session.options.quiet);
   if (text.empty()) return;
-  print_error("warning: the following stay active after this change. Remove what is not needed.");
-  print_visibly(stderr, text + std::string(global.quiet ? "" : k_not_listed));
+  print_warning("the following stay active after this change. Remove what is not needed.");
+  print_visibly(stderr, text + std::string(session.options.quiet ? "" : k_not_listed));
 }
 
 void warn_of_no_report(const error& why) {
-  print_error(fmt::format(
-      "warning: the change is made, but what outlives it cannot be listed: {}. Webhooks keep "
+  print_warning(
+      "the change is made, but what outlives it cannot be listed: {}. Webhooks keep "
       "sending: check 'cairn subscriptions list' and 'cairn tokens list'",
-      why.detail));
+      why.detail);
 }
 
-int show_holdings(const std::string& subject, bool as_json, const global_options& global) {
+status show_holdings(const std::string& subject, command_session& session) {
   if (subject != net::k_every_subject &&
       (!net::is_subject_name(subject) || net::has_secret(subject))) {
-    print_error("SUBJECT: expected the name of a subject or group, or '*'");
-    return exit_usage;
+    return session.usage("SUBJECT: expected the name of a subject or group, or '*'");
   }
-  const auto client = open_client(global);
-  if (!client) return exit_usage;
-  const auto body = get_holdings(*client, net::url_escaped(subject));
-  if (!body) return report_failure(*client, body.error(), global);
-  if (as_json) {
-    print_visibly(stdout, *body);
-    return exit_ok;
+  const auto body = get_holdings(session, net::url_escaped(subject));
+  if (!body) return body.error();
+  if (session.options.json) {
+    print_visibly(stdout, body->json);
+    return {};
   }
-  const std::string text = holdings_text(all_holdings_in(*client, *body), SIZE_MAX, false);
+  const std::string text = holdings_text(all_holdings_in(session, *body), SIZE_MAX, false);
   print_visibly(stdout, (text.empty() ? "Nothing found.\n" : text) + std::string(k_not_listed));
-  if (const auto omitted = net::number_of(net::answer_object(*body), "omitted"); omitted > 0U)
-    print_error(
-        fmt::format("warning: {} more are not shown; remove these, and run it again", *omitted));
-  return exit_ok;
+  if (const auto omitted = net::number_of(body->fields, "omitted"); omitted > 0U)
+    print_warning("{} more are not shown; remove these, and run it again", *omitted);
+  return {};
 }
 
 }  // namespace
 
-void report_after_rules(net::log_client& client, std::span<const net::policy_rule> restricting,
-                        const global_options& global) {
+void report_after_rules(std::span<const net::policy_rule> restricting, command_session& session) {
   constexpr std::size_t k_query_bytes_max = 4000;
   std::set<std::string> subjects;
   for (const net::policy_rule& rule : restricting)
@@ -156,56 +152,48 @@ void report_after_rules(net::log_client& client, std::span<const net::policy_rul
   if (subjects.empty()) return;
   std::string names = fmt::format("{}", fmt::join(subjects, ","));
   if (names.size() > k_query_bytes_max) {
-    print_error(
-        fmt::format("warning: {} subjects lose permissions, which is too many to list all that "
-                    "they keep; see 'cairn auth show SUBJECT'",
-                    subjects.size()));
+    print_warning(
+        "{} subjects lose permissions, which is too many to list all that "
+        "they keep; see 'cairn auth show SUBJECT'",
+        subjects.size());
     names = net::url_escaped(net::k_every_subject);
   }
-  const auto body = get_holdings(client, names);
+  const auto body = get_holdings(session, names);
   if (!body) return warn_of_no_report(body.error());
-  holding_list all = objects_in(net::answer_object(*body), "holdings");
+  holding_list all = objects_in(body->fields, "holdings");
   // A subscription that its creator could still create has nothing to do with this change.
   std::erase_if(all, [](const auto& one) {
     const std::string kind = net::text_of(one, "kind");
     return (kind == "webhook" || kind == "subscription") && !one.contains("lacks");
   });
-  add_quotas(client, restricting, all);
-  print_report(all, global);
+  add_quotas(session, restricting, all);
+  print_report(all, session);
 }
 
-void report_after_token(net::log_client& client, const std::string& subject,
-                        const global_options& global) {
+void report_after_token(const std::string& subject, command_session& session) {
   const auto body =
-      get_holdings(client, net::url_escaped(subject.empty() ? net::k_every_subject : subject));
+      get_holdings(session, net::url_escaped(subject.empty() ? net::k_every_subject : subject));
   if (!body) return warn_of_no_report(body.error());
-  if (!subject.empty()) return print_report(all_holdings_in(client, *body), global);
-  holding_list all = objects_in(net::answer_object(*body), "holdings");
+  if (!subject.empty()) return print_report(all_holdings_in(session, *body), session);
+  holding_list all = objects_in(body->fields, "holdings");
   std::erase_if(all, [](const auto& one) { return net::text_of(one, "kind") != "webhook"; });
-  if (global.quiet && all.empty()) return;
+  if (session.options.quiet && all.empty()) return;
   print_error(fmt::format(
       "note: the id does not tell the token's subject; 'cairn auth show SUBJECT' lists what that "
       "keeps{}",
       all.empty() ? "" : ". The webhooks below are those of all subjects"));
-  print_report(all, global);
+  print_report(all, session);
 }
 
-void add_show_command(CLI::App& auth, const global_options& global, int& code) {
-  struct show_options {
-    std::string subject;
-    std::string output = "text";
-  };
-  const auto options = std::make_shared<show_options>();
+void add_show_command(CLI::App& auth, command_session& session) {
+  const auto subject = std::make_shared<std::string>();
   auto* const show = auth.add_subcommand("show", "List a subject's rules, tokens and consumers");
-  show->add_option("SUBJECT", options->subject, "A subject, or a group with its members")
-      ->required();
-  add_output_option(*show, options->output);
+  show->add_option("SUBJECT", *subject, "A subject, or a group with its members")->required();
+  add_output_option(*show, session, "text");
   show->footer(
       "Use it when a team leaves or a token leaks: these things outlive a revocation.\n\n"
       "Example:\n  cairn auth show ci\n");
-  show->callback([options, &global, &code] {
-    code = show_holdings(options->subject, options->output == "json", global);
-  });
+  show->callback(session.callback(show_holdings, subject));
 }
 
 }  // namespace cairn::cli

@@ -8,13 +8,11 @@
 namespace cairn::cli {
 
 /// `restricting`: the grants and memberships that were removed, and the denies that were added.
-void report_after_rules(net::log_client& client, std::span<const net::policy_rule> restricting,
-                        const global_options& global);
+void report_after_rules(std::span<const net::policy_rule> restricting, command_session& session);
 /// `subject` is that of the revoked token; empty: it is not known.
-void report_after_token(net::log_client& client, const std::string& subject,
-                        const global_options& global);
+void report_after_token(const std::string& subject, command_session& session);
 
 /// Below `cairn auth`.
-void add_show_command(CLI::App& auth, const global_options& global, int& code);
+void add_show_command(CLI::App& auth, command_session& session);
 
 }  // namespace cairn::cli

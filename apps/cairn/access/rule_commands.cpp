@@ -1,10 +1,7 @@
 // `cairn auth grant`, `deny`, `revoke`, `list` and `apply`.
 #include "apps/cairn/access/access_commands.hpp"
 #include "apps/cairn/access/holdings_report.hpp"
-#include "apps/cairn/cluster/removal.hpp"
 #include "apps/session/json_fields.hpp"
-#include "apps/session/options.hpp"
-#include "apps/session/visible_text.hpp"
 #include "net/auth/policy.hpp"
 #include "net/text/scan.hpp"
 #include "storage/base/invalid.hpp"
@@ -28,8 +25,6 @@ struct rule_options {
   std::string actions;
   std::optional<std::string> streams;
   std::string file;
-  std::string output = "text";
-  bool confirmed = false;
   bool drops_revocations = false;
 };
 
@@ -42,11 +37,6 @@ struct rule_patch {
 
 bool is_revocation(const std::string& rule) {
   return rule.starts_with("r, ");
-}
-
-int refuse_usage(const error& why) {
-  print_error(why.detail);
-  return exit_usage;
 }
 
 std::string difference_text(const rule_patch& patch) {
@@ -71,9 +61,9 @@ std::vector<net::policy_rule> read_rules(const rule_list& texts) {
 
 void warn_of_each(const std::set<std::string>& warnings) {
   for (const std::string& one : warnings | std::views::take(k_shown_max))
-    print_error("warning: " + one);
+    print_warning("{}", one);
   if (warnings.size() > k_shown_max)
-    print_error(fmt::format("warning: and {} more like these", warnings.size() - k_shown_max));
+    print_warning("and {} more like these", warnings.size() - k_shown_max);
 }
 
 /// Such a rule matches one stream, so a deny would silently allow the rest.
@@ -123,33 +113,28 @@ std::vector<net::policy_rule> restricting_rules(const rule_patch& patch) {
 }
 
 /// `shown` is printed if something has changed.
-int send_patch(net::log_client& client, const rule_patch& patch, std::string_view shown,
-               const rule_options& options, const global_options& global) {
+status send_patch(const rule_patch& patch, std::string_view shown, command_session& session) {
   boost::json::object body;
   body["add"] = boost::json::array(patch.add.begin(), patch.add.end());
   body["remove"] = boost::json::array(patch.remove.begin(), patch.remove.end());
   if (patch.expected) body["expected"] = *patch.expected;
-  const auto sent = client.change("PATCH", "/v1/policy", boost::json::serialize(body));
+  const auto sent = session.api().change_rules(body);
   if (!sent) {
-    const int code = report_failure(client, sent.error(), global);
-    if (const auto& refused = client.failure().refused; refused && refused->status == 412)
+    status failed = session.report(sent.error());
+    if (session.refusal() == 412)
       fmt::print(stderr, "  Somebody has just changed the rules. See 'cairn auth list' first.\n");
-    return code;
+    return failed;
   }
   const auto answer = net::answer_object(*sent);
   const auto number = [&](const char* name) { return net::number_of(answer, name).value_or(0); };
-  if (options.output == "json") {
-    print_visibly(stdout, *sent);
-  } else if (!global.quiet) {
-    print_visibly(stdout, fmt::format("{}Revision {}: {} added, {} removed.\n",
-                                      number("added") + number("removed") > 0 ? shown : "",
-                                      number("revision"), number("added"), number("removed")));
-  }
+  session.tell(*sent, fmt::format("{}Revision {}: {} added, {} removed.\n",
+                                  number("added") + number("removed") > 0 ? shown : "",
+                                  number("revision"), number("added"), number("removed")));
   warn_of_members_behind(answer);
-  report_after_rules(client, restricting_rules(patch), global);
+  report_after_rules(restricting_rules(patch), session);
   // As 'cairn tokens revoke --jwt' does.
-  if (std::ranges::any_of(patch.add, is_revocation)) report_after_token(client, {}, global);
-  return exit_ok;
+  if (std::ranges::any_of(patch.add, is_revocation)) report_after_token({}, session);
+  return {};
 }
 
 /// One for each action. Without STREAMS, the pattern is `**`.
@@ -168,21 +153,20 @@ result<std::vector<net::policy_rule>> rules_named_by(const rule_options& options
   return rules;
 }
 
-int add_rules(const rule_options& options, const global_options& global, bool deny) {
+status add_rules(const rule_options& options, command_session& session, bool deny) {
   const auto rules = rules_named_by(options, deny);
-  if (!rules) return refuse_usage(rules.error());
+  if (!rules) return session.usage(rules.error().detail);
   rule_patch patch;
   for (const net::policy_rule& rule : *rules) {
     if (!options.streams && net::is_about_streams(rule.what)) {
-      return refuse_usage(
-          invalid("the action '{}' needs STREAMS, such as 'orders/**', or '**' for all",
-                  to_string(rule.what)));
+      return session.usage(
+          fmt::format("the action '{}' needs STREAMS, such as 'orders/**', or '**' for all",
+                      to_string(rule.what)));
     }
     patch.add.push_back(rule.text());
   }
   warn_of_patterns(patch.add);
-  const auto client = open_client(global);
-  return client ? send_patch(*client, patch, difference_text(patch), options, global) : exit_usage;
+  return send_patch(patch, difference_text(patch), session);
 }
 
 /// A deny goes only if nothing else can be meant: that gives access instead of taking it.
@@ -198,42 +182,34 @@ rule_list rules_to_revoke(const rule_list& all, const net::policy_rule& named, b
   return grants.empty() && has_pattern ? denies : grants;
 }
 
-int revoke_rules(const rule_options& options, const global_options& global) {
+status revoke_rules(const rule_options& options, command_session& session) {
   const auto rules = rules_named_by(options, false);
-  if (!rules) return refuse_usage(rules.error());
-  return with_cluster_rules(global, [&](net::log_client& client, const cluster_rules& now) -> int {
-    rule_patch patch;
-    int code = exit_ok;
-    for (const net::policy_rule& rule : *rules) {
-      const rule_list found =
-          rules_to_revoke(now.rules, rule, options.streams || !net::is_about_streams(rule.what));
-      patch.remove.insert(patch.remove.end(), found.begin(), found.end());
-      if (!found.empty()) continue;
-      code = exit_failed;
-      print_error(fmt::format(
-          "the cluster has no rule about '{}' for '{}'{}. Look for wider rules and groups in "
-          "'cairn auth list', and in the nodes' policy file",
-          to_string(rule.what), rule.name, options.streams ? " on '" + rule.object + "'" : ""));
-    }
-    if (patch.remove.empty()) return code;
-    warn_of_lost_denies(patch, now.rules);
-    const int sent = send_patch(client, patch, difference_text(patch), options, global);
-    return sent == exit_ok ? code : sent;
-  });
+  if (!rules) return session.usage(rules.error().detail);
+  const auto now = session.api(read_mode::linearizable).rules();
+  if (!now) return now.error();
+  rule_patch patch;
+  int code = exit_ok;
+  for (const net::policy_rule& rule : *rules) {
+    const rule_list found =
+        rules_to_revoke(now->rules, rule, options.streams || !net::is_about_streams(rule.what));
+    patch.remove.insert(patch.remove.end(), found.begin(), found.end());
+    if (!found.empty()) continue;
+    code = exit_failed;
+    print_error(fmt::format(
+        "the cluster has no rule about '{}' for '{}'{}. Look for wider rules and groups in "
+        "'cairn auth list', and in the nodes' policy file",
+        to_string(rule.what), rule.name, options.streams ? " on '" + rule.object + "'" : ""));
+  }
+  if (patch.remove.empty()) return session.end_with(code);
+  warn_of_lost_denies(patch, now->rules);
+  const status sent = send_patch(patch, difference_text(patch), session);
+  return sent ? session.end_with(code) : sent;
 }
 
-int list_rules(const rule_options& options, const global_options& global) {
-  const auto client = open_client(global);
-  if (!client) return exit_usage;
-  const auto body = get_latest(*client, "/v1/policy?");
-  if (!body) return report_failure(*client, body.error(), global);
-  const auto answer = parse_response(*body);
-  if (!answer) return exit_failed;
-  std::string text;
-  for (const std::string& rule : strings_in(*answer, "rules"))
-    text += rule + '\n';
-  print_visibly(stdout, options.output == "json" ? *body : text);
-  return exit_ok;
+status list_rules(command_session& session) {
+  return session.show(session.api(read_mode::leader_if_any).rules(), [](const rules_answer& now) {
+    return fmt::format("{}{}", fmt::join(now.rules, "\n"), now.rules.empty() ? "" : "\n");
+  });
 }
 
 /// Sorted, and each once. `path` may be a pipe, or `-`.
@@ -257,70 +233,50 @@ result<rule_list> read_rule_file(const std::string& path) {
   return policy->file_rules();
 }
 
-int apply_rules(const rule_options& options, const global_options& global) {
+status apply_rules(const rule_options& options, command_session& session) {
   const auto wanted = read_rule_file(options.file);
-  if (!wanted) return refuse_usage(invalid("{}: {}", options.file, wanted.error().detail));
-  if (wanted->empty() && options.file == "-" && !options.confirmed)
-    return refuse_usage(invalid("standard input has no rules; to remove all, add --yes"));
-  if (interrupted()) return exit_interrupted;  // a pipe may have been cut short
+  if (!wanted) return session.usage(fmt::format("{}: {}", options.file, wanted.error().detail));
+  if (wanted->empty() && options.file == "-" && !session.options.yes)
+    return session.usage("standard input has no rules; to remove all, add --yes");
+  if (interrupted()) return session.end_with(exit_interrupted);  // a pipe may have been cut short
   warn_of_patterns(*wanted);
-  return with_cluster_rules(global, [&](net::log_client& client, const cluster_rules& now) -> int {
-    rule_patch patch{.expected = now.revision, .file = *wanted};
-    std::ranges::set_difference(*wanted, now.rules, std::back_inserter(patch.add));
-    std::ranges::set_difference(now.rules, *wanted, std::back_inserter(patch.remove));
-    const auto lacking = std::ranges::count_if(patch.remove, is_revocation);
-    if (lacking > 0 && options.drops_revocations) {
-      print_error(fmt::format(
-          "warning: {} lacks {} of the cluster's 'r' rules, so those tokens become valid again",
-          options.file, lacking));
-    } else if (lacking > 0) {
-      std::erase_if(patch.remove, is_revocation);
-      if (!global.quiet) {
-        print_error(fmt::format("note: keeping {} that the file lacks; see --drop-revocations",
-                                count_of(static_cast<std::uint64_t>(lacking), "revocation")));
-      }
+  const auto now = session.api(read_mode::linearizable).rules();
+  if (!now) return now.error();
+  rule_patch patch{.expected = now->revision, .file = *wanted};
+  std::ranges::set_difference(*wanted, now->rules, std::back_inserter(patch.add));
+  std::ranges::set_difference(now->rules, *wanted, std::back_inserter(patch.remove));
+  const auto lacking = std::ranges::count_if(patch.remove, is_revocation);
+  if (lacking > 0 && options.drops_revocations) {
+    print_warning("{} lacks {} of the cluster's 'r' rules, so those tokens become valid again",
+                  options.file, lacking);
+  } else if (lacking > 0) {
+    std::erase_if(patch.remove, is_revocation);
+    if (!session.options.quiet) {
+      print_error(fmt::format("note: keeping {} that the file lacks; see --drop-revocations",
+                              count_of(static_cast<std::uint64_t>(lacking), "revocation")));
     }
-    warn_of_lost_denies(patch, now.rules);
-    std::string shown = difference_text(patch);
-    if (!shown.empty() && !options.confirmed && can_ask_user()) {
-      const int agreed = confirm(std::exchange(shown, {}) + "This replaces the cluster's rules.");
-      if (agreed != exit_ok) return agreed;
-    }
-    return send_patch(client, patch, shown, options, global);
-  });
+  }
+  warn_of_lost_denies(patch, now->rules);
+  std::string shown = difference_text(patch);
+  if (!shown.empty() && session.would_ask()) {
+    const std::string question = std::exchange(shown, {}) + "This replaces the cluster's rules.";
+    if (auto agreed = session.confirm(question); !agreed) return agreed;
+  }
+  return send_patch(patch, shown, session);
 }
 
 }  // namespace
 
-result<std::string> get_latest(net::log_client& client, const std::string& target) {
-  auto body = client.get(target + "consistency=linearizable");
-  if (body || !client.failure().refused || client.failure().refused->status != 503) return body;
-  body = client.get(target.substr(0, target.size() - 1));
-  if (body) print_error("warning: no leader answers, so this list may be out of date");
-  return body;
-}
-
-int with_cluster_rules(const global_options& global,
-                       const std::function<int(net::log_client&, const cluster_rules&)>& use) {
-  const auto take = [&](net::log_client& client, const std::string& body) -> int {
-    const auto answer = parse_response(body);
-    if (!answer) return exit_failed;
-    return use(client,
-               {net::number_of(*answer, "revision").value_or(0), strings_in(*answer, "rules")});
-  };
-  return with_response(global, "/v1/policy?consistency=linearizable", take);
-}
-
 void warn_of_members_behind(const boost::json::object& answer) {
   const auto behind = strings_in(answer, "behind");
   if (behind.empty()) return;
-  print_error(
-      fmt::format("warning: the change has not reached {} yet. A node that is behind keeps its "
-                  "older rules and tokens until it catches up",
-                  fmt::join(behind, ", ")));
+  print_warning(
+      "the change has not reached {} yet. A node that is behind keeps its "
+      "older rules and tokens until it catches up",
+      fmt::join(behind, ", "));
 }
 
-void add_rule_commands(CLI::App& auth, const global_options& global, int& code) {
+void add_rule_commands(CLI::App& auth, command_session& session) {
   const auto options = std::make_shared<rule_options>();
   auto* const grant = auth.add_subcommand("grant", "Allow actions, on all nodes");
   auto* const deny = auth.add_subcommand("deny", "Forbid actions; this overrides grants");
@@ -338,9 +294,9 @@ void add_rule_commands(CLI::App& auth, const global_options& global, int& code) 
         "A pattern, in quotes. Not needed for observe and admin");
   }
   for (CLI::App* const one : {grant, deny, revoke, list, apply})
-    add_output_option(*one, options->output);
+    add_output_option(*one, session, "text");
   apply->add_option("FILE", options->file, "A policy file, or - for standard input")->required();
-  apply->add_flag("--yes,-y", options->confirmed, "Do not ask first");
+  apply->add_flag("--yes,-y", session.options.yes, "Do not ask first");
   apply->add_flag("--drop-revocations", options->drops_revocations,
                   "Also remove the 'r' rules that FILE lacks; their tokens become valid again");
   grant->footer(
@@ -361,11 +317,11 @@ void add_rule_commands(CLI::App& auth, const global_options& global, int& code) 
       "Removes the grants, denies and memberships that are not in FILE, and keeps revocations\n"
       "of tokens. An old FILE brings back the grants that were revoked since.\n\n"
       "Example:\n  cairn auth apply rules.csv\n");
-  grant->callback([options, &global, &code] { code = add_rules(*options, global, false); });
-  deny->callback([options, &global, &code] { code = add_rules(*options, global, true); });
-  revoke->callback([options, &global, &code] { code = revoke_rules(*options, global); });
-  list->callback([options, &global, &code] { code = list_rules(*options, global); });
-  apply->callback([options, &global, &code] { code = apply_rules(*options, global); });
+  grant->callback(session.callback(add_rules, options, false));
+  deny->callback(session.callback(add_rules, options, true));
+  revoke->callback(session.callback(revoke_rules, options));
+  list->callback(session.callback([&session] { return list_rules(session); }));
+  apply->callback(session.callback(apply_rules, options));
 }
 
 }  // namespace cairn::cli

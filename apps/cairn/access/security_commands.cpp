@@ -3,7 +3,6 @@
 #include "apps/cairn/access/holdings_report.hpp"
 #include "apps/cairn/commands.hpp"
 #include "apps/session/numbers.hpp"
-#include "apps/session/options.hpp"
 #include "apps/session/visible_text.hpp"
 #include "net/auth/issued_token.hpp"
 #include "net/auth/policy.hpp"
@@ -57,13 +56,12 @@ struct security_flags {
   std::string stream;
   bool prefix = false;
   bool with_cluster = false;
-  std::string output = "text";
 
   [[nodiscard]] std::string path(const std::string& file) const { return dir + "/" + file; }
 };
 
-void print_object(const boost::json::object& object) {
-  print_visibly(stdout, boost::json::serialize(object) + '\n');
+std::string object_line(const boost::json::object& object) {
+  return boost::json::serialize(object) + '\n';
 }
 
 /// Replaces the file atomically, because running nodes reload it. Only the owner can read a key.
@@ -81,8 +79,8 @@ status save_whole_file(const std::string& path, std::string_view text) {
   return error{errc::io_error, fmt::format("cannot write {}: {}", path, cause)};
 }
 
-result<int> save_files(const security_flags& flags, std::string_view advice,
-                       const std::vector<std::pair<std::string, std::string_view>>& files) {
+status save_files(const security_flags& flags, command_session& session, std::string_view advice,
+                  const std::vector<std::pair<std::string, std::string_view>>& files) {
   for (const auto& [name, text] : files) {
     if (flags.renew || ::access(flags.path(name).c_str(), F_OK) != 0) continue;
     return error{errc::already_exists, fmt::format("{} exists: {}", flags.path(name), advice)};
@@ -91,10 +89,10 @@ result<int> save_files(const security_flags& flags, std::string_view advice,
   for (const auto& [name, text] : files) {
     if (auto saved = save_whole_file(flags.path(name), text); !saved) return saved.error();
     paths.emplace_back(flags.path(name));
-    if (flags.output != "json") fmt::print("{}\n", flags.path(name));
+    session.print("", flags.path(name) + '\n');
   }
-  if (flags.output == "json") print_object({{"files", paths}});
-  return exit_ok;
+  session.print(object_line({{"files", paths}}), "");
+  return {};
 }
 
 result<std::string> read_from_init(const security_flags& flags, const std::string& file) {
@@ -103,7 +101,7 @@ result<std::string> read_from_init(const security_flags& flags, const std::strin
   return error{errc::not_found, text.error().detail + ". Run 'cairn certs init', or set --dir"};
 }
 
-result<int> run_certs_init(const security_flags& flags) {
+status run_certs_init(const security_flags& flags, command_session& session) {
   const auto authority = net::create_authority(flags.cluster, lifetime_of(flags.expires));
   if (!authority) return authority.error();
   const auto signer = net::create_signing_key();
@@ -111,7 +109,7 @@ result<int> run_certs_init(const security_flags& flags) {
     return error{errc::io_error,
                  fmt::format("cannot create {}: {}", flags.dir, std::strerror(errno))};
   }
-  return save_files(flags, "choose another --dir for a new CA",
+  return save_files(flags, session, "choose another --dir for a new CA",
                     {{"ca.crt", authority->certificate},
                      {"ca.key", authority->key},
                      {"token.key", signer.private_pem},
@@ -119,7 +117,7 @@ result<int> run_certs_init(const security_flags& flags) {
                      {"policy.csv", k_first_policy}});
 }
 
-result<int> run_certs_issue(const security_flags& flags) {
+status run_certs_issue(const security_flags& flags, command_session& session) {
   if (flags.name == "ca" || flags.name == "token") {
     return error{errc::invalid_argument,
                  fmt::format("the name '{}' is reserved: choose another", flags.name)};
@@ -131,19 +129,19 @@ result<int> run_certs_issue(const security_flags& flags) {
   const auto made = net::issue_certificate({*certificate, *key}, flags.name, flags.hosts,
                                            lifetime_of(flags.expires));
   if (!made) return made.error();
-  return save_files(flags, "add --renew to replace it",
+  return save_files(flags, session, "add --renew to replace it",
                     {{flags.name + ".crt", made->certificate}, {flags.name + ".key", made->key}});
 }
 
 // A renewal that dropped a name would lock out the clients that use it.
-result<int> run_certs_node(const security_flags& given) {
+status run_certs_node(const security_flags& given, command_session& session) {
   auto flags = given;
   const auto old = net::read_small_file(flags.path(flags.name + ".crt"));
   for (auto& host : net::hosts_of(old ? *old : "")) {
     if (std::ranges::count(flags.hosts, host) == 0) flags.hosts.push_back(std::move(host));
   }
   if (flags.hosts.empty()) return error{errc::invalid_argument, "a new certificate needs a HOST"};
-  return run_certs_issue(flags);
+  return run_certs_issue(flags, session);
 }
 
 void warn_if_without_rights(const security_flags& flags) {
@@ -159,7 +157,7 @@ void warn_if_without_rights(const security_flags& flags) {
   fmt::print(stderr, "'{}' has no permissions in {} yet.\n", flags.name, flags.path("policy.csv"));
 }
 
-result<int> run_tokens_show(const security_flags& flags) {
+status run_tokens_show(const security_flags& flags, command_session& /*session*/) {
   const auto file = net::read_small_file(flags.name);
   if (!file) return file.error();
   auto token = net::parse_saved_token(*file);
@@ -167,8 +165,8 @@ result<int> run_tokens_show(const security_flags& flags) {
   if (!token && file->starts_with("ey")) token = file->substr(0, file->find_first_of(" \r\n"));
   if (!token) return error{errc::corruption, flags.name + ": " + token.error().detail};
   if (const auto id = net::id_of_issued_token(*token); !id.empty()) {
-    print_object({{"id", id}});
-    return exit_ok;
+    print_visibly(stdout, object_line({{"id", id}}));
+    return {};
   }
   const auto jwks = read_from_init(flags, "jwks.json");
   const auto keys = jwks ? net::token_keys::parse(*jwks) : jwks.error();
@@ -176,10 +174,10 @@ result<int> run_tokens_show(const security_flags& flags) {
   const auto claims = keys->verify(*token);
   if (!claims) return error{errc::corruption, flags.name + ": " + claims.error().detail};
   print_visibly(stdout, *claims + "\n");
-  return exit_ok;
+  return {};
 }
 
-result<int> run_tokens_create(const security_flags& flags) {
+status run_tokens_create(const security_flags& flags, command_session& session) {
   if (!net::is_subject_name(flags.name)) {
     return error{errc::invalid_argument,
                  "--subject: expected 1 to 256 bytes without commas, quotes or stars"};
@@ -195,33 +193,30 @@ result<int> run_tokens_create(const security_flags& flags) {
                                  .expires_s = now + lifetime_of(flags.expires).count()};
   const auto token = net::sign_token(*key, claims);
   if (!token) return error{errc::corruption, flags.path("token.key") + ": " + token.error().detail};
-  if (flags.output == "json") {
-    print_object(
-        {{"token", *token}, {"id", claims.id}, {"expires", utc_text(claims.expires_s * 1000)}});
-  } else {
-    fmt::print("{}\n", *token);
-  }
+  const std::string expires = utc_text(claims.expires_s * 1000);
+  session.print(object_line({{"token", *token}, {"id", claims.id}, {"expires", expires}}),
+                *token + '\n');
   warn_if_without_rights(flags);
   fmt::print(stderr,
              "Valid until {0}. To revoke it, run 'cairn tokens revoke --jwt {1}',\n"
              "or add this line to the policy: r, {1}\n",
-             utc_text(claims.expires_s * 1000), claims.id);
-  return exit_ok;
+             expires, claims.id);
+  return {};
 }
 
 /// `text` is the policy file at `path`.
-int print_verdict(const security_flags& flags, net::action what, const net::policy& policy,
-                  const std::string& path, std::string_view text) {
+status print_verdict(const security_flags& flags, net::action what, const net::policy& policy,
+                     const std::string& path, std::string_view text, command_session& session) {
   const auto rights = policy.rights_of(flags.name);
   const auto [allowed, rule] = flags.prefix && net::is_about_streams(what)
                                    ? rights.decide_all(what, flags.stream)
                                    : rights.decide(what, flags.stream);
   const char* const word = allowed ? "yes" : "no";
-  if (flags.output == "json") {
+  if (session.options.json) {
     boost::json::object all{
         {"allowed", allowed}, {"policy", path}, {"line", rule != nullptr ? rule->line : 0}};
     if (rule != nullptr && !rule->in_file()) all["cluster_rule"] = rule->text();
-    print_object(all);
+    print_visibly(stdout, object_line(all));
   } else if (rule == nullptr) {
     fmt::print("no: {} has no matching rule{}\n", path,
                flags.with_cluster ? ", nor has the cluster" : "");
@@ -232,10 +227,10 @@ int print_verdict(const security_flags& flags, net::action what, const net::poli
   } else {
     print_visibly(stdout, fmt::format("{}: cluster: {}\n", word, rule->text()));
   }
-  return allowed ? exit_ok : exit_failed;
+  return session.end_with(allowed ? exit_ok : exit_failed);
 }
 
-result<int> run_auth_can(security_flags flags, const global_options& global) {
+status run_auth_can(security_flags flags, command_session& session) {
   flags.prefix = flags.prefix || flags.stream.ends_with('/');  // no stream's name ends so
   const auto what = net::parse_action(flags.action);
   if (!what) return what.error();
@@ -248,7 +243,7 @@ result<int> run_auth_can(security_flags flags, const global_options& global) {
   const std::string path = flags.policy.empty() ? flags.path("policy.csv") : flags.policy;
   auto text = net::read_small_file(path);
   if (flags.with_cluster && flags.policy.empty() && ::access(path.c_str(), F_OK) != 0) {
-    print_error(fmt::format("warning: there is no {}; the nodes' file may decide otherwise", path));
+    print_warning("there is no {}; the nodes' file may decide otherwise", path);
     text = std::string();
   }
   if (!text && !flags.with_cluster)
@@ -261,24 +256,25 @@ result<int> run_auth_can(security_flags flags, const global_options& global) {
         "note: this checks only the file, and the cluster may decide otherwise; --cluster adds the "
         "rules of 'cairn auth grant' and 'cairn auth deny'");
   }
-  if (!flags.with_cluster) return print_verdict(flags, *what, *policy, path, *text);
-  return with_cluster_rules(global, [&](net::log_client&, const cluster_rules& now) -> int {
-    const auto both = policy->with_cluster(now.rules);
-    if (!both) print_error(both.error().detail);
-    return both ? print_verdict(flags, *what, *both, path, *text) : exit_usage;
-  });
+  if (!flags.with_cluster) return print_verdict(flags, *what, *policy, path, *text, session);
+  const auto now = session.api(read_mode::linearizable).rules();
+  if (!now) return session.report(now.error());
+  const auto both = policy->with_cluster(now->rules);
+  if (!both) return session.usage(both.error().detail);
+  return print_verdict(flags, *what, *both, path, *text, session);
 }
 
 /// Adds a command with --dir, and with --expires if that has a default. The command owns the flags.
 std::pair<CLI::App*, security_flags*> add_file_command(
     CLI::App& parent, const char* name, const char* about, const char* expires,
-    const std::function<result<int>(const security_flags&)>& run, int& code) {
+    const std::function<status(const security_flags&, command_session&)>& run,
+    command_session& session) {
   auto* const command = parent.add_subcommand(name, about);
   const auto flags = std::make_shared<security_flags>();
   command->add_option("--dir", flags->dir, "Directory with certificates, keys and the policy")
       ->envname("CAIRN_CERTS_DIR")
       ->capture_default_str();
-  add_output_option(*command, flags->output);
+  add_output_option(*command, session, "text");
   if (expires != nullptr) {
     flags->expires = expires;
     command->add_option("--expires", flags->expires, "Lifetime: a number with s, m, h or d")
@@ -289,15 +285,14 @@ std::pair<CLI::App*, security_flags*> add_file_command(
         })
         ->capture_default_str();
   }
-  command->callback([flags, run, &code] {
-    const auto done = run(*flags);
-    if (!done) print_error(done.error().detail);
-    code = done ? *done : done.code() == errc::invalid_argument ? exit_usage : exit_failed;
-  });
+  command->callback(session.callback([flags, run, &session] {
+    const status done = run(*flags, session);
+    return done.code() == errc::invalid_argument ? session.usage(done.error().detail) : done;
+  }));
   return {command, flags.get()};
 }
 
-void add_certs_commands(CLI::App& app, int& code) {
+void add_certs_commands(CLI::App& app, command_session& session) {
   auto* const certs = app.add_subcommand("certs", "Create a CA and certificates for a cluster");
   certs->require_subcommand(1)->footer(
       "Example:\n"
@@ -307,34 +302,34 @@ void add_certs_commands(CLI::App& app, int& code) {
       "  cairnd --node-id n1 --certs-dir certs\n");
   const auto [init, of_init] =
       add_file_command(*certs, "init", "Create a CA, a token signing key and a policy", "3650d",
-                       run_certs_init, code);
+                       run_certs_init, session);
   init->add_option("--cluster", of_init->cluster, "Name of the cluster in its certificates")
       ->capture_default_str();
   const auto [node, of_node] = add_file_command(*certs, "node", "Create the certificate of a node",
-                                                "365d", run_certs_node, code);
+                                                "365d", run_certs_node, session);
   node->add_option("NAME", of_node->name, "Its --node-id")->required();
   node->add_option("HOST", of_node->hosts, "Host names and IP addresses that clients use for it");
   node->add_flag(
       "--renew", of_node->renew,
       "Replace its certificate and key. Keeps its hosts; to drop one, delete NAME.crt first");
   const auto [client, of_client] = add_file_command(
-      *certs, "client", "Create the certificate of a client", "365d", run_certs_issue, code);
+      *certs, "client", "Create the certificate of a client", "365d", run_certs_issue, session);
   client->add_option("NAME", of_client->name, "Its subject in the policy")->required();
   client->add_flag("--renew", of_client->renew, "Replace its certificate and key");
 }
 
 }  // namespace
 
-void add_security_commands(CLI::App& app, const global_options& global, int& code) {
-  add_certs_commands(app, code);
+void add_security_commands(CLI::App& app, command_session& session) {
+  add_certs_commands(app, session);
 
   auto* const tokens = app.add_subcommand("tokens", "Issue, list and revoke bearer tokens");
   tokens->require_subcommand(1)->footer(
       "Example:\n  cairn tokens issue --subject ci --expires 90d > ci.token\n");
-  add_issued_token_commands(*tokens, global, code);
+  add_issued_token_commands(*tokens, session);
   const auto [create, of_create] =
       add_file_command(*tokens, "create", "Print a JWT, signed offline with token.key", "30d",
-                       run_tokens_create, code);
+                       run_tokens_create, session);
   create->footer("Example:\n  cairn tokens create --subject ci --expires 90d > ci.token\n");
   create->add_option("--subject", of_create->name, "Its subject in the policy")->required();
   create->add_option("--issuer", of_create->issuer, "The nodes' --auth-issuer")
@@ -344,7 +339,7 @@ void add_security_commands(CLI::App& app, const global_options& global, int& cod
 
   const auto [show, of_show] = add_file_command(
       *tokens, "show", "Print an issued token's id, or a JWT's checked claims; 'jti' is its id",
-      nullptr, run_tokens_show, code);
+      nullptr, run_tokens_show, session);
   show->add_option("FILE", of_show->name, "File with the token")->required();
   show->footer("Example:\n  cairn tokens show ci.token | jq -r .jti\n");
 
@@ -352,11 +347,11 @@ void add_security_commands(CLI::App& app, const global_options& global, int& cod
   auth->require_subcommand(1)->footer(
       "Examples:\n  cairn auth grant ci append 'builds/**'\n  cairn auth can --cluster ci append "
       "builds/main\n");
-  add_rule_commands(*auth, global, code);
-  add_show_command(*auth, global, code);
-  const auto [can, of_can] = add_file_command(
-      *auth, "can", "Check a permission, and print the rule that decides it", nullptr,
-      [&global](const security_flags& flags) { return run_auth_can(flags, global); }, code);
+  add_rule_commands(*auth, session);
+  add_show_command(*auth, session);
+  const auto [can, of_can] =
+      add_file_command(*auth, "can", "Check a permission, and print the rule that decides it",
+                       nullptr, run_auth_can, session);
   can->add_option("SUBJECT", of_can->name, "Name in a certificate or token")->required();
   can->add_option("ACTION", of_can->action, "append, read, manage, observe or admin")->required();
   can->add_option("STREAM", of_can->stream, "Not needed for observe and admin");

@@ -2,7 +2,6 @@
 #include "apps/cairn/access/access_commands.hpp"
 #include "apps/cairn/access/holdings_report.hpp"
 #include "apps/session/json_fields.hpp"
-#include "apps/session/options.hpp"
 #include "apps/session/screen.hpp"
 #include "apps/session/visible_text.hpp"
 #include "net/auth/issued_token.hpp"
@@ -23,47 +22,38 @@ struct token_options {
   std::string note;
   std::string id;
   bool is_jwt = false;
-  std::string output = "text";
-  std::string list_output = "table";
 };
 
-int issue_token(const token_options& options, const global_options& global) {
-  if (!net::is_subject_name(options.subject)) {
-    print_error("--subject: expected 1 to 256 bytes without commas, quotes or stars");
-    return exit_usage;
-  }
-  if (!net::is_utf8(options.subject) || !net::is_utf8(options.note)) {
-    print_error("--subject and --note must be UTF-8");
-    return exit_usage;
-  }
-  const auto client = open_client(global);
-  if (!client) return exit_usage;
+status issue_token(const token_options& options, command_session& session) {
+  if (!net::is_subject_name(options.subject))
+    return session.usage("--subject: expected 1 to 256 bytes without commas, quotes or stars");
+  if (!net::is_utf8(options.subject) || !net::is_utf8(options.note))
+    return session.usage("--subject and --note must be UTF-8");
+  if (auto connected = session.connect(); !connected) return connected;
   const boost::json::object body{
       {"subject", options.subject},
       {"expires_ms", std::chrono::milliseconds(lifetime_of(options.expires)).count()},
       {"note", options.note}};
-  const auto sent = client->change("POST", "/v1/tokens", boost::json::serialize(body));
+  const auto sent = session.client().change("POST", "/v1/tokens", boost::json::serialize(body));
   if (!sent) {
-    const int code = report_failure(*client, sent.error(), global);
-    if (code == exit_unknown)
+    status failed = session.report(sent.error());
+    if (session.code() == exit_unknown)
       fmt::print(stderr, "  If 'cairn tokens list' shows it, revoke it. Then issue another.\n");
-    return code;
+    return failed;
   }
   const auto answer = net::answer_object(*sent);
   const std::string token = net::text_of(answer, "token");
-  if (token.empty()) {
-    print_error("the answer has no token; see 'cairn tokens list'");
-    return exit_unknown;
-  }
-  if (!global.quiet) {
+  if (token.empty())
+    return session.fail("the answer has no token; see 'cairn tokens list'", exit_unknown);
+  if (!session.options.quiet) {
     print_visibly(
         stderr,
         fmt::format("Shown only once, and valid until {}. To revoke it: cairn tokens revoke {}\n",
                     text_in(answer, "expires"), text_in(answer, "id")));
   }
   warn_of_members_behind(answer);
-  output().write(visible_text(options.output == "json" ? *sent : token + '\n'));
-  return exit_ok;
+  output().write(visible_text(session.options.json ? *sent : token + '\n'));
+  return {};
 }
 
 std::string tokens_text(const std::vector<boost::json::object>& tokens) {
@@ -79,32 +69,20 @@ std::string tokens_text(const std::vector<boost::json::object>& tokens) {
   return rows.text({});
 }
 
-int list_tokens(const token_options& options, const global_options& global) {
-  const auto client = open_client(global);
-  if (!client) return exit_usage;
-  const auto parameter = [](const char* name, const std::string& value) {
-    return value.empty() ? "" : fmt::format("{}={}&", name, net::url_escaped(value));
-  };
+status list_tokens(const token_options& options, command_session& session) {
+  std::string target = "/v1/tokens?limit=10000";
+  if (!options.subject.empty()) target += "&subject=" + net::url_escaped(options.subject);
   std::vector<boost::json::object> tokens;
-  std::string after;
-  do {
-    const auto body =
-        get_latest(*client, "/v1/tokens?limit=10000&" + parameter("subject", options.subject) +
-                                parameter("after", after));
-    if (!body) return report_failure(*client, body.error(), global);
-    const auto page = parse_response(*body);
-    if (!page) return exit_failed;
-    std::ranges::move(objects_in(*page, "tokens"), std::back_inserter(tokens));
-    after = net::text_of(*page, "next");
-  } while (!after.empty());
-  if (options.list_output == "json") {
-    boost::json::object all;
-    all["tokens"] = boost::json::array(tokens.begin(), tokens.end());
-    print_visibly(stdout, boost::json::serialize(all) + '\n');
-  } else {
-    print_visibly(stdout, tokens_text(tokens));
-  }
-  return exit_ok;
+  const auto keep = [&tokens](const boost::json::object& one) {
+    tokens.push_back(one);
+    return true;
+  };
+  if (auto listed = session.api(read_mode::leader_if_any).for_each(target, "tokens", keep); !listed)
+    return listed;
+  boost::json::object all;
+  all["tokens"] = boost::json::array(tokens.begin(), tokens.end());
+  session.print(boost::json::serialize(all) + '\n', tokens_text(tokens));
+  return {};
 }
 
 /// A whole token stands for its id. Its secret must not get into a URL, which proxies log.
@@ -132,46 +110,38 @@ std::string subject_of_issued(net::log_client& client, const std::string& id) {
   return {};
 }
 
-int revoke_token(const token_options& options, const global_options& global) {
+status revoke_token(const token_options& options, command_session& session) {
   if (::access(options.id.c_str(), F_OK) == 0 &&
       options.id.find_first_of("./") != std::string::npos) {
-    print_error("ID is the name of a file; 'cairn tokens show FILE' prints the token's id");
-    return exit_usage;
+    return session.usage(
+        "ID is the name of a file; 'cairn tokens show FILE' prints the token's id");
   }
   const auto parsed = net::parse_rule(std::vector<std::string>{"r", options.id});
   const auto rule = parsed ? net::spell_rule(parsed->text()) : parsed.error();
-  if (!rule) {
-    print_error("ID: " + rule.error().detail);
-    return exit_usage;
-  }
-  const auto client = open_client(global);
-  if (!client) return exit_usage;
+  if (!rule) return session.usage("ID: " + rule.error().detail);
+  if (auto connected = session.connect(); !connected) return connected;
   const std::string subject =
-      options.subject.empty() ? subject_of_issued(*client, options.id) : options.subject;
+      options.subject.empty() ? subject_of_issued(session.client(), options.id) : options.subject;
   boost::json::object patch;
   patch["add"].emplace_array().emplace_back(*rule);
   const auto sent =
-      options.is_jwt ? client->change("PATCH", "/v1/policy", boost::json::serialize(patch))
-                     : client->change("DELETE", "/v1/tokens/" + net::url_escaped(options.id), "");
+      options.is_jwt
+          ? session.api().change_rules(patch)
+          : session.client().change("DELETE", "/v1/tokens/" + net::url_escaped(options.id), "");
   if (!sent) {
-    const int code = report_failure(*client, sent.error(), global);
-    const auto& refused = client->failure().refused;
-    if (refused && refused->status == 404 && !options.is_jwt) {
+    status failed = session.report(sent.error());
+    if (session.refusal() == 404 && !options.is_jwt) {
       fmt::print(stderr,
                  "  For a token from 'tokens create' or an identity provider, add --jwt.\n");
     } else if (options.is_jwt) {
       fmt::print(stderr, "  You can also add '{}' to the policy file of every node.\n", *rule);
     }
-    return code;
+    return failed;
   }
-  if (options.output == "json") {
-    print_visibly(stdout, *sent);
-  } else if (!global.quiet) {
-    fmt::print("Revoked {}.\n", options.id);
-  }
+  session.tell(*sent, fmt::format("Revoked {}.\n", options.id));
   warn_of_members_behind(net::answer_object(*sent));
-  report_after_token(*client, subject, global);
-  return exit_ok;
+  report_after_token(subject, session);
+  return {};
 }
 
 }  // namespace
@@ -183,7 +153,7 @@ std::chrono::seconds lifetime_of(std::string_view text) {
   return std::chrono::seconds(seconds <= k_seconds_max ? seconds : 0);
 }
 
-void add_issued_token_commands(CLI::App& tokens, const global_options& global, int& code) {
+void add_issued_token_commands(CLI::App& tokens, command_session& session) {
   const auto options = std::make_shared<token_options>();
   auto* const issue = tokens.add_subcommand("issue", "Print a new token that the cluster tracks");
   issue->add_option("--subject", options->subject, "Its subject in the rules")->required();
@@ -197,25 +167,25 @@ void add_issued_token_commands(CLI::App& tokens, const global_options& global, i
       })
       ->capture_default_str();
   issue->add_option("--note", options->note, "What it is for; up to 256 bytes");
-  add_output_option(*issue, options->output);
+  add_output_option(*issue, session, "text");
   issue->footer("Example:\n  cairn tokens issue --subject ci --note 'nightly builds' > ci.token\n");
-  issue->callback([options, &global, &code] { code = issue_token(*options, global); });
+  issue->callback(session.callback(issue_token, options));
 
   auto* const list = tokens.add_subcommand("list", "List the tokens that the cluster has issued");
   list->add_option("--subject", options->subject, "Only those of this subject");
-  add_output_option(*list, options->list_output);
+  add_output_option(*list, session, "table");
   list->footer("Example:\n  cairn tokens list --subject ci\n");
-  list->callback([options, &global, &code] { code = list_tokens(*options, global); });
+  list->callback(session.callback(list_tokens, options));
 
   auto* const revoke = tokens.add_subcommand("revoke", "Revoke a token on all nodes");
   revoke->add_option("ID", options->id, "From 'tokens list', 'tokens show' or the audit log")
       ->required();
   revoke->add_flag("--jwt", options->is_jwt,
                    "It is from 'tokens create' or an identity provider: add the rule 'r, ID'");
-  add_output_option(*revoke, options->output);
+  add_output_option(*revoke, session, "text");
   revoke->footer("Example:\n  cairn tokens revoke 5f0c2a9e41d7b3860c9a17e2\n");
-  revoke->callback(
-      [options, &global, &code] { code = revoke_token(with_bare_id(*options), global); });
+  revoke->callback(session.callback(
+      [options, &session] { return revoke_token(with_bare_id(*options), session); }));
 }
 
 }  // namespace cairn::cli
