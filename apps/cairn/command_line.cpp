@@ -42,9 +42,9 @@ public:
 void warn_of_stray_key(const CLI::App& app, const cairn::net::client_credentials& who) {
   if (who.key_file.empty() || (!who.cert_file.empty() && ::access(who.key_file.c_str(), F_OK) == 0))
     return;
-  print_error(fmt::format(
-      "warning: --key names the file with the TLS key of --cert, not a record's key{}",
-      app.got_subcommand("append") ? "; for that use --record-key KEY or --key-field FIELD" : ""));
+  print_warning(
+      "--key names the file with the TLS key of --cert, not a record's key{}",
+      app.got_subcommand("append") ? "; for that use --record-key KEY or --key-field FIELD" : "");
 }
 
 void add_global_options(CLI::App& app, global_options& options) {
@@ -241,18 +241,18 @@ void add_all_commands(CLI::App& app, command_session& session, int& code,
   add_security_commands(app, session);
   group_as("Control access");
   add_doctor_command(app, global, code);
-  add_ready_command(app, global, code);
+  add_ready_command(app, session);
   add_console_command(app, global, code);
-  add_log_level_command(app, global, code);
-  add_verify_command(app, global, code);
-  add_recorder_command(app, global, code);
-  add_replay_command(app, global, code);
+  add_log_level_command(app, session);
+  add_verify_command(app, session);
+  add_recorder_command(app, session);
+  add_replay_command(app, session);
   group_as("Find problems");
-  add_bench_command(app, global, code);
-  add_sim_command(app, global, code);
-  add_completion_command(app, global, code);
+  add_bench_command(app, session);
+  add_sim_command(app, session);
+  add_completion_command(app);
   group_as("Other tools");
-  add_first_release_commands(app, global, code);
+  add_first_release_commands(app, session);
 }
 
 }  // namespace
@@ -286,9 +286,9 @@ int run_command_line(int argc, char** argv) {
     return exit_failed;
   }
   for (const std::string& warning : cairn::apps::unknown_variables({}, true))
-    print_error("warning: " + warning);
+    print_warning("{}", warning);
   for (const std::string& warning : cairn::apps::variables_with_shell_syntax(true))
-    print_error("warning: " + warning);
+    print_warning("{}", warning);
   install_interrupt_handler();
   try {
     if (argc > 1 && std::string_view(argv[1]) == "help") {

@@ -22,9 +22,9 @@ void add_work_command(CLI::App& app, command_session& session, std::vector<std::
 void add_backup_commands(CLI::App& app, const global_options& global, int& code);
 void add_undo_command(CLI::App& app, const global_options& global, int& code);
 void add_kafka_command(CLI::App& app, const global_options& global, int& code);
-void add_log_level_command(CLI::App& app, const global_options& global, int& code);
+void add_log_level_command(CLI::App& app, command_session& session);
 void add_doctor_command(CLI::App& app, const global_options& global, int& code);
-void add_ready_command(CLI::App& app, const global_options& global, int& code);
+void add_ready_command(CLI::App& app, command_session& session);
 void add_cluster_command(CLI::App& app, const global_options& global, int& code);
 void add_settings_command(CLI::App& app, const global_options& global, int& code);
 void add_quotas_command(CLI::App& app, const global_options& global, int& code);
@@ -33,14 +33,14 @@ void add_history_command(CLI::App& app, const global_options& global, int& code)
 void add_transactions_command(CLI::App& app, command_session& session);
 void add_console_command(CLI::App& app, const global_options& global, int& code);
 void add_security_commands(CLI::App& app, command_session& session);
-void add_verify_command(CLI::App& app, const global_options& global, int& code);
-void add_bench_command(CLI::App& app, const global_options& global, int& code);
-void add_recorder_command(CLI::App& app, const global_options& global, int& code);
-void add_replay_command(CLI::App& app, const global_options& global, int& code);
-void add_sim_command(CLI::App& app, const global_options& global, int& code);
-void add_completion_command(CLI::App& app, const global_options& global, int& code);
+void add_verify_command(CLI::App& app, command_session& session);
+void add_bench_command(CLI::App& app, command_session& session);
+void add_recorder_command(CLI::App& app, command_session& session);
+void add_replay_command(CLI::App& app, command_session& session);
+void add_sim_command(CLI::App& app, command_session& session);
+void add_completion_command(CLI::App& app);
 /// Adds `cairn logs`, and --log to the commands that had it. @pre `app` has all other commands
-void add_first_release_commands(CLI::App& app, const global_options& global, int& code);
+void add_first_release_commands(CLI::App& app, command_session& session);
 
 /// Completions for the last of `words` (the words after `cairn` up to the cursor; the last may be
 /// partial or empty): commands, options and fixed values, sorted. Empty: complete file names.

@@ -108,7 +108,7 @@ std::vector<std::string> completions(const CLI::App& root, const std::vector<std
   return found;
 }
 
-void add_completion_command(CLI::App& app, const global_options&, int& code) {
+void add_completion_command(CLI::App& app) {
   auto shell = std::make_shared<std::string>();
   auto* command = app.add_subcommand("completion", "Print a shell's completion script");
   command->add_option("SHELL", *shell, "bash, zsh or fish")
@@ -119,9 +119,8 @@ void add_completion_command(CLI::App& app, const global_options&, int& code) {
       "  source <(cairn completion bash)                     # add to ~/.bashrc\n"
       "  cairn completion zsh > ~/.zfunc/_cairn              # with ~/.zfunc in fpath\n"
       "  cairn completion fish > ~/.config/fish/completions/cairn.fish\n");
-  command->callback([shell, &code] {
+  command->callback([shell] {
     fmt::print("{}", *shell == "bash" ? k_bash : *shell == "zsh" ? k_zsh : k_fish);
-    code = exit_ok;
   });
 }
 

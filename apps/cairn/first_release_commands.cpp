@@ -2,7 +2,6 @@
 #include "apps/cairn/append/first_release_options.hpp"
 #include "apps/cairn/commands.hpp"
 #include "apps/session/json_fields.hpp"
-#include "apps/session/options.hpp"
 
 #include <array>
 #include <boost/json/serialize.hpp>
@@ -14,7 +13,6 @@ namespace {
 
 struct logs_options {
   std::string log = "default";
-  std::string output = "table";
 };
 
 std::uint64_t log_number(const boost::json::object& object, std::string_view name) {
@@ -68,41 +66,39 @@ void print_one_log(const boost::json::object& log) {
   }
 }
 
-int show_logs(const std::string& target, const logs_options& options, const global_options& global,
-              void (*print)(const boost::json::object&)) {
-  return with_response(global, target, [&](net::log_client&, const std::string& body) {
-    const auto answer = parse_response(body);
-    if (answer && options.output == "json") fmt::print("{}", body);
-    if (answer && options.output != "json") print(*answer);
-    return answer ? exit_ok : exit_failed;
-  });
+status show_logs(const std::string& target, command_session& session,
+                 void (*print)(const boost::json::object&)) {
+  const auto answer = session.api().get(target);
+  if (!answer) return answer.error();
+  session.options.json ? fmt::print("{}", answer->json) : print(answer->fields);
+  return {};
 }
 
-void add_logs_command(CLI::App& app, const global_options& global, int& code) {
+void add_logs_command(CLI::App& app, command_session& session) {
   auto* logs = app.add_subcommand("logs", "Old name of 'cairn streams' and 'cairn cluster log'");
   logs->require_subcommand(1);
   auto options = std::make_shared<logs_options>();
   auto* list = logs->add_subcommand("list", "Show the stream 'default' as a log");
-  add_output_option(*list, options->output);
+  add_output_option(*list, session, "table");
   list->callback(
-      [options, &global, &code] { code = show_logs("/v1/logs", *options, global, print_logs); });
+      session.callback([&session] { return show_logs("/v1/logs", session, print_logs); }));
   auto* describe = logs->add_subcommand("describe", "Show a stream with the log that holds it");
   describe->add_option("LOG", options->log, "The stream")
       ->check([](const std::string& name) {
         return is_plain_name(name) ? "" : "not the name of a log: use 'cairn streams describe'";
       })
       ->capture_default_str();
-  add_output_option(*describe, options->output);
-  describe->callback([options, &global, &code] {
-    code = show_logs("/v1/logs/" + options->log, *options, global, print_one_log);
-  });
+  add_output_option(*describe, session, "table");
+  describe->callback(session.callback([options, &session] {
+    return show_logs("/v1/logs/" + options->log, session, print_one_log);
+  }));
   logs->group("");  // last, because subcommands inherit it
 }
 
 }  // namespace
 
-void add_first_release_commands(CLI::App& app, const global_options& global, int& code) {
-  add_logs_command(app, global, code);
+void add_first_release_commands(CLI::App& app, command_session& session) {
+  add_logs_command(app, session);
   for (const char* name : {"read", "tail", "bench"})
     add_log_option(*app.get_subcommand(name), [] {});
   app.get_subcommand("cluster")

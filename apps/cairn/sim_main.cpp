@@ -88,7 +88,7 @@ int run_sim(const sim_options& options) {
                                   : (timed ? ~std::uint64_t{0} : (options.seed != 0 ? 1 : 100));
   std::uint64_t seed = options.seed != 0 ? options.seed : 1;
   totals sum;
-  std::FILE* const details = options.output == "json" ? stderr : stdout;
+  std::FILE* const details = options.json ? stderr : stdout;
   sim_progress progress(!options.quiet);
   for (; sum.runs < count && !interrupted(); ++seed) {
     if (timed && seconds_since(begin) >= options.minutes * 60) break;
@@ -119,7 +119,7 @@ int run_sim(const sim_options& options) {
   }
   progress.clear();
   const double elapsed_s = seconds_since(begin);
-  if (options.output == "json") {
+  if (options.json) {
     fmt::print(
         "{{\"runs\":{},\"failed\":{},\"appends\":{},\"reads\":{},\"leaders\":{},\"restarts\":{},"
         "\"events\":{}}}\n",
@@ -150,7 +150,7 @@ std::optional<sim_options> sim_options_of(const std::vector<std::string>& words)
   options.keep_going = words[5] == "1";
   options.verbose = words[6] == "1";
   options.quiet = words[7] == "1";
-  options.output = words[8];
+  options.json = std::string_view(words[8]) == "json";
   return options;
 }
 

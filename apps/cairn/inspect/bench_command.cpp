@@ -1,14 +1,12 @@
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/inspect/bench_load.hpp"
 #include "apps/cairn/inspect/request_schedule.hpp"
+#include "apps/session/error_causes.hpp"
 #include "apps/session/numbers.hpp"
-#include "apps/session/options.hpp"
 #include "apps/session/visible_text.hpp"
 #include "net/records/record_format.hpp"
 
 #include <algorithm>
-#include <cerrno>
-#include <cstring>
 #include <fmt/format.h>
 #include <unistd.h>
 
@@ -29,7 +27,6 @@ struct bench_options {
   std::uint32_t batch = 1;
   double duration_s = 10;
   double warm_up_s = 1;
-  std::string output = "table";
 };
 
 // A JSON value of exactly that many bytes (at least 8).
@@ -250,32 +247,29 @@ result<load_options> load_options_of(const bench_options& options,
   return load;
 }
 
-int run_bench(const bench_options& options, const global_options& global) {
-  if (options.mode == "read" && options.stream_count > 0) {
-    print_error("--streams is for appends: choose the stream to read with --stream");
-    return exit_usage;
-  }
-  auto client = open_client(global);
-  if (!client) return exit_usage;
+status run_bench(const bench_options& options, command_session& session) {
+  if (options.mode == "read" && options.stream_count > 0)
+    return session.usage("--streams is for appends: choose the stream to read with --stream");
+  if (auto connected = session.connect(); !connected) return connected;
   auto stream = result(net::stream_summary{});
   if (options.mode == "read") {
-    stream = client->describe(options.stream);
-  } else if (const auto known = client->learn_servers(); !known) {
+    stream = session.client().describe(options.stream);
+  } else if (const auto known = session.client().learn_servers(); !known) {
     stream = known.error();
   }
-  if (!stream) return report_failure(*client, stream.error(), global);
+  if (!stream) return stream.error();
   if (options.mode == "read" && stream->next_offset < stream->lowest_offset + options.batch) {
-    print_error(fmt::format("stream {} has fewer than {} records: append some first",
-                            options.stream, options.batch));
-    return exit_failed;
+    return session.fail(fmt::format("stream {} has fewer than {} records: append some first",
+                                    options.stream, options.batch));
   }
-  auto prepared = load_options_of(options, client_options_of(global), client->latest_server());
-  if (!prepared) return report_failure(*client, prepared.error(), global);
-  client.reset();
+  auto prepared = load_options_of(options, client_options_of(session.options),
+                                  session.client().latest_server());
+  if (!prepared) return prepared.error();
+  session.disconnect();
   auto& load = *prepared;
   bench_requests requests(options, load, *stream);
   load.next_request = std::bind_front(&bench_requests::next, &requests);
-  const bool shows_progress = !global.quiet && ::isatty(STDERR_FILENO) == 1;
+  const bool shows_progress = !session.options.quiet && ::isatty(STDERR_FILENO) == 1;
   int shown = -1;
   if (shows_progress) {
     load.progressed = [&](double part, std::uint64_t answers) {
@@ -288,20 +282,20 @@ int run_bench(const bench_options& options, const global_options& global) {
   const auto report = run_load(load);
   if (shows_progress) fmt::print(stderr, "\r\x1b[K");
   if (!report) {
-    const bool lacks_files = report.error().detail.ends_with(std::strerror(EMFILE));
-    print_error(report.error().detail +
-                (lacks_files ? "; raise 'ulimit -n', or lower --connections" : ""));
-    return exit_unreachable;
+    const bool lacks_files = is_out_of_descriptors(report.error());
+    return session.fail(
+        report.error().detail + (lacks_files ? "; raise 'ulimit -n', or lower --connections" : ""),
+        exit_unreachable);
   }
-  options.output == "json" ? print_json(options, *report) : print_table(options, *report);
-  if (interrupted().load()) return exit_interrupted;
+  session.options.json ? print_json(options, *report) : print_table(options, *report);
+  if (interrupted().load()) return session.end_with(exit_interrupted);
   if (!report->gave_up.empty()) {
     std::fflush(stdout);
-    print_error(report->gave_up);
-    return exit_unreachable;
+    return session.fail(report->gave_up, exit_unreachable);
   }
-  if (options.rate_per_s > 0 && !limit_of(*report).empty()) return exit_failed;
-  return report->failed_count() > 0 || report->good_count == 0 ? exit_failed : exit_ok;
+  if (options.rate_per_s > 0 && !limit_of(*report).empty()) return session.end_with(exit_failed);
+  return session.end_with(report->failed_count() > 0 || report->good_count == 0 ? exit_failed
+                                                                                : exit_ok);
 }
 
 constexpr const char* k_bench_footer =
@@ -325,7 +319,7 @@ constexpr const char* k_bench_footer =
 
 }  // namespace
 
-void add_bench_command(CLI::App& app, const global_options& global, int& code) {
+void add_bench_command(CLI::App& app, command_session& session) {
   auto options = std::make_shared<bench_options>();
   auto* command = app.add_subcommand("bench", "Measure append or read performance");
   command->add_option("MODE", options->mode, "append or read")
@@ -366,13 +360,13 @@ void add_bench_command(CLI::App& app, const global_options& global, int& code) {
       ->check(decimal_number(0.0, 3600.0))
       ->transform(in_seconds("--warm-up"))
       ->capture_default_str();
-  add_output_option(*command, options->output);
+  add_output_option(*command, session, "table");
   command->footer(k_bench_footer);
-  command->callback([options, connections, &global, &code] {
+  command->callback(session.callback([options, connections, &session] {
     if (options->rate_per_s > 0 && connections->count() == 0)
       options->connections = k_rate_connections;
-    code = run_bench(*options, global);
-  });
+    return run_bench(*options, session);
+  }));
 }
 
 }  // namespace cairn::cli

@@ -1,6 +1,5 @@
 #include "apps/cairn/commands.hpp"
 #include "apps/session/json_fields.hpp"
-#include "apps/session/options.hpp"
 
 #include <algorithm>
 #include <boost/json/serialize.hpp>
@@ -19,7 +18,6 @@ struct log_level_options {
   std::string level;
   std::string node;
   bool all_nodes = false;
-  std::string output = "table";
 };
 
 /// The levels of one node, or its error.
@@ -98,37 +96,37 @@ bool print_levels(const json::object& answer, const log_level_options& options, 
   return complete;
 }
 
-int run_log_level(const log_level_options& options, const global_options& global) {
-  auto client = open_client(global);
-  if (!client) return exit_usage;
+status run_log_level(const log_level_options& options, command_session& session) {
+  if (auto connected = session.connect(); !connected) return connected;
   const std::string scope = options.all_nodes       ? "?cluster=true"
                             : !options.node.empty() ? "?node=" + options.node
                                                     : "";
-  const auto answer = options.level.empty()
-                          ? client->get("/v1/log-levels" + scope)
-                          : client->change("PUT", "/v1/log-levels/" + options.component + scope,
-                                           json::serialize(json::object{{"level", options.level}}));
-  if (!answer) return report_failure(*client, answer.error(), global);
+  const auto answer =
+      options.level.empty()
+          ? session.client().get("/v1/log-levels" + scope)
+          : session.client().change("PUT", "/v1/log-levels/" + options.component + scope,
+                                    json::serialize(json::object{{"level", options.level}}));
+  if (!answer) return answer.error();
   const bool one_component =
       options.level.empty() && !options.component.empty() && options.component != "all";
-  if (options.output == "json" && !one_component) {
+  if (session.options.json && !one_component) {
     fmt::print("{}", *answer);
-    return exit_ok;
+    return {};
   }
-  auto parsed = parse_response(*answer);
-  if (!parsed) return exit_failed;
-  if (one_component && !keep_component(*parsed, options.component)) {
-    print_error(
+  auto parsed = json_answer_in(answer);
+  if (!parsed) return parsed.error();
+  if (one_component && !keep_component(parsed->fields, options.component)) {
+    return session.fail(
         fmt::format("unknown component '{}'; a level comes second, as in 'cairn log-level all "
                     "debug'. See 'cairn log-level --help'",
                     options.component));
-    return exit_failed;
   }
-  if (options.output == "json") {
-    fmt::print("{}\n", json::serialize(*parsed));
-    return exit_ok;
+  if (session.options.json) {
+    fmt::print("{}\n", json::serialize(parsed->fields));
+    return {};
   }
-  return print_levels(*parsed, options, global.quiet) ? exit_ok : exit_failed;
+  return session.end_with(
+      print_levels(parsed->fields, options, session.options.quiet) ? exit_ok : exit_failed);
 }
 
 std::string check_word(const std::string& word) {
@@ -137,7 +135,7 @@ std::string check_word(const std::string& word) {
 
 }  // namespace
 
-void add_log_level_command(CLI::App& app, const global_options& global, int& code) {
+void add_log_level_command(CLI::App& app, command_session& session) {
   auto options = std::make_shared<log_level_options>();
   auto* command = app.add_subcommand("log-level", "Show or change the log levels of running nodes");
   command
@@ -153,7 +151,7 @@ void add_log_level_command(CLI::App& app, const global_options& global, int& cod
                                 "Use this node instead of the one that --server names")
                    ->check(check_word);
   command->add_flag("--all-nodes", options->all_nodes, "Use all members")->excludes(node);
-  add_output_option(*command, options->output);
+  add_output_option(*command, session, "table");
   command->footer(
       "Changes last until the node restarts. For permanent ones use 'cairnd --log-level'.\n\n"
       "Examples:\n"
@@ -161,7 +159,7 @@ void add_log_level_command(CLI::App& app, const global_options& global, int& cod
       "  cairn log-level raft\n"
       "  cairn log-level raft debug --node n2\n"
       "  cairn log-level all info --all-nodes\n");
-  command->callback([options, &global, &code] { code = run_log_level(*options, global); });
+  command->callback(session.callback(run_log_level, options));
 }
 
 }  // namespace cairn::cli

@@ -1,5 +1,4 @@
 #include "apps/cairn/commands.hpp"
-#include "apps/session/options.hpp"
 #include "net/client/answers.hpp"
 #include "net/tls/certificate.hpp"
 #include "net/tls/watched_files.hpp"
@@ -13,8 +12,8 @@ namespace {
 
 /// Options for the node of a data directory, from its ports.json. Without that file, the usual
 /// options apply: the node may have another directory, as with --dev.
-net::client_options local_node_options(const global_options& global) {
-  net::client_options options = client_options_of(global);
+net::client_options local_node_options(command_session& session) {
+  net::client_options options = client_options_of(session.options);
   const char* const directory = std::getenv("CAIRN_DATA_DIR");
   const auto file =
       net::read_small_file(fmt::format("{}/ports.json", directory != nullptr ? directory : "data"));
@@ -38,24 +37,24 @@ net::client_options local_node_options(const global_options& global) {
   return options;
 }
 
-int run_ready(net::log_client& client, const global_options& global, bool in_sync) {
-  const auto body = client.get(in_sync ? "/readyz?check=in-sync" : "/readyz");
-  if (!body) return report_failure(client, body.error(), global);
-  if (!global.quiet) fmt::print("{}\n", *body);
-  return exit_ok;
+status run_ready(command_session& session, bool in_sync) {
+  const auto body = session.api().readiness(in_sync);
+  if (!body) return body.error();
+  session.tell(*body + '\n');
+  return {};
 }
 
-int run_joining(net::log_client& client, const global_options& global) {
-  const auto answer = client.get("/readyz");
-  if (answer) return exit_failed;
-  const auto& refused = client.failure().refused;
-  if (refused && refused->state == "joining") return exit_ok;
-  return report_failure(client, answer.error(), global);
+status run_joining(command_session& session) {
+  const auto answer = session.api().readiness();
+  if (answer) return session.end_with(exit_failed);
+  const auto& refused = session.client().failure().refused;
+  if (refused && refused->state == "joining") return {};
+  return answer.error();
 }
 
 }  // namespace
 
-void add_ready_command(CLI::App& app, const global_options& global, int& code) {
+void add_ready_command(CLI::App& app, command_session& session) {
   auto* ready = app.add_subcommand("ready", "Exit with 0 if the node is ready, for health checks");
   ready->footer("Example:\n  cairn --timeout 2 --quiet ready && echo serving\n");
   auto* joining =
@@ -67,15 +66,12 @@ void add_ready_command(CLI::App& app, const global_options& global, int& code) {
           ->excludes(joining);
   const auto* local = ready->add_flag("--local")->description(
       "If a node runs in CAIRN_DATA_DIR, ask it, with its own address and TLS files");
-  const auto output = std::make_shared<std::string>("json");
-  add_output_option(*ready, *output);
-  ready->callback([output, &global, &code, joining, in_sync, local] {
-    const auto client =
-        open_client(*local ? local_node_options(global) : client_options_of(global));
-    code = !client    ? exit_usage
-           : *joining ? run_joining(*client, global)
-                      : run_ready(*client, global, in_sync->count() > 0);
-  });
+  add_output_option(*ready, session, "json");
+  ready->callback(session.callback([&session, joining, in_sync, local] {
+    status connected = *local ? session.connect(local_node_options(session)) : session.connect();
+    if (!connected) return connected;
+    return *joining ? run_joining(session) : run_ready(session, in_sync->count() > 0);
+  }));
 }
 
 }  // namespace cairn::cli

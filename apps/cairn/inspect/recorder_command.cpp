@@ -36,40 +36,32 @@ std::string write_file(const std::string& path, const std::string& bytes, bool f
   return std::strerror(code);
 }
 
-int run_save(const recorder_options& options, const global_options& global) {
-  if (!options.node.empty() && !is_plain_name(options.node)) {
-    print_error(fmt::format("--node: invalid node id '{}'", options.node));
-    return exit_usage;
-  }
-  auto client = open_client(global);
-  if (!client) return exit_usage;
+status run_save(const recorder_options& options, command_session& session) {
+  if (!options.node.empty() && !is_plain_name(options.node))
+    return session.usage(fmt::format("--node: invalid node id '{}'", options.node));
+  if (auto connected = session.connect(); !connected) return connected;
   const std::string target =
       options.node.empty() ? "/v1/recorder" : "/v1/recorder?node=" + options.node;
-  const auto bytes = client->get(target);
-  if (!bytes) return report_failure(*client, bytes.error(), global);
+  const auto bytes = session.client().get(target);
+  if (!bytes) return bytes.error();
   // Check the dump now, while it can still be fetched again.
   const auto dump = actors::decode_dump(as_byte_span(*bytes));
-  if (!dump) {
-    print_error("the node sent an unreadable dump: " + dump.error().detail);
-    return exit_failed;
-  }
-  if (const std::string why = write_file(options.file, *bytes, options.force); !why.empty()) {
-    print_error(fmt::format("{}: {}", options.file, why));
-    return exit_failed;
-  }
-  if (global.quiet) return exit_ok;
+  if (!dump) return session.fail("the node sent an unreadable dump: " + dump.error().detail);
+  if (const std::string why = write_file(options.file, *bytes, options.force); !why.empty())
+    return session.fail(fmt::format("{}: {}", options.file, why));
+  if (session.options.quiet) return {};
   std::uint64_t steps = 0;
   for (const actors::dump_chunk& chunk : dump->chunks)
     steps += chunk.steps.size();
   fmt::print("{}: {} steps of node {} since {}, {}\n", options.file, count_text(steps),
              dump->head.identity.node, utc_text(dump->chunks.front().began_ms),
              bytes_text(bytes->size()));
-  return exit_ok;
+  return {};
 }
 
 }  // namespace
 
-void add_recorder_command(CLI::App& app, const global_options& global, int& code) {
+void add_recorder_command(CLI::App& app, command_session& session) {
   auto* recorder = app.add_subcommand("recorder", "Save a node's flight recording");
   recorder->require_subcommand(1);
   recorder->footer("Example:\n  cairn recorder save n2.dump --node n2\n");
@@ -85,7 +77,7 @@ void add_recorder_command(CLI::App& app, const global_options& global, int& code
       "Examples:\n"
       "  cairn recorder save n2.dump --node n2\n"
       "  cairn replay n2.dump --show elections\n");
-  save->callback([options, &global, &code] { code = run_save(*options, global); });
+  save->callback(session.callback(run_save, options));
 }
 
 }  // namespace cairn::cli

@@ -1,7 +1,6 @@
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/inspect/replay_printer.hpp"
 #include "apps/session/numbers.hpp"
-#include "apps/session/options.hpp"
 #include "storage/base/check_hook.hpp"
 
 #include <cstdio>
@@ -19,7 +18,6 @@ namespace {
 struct replay_options {
   std::string file;
   std::string show = "all";
-  std::string output = "text";
   std::uint64_t from = 1;
   std::uint64_t until = ~std::uint64_t{0};
   bool wait = false;
@@ -67,31 +65,22 @@ replay_show shown(const std::string& name) {
   return name == "elections" ? replay_show::elections : replay_show::all;
 }
 
-int run_replay(const replay_options& options) {
-  if (options.wait && ::isatty(STDIN_FILENO) != 1) {
-    print_error("--step requires a terminal on standard input");
-    return exit_usage;
-  }
+status run_replay(const replay_options& options, command_session& session) {
+  if (options.wait && ::isatty(STDIN_FILENO) != 1)
+    return session.usage("--step requires a terminal on standard input");
   if (options.from > options.until) {
-    print_error(fmt::format("--from {} is greater than --until {}", count_text(options.from),
-                            count_text(options.until)));
-    return exit_usage;
+    return session.usage(fmt::format("--from {} is greater than --until {}",
+                                     count_text(options.from), count_text(options.until)));
   }
   const auto bytes = read_file(options.file);
-  if (!bytes) {
-    print_error(fmt::format("cannot read {}", options.file));
-    return exit_failed;
-  }
+  if (!bytes) return session.fail(fmt::format("cannot read {}", options.file));
   const auto dump = actors::decode_dump(as_byte_span(*bytes));
-  if (!dump) {
-    print_error(fmt::format("{}: {}", options.file, dump.error().detail));
-    return exit_failed;
-  }
+  if (!dump) return session.fail(fmt::format("{}: {}", options.file, dump.error().detail));
   output out;
   output_in_flight = &out;
   set_check_hook(tell_failed_check);
   actors::replay run(*dump);
-  replay_printer printer(*dump, shown(options.show), options.output == "json", out);
+  replay_printer printer(*dump, shown(options.show), session.options.json, out);
   printer.head(run);
   std::string mismatch;
   std::uint64_t done = 0;
@@ -122,16 +111,15 @@ int run_replay(const replay_options& options) {
   out.flush();
   set_check_hook(nullptr);
   output_in_flight = nullptr;
-  if (interrupted()) return exit_interrupted;
-  if (mismatch.empty()) return exit_ok;
-  print_error(fmt::format("{}: the replay differs from the recording in step {}: {}", options.file,
-                          step_in_flight, mismatch));
-  return exit_failed;
+  if (interrupted()) return session.end_with(exit_interrupted);
+  if (mismatch.empty()) return {};
+  return session.fail(fmt::format("{}: the replay differs from the recording in step {}: {}",
+                                  options.file, step_in_flight, mismatch));
 }
 
 }  // namespace
 
-void add_replay_command(CLI::App& app, const global_options&, int& code) {
+void add_replay_command(CLI::App& app, command_session& session) {
   auto options = std::make_shared<replay_options>();
   auto* command = app.add_subcommand(
       "replay", "Replay a flight recording: what a node's Raft core did, and why");
@@ -145,7 +133,7 @@ void add_replay_command(CLI::App& app, const global_options&, int& code) {
   command->add_option("--from", options->from, "First step to show")->transform(whole_number(1));
   command->add_option("--until", options->until, "Last step to show")->transform(whole_number(1));
   command->add_flag("--step", options->wait, "Wait for Enter after each step");
-  add_output_option(*command, options->output, "text, or json (one object per step)");
+  add_output_option(*command, session, "text", "text, or json (one object per step)");
   command->footer(
       "Runs the Raft core with the recorded inputs, without contacting a node. '=>' lines say\n"
       "what changed and why, '->' lines show the core's outputs. The command reports the first\n"
@@ -155,7 +143,7 @@ void add_replay_command(CLI::App& app, const global_options&, int& code) {
       "Examples:\n"
       "  cairn recorder save n2.dump && cairn replay n2.dump --show elections\n"
       "  cairn replay n2.dump --from 1041 --until 1060\n");
-  command->callback([options, &code] { code = run_replay(*options); });
+  command->callback(session.callback(run_replay, options));
 }
 
 }  // namespace cairn::cli

@@ -1,7 +1,6 @@
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/inspect/sim_options.hpp"
 #include "apps/session/numbers.hpp"
-#include "apps/session/options.hpp"
 
 #include <cerrno>
 #include <filesystem>
@@ -13,29 +12,26 @@ namespace cairn::cli {
 namespace {
 
 /// Replaces this process with the cairn-sim in its own folder. Returns only if that fails.
-int execute_simulator(const sim_options& options) {
+status execute_simulator(const sim_options& options, command_session& session) {
   std::error_code problem;
   const auto self = std::filesystem::read_symlink("/proc/self/exe", problem);
-  if (problem) {
-    print_error("cannot find the simulator without /proc/self/exe: " + problem.message());
-    return exit_failed;
-  }
+  if (problem)
+    return session.fail("cannot find the simulator without /proc/self/exe: " + problem.message());
   const std::string program = (self.parent_path() / "cairn-sim").string();
-  if (interrupted()) return exit_interrupted;
+  if (interrupted()) return session.end_with(exit_interrupted);
   ::execl(program.c_str(), program.c_str(), std::to_string(options.seed).c_str(),
           std::to_string(options.seeds).c_str(), fmt::format("{}", options.minutes).c_str(),
           std::to_string(options.nodes).c_str(), options.changes.c_str(),
-          options.keep_going ? "1" : "0", options.verbose ? "1" : "0", options.quiet ? "1" : "0",
-          options.output.c_str(), nullptr);
+          options.keep_going ? "1" : "0", options.verbose ? "1" : "0",
+          session.options.quiet ? "1" : "0", session.options.json ? "json" : "text", nullptr);
   problem.assign(errno, std::generic_category());
-  print_error(fmt::format("cannot run the simulator {}: {}. Install cairn-sim beside cairn",
-                          program, problem.message()));
-  return exit_failed;
+  return session.fail(fmt::format("cannot run the simulator {}: {}. Install cairn-sim beside cairn",
+                                  program, problem.message()));
 }
 
 }  // namespace
 
-void add_sim_command(CLI::App& app, const global_options& global, int& code) {
+void add_sim_command(CLI::App& app, command_session& session) {
   auto options = std::make_shared<sim_options>();
   auto* command = app.add_subcommand("sim", "Test simulated clusters with injected faults");
   command
@@ -59,7 +55,7 @@ void add_sim_command(CLI::App& app, const global_options& global, int& code) {
   command->add_flag("--keep-going,-k", options->keep_going,
                     "Print one line per failed seed and continue");
   command->add_flag("--verbose,-v", options->verbose, "Print parameters and results of each run");
-  add_output_option(*command, options->output);
+  add_output_option(*command, session, "text");
   command->footer(
       "All nodes run in this process with simulated disks, networks and clocks, in virtual time.\n"
       "If a run violates a guarantee, the command prints its parameters, its latest events and\n"
@@ -70,10 +66,7 @@ void add_sim_command(CLI::App& app, const global_options& global, int& code) {
       "  cairn sim --minutes 10 --nodes 5\n"
       "  cairn sim --seed 4711 -v\n"
       "  cairn sim --seed 4711 --set calm,kill_ms=2000,rot_ms=500\n");
-  command->callback([options, &global, &code] {
-    options->quiet = global.quiet;
-    code = execute_simulator(*options);
-  });
+  command->callback(session.callback(execute_simulator, options));
 }
 
 }  // namespace cairn::cli

@@ -16,7 +16,7 @@ struct sim_options {
   bool keep_going = false;
   bool verbose = false;
   bool quiet = false;
-  std::string output = "text";
+  bool json = false;
 };
 
 }  // namespace cairn::cli

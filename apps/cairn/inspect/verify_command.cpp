@@ -3,7 +3,6 @@
 #include "apps/backup/history_target.hpp"
 #include "apps/cairn/commands.hpp"
 #include "apps/first_release_data/migration.hpp"
-#include "apps/session/options.hpp"
 #include "apps/session/progress_bar.hpp"
 #include "net/records/record_format.hpp"
 #include "storage/base/text.hpp"
@@ -21,7 +20,6 @@ namespace {
 struct verify_options {
   std::string directory;
   std::string history_target;
-  std::string output = "text";
 };
 
 // Logs are a few levels below the data directory.
@@ -110,30 +108,24 @@ void add_pack_findings(const result<actors::pack_report>& packs, const std::stri
                              : "To check them, add --history-target"));
 }
 
-int run_verify(const verify_options& options, const global_options& global) {
+status run_verify(const verify_options& options, command_session& session) {
   const auto env = storage::make_posix_env();
   result<std::shared_ptr<storage::object_target>> target =
       std::shared_ptr<storage::object_target>();
   if (!options.history_target.empty()) target = backup::open_history_target(options.history_target);
-  if (!target) {
-    print_error(target.error().detail);
-    return exit_usage;
-  }
+  if (!target) return session.usage(target.error().detail);
   std::vector<std::string> logs;
-  if (auto good = find_logs(*env, options.directory, 0, logs); !good) {
-    print_error(good.error().detail);
-    return exit_usage;
-  }
+  if (auto good = find_logs(*env, options.directory, 0, logs); !good)
+    return session.usage(good.error().detail);
   if (logs.empty()) {
-    print_error(fmt::format("{}: no log found (no {} or *{} file within {} levels)",
-                            options.directory, storage::k_start_name, storage::k_store_suffix,
-                            k_depth_max));
-    return exit_usage;
+    return session.usage(fmt::format("{}: no log found (no {} or *{} file within {} levels)",
+                                     options.directory, storage::k_start_name,
+                                     storage::k_store_suffix, k_depth_max));
   }
   std::sort(logs.begin(), logs.end());
   bool damaged = false;
   for (const auto& log : logs) {
-    progress_bar bar(!global.quiet);
+    progress_bar bar(!session.options.quiet);
     const auto progress = [&bar](std::uint64_t done, std::uint64_t total) {
       bar.update({0, done, total});
     };
@@ -154,25 +146,25 @@ int run_verify(const verify_options& options, const global_options& global) {
     bar.clear();
     add_pack_findings(packs, streams.directory(), *target != nullptr, *report);
     damaged = damaged || report->damaged();
-    if (options.output == "json") {
+    if (session.options.json) {
       fmt::print("{}\n", report_json(log, *report));
     } else {
       print_report(log, *report);
     }
   }
-  return damaged ? exit_failed : exit_ok;
+  return session.end_with(damaged ? exit_failed : exit_ok);
 }
 
 }  // namespace
 
-void add_verify_command(CLI::App& app, const global_options& global, int& code) {
+void add_verify_command(CLI::App& app, command_session& session) {
   auto options = std::make_shared<verify_options>();
   auto* command =
       app.add_subcommand("verify", "Check the files of a stopped node without changing them");
   command->add_option("DIR", options->directory, "A data directory or log directory")->required();
   command->add_option("--history-target", options->history_target,
                       "Also download and check the packs in this bucket or directory");
-  add_output_option(*command, options->output, "text, or json (one object per log)");
+  add_output_option(*command, session, "text", "text, or json (one object per log)");
   command->footer(
       "Checks every header, checksum and index entry. 'note': the next start repairs this without\n"
       "loss. 'damage': stored bytes are missing or changed. A running node's files may show notes\n"
@@ -180,7 +172,7 @@ void add_verify_command(CLI::App& app, const global_options& global, int& code) 
       "Exit codes: 0 clean; 1 damage; 2 no log found, or wrong usage.\n\n"
       "Example:\n"
       "  cairn verify /var/lib/cairn\n");
-  command->callback([options, &global, &code] { code = run_verify(*options, global); });
+  command->callback(session.callback(run_verify, options));
 }
 
 }  // namespace cairn::cli
