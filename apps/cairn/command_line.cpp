@@ -242,7 +242,7 @@ void add_all_commands(CLI::App& app, command_session& session, int& code,
   group_as("Control access");
   add_doctor_command(app, global, code);
   add_ready_command(app, session);
-  add_console_command(app, global, code);
+  add_console_command(app, session);
   add_log_level_command(app, session);
   add_verify_command(app, session);
   add_recorder_command(app, session);

@@ -31,7 +31,7 @@ void add_quotas_command(CLI::App& app, const global_options& global, int& code);
 void add_usage_command(CLI::App& app, const global_options& global, int& code);
 void add_history_command(CLI::App& app, const global_options& global, int& code);
 void add_transactions_command(CLI::App& app, command_session& session);
-void add_console_command(CLI::App& app, const global_options& global, int& code);
+void add_console_command(CLI::App& app, command_session& session);
 void add_security_commands(CLI::App& app, command_session& session);
 void add_verify_command(CLI::App& app, command_session& session);
 void add_bench_command(CLI::App& app, command_session& session);

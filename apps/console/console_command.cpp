@@ -3,9 +3,8 @@
 #include "apps/console/console.hpp"
 #include "apps/console/observer.hpp"
 #include "apps/console/terminal_io.hpp"
-#include "apps/session/json_fields.hpp"
+#include "apps/session/error_causes.hpp"
 #include "apps/session/numbers.hpp"
-#include "apps/session/options.hpp"
 
 #include <algorithm>
 #include <cstdlib>
@@ -19,25 +18,23 @@ namespace {
 struct console_flags {
   std::string node;
   std::vector<std::string> commands;
-  std::string output = "text";
   double timeout_s = 5;
 };
 
 /// The peer addresses of the cluster at --server. If no node answers HTTP there, the default peer
 /// addresses of this machine, because the console must also work for nodes in trouble.
-std::vector<std::string> find_peers(const global_options& global) {
-  auto quick = global;
+std::vector<std::string> find_peers(command_session& session) {
+  global_options quick = session.options;
   quick.timeout_s = std::min(quick.timeout_s, 2.0);
-  std::vector<std::string> found;
   quick.retry_s = 0;
-  const auto client = net::log_client::open(client_options_of(quick));
-  const auto answer = client ? (*client)->get("/v1/cluster") : result<std::string>(client.error());
-  if (const auto cluster = answer ? parse_object(*answer) : std::nullopt) {
-    for (const auto& member : objects_in(*cluster, "members")) {
-      const auto peer = text_in(member, "peer");
-      const bool asked = text_in(member, "id") == text_in(*cluster, "node");
-      if (peer != "-") found.insert(asked ? found.begin() : found.end(), peer);
-    }
+  if (!session.connect(client_options_of(quick))) return console::default_addresses();
+  const auto cluster = session.api().members();
+  session.disconnect();
+  if (!cluster) return console::default_addresses();
+  std::vector<std::string> found;
+  for (const listed_member& one : cluster->members) {
+    if (one.peer != "-")
+      found.insert(one.id == cluster->node ? found.begin() : found.end(), one.peer);
   }
   return found.empty() ? console::default_addresses() : found;
 }
@@ -59,55 +56,45 @@ bool is_help(const std::string& command) {
   return command == "help" || command.starts_with("help ");
 }
 
-int run(const console_flags& flags, const global_options& global) {
-  const auto tls = tls_of(global.credentials);
-  if (!tls) {
-    print_error(tls.error().detail);
-    return exit_usage;
-  }
+status run(const console_flags& flags, command_session& session) {
+  const auto tls = tls_of(session.options.credentials);
+  if (!tls) return session.usage(tls.error().detail);
   console::observer_config config;
   config.tls = *tls;
   config.interrupted = &console::signals().interrupted;
   const bool only_help = !flags.commands.empty() && std::ranges::all_of(flags.commands, is_help);
   if (flags.node.empty()) {
-    config.addresses = only_help ? console::default_addresses() : find_peers(global);
+    config.addresses = only_help ? console::default_addresses() : find_peers(session);
   } else {
     auto addresses = console::parse_addresses(flags.node);
-    if (!addresses) {
-      print_error("--node: " + addresses.error().detail);
-      return exit_usage;
-    }
+    if (!addresses) return session.usage("--node: " + addresses.error().detail);
     config.addresses = *std::move(addresses);
   }
   console::console_options options;
   options.commands = flags.commands;
   if (*tls) options.subject = (*tls)->current()->own.subject;
-  options.json = flags.output == "json";
+  options.json = session.options.json;
   options.timeout = std::chrono::milliseconds(static_cast<std::int64_t>(flags.timeout_s * 1000));
   auto link = console::observer::start(std::move(config));
-  if (!link) {
-    print_error(link.error().detail);
-    return exit_failed;
-  }
-  if (only_help) return console::run_console(**link, options);
+  if (!link) return session.fail(link.error().detail);
+  if (only_help) return session.end_with(console::run_console(**link, options));
   const auto linked = (*link)->connect(options.timeout);
-  if (interrupted().load()) return exit_interrupted;
+  if (interrupted().load()) return session.end_with(exit_interrupted);
   if (!linked) {
     print_error(linked.error().detail);
-    // The link reports its reasons only as text.
-    if (linked.error().detail.find("refused the link (policy)") != std::string::npos)
-      return exit_failed;
+    if (is_link_refused_by_policy(linked.error())) return session.end_with(exit_failed);
     fmt::print(stderr,
                "  Is a node running? --node takes peer addresses (cairnd --peer, not --http).\n");
     if (!*tls) fmt::print(stderr, "  If the nodes use TLS, add --ca, --cert and --key.\n");
-    return linked.error().code == errc::unavailable ? exit_unreachable : exit_failed;
+    return session.end_with(linked.error().code == errc::unavailable ? exit_unreachable
+                                                                     : exit_failed);
   }
-  return console::run_console(**link, options);
+  return session.end_with(console::run_console(**link, options));
 }
 
 }  // namespace
 
-void add_console_command(CLI::App& app, const global_options& global, int& code) {
+void add_console_command(CLI::App& app, command_session& session) {
   auto* command = app.add_subcommand(
       "console", "Inspect running nodes: leader, replicas, queues, actors, events");
   auto flags = std::make_shared<console_flags>();
@@ -126,7 +113,7 @@ void add_console_command(CLI::App& app, const global_options& global, int& code)
       ->type_name("COMMAND")
       ->allow_extra_args(false)
       ->take_all();
-  add_output_option(*command, flags->output, "text or json (one document per command)");
+  add_output_option(*command, session, "text", "text or json (one document per command)");
   command->add_option("--timeout", flags->timeout_s, "Seconds to wait for an answer")
       ->check(decimal_number(0.05, 600.0))
       ->transform(in_seconds("--timeout"))
@@ -145,7 +132,7 @@ void add_console_command(CLI::App& app, const global_options& global, int& code)
       "  cairn console --node 10.0.0.1:7080 -c explain\n"
       "  cairn console -c raft -c 'where 4711' -o json | jq .\n"
       "  echo 'events --limit 5' | cairn console\n");
-  command->callback([flags, &global, &code] { code = run(*flags, global); });
+  command->callback(session.callback(run, flags));
 }
 
 }  // namespace cairn::cli
