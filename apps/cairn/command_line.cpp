@@ -240,7 +240,7 @@ void add_all_commands(CLI::App& app, command_session& session, int& code,
   group_as("Run the cluster");
   add_security_commands(app, session);
   group_as("Control access");
-  add_doctor_command(app, global, code);
+  add_doctor_command(app, session);
   add_ready_command(app, session);
   add_console_command(app, session);
   add_log_level_command(app, session);

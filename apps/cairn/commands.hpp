@@ -23,7 +23,7 @@ void add_backup_commands(CLI::App& app, const global_options& global, int& code)
 void add_undo_command(CLI::App& app, const global_options& global, int& code);
 void add_kafka_command(CLI::App& app, const global_options& global, int& code);
 void add_log_level_command(CLI::App& app, command_session& session);
-void add_doctor_command(CLI::App& app, const global_options& global, int& code);
+void add_doctor_command(CLI::App& app, command_session& session);
 void add_ready_command(CLI::App& app, command_session& session);
 void add_cluster_command(CLI::App& app, const global_options& global, int& code);
 void add_settings_command(CLI::App& app, const global_options& global, int& code);

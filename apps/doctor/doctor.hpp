@@ -2,7 +2,7 @@
 // The checks of `cairn doctor`. They block, and add findings to `into`. A node that cannot be
 // checked is a problem, because scripts take "no problems" as permission to restart a node.
 
-#include "net/client/log_client.hpp"
+#include "apps/session/session.hpp"
 #include "net/explain/explain.hpp"
 #include "proto/backup_page.hpp"
 
@@ -16,33 +16,34 @@ inline constexpr std::uint64_t k_slow_sync_ms = 100;
 /// As in the alert CairnDiskFull.
 inline constexpr std::uint64_t k_free_bytes_min = 1'000'000'000;
 
-/// Asks `client`, which was opened with `options`, and then each member. With `only_node`, the
+/// Asks the session's node, and then each member. With `only_node`, the
 /// other members' own checks are left out. Changes nothing.
-/// invalid_argument: `only_node` is not a member. Otherwise the errors of `client`.
-[[nodiscard]] status check_cluster(net::log_client& client, const net::client_options& options,
-                                   const std::string& only_node, std::vector<finding>& into);
+/// invalid_argument: `only_node` is not a member. Otherwise the errors of its client.
+[[nodiscard]] status check_cluster(cli::command_session& session, const std::string& only_node,
+                                   std::vector<finding>& into);
 
 /// Reports the other clusters that `node` has found. `metrics` is its GET /metrics.
 void check_other_clusters(const std::string& node, std::string_view metrics,
                           std::vector<finding>& into);
-/// Names each of `options.servers` that is not in the cluster of `known`.
-void compare_servers(const net::log_client& known, net::client_options options,
+/// Names each of `list` (URL[,URL]) that is not in the session's cluster.
+void compare_servers(cli::command_session& session, const std::string& list,
                      std::vector<finding>& into);
 
 /// Checks the addresses that Kafka clients are told. `members` are those of GET /v1/cluster.
 /// Connects to nothing, and adds nothing if no member has a Kafka port.
-void check_kafka_addresses(const std::vector<boost::json::object>& members,
+void check_kafka_addresses(const std::vector<cli::listed_member>& members,
                            std::vector<finding>& into);
 
 /// Reports the conflicts in GET /v1/settings, which covers members that are down too.
-void check_settings(net::log_client& client, std::vector<finding>& into);
+void check_settings(const cli::cluster_api& api, std::vector<finding>& into);
 /// Notes the quotas that are nearly used up.
-void check_quotas(net::log_client& client, std::vector<finding>& into);
+void check_quotas(const cli::cluster_api& api, std::vector<finding>& into);
 /// Names the nodes that lack a change of the cluster's rules, or a revocation. `facts`: as below.
-void check_access(net::log_client& client, const std::map<std::string, boost::json::object>& facts,
+void check_access(const cli::cluster_api& api,
+                  const std::map<std::string, boost::json::object>& facts,
                   std::vector<finding>& into);
 /// Names the subjects whose issued tokens end soon, and are not replaced.
-void check_tokens(net::log_client& client, std::vector<finding>& into);
+void check_tokens(const cli::cluster_api& api, std::vector<finding>& into);
 /// Compares the flags in `facts`, which has GET /v1/node by node id. If the cluster `has_settings`,
 /// it leaves their flags to check_settings().
 void compare_flags(const std::map<std::string, boost::json::object>& facts, bool has_settings,

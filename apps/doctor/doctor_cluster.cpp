@@ -1,7 +1,6 @@
 #include "apps/backup/restore.hpp"
 #include "apps/doctor/doctor.hpp"
 #include "apps/doctor/doctor_retirement.hpp"
-#include "apps/session/context.hpp"
 #include "apps/session/json_fields.hpp"
 #include "net/explain/advice.hpp"
 #include "net/explain/human.hpp"
@@ -21,6 +20,8 @@ namespace {
 
 namespace json = boost::json;
 using backup::wall_clock_ms;
+using cli::cluster_api;
+using cli::listed_member;
 using cli::objects_in;
 using cli::text_in;
 using net::number_of;
@@ -40,14 +41,6 @@ constexpr double k_expiry_warning_s = 14 * 86'400;
 constexpr double k_open_files_share_max = 0.8;
 constexpr double k_backup_intervals_max = 1.5;
 constexpr double k_upload_delay_s_max = 3600;
-
-result<json::object> get_object(net::log_client& client, const std::string& target) {
-  const auto body = target == "/v1/log" ? client.log_totals() : client.get(target);
-  if (!body) return body.error();
-  if (auto object = cli::parse_object(*body)) return *std::move(object);
-  return error{errc::corruption,
-               fmt::format("{}{}: expected a JSON object", client.latest_server(), target)};
-}
 
 std::string seconds_text(double seconds) {
   return duration_text(static_cast<std::uint64_t>(std::fmin(std::abs(seconds), 1e12) * 1000));
@@ -97,19 +90,15 @@ void add_explanation(const json::object& explained, std::vector<finding>& into) 
 }
 
 /// Reports only notes, because all of this is normal during an upgrade or a move.
-void check_members(const json::object& cluster, const std::vector<json::object>& members,
+void check_members(std::uint64_t active, const std::vector<listed_member>& members,
                    std::vector<finding>& into) {
   std::map<std::string, std::vector<std::string>> by_version;
   std::size_t voters = 0;
-  // Release 0.1 does not report it.
-  const auto active =
-      number_of(cluster, "cluster_version").value_or(proto::k_cluster_version_first);
   bool held = active < proto::k_cluster_version_max;
   for (const auto& one : members) {
-    const auto version = text_in(one, "version");
-    by_version[version == "-" ? "unknown" : version].push_back(text_in(one, "id"));
-    if (text_in(one, "role") == "voter") ++voters;
-    held = held || number_of(one, "max_cluster_version") > active;
+    by_version[one.release == "-" ? "unknown" : one.release].push_back(one.id);
+    if (one.role == "voter") ++voters;
+    held = held || one.max_cluster_version > active;
   }
   std::vector<std::string> groups;
   for (const auto& [version, nodes] : by_version)
@@ -235,18 +224,15 @@ void check_certificates(const scrape& of, std::vector<finding>& into) {
                   : fmt::format("Run 'cairn certs node {} --renew' and copy the files.", of.node)));
 }
 
-void check_backup_reach(const scrape& of, net::log_client& client, std::vector<finding>& into) {
+void check_backup_reach(const scrape& of, const cluster_api& api, std::vector<finding>& into) {
   const auto interval_s = of.find("cairn_backup_interval_seconds");
   if (!interval_s) return;
-  const auto answer = get_object(client, "/v1/settings");
+  const auto answer = api.settings();
   if (!answer) return;  // check_settings() reports it
-  const auto value_of = [&](std::string_view name) {
-    return number_of(net::object_of(net::object_of(*answer, "settings"), name), "value")
-        .value_or(0);
-  };
-  const std::uint64_t keep = value_of("backup_keep");
+  const cluster_settings& settings = answer->report.values;
+  const std::uint64_t keep = settings.backup_keep;
   const double reach_s = *interval_s * static_cast<double>(keep);
-  if (keep == 0 || reach_s >= 86'400 || value_of("backup_keep_days") > 0) return;
+  if (keep == 0 || reach_s >= 86'400 || settings.backup_keep_days > 0) return;
   into.push_back(
       {"backup", weight::note,
        fmt::format("The backups of {} reach back only {}: backup_keep is {}, and "
@@ -278,15 +264,15 @@ void check_backup(const scrape& of, std::vector<finding>& into) {
   }
 }
 
-void check_history(const scrape& of, net::log_client& node, std::vector<finding>& into) {
+void check_history(const scrape& of, const cluster_api& node, std::vector<finding>& into) {
   const double delay_s = of.find("cairn_history_delay_seconds").value_or(0);
   const auto size = [&](std::string_view name) {
     return bytes_text(
         static_cast<std::uint64_t>(std::fmin(std::abs(of.find(name).value_or(0)), 1e18)));
   };
   if (of.find("cairn_history_trouble") > 0) {
-    auto log = get_object(node, "/v1/log");
-    const auto* const history = log ? (*log)["history"].if_object() : nullptr;
+    auto log = node.log_totals();
+    const auto* const history = log ? log->fields["history"].if_object() : nullptr;
     const std::string cause = history != nullptr ? text_in(*history, "trouble") : "";
     into.push_back({"history", weight::bad,
                     fmt::format("{} has trouble with the bucket{}{}.", of.node,
@@ -320,15 +306,15 @@ void check_compaction(json::object rounds, std::vector<finding>& into) {
 }
 
 /// What compaction waits for, and what the leader's last listing of the bucket has found.
-void check_upkeep(net::log_client& client, std::vector<finding>& into) {
-  const auto log = get_object(client, "/v1/log");
+void check_upkeep(const cluster_api& api, std::vector<finding>& into) {
+  const auto log = api.log_totals();
   if (!log) {
     into.push_back({"unchecked", weight::bad, "Cannot check the log: " + log.error().detail + '.',
                     k_advice_unchecked});
     return;
   }
-  check_compaction(net::object_of(*log, "compaction"), into);
-  json::object history = net::object_of(*log, "history");
+  check_compaction(net::object_of(log->fields, "compaction"), into);
+  json::object history = net::object_of(log->fields, "history");
   if (history["taking_over"] == true)
     into.push_back({"packs", weight::note, "A takeover of the bucket is running.",
                     "Check again in a few minutes."});
@@ -340,7 +326,7 @@ void check_upkeep(net::log_client& client, std::vector<finding>& into) {
                     "/usr/share/doc/cairn/runbooks/bucket.md."});
   }
   if (const auto unknown = number_of(history, "unknown"); unknown > 0U) {
-    const bool erases = number_of(*log, "erase_within_ms") > 0U;
+    const bool erases = number_of(log->fields, "erase_within_ms") > 0U;
     into.push_back({"packs", erases ? weight::bad : weight::note,
                     fmt::format("The bucket has {}{}.", count_of(*unknown, "unknown pack"),
                                 erases ? ", so erased_to waits" : ""),
@@ -382,10 +368,12 @@ void check_undo(const scrape& of, std::vector<finding>& into) {
                   "It keeps removed records on the disks. 'cairn undo' shows which."});
 }
 
-void check_streams(net::log_client& client, bool spares_topics, std::vector<finding>& into) {
+void check_streams(cli::command_session& session, bool spares_topics, std::vector<finding>& into) {
+  bool denied = false;
   const auto read = [&](const read_request& request) -> result<shared_bytes> {
     const std::uint64_t from = std::get<saved_streams_query>(request.what).from;
-    auto page = client.get(fmt::format("/v1/backup/streams?from={}", from));
+    auto page = session.api().saved_streams(from);
+    denied = !page && session.refusal() == 403;
     if (!page) return page.error();
     return shared_bytes::from(*std::move(page));
   };
@@ -411,8 +399,7 @@ void check_streams(net::log_client& client, bool spares_topics, std::vector<find
   topics.report(spares_topics, into);
   if (!listed) {
     // All other checks need only the permission 'observe'.
-    const bool denied = listed.error().detail.find("(HTTP 403") != std::string::npos;
-    const bool of_bucket = listed.error().detail.find(k_bucket_read_failed) != std::string::npos;
+    const bool of_bucket = backup::is_of_bucket(listed.error());
     into.push_back({"restore", denied || of_bucket ? weight::note : weight::bad,
                     fmt::format("Cannot check for unfinished restores and uncompacted topics: {}.",
                                 listed.error().detail),
@@ -449,23 +436,24 @@ void check_links(const std::map<std::string, json::object>& facts, std::vector<f
   }
 }
 
-void check_member(const json::object& member, net::log_client& client,
-                  const net::client_options& options, std::vector<finding>& into) {
-  const auto node = text_in(member, "id");
+void check_member(const listed_member& member, cli::command_session& session,
+                  std::vector<finding>& into) {
+  const std::string& node = member.id;
+  const cluster_api api = session.api();
   // Asking it directly also tests its advertised address, and the names in its certificate.
-  const auto direct = cli::open_member(options, client, text_in(member, "http"), k_member_timeout);
-  result<std::string> text = direct ? (*direct)->get("/metrics") : direct.error();
+  const auto direct = session.open_member(member.http, k_member_timeout);
+  result<std::string> text = direct ? cluster_api(**direct).metrics() : direct.error();
   const bool reached = text.ok();
   if (!reached) {
     into.push_back({"ports", weight::note,
-                    fmt::format("Cannot reach {} at {} from this machine: {}.", node,
-                                text_in(member, "http"), text.error().detail),
+                    fmt::format("Cannot reach {} at {} from this machine: {}.", node, member.http,
+                                text.error().detail),
                     "That is normal behind a forwarded port or a load balancer. Otherwise check "
                     "the firewall, --advertise-host and the names in its certificate."});
     // A member that refuses these credentials is a problem, so no other one asks in our place.
-    if (!direct || !(*direct)->failure().refused) text = client.get("/metrics?node=" + node);
+    if (!direct || !(*direct)->failure().refused) text = api.metrics(node);
     // Releases before 0.8 pass nothing on, but --server may be this node, behind a forwarded port.
-    if (!text) text = client.get("/metrics");
+    if (!text) text = api.metrics();
   }
   const scrape of{node, text ? *std::move(text) : ""};
   if (!of.find("cairn_build_info", fmt::format("node=\"{}\"", node))) {
@@ -479,48 +467,54 @@ void check_member(const json::object& member, net::log_client& client,
        {check_disk, check_open_files, check_certificates, check_backup, check_undo})
     check(of, into);
   check_other_clusters(node, of.text, into);
-  check_backup_reach(of, client, into);
-  check_history(of, reached ? **direct : client, into);
+  check_backup_reach(of, api, into);
+  check_history(of, reached ? cluster_api(**direct) : api, into);
 }
 
 }  // namespace
 
-status check_cluster(net::log_client& client, const net::client_options& options,
-                     const std::string& only_node, std::vector<finding>& into) {
-  const auto explained = get_object(client, "/v1/explain");
-  if (!explained) return explained.error();
-  const auto cluster = get_object(client, "/v1/cluster");
+status check_cluster(cli::command_session& session, const std::string& only_node,
+                     std::vector<finding>& into) {
+  const cluster_api api = session.api();
+  const auto body = api.send("GET", "/v1/explain");
+  if (!body) return body.error();
+  const auto explained = cli::parse_object(*body);
+  if (!explained) {  // the address may be that of another program
+    return error{errc::corruption,
+                 session.client().latest_server() + "/v1/explain: expected a JSON object"};
+  }
+  const auto cluster = api.members();
   if (!cluster) return cluster.error();
+  const std::uint64_t version = cluster->cluster_version.value_or(proto::k_cluster_version_first);
   add_explanation(*explained, into);
   if (is_from_retired_node(into)) return {};  // it cannot know the cluster's state
-  auto members = objects_in(*cluster, "members");
-  std::erase_if(members, [](const auto& one) { return text_in(one, "state") == "left"; });
-  if (!members.empty()) check_members(*cluster, members, into);
+  auto members = cluster->members;
+  std::erase_if(members, [](const auto& one) { return one.state == "left"; });
+  if (!members.empty()) check_members(version, members, into);
   // Before that version, the configuration may lack the addresses.
-  if (number_of(*cluster, "cluster_version") >= proto::k_cluster_version_kafka)
-    check_kafka_addresses(members, into);
+  if (version >= proto::k_cluster_version_kafka) check_kafka_addresses(members, into);
   if (!only_node.empty()) {
-    std::erase_if(members, [&](const auto& one) { return text_in(one, "id") != only_node; });
+    std::erase_if(members, [&](const auto& one) { return one.id != only_node; });
     if (members.empty())
       return error{errc::invalid_argument, "--node " + only_node + ": not a member"};
   }
   std::vector<clock_offset> clocks;
   std::map<std::string, json::object> facts;
   for (const auto& member : members) {
-    const auto node = text_in(member, "id");
+    const std::string& node = member.id;
     const auto before_ms = wall_clock_ms();
-    const auto told = get_object(client, "/v1/node?node=" + node);
+    const auto told = api.node(node);
     if (!told) {
-      if (check_silent_member(node, text_in(member, "http"), client, options, into)) continue;
+      if (check_silent_member(node, member.http, session, into)) continue;
       into.push_back({"unchecked", weight::bad,
                       fmt::format("Cannot check {}: {}.", node, told.error().detail),
                       k_advice_down});
       continue;
     }
-    if (const auto now = net::parse_time(text_in(*told, "now")))
+    if (const auto now = net::parse_time(text_in(told->fields, "now")))
       clocks.push_back({node, *now - wall_clock_ms(), *now - before_ms});
-    facts[node] = *told;
-    check_member(member, client, options, into);
+    facts[node] = told->fields;
+    check_member(member, session, into);
   }
   const auto no_leader = std::ranges::find_if(into, [](const finding& one) {
     return one.topic == k_topic_leader && one.how == weight::bad;
@@ -528,20 +522,18 @@ status check_cluster(net::log_client& client, const net::client_options& options
   if (no_leader != into.end()) {
     if (!no_leader->advice.empty()) no_leader->advice += ' ';
     no_leader->advice += "If a majority is lost permanently, see 'cairnd recover --help'.";
-  } else if (number_of(*cluster, "cluster_version") > proto::k_cluster_version_first) {
-    check_streams(
-        client, number_of(*cluster, "cluster_version") >= proto::k_cluster_version_settings, into);
+  } else if (version > proto::k_cluster_version_first) {
+    check_streams(session, version >= proto::k_cluster_version_settings, into);
   }
-  const bool has_settings =
-      number_of(*cluster, "cluster_version") >= proto::k_cluster_version_settings;
+  const bool has_settings = version >= proto::k_cluster_version_settings;
   if (has_settings) {
-    check_settings(client, into);
-    check_upkeep(client, into);
+    check_settings(api, into);
+    check_upkeep(api, into);
   }
-  check_quotas(client, into);
+  check_quotas(api, into);
   compare_flags(facts, has_settings, into);
-  check_access(client, facts, into);
-  check_tokens(client, into);
+  check_access(api, facts, into);
+  check_tokens(api, into);
   check_links(facts, into);
   check_clocks(clocks, into);
   into.push_back({"fdatasync", weight::note, "Mount options were not checked.",

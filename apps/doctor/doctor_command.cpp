@@ -1,7 +1,6 @@
 #include "apps/cairn/commands.hpp"
 #include "apps/doctor/doctor.hpp"
 #include "apps/doctor/doctor_retirement.hpp"
-#include "apps/session/options.hpp"
 #include "apps/session/screen.hpp"
 
 #include <boost/json/serialize.hpp>
@@ -15,7 +14,6 @@ namespace {
 struct doctor_options {
   std::optional<std::string> directory;
   std::string node;
-  std::string output = "text";
 };
 
 void print_findings(const std::vector<console::finding>& findings, std::ptrdiff_t problems) {
@@ -45,49 +43,45 @@ void print_findings_json(const std::vector<console::finding>& findings) {
   fmt::print("{{\"findings\":{}}}\n", boost::json::serialize(all));
 }
 
-int run_doctor(const doctor_options& options, const global_options& global) {
+status run_doctor(const doctor_options& options, command_session& session) {
   std::vector<console::finding> findings;
   status done;
   if (options.directory) {
     done = console::check_directory(*options.directory, findings);
   } else {
-    net::client_options asked = client_options_of(global);
+    net::client_options asked = client_options_of(session.options);
     // The default names the ports of two set-ups.
-    const bool is_given = global.servers != global_options().servers;
-    if (is_given) asked.servers = console::leave_out_retired(asked, findings);
+    const bool is_given = session.options.servers != global_options().servers;
+    if (is_given) asked.servers = console::leave_out_retired(session, findings);
     if (findings.empty() || !asked.servers.empty()) {
-      auto client = open_client(asked);
-      if (!client) return exit_usage;
-      done = console::check_cluster(*client, asked, options.node, findings);
+      if (auto connected = session.connect(asked); !connected) return connected;
+      done = console::check_cluster(session, options.node, findings);
       if (!done && done.code() != errc::invalid_argument) {
         for (const console::finding& retired : findings)
           print_error(retired.text + ' ' + retired.advice);
-        return report_failure(*client, done.error(), global);
+        return done.error();
       }
-      if (is_given) console::compare_servers(*client, asked, findings);
+      if (is_given) console::compare_servers(session, asked.servers, findings);
     }
   }
-  if (interrupted()) return exit_interrupted;
-  if (!done) {
-    print_error(done.error().detail);
-    return exit_usage;
-  }
+  if (interrupted()) return session.end_with(exit_interrupted);
+  if (!done) return session.usage(done.error().detail);
   // Problems come last, next to the prompt.
   std::ranges::stable_sort(findings, {}, &console::finding::how);
   const auto problems = std::ranges::count(findings, console::weight::bad, &console::finding::how);
-  if (global.quiet)
+  if (session.options.quiet)
     std::erase_if(findings, [](const auto& one) { return one.how != console::weight::bad; });
-  if (options.output == "json") {
+  if (session.options.json) {
     print_findings_json(findings);
   } else if (!findings.empty()) {
     print_findings(findings, problems);
   }
-  return problems == 0 ? exit_ok : exit_failed;
+  return session.end_with(problems == 0 ? exit_ok : exit_failed);
 }
 
 }  // namespace
 
-void add_doctor_command(CLI::App& app, const global_options& global, int& code) {
+void add_doctor_command(CLI::App& app, command_session& session) {
   auto options = std::make_shared<doctor_options>();
   auto* command =
       app.add_subcommand("doctor", "Check a cluster or a data directory, and say what to change");
@@ -96,7 +90,7 @@ void add_doctor_command(CLI::App& app, const global_options& global, int& code) 
       "Check this directory and its disk instead of the cluster");
   command->add_option("--node", options->node, "Run the node checks on this node only")
       ->excludes(directory);
-  add_output_option(*command, options->output);
+  add_output_option(*command, session, "text");
   command->footer(
       "A cluster: leader, lag, versions, clocks, ports, disks, file limits, certificates and\n"
       "backups. Needs the permission 'observe'. With 'admin' and 'read' on all streams, it also\n"
@@ -109,7 +103,7 @@ void add_doctor_command(CLI::App& app, const global_options& global, int& code) 
       "Examples:\n"
       "  cairn doctor\n"
       "  cairn doctor /var/lib/cairn\n");
-  command->callback([options, &global, &code] { code = run_doctor(*options, global); });
+  command->callback(session.callback(run_doctor, options));
 }
 
 }  // namespace cairn::cli

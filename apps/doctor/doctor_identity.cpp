@@ -28,16 +28,15 @@ void check_other_clusters(const std::string& node, std::string_view metrics,
   }
 }
 
-void compare_servers(const net::log_client& known, net::client_options options,
+void compare_servers(cli::command_session& session, const std::string& list,
                      std::vector<finding>& into) {
   constexpr std::chrono::milliseconds k_patience{5'000};
-  const auto servers = net::parse_servers(options.servers);
+  const net::log_client& known = session.client();
+  const auto servers = net::parse_servers(list);
   if (!servers || servers->size() < 2 || known.cluster_id().empty()) return;
-  options.retry_for = options.failover_for = {};
-  options.request_timeout = std::min(options.request_timeout, k_patience);
   for (const net::server_address& server : *servers) {
-    options.servers = (server.tls ? "https://" : "") + server.authority();
-    const auto client = net::log_client::open(options);
+    const auto client =
+        session.open_server((server.tls ? "https://" : "") + server.authority(), k_patience);
     // Every node answers this. One that is down is reported if it is a member.
     if (!client || !(*client)->get("/livez")) continue;
     const std::string id = (*client)->cluster_id();

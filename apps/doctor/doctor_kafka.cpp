@@ -2,7 +2,6 @@
 // So a wrong address looks like a node that is down.
 #include "apps/backup/kafka.hpp"
 #include "apps/doctor/doctor.hpp"
-#include "apps/session/json_fields.hpp"
 #include "net/explain/human.hpp"
 #include "net/outbound/url.hpp"
 #include "proto/cluster_version.hpp"
@@ -17,21 +16,7 @@ namespace cairn::console {
 
 namespace {
 
-struct kafka_member {
-  std::string node;
-  std::string peer;
-  std::vector<std::string> addresses;
-};
-
-kafka_member kafka_member_of(const boost::json::object& member) {
-  kafka_member out{cli::text_in(member, "id"), cli::text_in(member, "peer"), {}};
-  const auto* const list = member.if_contains("kafka");
-  if (list == nullptr || !list->is_array()) return out;
-  for (const auto& address : list->get_array()) {
-    if (address.is_string()) out.addresses.emplace_back(address.get_string());
-  }
-  return out;
-}
+using cli::listed_member;
 
 bool is_local_address(const std::string& address) {
   const auto url = net::outbound::parse_url("http://" + address);
@@ -39,11 +24,11 @@ bool is_local_address(const std::string& address) {
 }
 
 // Only a note: it is normal while the port is turned on, one node after the other.
-void check_listener_counts(const std::vector<kafka_member>& members, std::size_t most,
+void check_listener_counts(const std::vector<listed_member>& members, std::size_t most,
                            std::vector<finding>& into) {
   std::vector<std::string> fewer;
   for (const auto& one : members) {
-    if (one.addresses.size() < most) fewer.push_back(one.node);
+    if (one.kafka.size() < most) fewer.push_back(one.id);
   }
   if (fewer.empty()) return;
   into.push_back({"kafka", weight::note,
@@ -53,11 +38,11 @@ void check_listener_counts(const std::vector<kafka_member>& members, std::size_t
 }
 
 // Only a note: containers on one machine may publish their ports on its loopback address.
-void check_local_addresses(const std::vector<kafka_member>& members, std::vector<finding>& into) {
+void check_local_addresses(const std::vector<listed_member>& members, std::vector<finding>& into) {
   std::vector<std::string> local;
   for (const auto& one : members) {
-    if (one.addresses.empty() || is_local_address(one.peer)) continue;
-    if (std::ranges::all_of(one.addresses, is_local_address)) local.push_back(one.node);
+    if (one.kafka.empty() || is_local_address(one.peer)) continue;
+    if (std::ranges::all_of(one.kafka, is_local_address)) local.push_back(one.id);
   }
   if (local.empty()) return;
   into.push_back({"kafka", weight::note,
@@ -67,12 +52,12 @@ void check_local_addresses(const std::vector<kafka_member>& members, std::vector
                   "Check --kafka and --kafka-advertise."});
 }
 
-void check_shared_addresses(const std::vector<kafka_member>& members, std::vector<finding>& into) {
+void check_shared_addresses(const std::vector<listed_member>& members, std::vector<finding>& into) {
   std::map<std::string, std::vector<std::string>> users;
   for (const auto& one : members) {
-    for (const auto& address : one.addresses) {
+    for (const auto& address : one.kafka) {
       auto& nodes = users[address];
-      if (nodes.empty() || nodes.back() != one.node) nodes.push_back(one.node);
+      if (nodes.empty() || nodes.back() != one.id) nodes.push_back(one.id);
     }
   }
   for (const auto& [address, nodes] : users) {
@@ -132,17 +117,15 @@ void dormant_topics::report(bool spared, std::vector<finding>& into) const {
   }
 }
 
-void check_kafka_addresses(const std::vector<boost::json::object>& members,
-                           std::vector<finding>& into) {
-  std::vector<kafka_member> all;
+void check_kafka_addresses(const std::vector<listed_member>& members, std::vector<finding>& into) {
   std::size_t most = 0;
   for (const auto& member : members)
-    most = std::max(most, all.emplace_back(kafka_member_of(member)).addresses.size());
+    most = std::max(most, member.kafka.size());
   if (most == 0) return;
   const std::size_t before = into.size();
-  check_listener_counts(all, most, into);
-  check_local_addresses(all, into);
-  check_shared_addresses(all, into);
+  check_listener_counts(members, most, into);
+  check_local_addresses(members, into);
+  check_shared_addresses(members, into);
   if (into.size() == before)
     into.push_back({"kafka", weight::good, "Every node has its own address for Kafka clients."});
 }

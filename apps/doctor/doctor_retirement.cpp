@@ -1,6 +1,6 @@
 #include "apps/doctor/doctor_retirement.hpp"
 
-#include "apps/session/context.hpp"
+#include "apps/session/error_causes.hpp"
 #include "net/client/server_address.hpp"
 #include "net/explain/retirement_text.hpp"
 
@@ -13,28 +13,25 @@ constexpr std::chrono::milliseconds k_retired_patience{3'000};
 
 // /readyz needs no permission, and a retired node knows only those of its policy file.
 std::optional<retirement_facts> ask_for_retirement(net::log_client& node) {
-  const auto ready = node.get("/readyz");
-  const std::string why = ready ? "" : ready.error().detail;
-  const auto start = why.find("this node is retired");
-  return start == std::string::npos ? std::nullopt : retirement_in(why.substr(start));
+  const auto ready = cli::cluster_api(node).readiness();
+  const std::string notice = ready ? "" : cli::retirement_notice(ready.error());
+  return notice.empty() ? std::nullopt : retirement_in(notice);
 }
 
 }  // namespace
 
-std::string leave_out_retired(net::client_options options, std::vector<finding>& into) {
-  std::string given = options.servers;
+std::string leave_out_retired(const cli::command_session& session, std::vector<finding>& into) {
+  std::string given = session.options.servers;
   const auto servers = net::parse_servers(given);
   if (!servers || servers->size() < 2) return given;
-  options.retry_for = options.failover_for = {};
-  options.request_timeout = std::min(options.request_timeout, k_retired_patience);
   std::vector<std::string> others;
   for (const net::server_address& server : *servers) {
-    options.servers = (server.tls ? "https://" : "") + server.authority();
-    const auto node = net::log_client::open(options);
+    const std::string url = (server.tls ? "https://" : "") + server.authority();
+    const auto node = session.open_server(url, k_retired_patience);
     if (const auto facts = node ? ask_for_retirement(**node) : std::nullopt) {
       into.push_back(retirement_finding("The server at " + server.authority(), *facts));
     } else {
-      others.push_back(options.servers);
+      others.push_back(url);
     }
   }
   if (others.size() == servers->size()) return given;
@@ -42,10 +39,8 @@ std::string leave_out_retired(net::client_options options, std::vector<finding>&
 }
 
 bool check_silent_member(const std::string& id, const std::string& address,
-                         const net::log_client& known, net::client_options options,
-                         std::vector<finding>& into) {
-  options.failover_for = {};
-  const auto node = cli::open_member(std::move(options), known, address, k_retired_patience);
+                         cli::command_session& session, std::vector<finding>& into) {
+  const auto node = session.open_member(address, k_retired_patience);
   const auto facts = node ? ask_for_retirement(**node) : std::nullopt;
   if (!facts) return false;
   std::erase_if(into, [&](const finding& one) {

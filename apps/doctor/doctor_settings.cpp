@@ -38,39 +38,35 @@ void check_literal_path(const std::string& node, std::string_view setting, const
 
 }  // namespace
 
-void check_settings(net::log_client& client, std::vector<finding>& into) {
-  const auto body = client.get("/v1/settings");
-  if (!body) {
+void check_settings(const cli::cluster_api& api, std::vector<finding>& into) {
+  const auto answer = api.settings();
+  if (!answer) {
     into.push_back({"unchecked", weight::bad,
-                    fmt::format("Cannot check the cluster's settings: {}.", body.error().detail),
+                    fmt::format("Cannot check the cluster's settings: {}.", answer.error().detail),
                     k_advice_unchecked});
     return;
   }
-  const auto conflicts = cli::objects_in(net::answer_object(*body), "conflicts");
-  for (const auto& one : conflicts) {
-    into.push_back(
-        {"settings", weight::bad, cli::text_in(one, "text"), cli::text_in(one, "advice")});
-  }
-  if (conflicts.empty())
+  for (const auto& [text, advice] : answer->conflicts)
+    into.push_back({"settings", weight::bad, text, advice});
+  if (answer->conflicts.empty())
     into.push_back({"settings", weight::good, "The nodes agree on what the cluster keeps."});
 }
 
-void check_quotas(net::log_client& client, std::vector<finding>& into) {
-  const auto body = client.get("/v1/quotas");
-  if (!body) return;  // an older cluster; check_settings() reports other failures
-  for (const auto& one : cli::objects_in(net::answer_object(*body), "quotas")) {
-    const std::uint64_t bytes_max = net::number_of(one, "bytes_max").value_or(0);
-    const auto bytes = net::number_of(one, "bytes");
+void check_quotas(const cli::cluster_api& api, std::vector<finding>& into) {
+  const auto answer = api.quotas();
+  if (!answer) return;  // an older cluster; check_settings() reports other failures
+  for (const auto& [prefix, bytes_max, bytes] : answer->quotas) {
     if (!bytes || *bytes < bytes_max - bytes_max / 10) continue;
     into.push_back({"quotas", weight::note,
-                    fmt::format("The prefix '{}' has used {}.", net::text_of(one, "prefix"),
+                    fmt::format("The prefix '{}' has used {}.", prefix,
                                 *bytes < bytes_max ? "90 % of its quota"
                                                    : "up its quota: appends to it are refused"),
                     "See 'cairn quotas' and 'cairn usage PREFIX'."});
   }
 }
 
-void check_access(net::log_client& client, const std::map<std::string, boost::json::object>& facts,
+void check_access(const cli::cluster_api& api,
+                  const std::map<std::string, boost::json::object>& facts,
                   std::vector<finding>& into) {
   const auto changes_in = [](const boost::json::object& told) {
     return net::parse_exact_u64(net::text_of(net::object_of(told, "flags"), "auth-changes"));
@@ -85,8 +81,8 @@ void check_access(net::log_client& client, const std::map<std::string, boost::js
   if (behind.empty()) return;
   std::this_thread::sleep_for(std::chrono::seconds(1));  // a change may be on its way
   std::erase_if(behind, [&](const std::string& node) {
-    const auto again = client.get("/v1/node?node=" + node);
-    return again && changes_in(net::answer_object(*again)) >= latest;
+    const auto again = api.node(node);
+    return again && changes_in(again->fields) >= latest;
   });
   if (behind.empty()) return;
   into.push_back(

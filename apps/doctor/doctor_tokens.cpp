@@ -1,7 +1,6 @@
 // Checks when the issued tokens end. It reads the metrics, because only owners may list tokens.
 #include "apps/backup/restore.hpp"
 #include "apps/doctor/doctor.hpp"
-#include "apps/session/context.hpp"
 #include "net/explain/advice.hpp"
 #include "net/text/scan.hpp"
 
@@ -38,10 +37,10 @@ std::string token_end_text(const std::string& subject, double left_s) {
 
 }  // namespace
 
-void check_tokens(net::log_client& client, std::vector<finding>& into) {
+void check_tokens(const cli::cluster_api& api, std::vector<finding>& into) {
   constexpr double k_soon_s = 14 * 86'400;
   constexpr std::size_t k_notes_max = 5;
-  const auto text = client.get("/metrics");
+  const auto text = api.metrics();
   if (!text) {
     into.push_back({"unchecked", weight::bad,
                     fmt::format("Cannot check the tokens: {}.", text.error().detail),
