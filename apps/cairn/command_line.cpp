@@ -221,7 +221,7 @@ void add_all_commands(CLI::App& app, command_session& session, int& code,
   add_append_command(app, session);
   add_read_command(app, session);
   add_tail_command(app, session);
-  add_streams_command(app, session, code);
+  add_streams_command(app, session);
   group_as("Write and read records");
   add_subscriptions_command(app, session);
   add_work_command(app, session, std::move(words));
@@ -233,10 +233,10 @@ void add_all_commands(CLI::App& app, command_session& session, int& code,
   add_history_command(app, global, code);
   add_kafka_command(app, global, code);
   group_as("Back up and recover");
-  add_cluster_command(app, global, code);
-  add_settings_command(app, global, code);
-  add_quotas_command(app, global, code);
-  add_usage_command(app, global, code);
+  add_cluster_command(app, session);
+  add_settings_command(app, session);
+  add_quotas_command(app, session);
+  add_usage_command(app, session);
   group_as("Run the cluster");
   add_security_commands(app, session);
   group_as("Control access");

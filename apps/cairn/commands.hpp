@@ -12,7 +12,7 @@ namespace cairn::cli {
 void add_append_command(CLI::App& app, command_session& session);
 void add_read_command(CLI::App& app, command_session& session);
 void add_tail_command(CLI::App& app, command_session& session);
-void add_streams_command(CLI::App& app, command_session& session, int& code);
+void add_streams_command(CLI::App& app, command_session& session);
 /// Below `cairn streams`.
 void add_cursors_command(CLI::App& streams, command_session& session);
 void add_subscriptions_command(CLI::App& app, command_session& session);
@@ -25,10 +25,10 @@ void add_kafka_command(CLI::App& app, const global_options& global, int& code);
 void add_log_level_command(CLI::App& app, command_session& session);
 void add_doctor_command(CLI::App& app, command_session& session);
 void add_ready_command(CLI::App& app, command_session& session);
-void add_cluster_command(CLI::App& app, const global_options& global, int& code);
-void add_settings_command(CLI::App& app, const global_options& global, int& code);
-void add_quotas_command(CLI::App& app, const global_options& global, int& code);
-void add_usage_command(CLI::App& app, const global_options& global, int& code);
+void add_cluster_command(CLI::App& app, command_session& session);
+void add_settings_command(CLI::App& app, command_session& session);
+void add_quotas_command(CLI::App& app, command_session& session);
+void add_usage_command(CLI::App& app, command_session& session);
 void add_history_command(CLI::App& app, const global_options& global, int& code);
 void add_transactions_command(CLI::App& app, command_session& session);
 void add_console_command(CLI::App& app, command_session& session);

@@ -2,7 +2,6 @@
 
 #include "apps/session/error_causes.hpp"
 #include "apps/session/visible_text.hpp"
-#include "net/client/server_address.hpp"
 #include "storage/files/write_all.hpp"
 
 #include <algorithm>
@@ -81,34 +80,6 @@ std::vector<std::string> connection_words(const global_options& options) {
   return words;
 }
 
-std::unique_ptr<net::log_client> open_client(const global_options& options) {
-  return open_client(client_options_of(options));
-}
-
-std::unique_ptr<net::log_client> open_client(net::client_options options) {
-  auto client = net::log_client::open(std::move(options));
-  if (client) return *std::move(client);
-  print_error(client.error().detail);
-  return nullptr;
-}
-
-result<std::unique_ptr<net::log_client>> open_member(net::client_options options,
-                                                     const net::log_client& known,
-                                                     const std::string& address,
-                                                     std::chrono::milliseconds timeout) {
-  // As for the members that a client finds by itself: no certificate names the address of a pod.
-  if (const auto given = net::parse_servers(options.servers))
-    options.cluster_host = given->front().host;
-  const auto scheme_end = options.servers.find("://");
-  const bool has_scheme = scheme_end < options.servers.find(',');
-  options.servers.erase(has_scheme ? scheme_end + 3 : 0).append(address);
-  options.cluster_id = known.cluster_id();
-  options.retry_for = {};
-  options.request_timeout = std::min(options.request_timeout, timeout);
-  options.connect_timeout = std::min(options.connect_timeout, timeout);
-  return net::log_client::open(std::move(options));
-}
-
 void print_error(std::string_view sentence) {
   print_visibly(stderr, fmt::format("cairn: {}\n", sentence));
 }
@@ -147,14 +118,6 @@ int report_failure(const net::log_client& client, const error& why, const global
     fmt::print(stderr, "  Is this the node's HTTP port?\n");
   }
   return code;
-}
-
-int with_response(const global_options& global, const std::string& target,
-                  const std::function<int(net::log_client&, const std::string& body)>& use) {
-  const auto client = open_client(global);
-  if (!client) return exit_usage;
-  const auto body = client->get(target);
-  return body ? use(*client, *body) : report_failure(*client, body.error(), global);
 }
 
 bool is_plain_name(std::string_view name) {

@@ -1,5 +1,6 @@
 #pragma once
-// Shared by all subcommands: global options, exit codes, error messages, signals, retries, output.
+// What commands use without a session, also in threads and for each record: global options, exit
+// codes, messages, signals and buffered output.
 
 #include "net/client/log_client.hpp"
 #include "net/explain/human.hpp"
@@ -64,16 +65,6 @@ void install_interrupt_handler();
 [[nodiscard]] std::vector<std::string> connection_words(const global_options& options);
 [[nodiscard]] std::string quoted_for_shell(const std::string& word);
 
-/// Null: the error has been printed, and the caller returns exit_usage.
-[[nodiscard]] std::unique_ptr<net::log_client> open_client(const global_options& options);
-[[nodiscard]] std::unique_ptr<net::log_client> open_client(net::client_options options);
-
-/// A client for the one member at `address` (HOST:PORT), in the cluster of `known`. It uses the
-/// scheme and credentials of `options`, waits at most `timeout`, and does not retry.
-[[nodiscard]] result<std::unique_ptr<net::log_client>> open_member(
-    net::client_options options, const net::log_client& known, const std::string& address,
-    std::chrono::milliseconds timeout);
-
 /// Prints "cairn: ..." to stderr; on a terminal, with control characters made visible.
 void print_error(std::string_view sentence);
 /// The same with "warning: ". --quiet does not suppress it.
@@ -87,11 +78,6 @@ void print_warning(fmt::format_string<Args...> format, Args&&... args) {
 
 /// Prints why a call failed and what to do; returns the exit code.
 int report_failure(const net::log_client& client, const error& why, const global_options& options);
-
-/// Sends a GET request with a new client, and prints any error. Passes a successful response to
-/// `use`. Returns the exit code.
-int with_response(const global_options& global, const std::string& target,
-                  const std::function<int(net::log_client&, const std::string& body)>& use);
 
 /// True if `name` can be a node id. Such names need no escaping in a URL.
 [[nodiscard]] bool is_plain_name(std::string_view name);

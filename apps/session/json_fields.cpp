@@ -1,7 +1,5 @@
 #include "apps/session/json_fields.hpp"
 
-#include "apps/session/context.hpp"
-
 #include <boost/json/parse.hpp>
 
 namespace cairn::cli {
@@ -11,12 +9,6 @@ std::optional<boost::json::object> parse_object(std::string_view text) {
   auto parsed = boost::json::parse(text, failure);
   if (!parsed.is_object()) return std::nullopt;
   return std::move(parsed.as_object());
-}
-
-std::optional<boost::json::object> parse_response(const std::string& text) {
-  auto parsed = parse_object(text);
-  if (!parsed) print_error("invalid response from the node: " + text.substr(0, 200));
-  return parsed;
 }
 
 std::string text_in(const boost::json::object& object, boost::json::string_view name) {

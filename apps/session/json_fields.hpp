@@ -13,8 +13,6 @@ namespace cairn::cli {
 
 /// nullopt if `text` is not a JSON object.
 [[nodiscard]] std::optional<boost::json::object> parse_object(std::string_view text);
-/// The same, but prints an error that quotes the response.
-[[nodiscard]] std::optional<boost::json::object> parse_response(const std::string& text);
 
 /// The text of a member; "-" if it is missing, empty or not a string.
 [[nodiscard]] std::string text_in(const boost::json::object& object, boost::json::string_view name);

@@ -12,11 +12,8 @@ bool ends_at_a_border(const std::string& prefix) {
 }
 
 /// With each folder as one name.
-std::vector<std::string> names_starting_with(const global_options& global,
-                                             const std::string& prefix) {
-  command_session lookup;
-  lookup.options = global;
-  const auto client = lookup.open(side_client::ignores_retry_flag);
+std::vector<std::string> names_starting_with(command_session& session, const std::string& prefix) {
+  const auto client = session.open(side_client::ignores_retry_flag);
   if (!client) return {};
   auto page = (*client)->list({.prefix = prefix, .delimiter = "/", .limit = 1000});
   if (!page) return {};
@@ -24,6 +21,23 @@ std::vector<std::string> names_starting_with(const global_options& global,
   for (const net::stream_summary& one : page->streams)
     names.push_back(one.name);
   return names;
+}
+
+void explain_name(command_session& session, const std::string& name) {
+  if (const std::string_view topic = topic_of_prefix(name); !topic.empty()) {
+    return print_error(fmt::format(
+        "'{0}' is the prefix of a topic, but this command takes one stream: '{1}' is the topic or "
+        "its partition 0, '{1}~1' its partition 1",
+        name, topic));
+  }
+  if (name == "default") return;  // also what commands without a stream have
+  const std::string stem = name.substr(0, name.find_last_not_of("/*") + 1);
+  const auto names = names_starting_with(session, stem);
+  const bool is_stream = name == stem && std::ranges::count(names, name) > 0;
+  if (is_stream || std::ranges::count(names, stem + '/') == 0) return;
+  print_error(fmt::format(
+      "'{0}/' is a folder, but this command takes one stream: see 'cairn streams list {0}/'",
+      stem));
 }
 
 }  // namespace
@@ -36,31 +50,13 @@ void warn_of_wide_prefix(const std::string& prefix, const std::vector<std::strin
   };
   const auto other = std::ranges::find_if_not(names, is_meant);
   if (other == names.end() || std::ranges::none_of(names, is_meant)) return;
-  print_error(fmt::format(
-      "warning: '{}' is a prefix here, so it also selects '{}'{}", prefix, *other,
-      std::ranges::any_of(names, is_in_folder) ? fmt::format("; the folder is '{}/'", prefix)
-                                               : ""));
+  print_warning(
+      "'{}' is a prefix here, so it also selects '{}'{}", prefix, *other,
+      std::ranges::any_of(names, is_in_folder) ? fmt::format("; the folder is '{}/'", prefix) : "");
 }
 
-void warn_of_wide_prefix(const global_options& global, const std::string& prefix) {
-  if (!ends_at_a_border(prefix)) warn_of_wide_prefix(prefix, names_starting_with(global, prefix));
-}
-
-void explain_if_not_stream(const global_options& global, const std::string& name) {
-  if (const std::string_view topic = topic_of_prefix(name); !topic.empty()) {
-    return print_error(fmt::format(
-        "'{0}' is the prefix of a topic, but this command takes one stream: '{1}' is the topic or "
-        "its partition 0, '{1}~1' its partition 1",
-        name, topic));
-  }
-  if (name == "default") return;  // also what commands without a stream have
-  const std::string stem = name.substr(0, name.find_last_not_of("/*") + 1);
-  const auto names = names_starting_with(global, stem);
-  const bool is_stream = name == stem && std::ranges::count(names, name) > 0;
-  if (is_stream || std::ranges::count(names, stem + '/') == 0) return;
-  print_error(fmt::format(
-      "'{0}/' is a folder, but this command takes one stream: see 'cairn streams list {0}/'",
-      stem));
+void warn_of_wide_prefix(command_session& session, const std::string& prefix) {
+  if (!ends_at_a_border(prefix)) warn_of_wide_prefix(prefix, names_starting_with(session, prefix));
 }
 
 status explain_if_not_stream(const status& done, const std::string& name,
@@ -68,7 +64,7 @@ status explain_if_not_stream(const status& done, const std::string& name,
   if (done) return {};
   status failed = session.report(done.error());
   session.disconnect();
-  if (session.code() == exit_failed) explain_if_not_stream(session.options, name);
+  if (session.code() == exit_failed) explain_name(session, name);
   return failed;
 }
 

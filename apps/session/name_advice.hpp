@@ -12,10 +12,7 @@ namespace cairn::cli {
 /// Warns if `prefix` is the name of a stream or folder among `names`, but selects others too.
 void warn_of_wide_prefix(const std::string& prefix, const std::vector<std::string>& names);
 /// The same for the first 1,000 names in the cluster.
-void warn_of_wide_prefix(const global_options& global, const std::string& prefix);
-
-/// After a command for one stream has failed: says so if `name` is a folder or a whole topic.
-void explain_if_not_stream(const global_options& global, const std::string& name);
+void warn_of_wide_prefix(command_session& session, const std::string& prefix);
 
 /// Ends a command for one stream: reports a failure, and adds if `name` is a folder or a topic.
 status explain_if_not_stream(const status& done, const std::string& name, command_session& session);

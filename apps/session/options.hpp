@@ -31,19 +31,6 @@ template <class Enum>
       "");
 }
 
-/// Adds --output, which is "json" or the initial value of `into`, and --json.
-inline void add_output_option(CLI::App& command, std::string& into, const std::string& help = {}) {
-  std::vector<std::string> forms{into};
-  if (into != "json") forms.emplace_back("json");
-  command
-      .add_option("--output,-o", into,
-                  help.empty() ? fmt::format("{}", fmt::join(forms, " or ")) : help)
-      ->check(CLI::IsMember(forms))
-      ->capture_default_str();
-  command.add_flag_callback(
-      "--json,-j", [&into] { into = "json"; }, "The same as -o json");
-}
-
 /// Adds --json, and --output, which is "json" or `usual`.
 inline void add_output_option(CLI::App& command, command_session& session, const std::string& usual,
                               const std::string& help = {}) {

@@ -1,8 +1,6 @@
 #include "apps/cairn/cluster/largest_streams.hpp"
 
-#include "apps/session/context.hpp"
 #include "apps/session/screen.hpp"
-#include "apps/session/visible_text.hpp"
 #include "net/client/answers.hpp"
 
 #include <boost/json/serialize.hpp>
@@ -63,13 +61,13 @@ std::string largest_text(const std::vector<space_holder>& largest, const space_h
 
 }  // namespace
 
-status print_largest_streams(net::log_client& client, const net::list_call& call, bool as_json) {
+status print_largest_streams(const net::list_call& call, command_session& session) {
   std::vector<space_holder> largest;
   space_holder all;
   space_holder current;  // names come in order, so a folder's streams are together
   net::list_call next{.prefix = call.prefix, .after = call.after, .limit = 10'000};
   do {
-    const auto page = client.list(next);
+    const auto page = session.client().list(next);
     if (!page) return page.error();
     for (const net::stream_summary& one : page->streams) {
       const std::size_t end = call.delimiter.empty()
@@ -89,7 +87,7 @@ status print_largest_streams(net::log_client& client, const net::list_call& call
     std::ranges::stable_sort(largest, std::greater(), &space_holder::bytes);
     largest.resize(std::min(largest.size(), call.limit.value_or(k_largest_shown)));
   } while (!next.after.empty());
-  print_visibly(stdout, as_json ? largest_json(largest, all) : largest_text(largest, all));
+  session.print(largest_json(largest, all), largest_text(largest, all));
   return {};
 }
 

@@ -157,11 +157,11 @@ std::string removal_text(const removal& change, const removal_forecast& forecast
 void warn_of_partitions(const removal& change, std::uint32_t partitions) {
   if (partitions == 1) return;
   if (change.before_offset) {
-    print_error(
-        fmt::format("warning: {0} is a topic with {1} partitions, and this trims only "
-                    "partition 0. Each has its own offsets: trim {0}~1 and the others "
-                    "too, or use 'cairn streams set {0} --retention-ms TIME'",
-                    change.stream, partitions));
+    print_warning(
+        "{0} is a topic with {1} partitions, and this trims only "
+        "partition 0. Each has its own offsets: trim {0}~1 and the others "
+        "too, or use 'cairn streams set {0} --retention-ms TIME'",
+        change.stream, partitions);
   } else if (new_limit(change, "retention_records") + new_limit(change, "retention_bytes") > 0) {
     print_error(fmt::format("note: the limit applies to each of the {} partitions of {}",
                             partitions, change.stream));
@@ -207,37 +207,16 @@ void say_removed(net::log_client& client, const removal& change,
 
 }  // namespace
 
-status visit_removals(net::log_client& client, const std::string& prefix,
-                      const std::function<bool(const boost::json::object&)>& take) {
-  const std::string path =
-      "/v1/removals?consistency=linearizable&prefix=" + net::url_escaped(prefix);
-  for (std::string after;;) {
-    const auto body = client.get(path + after);
-    if (!body) return body.error();
-    const auto page = net::answer_object(*body);
-    const auto next = net::number_of(page, "next");
-    if (!std::ranges::all_of(objects_in(page, "removals"), take) || !next) return {};
-    after = fmt::format("&after={}", *next);
-  }
-}
-
-std::optional<std::uint64_t> cluster_setting_of(net::log_client& client, std::string_view name) {
-  const auto body = client.get("/v1/settings?consistency=linearizable");
-  if (!body) return std::nullopt;
-  const auto answer = net::answer_object(*body);
-  return net::number_of(net::object_of(net::object_of(answer, "settings"), name), "value");
-}
-
-undo_hint::undo_hint(net::log_client& client, std::string stream)
-    : client_(client), stream_(std::move(stream)), new_from_(0) {
-  const status listed = visit_removals(client_, "", [this](const auto& newest) {
+undo_hint::undo_hint(command_session& session, std::string stream)
+    : session_(session), stream_(std::move(stream)), new_from_(0) {
+  const status listed = session_.api().removals("", [this](const auto& newest) {
     new_from_ = net::number_of(newest, "position").value_or(0) + 1;
     return false;
   });
   if (!listed) new_from_.reset();
 }
 
-void undo_hint::say(const global_options& global, bool has_removed) const {
+void undo_hint::say(bool has_removed) const {
   std::string text;
   const auto look = [&](const boost::json::object& one) {
     const std::uint64_t position = net::number_of(one, "position").value_or(0);
@@ -253,7 +232,7 @@ void undo_hint::say(const global_options& global, bool has_removed) const {
     } else {
       text += fmt::format("cairn undo {} --as old/{}", stream_, first_partition_of(stream_));
     }
-    for (const std::string& word : connection_words(global))
+    for (const std::string& word : connection_words(session_.options))
       text += ' ' + quoted_for_shell(word);
     // A merge cannot undo the cluster's retention, or replace the stream 'default'.
     if (!stream_.empty() && first_partition_of(stream_) != k_default_stream) {
@@ -266,9 +245,9 @@ void undo_hint::say(const global_options& global, bool has_removed) const {
     return false;
   };
   const std::string topic(first_partition_of(stream_));
-  const bool is_known = new_from_ && visit_removals(client_, topic, std::cref(look)).ok();
+  const bool is_known = new_from_ && session_.api().removals(topic, std::cref(look)).ok();
   if (text.empty() && has_removed) {
-    const auto kept_ms = is_known ? 0 : cluster_setting_of(client_, "undo_ms");
+    const auto kept_ms = is_known ? 0 : session_.api(read_mode::linearizable).setting("undo_ms");
     text = kept_ms == 0U
                ? "This cannot be undone, except from a backup."
                : fmt::format("An admin may be able to undo it within {}: see 'cairn undo'.",
@@ -277,52 +256,38 @@ void undo_hint::say(const global_options& global, bool has_removed) const {
   if (!text.empty()) print_visibly(stderr, text + '\n');
 }
 
-bool can_ask_user() {
-  return command_session().would_ask();
-}
-
-int confirm(const std::string& question) {
-  if (user_agrees(question)) return exit_ok;
-  print_error("nothing was changed");
-  return interrupted().load() ? exit_interrupted : exit_failed;
-}
-
-int run_removal(const removal& change, const global_options& global,
-                const std::function<status(net::log_client&)>& apply, const std::string& done) {
-  const auto client = open_client(global);
-  if (!client) return exit_usage;
-  const bool asks = !change.confirmed && can_ask_user();
+status run_removal(const removal& change, command_session& session,
+                   const std::function<status(net::log_client&)>& apply, const std::string& done) {
+  net::log_client& client = session.client();
+  const bool asks = session.would_ask();
   const bool compacts = new_limit(change, "compact") != 0;
   const std::string of_compaction =
       "This removes all but the latest record of each key from " + change.stream + ".";
-  if (const int code = asks && compacts ? confirm(of_compaction) : exit_ok; code != exit_ok)
-    return code;
+  if (auto agreed = asks && compacts ? session.confirm(of_compaction) : status(); !agreed)
+    return agreed;
   std::optional<result<removal_forecast>> counted;
-  if (may_remove(change) && (asks || !global.quiet || change.before_offset)) {
-    auto forecast = forecast_of(*client, change);
-    if (!forecast && exit_code_of(client->failure()) != exit_failed)
-      return report_failure(*client, forecast.error(), global);
+  if (may_remove(change) && (asks || !session.options.quiet || change.before_offset)) {
+    auto forecast = forecast_of(client, change);
+    if (!forecast && exit_code_of(client.failure()) != exit_failed) return forecast.error();
     if (forecast) warn_of_partitions(change, forecast->topic_partitions);
     const bool missing = forecast.code() == errc::not_found;  // `apply` will say so
     const std::string question = asks && !missing ? removal_question(change, forecast) : "";
     if (!question.empty()) {
-      if (const int code = confirm(question); code != exit_ok) return code;
-      forecast = forecast_of(*client, change);  // time has passed
+      if (auto agreed = session.confirm(question); !agreed) return agreed;
+      forecast = forecast_of(client, change);  // time has passed
     }
     counted = std::move(forecast);
   }
   std::optional<undo_hint> hint;
-  if (counted && !global.quiet) hint.emplace(*client, change.stream);
-  if (const status applied = apply(*client); !applied)
-    return report_failure(*client, applied.error(), global);
-  if (global.quiet) return exit_ok;
+  if (counted && !session.options.quiet) hint.emplace(session, change.stream);
+  if (const status applied = apply(client); !applied) return applied.error();
+  if (session.options.quiet) return {};
   fmt::print("{}\n", done);
   std::ignore = std::fflush(stdout);
   if (compacts && !asks) print_visibly(stderr, of_compaction + '\n');
-  if (counted) say_removed(*client, change, *counted);
-  if (hint && counted)
-    hint->say(global, !*counted || (*counted)->count + (*counted)->count_by_size > 0);
-  return exit_ok;
+  if (counted) say_removed(client, change, *counted);
+  if (hint && counted) hint->say(!*counted || (*counted)->count + (*counted)->count_by_size > 0);
+  return {};
 }
 
 }  // namespace cairn::cli

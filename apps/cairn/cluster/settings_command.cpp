@@ -4,7 +4,6 @@
 #include "apps/cairn/commands.hpp"
 #include "apps/session/json_fields.hpp"
 #include "apps/session/numbers.hpp"
-#include "apps/session/options.hpp"
 #include "apps/session/screen.hpp"
 #include "apps/session/visible_text.hpp"
 #include "net/explain/settings_text.hpp"
@@ -17,41 +16,16 @@ namespace cairn::cli {
 namespace {
 
 struct settings_options {
-  std::string output = "table";
   std::string name;
   std::string value;
-  bool confirmed = false;
 };
 
-/// A flag that is not announced yet becomes 0, as it counts on the nodes.
-settings_report settings_report_in(const boost::json::object& answer) {
-  settings_report report;
-  for (std::size_t i = 0; i < k_cluster_settings.size(); ++i) {
-    const cluster_setting& setting = k_cluster_settings[i];
-    const auto& one = net::object_of(net::object_of(answer, "settings"), setting.name);
-    report.values.*setting.value = net::number_of(one, "value").value_or(0);
-    if (text_in(one, "source") == "set") report.set[i] = report.values.*setting.value;
-    const auto& flags = net::object_of(one, "flags");
-    for (const auto& flag : flags) {
-      auto& known = report.members.emplace(std::string(flag.key()), member_flags{}).first->second;
-      known->values.*setting.value = net::number_of(flags, flag.key()).value_or(0);
-    }
-  }
-  return report;
-}
-
-int print_cluster_settings(const settings_options& options, const std::string& body) {
-  if (options.output == "json") {
-    print_visibly(stdout, body);
-    return exit_ok;
-  }
-  const auto answer = parse_response(body);
-  if (!answer) return exit_failed;
-  const settings_report report = settings_report_in(*answer);
+std::string settings_table(const settings_answer& answer) {
+  const settings_report& report = answer.report;
   console::table rows({{"SETTING"}, {"VALUE"}, {"SOURCE"}, {"FLAGS"}});
   for (std::size_t i = 0; i < k_cluster_settings.size(); ++i) {
     const cluster_setting& setting = k_cluster_settings[i];
-    if (!net::object_of(*answer, "settings").contains(setting.name)) continue;  // an older node
+    if (!answer.values.contains(setting.name)) continue;  // an older node
     std::string flags;
     for (const auto& [node, its] : report.members)
       flags += fmt::format("{}{}={}", flags.empty() ? "" : " ", node, its->values.*setting.value);
@@ -60,10 +34,9 @@ int print_cluster_settings(const settings_options& options, const std::string& b
               report.set[i] ? "set" : "flags", flags});
   }
   std::string text = rows.text({});
-  for (const auto& one : objects_in(*answer, "conflicts"))
-    text += fmt::format("\n{}\n  {}\n", text_in(one, "text"), text_in(one, "advice"));
-  print_visibly(stdout, text);
-  return exit_ok;
+  for (const auto& [conflict, advice] : answer.conflicts)
+    text += fmt::format("\n{}\n  {}\n", conflict, advice);
+  return text;
 }
 
 std::string with_one_setting(const std::string& body, const std::string& name) {
@@ -74,26 +47,30 @@ std::string with_one_setting(const std::string& body, const std::string& name) {
   return fmt::format("{{\"settings\":{}}}\n", boost::json::serialize(settings));
 }
 
-int patch_setting(const settings_options& options, const global_options& global,
-                  std::optional<std::uint64_t> value) {
-  const int agreed = confirm_settings(global, options.confirmed, [&](settings_report& report) {
-    report.set.at(setting_number(options.name).value()) = value;
-  });
-  if (agreed != exit_ok) return agreed;
-  const auto client = open_client(global);
-  if (!client) return exit_usage;
-  std::optional<undo_hint> hint;
-  if (options.name.starts_with("retention_") && !global.quiet) hint.emplace(*client, "");
-  const auto answer = client->change(
-      "PATCH", "/v1/settings",
-      fmt::format(R"({{"{}":{}}})", options.name, value ? std::to_string(*value) : "null"));
-  if (!answer) return report_failure(*client, answer.error(), global);
-  if (hint) hint->say(global, false);
-  if (global.quiet && options.output != "json") return exit_ok;
-  return print_cluster_settings(options, *answer);
+status show_settings(const settings_options& options, command_session& session) {
+  auto answer = session.api().settings();
+  if (answer && !options.name.empty())
+    answer = settings_answer_in(with_one_setting(answer->json, options.name));
+  return session.show(answer, settings_table);
 }
 
-int set_setting(const settings_options& options, const global_options& global) {
+status patch_setting(const settings_options& options, command_session& session,
+                     std::optional<std::uint64_t> value) {
+  const auto plan = [&](settings_report& report) {
+    report.set.at(setting_number(options.name).value()) = value;
+  };
+  if (auto agreed = confirm_settings(session, plan); !agreed) return agreed;
+  std::optional<undo_hint> hint;
+  if (options.name.starts_with("retention_") && !session.options.quiet) hint.emplace(session, "");
+  const auto answer = session.api().set_setting(options.name, value);
+  if (!answer) return answer.error();
+  if (hint) hint->say(false);
+  const auto now = settings_answer_in(answer);
+  session.tell(*answer, now ? settings_table(*now) : *answer);
+  return {};
+}
+
+status set_setting(const settings_options& options, command_session& session) {
   const bool is_time = options.name.ends_with("_ms");
   const bool is_size = options.name.ends_with("_bytes");
   const auto value = is_time   ? milliseconds_from_text(options.value)
@@ -108,41 +85,42 @@ int set_setting(const settings_options& options, const global_options& global) {
   if (valid)
     warn_of_missing_unit(k_cluster_settings.at(setting_number(options.name).value()).flag,
                          options.value);
-  if (valid) return patch_setting(options, global, value);
-  print_error(fmt::format("{} '{}': {}", options.name, options.value, valid.error().detail));
-  return exit_usage;
+  if (valid) return patch_setting(options, session, value);
+  return session.usage(
+      fmt::format("{} '{}': {}", options.name, options.value, valid.error().detail));
 }
 
 }  // namespace
 
-int confirm_settings(const global_options& global, bool confirmed,
-                     const std::function<void(settings_report&)>& change) {
-  const auto client = open_client(global);
-  if (!client) return exit_usage;
+status confirm_settings(command_session& session,
+                        const std::function<void(settings_report&)>& change) {
+  if (auto connected = session.connect(); !connected) return connected;
   // An old value could hide that the cluster will keep less. The change needs a leader anyway.
-  const auto body = client->get("/v1/settings?consistency=linearizable");
+  const auto now = session.api(read_mode::linearizable).settings();
+  const unsigned refusal = session.refusal();
+  if (!now && (refusal == 0 || refusal == 401)) return now.error();
+  session.disconnect();
   console::settings_forecast forecast;
-  if (body) {
-    settings_report report = settings_report_in(net::answer_object(*body));
+  if (now) {
+    settings_report report = now->report;
     change(report);
-    if (report.members.empty()) return exit_ok;  // the node refuses to remove the last one
+    if (report.members.empty()) return {};  // the node refuses to remove the last one
     forecast =
         console::forecast_settings(report.values, settings_in_effect(report.set, report.members));
-  } else if (const auto& refused = client->failure().refused; !refused || refused->status == 401) {
-    return report_failure(*client, body.error(), global);
-  } else if (refused->status != 404 && refused->status != 501) {  // those have no such settings
-    forecast = {{"Cannot tell if the cluster will keep less: " + body.error().detail + '.'}, true};
+  } else if (refusal != 404 && refusal != 501) {  // those have no such settings
+    forecast = {{"Cannot tell if the cluster will keep less: " + now.error().detail + '.'}, true};
   }
   const std::string text = fmt::format("{}", fmt::join(forecast.lines, "\n"));
-  if (forecast.deletes && !confirmed && can_ask_user()) return confirm(text);
-  if (!text.empty() && (forecast.deletes || !global.quiet)) print_visibly(stderr, text + '\n');
-  return exit_ok;
+  if (forecast.deletes && session.would_ask()) return session.confirm(text);
+  if (!text.empty() && (forecast.deletes || !session.options.quiet))
+    print_visibly(stderr, text + '\n');
+  return {};
 }
 
-void add_settings_command(CLI::App& app, const global_options& global, int& code) {
+void add_settings_command(CLI::App& app, command_session& session) {
   auto options = std::make_shared<settings_options>();
   auto* show = app.add_subcommand("settings", "Show and change what the whole cluster keeps");
-  add_output_option(*show, options->output);
+  add_output_option(*show, session, "table");
   show->footer(
       "A value that is set here overrides all nodes' flags. Otherwise, if their flags differ,\n"
       "the one that keeps most applies; for erase_within_ms, the shortest deadline.\n\n"
@@ -150,12 +128,7 @@ void add_settings_command(CLI::App& app, const global_options& global, int& code
       "  cairn settings\n"
       "  cairn settings set retention_ms 30d\n"
       "  cairn settings reset retention_ms\n");
-  const auto print = [options, &global, &code] {
-    code = with_response(global, "/v1/settings", [&](net::log_client&, const std::string& body) {
-      return print_cluster_settings(
-          *options, options->name.empty() ? body : with_one_setting(body, options->name));
-    });
-  };
+  const auto print = session.callback(show_settings, options);
   add_list_word(*show, print);
   std::vector<std::string> names(k_cluster_settings.size());
   std::ranges::transform(k_cluster_settings, names.begin(), &cluster_setting::name);
@@ -173,12 +146,12 @@ void add_settings_command(CLI::App& app, const global_options& global, int& code
         ->check(CLI::IsMember(names))
         ->transform(as_name);
     if (one != get)
-      one->add_flag("--yes,-y", options->confirmed, "Do not ask before the cluster keeps less");
-    add_output_option(*one, options->output);
+      one->add_flag("--yes,-y", session.options.yes, "Do not ask before the cluster keeps less");
+    add_output_option(*one, session, "table");
   }
   set->add_option("VALUE", options->value, "As for the flag, such as 30d or 10GiB")->required();
-  set->callback([options, &global, &code] { code = set_setting(*options, global); });
-  reset->callback([options, &global, &code] { code = patch_setting(*options, global, {}); });
+  set->callback(session.callback(set_setting, options));
+  reset->callback(session.callback(patch_setting, options, std::nullopt));
 }
 
 }  // namespace cairn::cli

@@ -4,7 +4,6 @@
 #include "apps/session/json_fields.hpp"
 #include "apps/session/name_advice.hpp"
 #include "apps/session/numbers.hpp"
-#include "apps/session/options.hpp"
 #include "apps/session/visible_text.hpp"
 #include "net/client/answers.hpp"
 #include "net/client/server_address.hpp"
@@ -28,29 +27,19 @@ constexpr std::uint64_t k_page_streams = 10'000;
 
 struct streams_options {
   std::string stream = "default";
-  std::string output = "table";
   net::list_call list;
   net::setting_values settings;
   bool clear = false;
   bool largest = false;
-  bool confirmed = false;
   std::uint64_t before_offset = 0;
   std::optional<std::uint64_t> partitions;
   net::stream_condition only_if;
 };
 
-/// Returns what to tell the user, if anything.
-using streams_action = result<std::string> (*)(net::log_client&, const streams_options&);
-
-result<std::string> told_after(const status& done, std::string sentence) {
-  if (!done) return done.error();
-  return sentence;
-}
-
 // Prints page by page, because there may be millions of streams.
-result<std::string> list_streams(net::log_client& client, const streams_options& options) {
-  const bool as_json = options.output == "json";
-  if (options.largest) return told_after(print_largest_streams(client, options.list, as_json), "");
+status list_streams(const streams_options& options, command_session& session) {
+  const bool as_json = session.options.json;
+  if (options.largest) return print_largest_streams(options.list, session);
   constexpr std::string_view k_row = "{:<32} {:>14} {:>14} {:>10}  {}\n";
   auto call = options.list;
   if (const std::string_view topic = topic_of_prefix(call.prefix); !topic.empty())
@@ -60,10 +49,11 @@ result<std::string> list_streams(net::log_client& client, const streams_options&
   const char* comma = "";
   for (bool first = true; first || (left > 0 && !call.after.empty()); first = false) {
     if (call.limit || !first) call.limit = std::min(left, k_page_streams);
-    const auto page = client.list(call);
+    const auto page = session.client().list(call);
     if (!page) return page.error();
-    if (first && as_json) fmt::print("{{\"streams\":[");
-    if (first && !as_json) fmt::print(k_row, "STREAM", "LOWEST", "NEXT", "BYTES", "LAST APPEND");
+    if (first)
+      session.print(R"({"streams":[)",
+                    fmt::format(k_row, "STREAM", "LOWEST", "NEXT", "BYTES", "LAST APPEND"));
     for (const auto& group : page->groups) {
       if (as_json) {
         net::append_json_string(groups += groups.empty() ? "" : ",", group);
@@ -83,12 +73,12 @@ result<std::string> list_streams(net::log_client& client, const streams_options&
     left -= std::min<std::uint64_t>(left, page->streams.size() + page->groups.size());
     call.after = page->next;
   }
-  if (!as_json)
-    return call.after.empty() ? "" : "More streams exist: continue with --after " + call.after;
+  if (!call.after.empty())
+    session.tell("", "More streams exist: continue with --after " + call.after + '\n');
   auto rest = call.delimiter.empty() ? std::string() : fmt::format(",\"groups\":[{}]", groups);
   if (!call.after.empty()) net::append_json_string(rest += ",\"next\":", call.after);
-  fmt::print("]{}}}\n", rest);
-  return std::string();
+  session.print(']' + rest + "}\n", "");
+  return {};
 }
 
 std::string setting_text(std::string_view name, std::uint64_t value) {
@@ -97,12 +87,12 @@ std::string setting_text(std::string_view name, std::uint64_t value) {
   return value == 0 && is_limit ? "no limit" : std::to_string(value);
 }
 
-result<std::string> describe_stream(net::log_client& client, const streams_options& options) {
-  const auto stream = client.describe(options.stream);
+status describe_stream(const streams_options& options, command_session& session) {
+  const auto stream = session.client().describe(options.stream);
   if (!stream) return stream.error();
-  if (options.output == "json") {
+  if (session.options.json) {
     print_visibly(stdout, stream->json + "\n");
-    return std::string();
+    return {};
   }
   fmt::print("stream          {}\n", stream->name);
   fmt::print("id              {}\n", stream->stream_id);
@@ -126,7 +116,7 @@ result<std::string> describe_stream(net::log_client& client, const streams_optio
   if (!stream->settings.empty()) fmt::print("settings\n");
   for (const auto& [name, value] : stream->settings)
     fmt::print("  {:<20} {}\n", name, setting_text(name, value.value_or(0)));
-  return std::string();
+  return {};
 }
 
 /// Like log_client::create(). A topic gets its settings in a second step.
@@ -144,7 +134,8 @@ result<bool> create_topic(net::log_client& client, const streams_options& option
                                        options.stream, set.error().detail)};
 }
 
-result<std::string> create_stream(net::log_client& client, const streams_options& options) {
+status create_stream(const streams_options& options, command_session& session) {
+  net::log_client& client = session.client();
   const auto is_new = options.partitions ? create_topic(client, options)
                                          : client.create(options.stream, options.settings);
   if (!is_new) return is_new.error();
@@ -152,10 +143,12 @@ result<std::string> create_stream(net::log_client& client, const streams_options
     if (!options.settings.contains(name) || options.settings.contains("compact")) continue;
     // The defaults of its prefix may compact it.
     if (auto stream = client.describe(options.stream); stream && stream->settings["compact"] == 0U)
-      print_error(fmt::format("warning: {} has no effect without --compact", name));
+      print_warning("{} has no effect without --compact", name);
   }
-  if (options.output == "json") return describe_stream(client, options);
-  return options.stream + (*is_new ? " was created." : " already exists with these settings.");
+  if (session.options.json) return describe_stream(options, session);
+  session.tell(options.stream +
+               (*is_new ? " was created.\n" : " already exists with these settings.\n"));
+  return {};
 }
 
 /// New defaults replace all earlier ones of their prefix, which is easily taken for a change of
@@ -176,7 +169,8 @@ void say_dropped_defaults(const std::string& before, const streams_options& opti
   }
 }
 
-result<std::string> set_stream_defaults(net::log_client& client, const streams_options& options) {
+status set_stream_defaults(const streams_options& options, command_session& session) {
+  net::log_client& client = session.client();
   const std::string& prefix = options.list.prefix;
   const std::string target =
       "/v1/defaults?consistency=linearizable&prefix=" + net::url_escaped(prefix);
@@ -190,54 +184,37 @@ result<std::string> set_stream_defaults(net::log_client& client, const streams_o
           fmt::format("note: existing streams such as {} keep their settings; change them "
                       "with 'cairn streams set'",
                       some->streams[0].name));
-    if (options.output != "json")
-      return fmt::format("Replaced the defaults for the prefix '{}'.", prefix);
+    session.tell("", fmt::format("Replaced the defaults for the prefix '{}'.\n", prefix));
+    if (!session.options.json) return {};
     all = client.get(target);
   }
   if (!all) return all.error();
   print_visibly(stdout, *all);
-  return std::string();
+  return {};
 }
 
-int set_stream(const streams_options& options, const global_options& global) {
-  if (options.settings.empty()) {
-    print_error("missing setting: see cairn streams set --help");
-    return exit_usage;
-  }
+status set_stream(const streams_options& options, command_session& session) {
+  if (options.settings.empty())
+    return session.usage("missing setting: see cairn streams set --help");
   return run_removal(
-      {.stream = options.stream, .settings = options.settings, .confirmed = options.confirmed},
-      global, [&](auto& client) { return client.configure(options.stream, options.settings); },
+      {.stream = options.stream, .settings = options.settings}, session,
+      [&](auto& client) { return client.configure(options.stream, options.settings); },
       options.stream + " has the new settings.");
 }
 
-int trim_stream(const streams_options& options, const global_options& global) {
+status trim_stream(const streams_options& options, command_session& session) {
   const std::uint64_t offset = options.before_offset;
   return run_removal(
-      {.stream = options.stream, .before_offset = offset, .confirmed = options.confirmed}, global,
+      {.stream = options.stream, .before_offset = offset}, session,
       [&](auto& client) { return client.trim(options.stream, offset, options.only_if); },
       fmt::format("{} was trimmed before offset {}.", options.stream, offset));
 }
 
-int delete_stream(const streams_options& options, const global_options& global) {
+status delete_stream(const streams_options& options, command_session& session) {
   return run_removal(
-      {.stream = options.stream, .deletes = true, .confirmed = options.confirmed}, global,
+      {.stream = options.stream, .deletes = true}, session,
       [&](auto& client) { return client.remove(options.stream, options.only_if); },
       options.stream + " was deleted.");
-}
-
-int run_streams(int (*action)(const streams_options&, const global_options&),
-                const streams_options& options, const global_options& global) {
-  return action(options, global);
-}
-
-int run_streams(streams_action action, const streams_options& options,
-                const global_options& global) {
-  auto client = open_client(global);
-  if (!client) return exit_usage;
-  const auto told = action(*client, options);
-  if (!told) return report_failure(*client, told.error(), global);
-  if (!told->empty() && !global.quiet) fmt::print("{}\n", *told);
-  return exit_ok;
 }
 
 void add_settings(CLI::App& command, streams_options& options) {
@@ -312,8 +289,7 @@ void add_list_options(CLI::App& command, net::list_call& list) {
 
 }  // namespace
 
-void add_streams_command(CLI::App& app, command_session& session, int& code) {
-  const global_options& global = session.options;
+void add_streams_command(CLI::App& app, command_session& session) {
   auto* streams = app.add_subcommand("streams", "List, create, change and delete streams");
   streams->require_subcommand(1);
   streams->footer(
@@ -326,10 +302,11 @@ void add_streams_command(CLI::App& app, command_session& session, int& code) {
                        const char* example) -> CLI::App& {
     auto* command = streams->add_subcommand(name, help);
     command->footer(fmt::format("Example:\n  cairn streams {} {}\n", name, example));
-    command->callback([options, action, &global, &code] {
-      code = run_streams(action, *options, global);
-      if (code == exit_failed) explain_if_not_stream(global, options->stream);
-    });
+    command->callback(session.callback([options, action, &session] {
+      const status connected = session.connect();
+      return explain_if_not_stream(connected ? action(*options, session) : connected,
+                                   options->stream, session);
+    }));
     return *command;
   };
   auto& list = add("list", list_streams, "List streams in name order",
@@ -365,14 +342,14 @@ void add_streams_command(CLI::App& app, command_session& session, int& code) {
   for (auto* command : {&create, &set, &defaults})
     add_settings(*command, *options);
   for (auto* command : {&list, &describe, &create, &defaults})
-    add_output_option(*command, options->output);
+    add_output_option(*command, session, "table");
   trim.add_option("--before-offset,--before", options->before_offset, "The first offset to keep")
       ->transform(whole_number(0))
       ->required();
   for (auto* command : {&trim, &remove})
     add_condition_options(*command, options->only_if);
   for (auto* command : {&set, &trim, &remove})
-    command->add_flag("--yes,-y", options->confirmed, "Do not ask before removing records");
+    command->add_flag("--yes,-y", session.options.yes, "Do not ask before removing records");
 }
 
 }  // namespace cairn::cli

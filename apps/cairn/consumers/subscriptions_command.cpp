@@ -70,7 +70,7 @@ public:
     net::subscription_settings to = options_.settings;
     if (auto resolved = resolve_start(to, to); !resolved) return resolved;
     const auto about = named_.create(to);
-    if (about && about->created && to.prefix) warn_of_wide_prefix(session_.options, *to.prefix);
+    if (about && about->created && to.prefix) warn_of_wide_prefix(session_, *to.prefix);
     if (about && !about->warning.empty() && !session_.options.quiet)
       print_warning("{}", about->warning);
     return changed(about,
