@@ -55,7 +55,8 @@ ROOMS = [
     "apps/sim/base/", "apps/sim/model/", "apps/sim/cluster/", "apps/sim/faults/",
     "apps/sim/workloads/streams/", "apps/sim/workloads/subscriptions/", "apps/sim/workloads/kafka/",
     "apps/sim/workloads/keys/", "apps/sim/workloads/", "apps/sim/",
-    "apps/session/",
+    "apps/session/", "apps/cairn/append/", "apps/cairn/read/", "apps/cairn/consumers/", "apps/cairn/access/",
+    "apps/cairn/cluster/", "apps/cairn/inspect/",
     "apps/cairn/", "apps/console/", "apps/doctor/", "apps/move/",
 ]
 
@@ -63,6 +64,8 @@ ROOMS = [
 ROOM_OF_FILE = {"net/service/failure.hpp": "net/"}
 # actors/streams/ has what the rest of the node sees. Its folders build on that, except for the store, which uses them.
 ROOM_OF_FILE |= {f"actors/streams/stream_store.{suffix}": "actors/streams/read/" for suffix in ("hpp", "cpp")}
+# It only declares the functions that add the commands, so each folder of commands includes it.
+ROOM_OF_FILE["apps/cairn/commands.hpp"] = "apps/cairn/append/"
 # Protocols do not know each other, and reach the node only through the service.
 PROTOCOLS = ["net/http/", "net/grpc/", "net/kafka/"]
 PORT_USERS = ["net/backend.hpp", "net/service/", "net/trace/"]
@@ -159,7 +162,7 @@ def room_of(path):
 def is_unlisted(path):
     """True for a file in a new folder of the product, whose place in the order nobody has decided."""
     top, *rest = path.split("/")
-    if path.startswith(("actors/state/", "apps/sim/")) and not path.startswith("apps/sim/workloads/"):
+    if path.startswith(("actors/state/", "apps/sim/", "apps/cairn/")) and not path.startswith("apps/sim/workloads/"):
         return path.rsplit("/", 1)[0] + "/" not in ROOMS
     return top in ("storage", "actors", "net", "apps") and len(rest) > 1 and f"{top}/{rest[0]}/" not in ROOMS
 
@@ -273,6 +276,10 @@ SELF_TEST = [
     ("net/bad_angle.cpp", "#include <net/backend.hpp>\n", "with quotes"),
     ("net/bad_unknown.cpp", "#include <sqlite3.h>\n", "unknown library"),
     ("apps/backend.cpp", '#include "net/backend.hpp"\n#include "actors/log/log_actor.hpp"\n', None),
+    ("apps/cairn/commands.hpp", "#include <string>\n", None),
+    ("apps/cairn/read/reading.hpp", '#include "apps/cairn/commands.hpp"\n', None),
+    ("apps/cairn/append/bad_order.cpp", '#include "apps/cairn/read/reading.hpp"\n', "comes before"),
+    ("apps/session/bad_command.cpp", '#include "apps/cairn/commands.hpp"\n', "comes before"),
     ("apps/bad_test.cpp", '#include "tests/support/fake.hpp"\n', "apps/ must not include tests/"),
     ("storage/log/bad_room.hpp", '#include "storage/sim/sim_env.hpp"\n', "comes before"),
     ("actors/streams/live/scan.hpp", "#include <vector>\n", None),
