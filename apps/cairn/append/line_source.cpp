@@ -1,7 +1,6 @@
 #include "apps/cairn/append/line_source.hpp"
 
 #include "apps/cairn/append/printed_record.hpp"
-#include "apps/cairn/append/raw_json.hpp"
 #include "apps/cairn/append/topic_batch.hpp"
 #include "apps/session/context.hpp"
 #include "apps/session/error_causes.hpp"
@@ -9,6 +8,7 @@
 #include "net/text/file_kind.hpp"
 #include "net/text/json_out.hpp"
 #include "net/text/scan.hpp"
+#include "proto/json_tokens.hpp"
 #include "storage/base/topic.hpp"
 
 #include <algorithm>
@@ -384,7 +384,8 @@ void line_source::take_printed(std::string_view line) {
         "has a string, and strings are stored as JSON. If the original was plain text, Kafka and "
         "gRPC readers of the copy get it in quotes: say which with --strings text or json");
   }
-  const std::string stream = record->stream.starts_with('"') ? text_of_string(record->stream) : "";
+  const std::string_view quoted = record->stream.starts_with('"') ? record->stream : R"("")";
+  const std::string stream = proto::unescaped_json(quoted.substr(1, quoted.size() - 2), SIZE_MAX);
   if (!source_topic_) source_topic_ = first_partition_of(stream);
   if (!source_topic_->empty() && *source_topic_ != first_partition_of(stream)) {
     warn("is from another stream than the lines before; all are appended to one stream or topic");

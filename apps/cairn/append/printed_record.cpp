@@ -1,9 +1,10 @@
 #include "apps/cairn/append/printed_record.hpp"
 
-#include "apps/cairn/append/raw_json.hpp"
+#include "apps/cairn/append/record_labels.hpp"
 #include "net/records/append_body.hpp"
 #include "net/records/json_text.hpp"
 #include "net/text/json_out.hpp"
+#include "proto/json_tokens.hpp"
 #include "storage/base/invalid.hpp"
 #include "storage/base/text.hpp"
 
@@ -27,11 +28,24 @@ constexpr std::array<std::string_view, 10> k_kept_members{
 constexpr std::array<std::string_view, 5> k_dropped_members{"offset", "timestamp", "position",
                                                             "stream", "headers_base64"};
 
+struct raw_member {
+  std::string name;
+  std::string_view value;  ///< as it is written
+};
+
+/// None if `json` is no object.
+std::vector<raw_member> raw_members_of(std::string_view json) {
+  std::vector<raw_member> all;
+  proto::json_tokens tokens(json);
+  if (!tokens.enter_object()) return all;
+  for (std::string_view name; tokens.next_member(name);)
+    all.push_back({proto::unescaped_json(name, SIZE_MAX), tokens.take_value()});
+  return all;
+}
+
 /// `headers` as a header_list, if only a Kafka client could have sent them. Otherwise empty.
 std::string list_of_odd_headers(std::string_view headers) {
-  std::vector<raw_member> all;
-  for (std::string_view rest = members_of(headers); !rest.empty();)
-    all.push_back(take_raw_member(rest));
+  const std::vector<raw_member> all = raw_members_of(headers);
   std::vector<proto::header_view> names;
   names.reserve(all.size());
   for (const raw_member& one : all)
@@ -67,8 +81,7 @@ result<printed_record> parse_printed_record(std::string_view json, string_kind s
     return invalid(
         R"(this is an array; to load its records, append the output of "jq -c '.[]' FILE")");
   printed_members members;
-  for (std::string_view rest = members_of(json); !rest.empty();) {
-    const raw_member one = take_raw_member(rest);
+  for (const raw_member& one : raw_members_of(json)) {
     if (one.value == "null" && one.name != "value") continue;  // as jq writes a missing member
     if (!members.emplace(one.name, one.value).second)
       return invalid("the member '{}' is repeated", clean_text(one.name, 64));

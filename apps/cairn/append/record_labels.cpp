@@ -1,8 +1,8 @@
 #include "apps/cairn/append/record_labels.hpp"
 
-#include "apps/cairn/append/raw_json.hpp"
 #include "net/text/json_out.hpp"
 #include "proto/json_path.hpp"
+#include "proto/json_tokens.hpp"
 #include "storage/base/invalid.hpp"
 
 namespace cairn::cli {
@@ -26,6 +26,18 @@ result<std::string> label_json(const record_label& label, std::string_view json)
 }
 
 }  // namespace
+
+std::string_view member_json(std::string_view json, std::string_view name) {
+  proto::json_tokens tokens(json);
+  if (!tokens.enter_object()) return {};
+  for (std::string_view written; tokens.next_member(written);) {
+    const std::string_view value = tokens.take_value();
+    const bool has_escapes = written.find('\\') != std::string_view::npos;
+    if (has_escapes ? proto::unescaped_json(written, SIZE_MAX) == name : written == name)
+      return value;
+  }
+  return {};
+}
 
 result<std::string> record_labels::members_for(std::string_view json) const {
   std::string out;

@@ -26,4 +26,7 @@ struct record_labels {
   [[nodiscard]] result<std::string> members_for(std::string_view json) const;
 };
 
+/// The first member of this name, as it is written; empty if there is none. @pre `json` is valid
+[[nodiscard]] std::string_view member_json(std::string_view json, std::string_view name);
+
 }  // namespace cairn::cli

@@ -1,8 +1,8 @@
 #include "apps/cairn/append/topic_batch.hpp"
 
-#include "apps/cairn/append/raw_json.hpp"
 #include "net/text/base64.hpp"
 #include "net/text/json_out.hpp"
+#include "proto/json_tokens.hpp"
 #include "storage/base/check.hpp"
 #include "storage/base/topic.hpp"
 
@@ -39,12 +39,15 @@ std::uint32_t murmur2(std::string_view bytes) {
 
 std::optional<std::string> key_of_object(std::string_view object) {
   if (!object.starts_with(R"({"key)")) return std::nullopt;
-  std::string_view members = members_of(object);
-  const raw_member key = take_raw_member(members);
-  std::string text = text_of_string(key.value);
+  proto::json_tokens tokens(object);
+  std::string_view name;
+  if (!tokens.enter_object() || !tokens.next_member(name)) return std::nullopt;
+  const std::string_view key = tokens.take_value();
+  CAIRN_CHECK(key.size() > 1 && key.starts_with('"'), "a key is a JSON string");
+  std::string text = proto::unescaped_json(key.substr(1, key.size() - 2), SIZE_MAX);
   std::string bytes;
   // The node refuses invalid base64, whatever the partition.
-  if (key.name == "key_base64" && net::decode_base64(text, bytes)) return bytes;
+  if (name == "key_base64" && net::decode_base64(text, bytes)) return bytes;
   return text;
 }
 

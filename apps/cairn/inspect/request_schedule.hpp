@@ -22,17 +22,15 @@ public:
   }
 
   [[nodiscard]] time_point due(std::int64_t number) const {
-    return start_ + std::chrono::nanoseconds(scale_down(number, k_second_ns, per_s_));
+    return start_ + std::chrono::nanoseconds(scale_down(number, std::nano::den, per_s_));
   }
 
   /// The first request that is due at `time` or later.
   [[nodiscard]] std::int64_t first_from(time_point time) const {
-    return -scale_down(std::chrono::nanoseconds(start_ - time).count(), per_s_, k_second_ns);
+    return -scale_down(std::chrono::nanoseconds(start_ - time).count(), per_s_, std::nano::den);
   }
 
 private:
-  static constexpr std::int64_t k_second_ns = 1'000'000'000;
-
   // value * factor / divisor, rounded down. The plain product would overflow within a day.
   static std::int64_t scale_down(std::int64_t value, std::int64_t factor, std::int64_t divisor) {
     const std::int64_t whole = value / divisor - (value % divisor < 0 ? 1 : 0);
