@@ -16,6 +16,10 @@ inline constexpr std::uint64_t k_slow_sync_ms = 100;
 /// As in the alert CairnDiskFull.
 inline constexpr std::uint64_t k_free_bytes_min = 1'000'000'000;
 
+/// Where a page such as "docs/runbooks/damage.md" is on this machine: installed with this program,
+/// or in the checkout that it was built in. If neither has it, where the package would put it.
+[[nodiscard]] std::string manual_page(std::string_view page);
+
 /// Asks the session's node, and then each member. With `only_node`, the
 /// other members' own checks are left out. Changes nothing.
 /// invalid_argument: `only_node` is not a member. Otherwise the errors of its client.

@@ -178,8 +178,8 @@ void check_disk(const scrape& of, std::vector<finding>& into) {
   }
   if (of.find("cairn_log_damaged_entries") > 0 || of.find("cairn_streams_damaged_files") > 0) {
     into.push_back({"damage", weight::bad, of.node + " has damaged data that is not repaired yet.",
-                    "Start any stopped nodes. Do not restart " + of.node +
-                        ". See /usr/share/doc/cairn/runbooks/damage.md."});
+                    "Start any stopped nodes. Do not restart " + of.node + ". See " +
+                        manual_page("docs/runbooks/damage.md") + '.'});
   }
 }
 
@@ -204,7 +204,7 @@ void check_certificates(const scrape& of, std::vector<finding>& into) {
   if (!own || !of.find("cairn_auth_refusals_total")) {
     into.push_back({"security", weight::note,
                     fmt::format("{} runs without {}.", of.node, own ? "a policy" : "TLS"),
-                    "If others can reach it, see /usr/share/doc/cairn/operate/deploy.md."});
+                    "If others can reach it, see " + manual_page("docs/operate/deploy.md") + '.'});
   }
   if (const auto other = of.find("cairn_tls_expiry_timestamp_seconds", "certificate=\"public\"")) {
     const auto left_s = *other - static_cast<double>(wall_clock_ms()) / 1000;
@@ -220,7 +220,7 @@ void check_certificates(const scrape& of, std::vector<finding>& into) {
       "certificates", left_s < k_expiry_warning_s,
       fmt::format("The {} of {} {} {}.", *ca <= *own ? "CA" : "certificate", of.node,
                   left_s < 0 ? "has been expired for" : "expires in", seconds_text(left_s)),
-      *ca <= *own ? "Rotate the CA: see /usr/share/doc/cairn/operate/certificates.md."
+      *ca <= *own ? "Rotate the CA: see " + manual_page("docs/operate/certificates.md") + '.'
                   : fmt::format("Run 'cairn certs node {} --renew' and copy the files.", of.node)));
 }
 
@@ -277,8 +277,8 @@ void check_history(const scrape& of, const cluster_api& node, std::vector<findin
     into.push_back({"history", weight::bad,
                     fmt::format("{} has trouble with the bucket{}{}.", of.node,
                                 cause.empty() ? "" : ": ", cause),
-                    "All nodes need the same target, and credentials for it. See "
-                    "/usr/share/doc/cairn/runbooks/bucket.md."});
+                    "All nodes need the same target, and credentials for it. See " +
+                        manual_page("docs/runbooks/bucket.md") + '.'});
   } else if (delay_s > k_upload_delay_s_max) {
     into.push_back({"history", weight::bad,
                     fmt::format("{} sees uploads to the bucket behind for {}.", of.node,
@@ -299,9 +299,8 @@ void check_compaction(json::object rounds, std::vector<finding>& into) {
         {"compaction", rounds["overdue"] == true ? weight::bad : weight::note,
          fmt::format("Compaction has waited for {}: {} {}.", seconds_text(delay_s),
                      text_in(wait, "node"), text_in(wait, "reason")),
-         std::string(is_silent ? "If that member is down, start it or remove it. " : "") +
-             "See "
-             "/usr/share/doc/cairn/reference/retention.md."});
+         std::string(is_silent ? "If that member is down, start it or remove it. " : "") + "See " +
+             manual_page("docs/reference/retention.md") + '.'});
   }
 }
 
@@ -322,8 +321,8 @@ void check_upkeep(const cluster_api& api, std::vector<finding>& into) {
     into.push_back({"packs", weight::bad,
                     fmt::format("The bucket is missing {}.", count_of(*missing, "pack")),
                     "A pack of the wrong size counts too. After a recovery, run 'cairn history "
-                    "takeover'. Otherwise see "
-                    "/usr/share/doc/cairn/runbooks/bucket.md."});
+                    "takeover'. Otherwise see " +
+                        manual_page("docs/runbooks/bucket.md") + '.'});
   }
   if (const auto unknown = number_of(history, "unknown"); unknown > 0U) {
     const bool erases = number_of(log->fields, "erase_within_ms") > 0U;
@@ -411,7 +410,7 @@ void check_streams(cli::command_session& session, bool spares_topics, std::vecto
     into.push_back({"timestamps", weight::note,
                     fmt::format("The log's timestamps are {} ahead of this machine's clock.",
                                 seconds_text(ahead_s)),
-                    "This affects restores: see /usr/share/doc/cairn/reference/backup.md."});
+                    "This affects restores: see " + manual_page("docs/reference/backup.md") + '.'});
   }
   if (count == 0) return;
   if (count > names.size()) names.push_back(fmt::format("{} more", count - names.size()));

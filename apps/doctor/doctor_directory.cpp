@@ -209,6 +209,17 @@ finding judge_syncs(const mount_facts& mount, dev_t device, const result<disk_sp
 
 }  // namespace
 
+std::string manual_page(std::string_view page) {
+  const fs::path installed = "share/doc/cairn" / fs::path(page).lexically_relative("docs");
+  std::error_code ignored;
+  // The program is PREFIX/bin/cairn, or CHECKOUT/build/PRESET/bin/cairn.
+  const fs::path prefix = fs::read_symlink("/proc/self/exe", ignored).parent_path().parent_path();
+  for (const fs::path& file : {prefix / installed, prefix.parent_path().parent_path() / page}) {
+    if (fs::exists(file, ignored)) return file.string();
+  }
+  return ("/usr" / installed).string();
+}
+
 status check_directory(const std::string& path, std::vector<finding>& into) {
   struct stat top {};
   const int cause = ::stat(path.c_str(), &top) != 0 ? errno : S_ISDIR(top.st_mode) ? 0 : ENOTDIR;

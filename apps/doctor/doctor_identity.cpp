@@ -8,9 +8,10 @@
 namespace cairn::console {
 namespace {
 
-constexpr const char* k_advice_other_cluster =
-    "They share no records, and both may take writes. See "
-    "/usr/share/doc/cairn/runbooks/other_cluster.md.";
+std::string other_cluster_advice() {
+  return "They share no records, and both may take writes. See " +
+         manual_page("docs/runbooks/other_cluster.md") + '.';
+}
 
 }  // namespace
 
@@ -24,7 +25,7 @@ void check_other_clusters(const std::string& node, std::string_view metrics,
     into.push_back({"cluster", weight::bad,
                     fmt::format("{} finds another cluster at {}, where it expects its own.", node,
                                 net::take_until(line, "\"}")),
-                    k_advice_other_cluster});
+                    other_cluster_advice()});
   }
 }
 
@@ -45,7 +46,7 @@ void compare_servers(cli::command_session& session, const std::string& list,
                     fmt::format("The server {} belongs to another cluster, {}. The other checks "
                                 "are of cluster {}.",
                                 server.authority(), id, known.cluster_id()),
-                    k_advice_other_cluster});
+                    other_cluster_advice()});
   }
 }
 

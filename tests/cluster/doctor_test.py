@@ -4,6 +4,7 @@
 import json
 import os
 import resource
+import shutil
 import subprocess
 
 from harness import mounts
@@ -87,6 +88,21 @@ class Nodes(Case):
         Streams(node.start()).append("s", 1)
         clocks.set(node, "+0s")
         expect("-s", node.url, clocks="good", timestamps="note")
+
+    def test_advice_names_the_manual_of_its_own_checkout_or_installation(self):
+        root = self.dir.resolve()
+        program = root / "cairn"
+        shutil.copy(bin_dir() / "cairn", program)
+        with Node(self.dir / "n1").start() as node:
+            for programs, manual in (("checkout/build/release/bin", "checkout/docs"),
+                                     ("opt/bin", "opt/share/doc/cairn")):
+                page = root / manual / "operate/deploy.md"
+                page.parent.mkdir(parents=True)
+                page.touch()
+                (root / programs).mkdir(parents=True)
+                program = program.rename(root / programs / "cairn")
+                done = subprocess.run([program, "-s", node.url, "doctor", "-o", "json"], capture_output=True, text=True)
+                self.assertIn(f"see {page}.", done.stdout)
 
     def test_a_forgotten_limit_of_the_cluster_version(self):
         with Node(self.dir / "n1", args=("--max-cluster-version", "1")).start() as node:
