@@ -367,7 +367,20 @@ void check_undo(const scrape& of, std::vector<finding>& into) {
                   "It keeps removed records on the disks. 'cairn undo' shows which."});
 }
 
-void check_streams(cli::command_session& session, bool spares_topics, std::vector<finding>& into) {
+/// Only a note, because a deadline for replaced values may be worth the cost.
+finding costly_compaction(const std::string& stream, std::uint64_t within_ms, std::size_t count) {
+  return {"uploads", weight::note,
+          fmt::format("compact_within_ms is set on {}; the shortest is {}, on '{}'. Each "
+                      "compaction pass uploads every object that holds a replaced record again, "
+                      "which can be most of the bucket even if few keys have changed.",
+                      count_of(count, "compacted stream"), duration_text(within_ms), stream),
+          fmt::format("Unless replaced values must be gone by a deadline, run 'cairn streams set "
+                      "{} --compact-within-ms none'.",
+                      first_partition_of(stream))};
+}
+
+void check_streams(cli::command_session& session, bool spares_topics, bool has_bucket,
+                   std::vector<finding>& into) {
   bool denied = false;
   const auto read = [&](const read_request& request) -> result<shared_bytes> {
     const std::uint64_t from = std::get<saved_streams_query>(request.what).from;
@@ -381,10 +394,18 @@ void check_streams(cli::command_session& session, bool spares_topics, std::vecto
   double ahead_s = 0;
   std::set<std::uint64_t> undos;  // by the position of the removal
   dormant_topics topics;
+  std::size_t deadlines = 0;  // streams with a compact_within_ms
+  std::pair<std::uint64_t, std::string> shortest{UINT64_MAX, ""};
   const auto listed =
       backup::cluster_access{{}, read}.list_streams("", [&](proto::backup_page& page) {
         ahead_s = static_cast<double>(page.time_ms - wall_clock_ms()) / 1000;
         for (const auto& stream : page.streams) {
+          if (has_bucket && stream.settings.compact != 0 &&
+              stream.settings.compact_within_ms != 0) {
+            ++deadlines;
+            shortest =
+                std::min(shortest, std::pair(stream.settings.compact_within_ms, stream.name));
+          }
           const std::string_view mark = backup::mark_of(stream);
           const auto undo = proto::undo_mark::parse(mark);
           if (undo && undos.size() < k_stream_names_max && undos.insert(undo->position).second) {
@@ -396,6 +417,7 @@ void check_streams(cli::command_session& session, bool spares_topics, std::vecto
         return topics.take(page);
       });
   topics.report(spares_topics, into);
+  if (deadlines > 0) into.push_back(costly_compaction(shortest.second, shortest.first, deadlines));
   if (!listed) {
     // All other checks need only the permission 'observe'.
     const bool of_bucket = backup::is_of_bucket(listed.error());
@@ -522,7 +544,10 @@ status check_cluster(cli::command_session& session, const std::string& only_node
     if (!no_leader->advice.empty()) no_leader->advice += ' ';
     no_leader->advice += "If a majority is lost permanently, see 'cairnd recover --help'.";
   } else if (version > proto::k_cluster_version_first) {
-    check_streams(session, version >= proto::k_cluster_version_settings, into);
+    const bool has_bucket = std::ranges::any_of(facts, [](const auto& one) {
+      return !net::text_of(net::object_of(one.second, "flags"), "history-target").empty();
+    });
+    check_streams(session, version >= proto::k_cluster_version_settings, has_bucket, into);
   }
   const bool has_settings = version >= proto::k_cluster_version_settings;
   if (has_settings) {

@@ -104,6 +104,18 @@ class Nodes(Case):
                 done = subprocess.run([program, "-s", node.url, "doctor", "-o", "json"], capture_output=True, text=True)
                 self.assertIn(f"see {page}.", done.stdout)
 
+    def test_a_deadline_for_compaction_is_costly_only_with_a_bucket(self):
+        for name, args, severity in (("a", (), None), ("b", ("--history-target", f"{self.dir}/bucket"), "note")):
+            with Node(self.dir / name, args=args).start() as node:
+                at = ("-s", node.url)
+                cairn(*at, "streams", "create", "prices", "--compact", check=True)
+                cairn(*at, "streams", "create", "uncompacted", "--compact-within-ms", "1h", check=True)
+                self.assertNotIn("uploads", worst(*at))
+                cairn(*at, "streams", "set", "prices", "--compact-within-ms", "1h", check=True)
+                self.assertEqual(worst(*at).get("uploads"), severity)
+                cairn(*at, "streams", "set", "prices", "--compact-within-ms", "none", check=True)
+                self.assertNotIn("uploads", worst(*at))
+
     def test_a_forgotten_limit_of_the_cluster_version(self):
         with Node(self.dir / "n1", args=("--max-cluster-version", "1")).start() as node:
             expect("-s", node.url, leader="good", versions="note", restore=None)

@@ -261,7 +261,9 @@ void add_settings(CLI::App& command, streams_options& options) {
       ->check(CLI::IsMember({"true", "false", "none"}))
       ->option_text("[true|false]");
   add("compact_lag_ms", duration, "Do not compact records younger than this");
-  add("compact_within_ms", duration, "Start to compact a record by this age");
+  add("compact_within_ms", duration,
+      "Start to compact a record by this age. With a bucket, each compaction pass may upload most "
+      "of it again");
   add("tombstone_ms", duration, "Keep the deletion of a key at least this long (default: 1d)");
 }
 
