@@ -233,7 +233,7 @@ int shell::run_top(const arguments& given) {
                                        time_text(ask_.now_ms()), ask_.via())) +
             "\n");
     if (sampled) {
-      io_.out(view.text(io_.on()));
+      io_.out(view.text(io_.on(), true));
     } else {
       io_.out(io_.on().paint(tint::red, printable(sampled.error().detail, io_.on().utf8)) + "\n");
     }
@@ -283,7 +283,9 @@ void add_shell_commands(std::vector<command>& to) {
       {"top",
        "live load of the nodes and their busiest actors",
        "Updates every second (or every SECONDS) until q or Ctrl-C. Without a terminal or with -o "
-       "json, prints once. QUEUE: bytes of appends waiting on the leader. CPU: 100 % is one core.",
+       "json, prints once. RECORDS/s: growth of the log, which also counts commands, such as acks, "
+       "and refused appends. QUEUE: bytes of appends waiting on the leader. CPU: 100 % is one "
+       "core.",
        {{"SECONDS", word_kind::number}},
        {}});
   to.push_back({"watch",

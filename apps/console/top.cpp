@@ -106,7 +106,7 @@ std::vector<top_view::actor_row> top_view::busiest() const {
   return all;
 }
 
-std::string top_view::text(const screen& on) const {
+std::string top_view::text(const screen& on, bool is_live) const {
   table nodes({{"NODE"},
                {"ROLE"},
                {"TERM", align::right},
@@ -155,7 +155,12 @@ std::string top_view::text(const screen& on) const {
          number_text(one.messages_per_s, ""),
          number_text(one.busy_percent, " %")});
   }
-  return nodes.text(on) + "\n" + actors.text(on);
+  // Nodes report positions in the log, and do not say how many of them are records.
+  constexpr std::string_view k_legend =
+      "RECORDS/s also counts commands, such as acks, and refused appends.";
+  const std::string legend =
+      is_live ? on.paint(tint::dim, cut(k_legend, on.bar_columns(), on.utf8)) : "";
+  return nodes.text(on) + legend + "\n" + actors.text(on);
 }
 
 boost::json::object top_view::json(asker& ask) const {

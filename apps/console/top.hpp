@@ -15,8 +15,8 @@ class top_view {
 public:
   /// Asks every node. Fails if none answers.
   [[nodiscard]] status sample(asker& ask);
-  /// Limits the rows to the height of a terminal.
-  [[nodiscard]] std::string text(const screen& on) const;
+  /// Limits the rows to the height of a terminal. The live view has a legend.
+  [[nodiscard]] std::string text(const screen& on, bool is_live = false) const;
   [[nodiscard]] boost::json::object json(asker& ask) const;
 
 private:

@@ -196,7 +196,7 @@ TEST_CASE("console: top redraws until q, on a screen of its own") {
   CHECK(world.run("top") == 0);
   CHECK(world.io.waits == 3);
   CHECK(world.io.full_screens == 0);
-  CHECK(world.said("RECORDS/s"));
+  CHECK(world.said("RECORDS/s also counts commands"));
 }
 
 TEST_CASE("console: top without a terminal looks twice and prints once") {
