@@ -281,8 +281,8 @@ void check_history(const scrape& of, const cluster_api& node, std::vector<findin
                         manual_page("docs/runbooks/bucket.md") + '.'});
   } else if (delay_s > k_upload_delay_s_max) {
     into.push_back({"history", weight::bad,
-                    fmt::format("{} sees uploads to the bucket behind for {}.", of.node,
-                                seconds_text(delay_s)),
+                    fmt::format("{} reports that uploads to the bucket have lagged for {}.",
+                                of.node, seconds_text(delay_s)),
                     "Check the leader, and its network to the bucket."});
   } else if (of.find("cairn_history_packs") > 0) {
     into.push_back({"history", weight::good,
@@ -320,18 +320,19 @@ void check_upkeep(const cluster_api& api, std::vector<finding>& into) {
   if (const auto missing = number_of(history, "missing"); missing > 0U) {
     into.push_back({"packs", weight::bad,
                     fmt::format("The bucket is missing {}.", count_of(*missing, "pack")),
-                    "A pack of the wrong size counts too. After a recovery, run 'cairn history "
-                    "takeover'. Otherwise see " +
+                    "A pack is an object with uploaded records; one of the wrong size counts as "
+                    "missing. After a recovery, run 'cairn history takeover'. Otherwise see " +
                         manual_page("docs/runbooks/bucket.md") + '.'});
   }
   if (const auto unknown = number_of(history, "unknown"); unknown > 0U) {
     const bool erases = number_of(log->fields, "erase_within_ms") > 0U;
     into.push_back({"packs", erases ? weight::bad : weight::note,
                     fmt::format("The bucket has {}{}.", count_of(*unknown, "unknown pack"),
-                                erases ? ", so erased_to waits" : ""),
+                                erases ? ", so erasure (erased_to) cannot advance" : ""),
                     number_of(history, "missing") > 0U || history["foreign"].is_string()
                         ? "They may be the only copy of some records; keep them for now."
-                        : "See 'cairn history discard --help'."});
+                        : "These are objects that the cluster's log does not list. See 'cairn "
+                          "history discard --help'."});
   }
 }
 

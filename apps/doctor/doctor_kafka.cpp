@@ -62,10 +62,11 @@ void check_shared_addresses(const std::vector<listed_member>& members, std::vect
   }
   for (const auto& [address, nodes] : users) {
     if (nodes.size() < 2) continue;
-    into.push_back({"kafka", weight::bad,
-                    fmt::format("Kafka clients are told the same address for {}: {}.",
-                                names_text(nodes), address),
-                    "Groups must reach one certain node: give each its own --kafka-advertise."});
+    into.push_back(
+        {"kafka", weight::bad,
+         fmt::format("Kafka clients are told the same address for {}: {}.", names_text(nodes),
+                     address),
+         "A consumer group must reach its coordinator: give each node its own --kafka-advertise."});
   }
 }
 
@@ -96,14 +97,15 @@ void dormant_topics::report(bool spared, std::vector<finding>& into) const {
         {"compaction", weight::note,
          fmt::format("Topic '{}' has cleanup.policy=compact, but is not compacted. It holds {}.",
                      proto::topic_of_stream(stream), bytes_text(bytes)),
-         spared
-             ? fmt::format("It is from before compaction, and stays whole. Without 'delete' in its "
-                           "policy, the cluster's retention spares it, so it can fill the disks. "
-                           "To compact it, finish the upgrade, and PATCH the stream '{}' with "
-                           "{{\"compact\":true}}.",
-                           stream)
-             : "The nodes' retention deletes its records until the upgrade is finished. After "
-               "that, it can fill the disks."});
+         spared ? fmt::format(
+                      "It was created before the cluster supported compaction, so it keeps all "
+                      "records. Without 'delete' in its policy, it is exempt from the cluster's "
+                      "retention, so it can fill the disks. "
+                      "To compact it, finish the upgrade, and PATCH the stream '{}' with "
+                      "{{\"compact\":true}}.",
+                      stream)
+                : "The nodes' retention deletes its records until the upgrade is finished. After "
+                  "that, it can fill the disks."});
   }
   for (const auto& [stream, codec] : codecs_) {
     into.push_back(

@@ -49,7 +49,8 @@ void check_settings(const cli::cluster_api& api, std::vector<finding>& into) {
   for (const auto& [text, advice] : answer->conflicts)
     into.push_back({"settings", weight::bad, text, advice});
   if (answer->conflicts.empty())
-    into.push_back({"settings", weight::good, "The nodes agree on what the cluster keeps."});
+    into.push_back(
+        {"settings", weight::good, "The nodes agree on retention and the other cluster settings."});
 }
 
 void check_quotas(const cli::cluster_api& api, std::vector<finding>& into) {
@@ -85,10 +86,10 @@ void check_access(const cli::cluster_api& api,
     return again && changes_in(again->fields) >= latest;
   });
   if (behind.empty()) return;
-  into.push_back(
-      {"access", weight::bad,
-       fmt::format("Older rules or tokens are in use on {}.", names_text(behind)),
-       "What was revoked can still read there. Let those nodes catch up, or stop them."});
+  into.push_back({"access", weight::bad,
+                  fmt::format("Older rules or tokens are in use on {}.", names_text(behind)),
+                  "Revoked tokens and permissions still allow reads there. Let those nodes catch "
+                  "up, or stop them."});
 }
 
 void compare_flags(const std::map<std::string, boost::json::object>& facts, bool has_settings,

@@ -66,7 +66,7 @@ void check_tokens(const cli::cluster_api& api, std::vector<finding>& into) {
   if (into.size() > before || by_time_left.empty()) return;
   const auto& [left_s, subject] = *by_time_left.begin();
   into.push_back({"tokens", weight::good,
-                  "No issued token ends soon. The " + token_end_text(subject, left_s)});
+                  "No issued token expires soon. The " + token_end_text(subject, left_s)});
 }
 
 }  // namespace cairn::console

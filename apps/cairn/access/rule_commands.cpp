@@ -280,7 +280,7 @@ void add_rule_commands(CLI::App& auth, command_session& session) {
   const auto options = std::make_shared<rule_options>();
   auto* const grant = auth.add_subcommand("grant", "Allow actions, on all nodes");
   auto* const deny = auth.add_subcommand("deny", "Forbid actions; this overrides grants");
-  auto* const revoke = auth.add_subcommand("revoke", "Take back a grant or a deny");
+  auto* const revoke = auth.add_subcommand("revoke", "Remove a grant or a deny");
   auto* const list = auth.add_subcommand("list", "Print the cluster's rules as a policy file");
   auto* const apply = auth.add_subcommand("apply", "Replace the cluster's rules with a file's");
   for (CLI::App* const one : {grant, deny, revoke}) {
@@ -297,8 +297,9 @@ void add_rule_commands(CLI::App& auth, command_session& session) {
     add_output_option(*one, session, "text");
   apply->add_option("FILE", options->file, "A policy file, or - for standard input")->required();
   apply->add_flag("--yes,-y", session.options.yes, "Do not ask first");
-  apply->add_flag("--drop-revocations", options->drops_revocations,
-                  "Also remove the 'r' rules that FILE lacks; their tokens become valid again");
+  apply->add_flag(
+      "--drop-revocations", options->drops_revocations,
+      "Also remove the revocations ('r' rules) that FILE lacks; their tokens become valid again");
   grant->footer(
       "* matches anything except /, ** also /, and {subject} the caller's name.\n\nExamples:\n"
       "  cairn auth grant ci append,read 'builds/**'\n"

@@ -242,7 +242,7 @@ void add_cluster_command(CLI::App& app, command_session& session) {
   leave->callback(session.callback(run_leave, options));
   for (CLI::App* one : {remove, leave})
     one->add_flag("--yes,-y", session.options.yes,
-                  "Do not ask if the other nodes' flags keep less");
+                  "Do not ask if the remaining nodes' flags shorten retention");
 
   auto* transfer = cluster->add_subcommand("transfer-leader", "Move leadership to another voter");
   add_node(*transfer, *options, "The new leader");

@@ -119,11 +119,12 @@ status confirm_settings(command_session& session,
 
 void add_settings_command(CLI::App& app, command_session& session) {
   auto options = std::make_shared<settings_options>();
-  auto* show = app.add_subcommand("settings", "Show and change what the whole cluster keeps");
+  auto* show =
+      app.add_subcommand("settings", "Show and change cluster-wide settings, such as retention");
   add_output_option(*show, session, "table");
   show->footer(
       "A value that is set here overrides all nodes' flags. Otherwise, if their flags differ,\n"
-      "the one that keeps most applies; for erase_within_ms, the shortest deadline.\n\n"
+      "the one that retains the most data applies; for erase_within_ms, the shortest deadline.\n\n"
       "Examples:\n"
       "  cairn settings\n"
       "  cairn settings set retention_ms 30d\n"
@@ -146,7 +147,8 @@ void add_settings_command(CLI::App& app, command_session& session) {
         ->check(CLI::IsMember(names))
         ->transform(as_name);
     if (one != get)
-      one->add_flag("--yes,-y", session.options.yes, "Do not ask before the cluster keeps less");
+      one->add_flag("--yes,-y", session.options.yes,
+                    "Do not ask before a change that can delete data");
     add_output_option(*one, session, "table");
   }
   set->add_option("VALUE", options->value, "As for the flag, such as 30d or 10GiB")->required();

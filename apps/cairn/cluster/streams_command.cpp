@@ -264,7 +264,8 @@ void add_settings(CLI::App& command, streams_options& options) {
   add("compact_within_ms", duration,
       "Start to compact a record by this age. With a bucket, each compaction pass may upload most "
       "of it again");
-  add("tombstone_ms", duration, "Keep the deletion of a key at least this long (default: 1d)");
+  add("tombstone_ms", duration,
+      "Keep a tombstone, the record that deletes a key, at least this long (default: 1d)");
 }
 
 void add_condition_options(CLI::App& command, net::stream_condition& to) {

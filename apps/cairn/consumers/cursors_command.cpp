@@ -173,7 +173,9 @@ void add_cursors_command(CLI::App& streams, command_session& session) {
       "--delete", options->deleted, "Delete this cursor, for example if its records have expired");
   auto* set =
       command->add_option("--set", options->moved, "Create or move this cursor")->excludes(deleted);
-  set->needs(command->add_option("--to", options->to, "Its place, like --from of 'cairn read'")
+  set->needs(command
+                 ->add_option("--to", options->to,
+                              "The new offset or position, like --from of 'cairn read'")
                  ->needs(set));
   add_text_option(*command, "--prefix", options->prefix,
                   "Its reader gets only the streams that start with this")

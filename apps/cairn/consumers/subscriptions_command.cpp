@@ -385,8 +385,8 @@ void add_requeue_command(CLI::App& group, command_session& session) {
   const auto stream = std::make_shared<std::string>();
   const auto spans = std::make_shared<std::vector<letter_span>>();
   auto* command = group.add_subcommand(
-      "requeue", "Append the copies in dead letters to their streams, for all readers");
-  command->add_option("--dead-letter", *stream, "The stream with the letters")->required();
+      "requeue", "Append dead letters to their original streams, for all readers");
+  command->add_option("--dead-letter", *stream, "The dead-letter stream")->required();
   const auto take = [spans](const std::string& word) {
     const std::size_t dash = word.find('-');
     const auto first = net::parse_exact_u64(word.substr(0, dash));
@@ -397,7 +397,9 @@ void add_requeue_command(CLI::App& group, command_session& session) {
     spans->push_back({*first, *last});
     return std::string();
   };
-  command->add_option("--offsets", "Of the letters, as a redrive names them")
+  command
+      ->add_option("--offsets",
+                   "Their offsets in the dead-letter stream, as 'redrive' reports them")
       ->delimiter(',')
       ->take_all()
       ->check(take)
@@ -474,13 +476,16 @@ void add_subscriptions_command(CLI::App& app, command_session& session) {
   add_fixed_settings(create, *options);
   for (auto* command : {&create, &set})
     add_changeable_settings(*command, options->settings);
-  pending.add_option("--state", options->state, "Only rows in this state")
+  pending.add_option("--state", options->state, "Only records in this state")
       ->check(CLI::IsMember({"leased", "delayed", "parked"}));
-  pending.add_option("--limit,-n", options->limit, "Maximum number of rows")
+  pending
+      .add_option("--limit,-n", options->limit,
+                  "Maximum number of lines; each is a range of pending records")
       ->transform(whole_number(1))
       ->option_text("COUNT [all]");
   add_text_option(resume, "--stream", options->resume.stream, "Only this stream");
-  resume.add_flag("--skip", options->resume.skip, "Drop the parked records, and go on after them");
+  resume.add_flag("--skip", options->resume.skip,
+                  "Drop the parked records, and continue after them");
   for (auto* command : {&remove, &resume, &seek})
     command->add_flag("--yes,-y", session.options.yes, "Do not ask before dropping records");
 }

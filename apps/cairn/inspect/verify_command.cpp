@@ -162,13 +162,14 @@ void add_verify_command(CLI::App& app, command_session& session) {
   auto* command =
       app.add_subcommand("verify", "Check the files of a stopped node without changing them");
   command->add_option("DIR", options->directory, "A data directory or log directory")->required();
-  command->add_option("--history-target", options->history_target,
-                      "Also download and check the packs in this bucket or directory");
+  command->add_option(
+      "--history-target", options->history_target,
+      "Also download and check the uploaded objects (packs) in this bucket or directory");
   add_output_option(*command, session, "text", "text, or json (one object per log)");
   command->footer(
       "Checks every header, checksum and index entry. 'note': the next start repairs this without\n"
       "loss. 'damage': stored bytes are missing or changed. A running node's files may show notes\n"
-      "at the end. On a node that is alone, 'cairnd accept-loss' says which records are lost.\n\n"
+      "at the end. In a one-node cluster, 'cairnd accept-loss' says which records are lost.\n\n"
       "Exit codes: 0 clean; 1 damage; 2 no log found, or wrong usage.\n\n"
       "Example:\n"
       "  cairn verify /var/lib/cairn\n");

@@ -295,7 +295,7 @@ void add_read_command(CLI::App& app, command_session& session) {
   command
       ->add_option("--cursor", options->cursor,
                    "Start at this cursor, and move it past the printed records, as 'cairn tail "
-                   "--cursor' does. With --all, the cursor brings its prefix")
+                   "--cursor' does. With --all, it reads the prefix that is saved with the cursor")
       ->option_text("NAME");
   add_moment(*command, "--until", options->until,
              "Only records before this time or age. For several streams it still reads to the end "

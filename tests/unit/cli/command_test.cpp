@@ -86,6 +86,12 @@ TEST_CASE("cairn: groups of commands show examples of their own") {
   }
 }
 
+TEST_CASE("cairn: the help explains packs, dead letters and tombstones where it uses them") {
+  CHECK(says(run("cairn verify --help"), "objects"));
+  CHECK(says(run("cairn subscriptions requeue --help"), "dead-letter stream"));
+  CHECK(says(run("cairn streams set --help"), "deletes a key"));
+}
+
 TEST_CASE("cairn help: is the same as --help") {
   for (const std::string command : {"", " cluster", " cluster add", " replay"}) {
     const auto help = run("cairn help" + command);
