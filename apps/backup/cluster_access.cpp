@@ -1,5 +1,5 @@
 // Pages through the lists and runs of a cluster.
-#include "apps/backup/backup.hpp"
+#include "apps/backup/take/backup.hpp"
 
 #include <fmt/format.h>
 

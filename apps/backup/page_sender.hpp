@@ -1,7 +1,7 @@
 // Sends the rows of one step of a restore.
 #pragma once
 
-#include "apps/backup/backup.hpp"
+#include "apps/backup/take/backup.hpp"
 #include "proto/cairn/v1/undo.pb.h"
 
 #include <future>

@@ -2,8 +2,8 @@
 // read_parcels().
 #pragma once
 
-#include "apps/backup/backup.hpp"
-#include "apps/backup/gap_book.hpp"
+#include "apps/backup/take/backup.hpp"
+#include "apps/backup/take/gap_book.hpp"
 #include "proto/cairn/v1/break.pb.h"
 #include "proto/cairn/v1/undo.pb.h"
 #include "proto/undo_mark.hpp"

@@ -1,7 +1,7 @@
 // The rules, tokens, quotas and settings in a backup. All functions block.
 #pragma once
 
-#include "apps/backup/backup.hpp"
+#include "apps/backup/take/backup.hpp"
 #include "proto/cairn/v1/cluster_backup.pb.h"
 
 namespace cairn::backup {

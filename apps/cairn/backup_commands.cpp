@@ -1,6 +1,6 @@
 // cairn backup and cairn restore. docs/reference/backup.md.
-#include "apps/backup/history_plan.hpp"
 #include "apps/backup/locate.hpp"
+#include "apps/backup/plan/history_plan.hpp"
 #include "apps/cairn/backup_link.hpp"
 #include "apps/cairn/backup_names.hpp"
 #include "apps/cairn/cluster_restore.hpp"

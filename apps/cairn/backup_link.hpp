@@ -1,7 +1,7 @@
 // How `cairn backup` and `cairn restore` reach the cluster.
 #pragma once
 
-#include "apps/backup/backup.hpp"
+#include "apps/backup/take/backup.hpp"
 #include "apps/session/context.hpp"
 #include "net/client/cluster_link.hpp"
 

@@ -1,6 +1,6 @@
 // cairn undo. docs/runbooks/deletion.md.
-#include "apps/backup/merge.hpp"
 #include "apps/backup/saved_cluster.hpp"
+#include "apps/backup/undo/merge.hpp"
 #include "apps/cairn/backup_link.hpp"
 #include "apps/cairn/backup_names.hpp"
 #include "apps/cairn/commands.hpp"

@@ -1,6 +1,6 @@
 #include "apps/cairnd/backup_schedule.hpp"
 
-#include "apps/backup/backup.hpp"
+#include "apps/backup/take/backup.hpp"
 #include "storage/base/log_line.hpp"
 
 #include <cmath>

@@ -3,7 +3,7 @@
 // and fail with the errors of the cluster.
 #pragma once
 
-#include "apps/backup/backup.hpp"
+#include "apps/backup/take/backup.hpp"
 #include "apps/move/partition.hpp"
 #include "proto/topics.hpp"
 

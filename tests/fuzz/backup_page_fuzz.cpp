@@ -1,7 +1,7 @@
 // A page of a backup, as it may come from a target, a node or POST /v1/restore. A page that decodes
 // survives a round trip, and its runs can be split without losing or gaining a byte.
-#include "apps/backup/backup.hpp"
-#include "apps/backup/whole_point.hpp"
+#include "apps/backup/plan/whole_point.hpp"
+#include "apps/backup/take/backup.hpp"
 #include "proto/record_codec.hpp"
 
 namespace {

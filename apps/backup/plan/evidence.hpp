@@ -2,7 +2,7 @@
 // them. It only collects; verdict.hpp draws the conclusions. Private to apps/backup.
 #pragma once
 
-#include "apps/backup/whole_point.hpp"
+#include "apps/backup/plan/whole_point.hpp"
 
 namespace cairn::backup {
 

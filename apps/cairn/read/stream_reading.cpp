@@ -1,5 +1,5 @@
 // Prints the records of one stream.
-#include "apps/backup/backup.hpp"
+#include "apps/backup/take/backup.hpp"
 #include "apps/cairn/read/reading.hpp"
 #include "apps/session/progress_bar.hpp"
 #include "net/client/answers.hpp"

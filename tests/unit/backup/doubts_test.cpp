@@ -1,5 +1,5 @@
 // Backups and undos beside other work: each is exact, or says that it is not.
-#include "apps/backup/undo.hpp"
+#include "apps/backup/undo/undo.hpp"
 #include "proto/settings_codec.hpp"
 #include "proto/subscriptions.hpp"
 #include "tests/unit/backup/gapped_backups.hpp"

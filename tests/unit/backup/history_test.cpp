@@ -5,7 +5,7 @@
 #include "actors/state/stream_state.hpp"
 #include "actors/state/upkeep/compaction_table.hpp"
 #include "actors/streams/read/stream_list.hpp"
-#include "apps/backup/history_plan.hpp"
+#include "apps/backup/plan/history_plan.hpp"
 #include "proto/lost_records.hpp"
 #include "tests/support/keyed_writes.hpp"
 #include "tests/unit/streams/tiered_streams.hpp"

@@ -2,7 +2,7 @@
 #include "actors/state/kafka/journal_table.hpp"
 #include "actors/state/kafka/transaction_table.hpp"
 #include "actors/state/stream_state.hpp"
-#include "apps/backup/whole_point.hpp"
+#include "apps/backup/plan/whole_point.hpp"
 #include "tests/support/keyed_writes.hpp"
 
 #include <doctest/doctest.h>

@@ -1,5 +1,5 @@
 // When a backup becomes a full one.
-#include "apps/backup/waste.hpp"
+#include "apps/backup/take/waste.hpp"
 
 #include "storage/sim/sim_bucket.hpp"
 #include "storage/sim/sim_env.hpp"

@@ -4,7 +4,7 @@
 #include "actors/state/streams/stream_ids.hpp"
 #include "actors/streams/recovery_writes.hpp"
 #include "apps/backup/locate.hpp"
-#include "apps/backup/merge.hpp"
+#include "apps/backup/undo/merge.hpp"
 #include "apps/sim/cluster/direct_reads.hpp"
 #include "apps/sim/workloads/application/programs.hpp"
 #include "proto/settings_codec.hpp"

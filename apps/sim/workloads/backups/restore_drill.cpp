@@ -1,6 +1,6 @@
 #include "apps/sim/workloads/backups/restore_drill.hpp"
 
-#include "apps/backup/history_plan.hpp"
+#include "apps/backup/plan/history_plan.hpp"
 #include "apps/backup/saved_cluster.hpp"
 #include "apps/sim/cluster/bucket_advice.hpp"
 #include "apps/sim/cluster/direct_reads.hpp"

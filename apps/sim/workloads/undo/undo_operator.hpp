@@ -6,7 +6,7 @@
 // is refused only if the removal has ended.
 #pragma once
 
-#include "apps/backup/undo.hpp"
+#include "apps/backup/undo/undo.hpp"
 #include "apps/sim/cluster/page_reader.hpp"
 #include "apps/sim/workloads/undo/removal_book.hpp"
 

@@ -1,12 +1,12 @@
 // The list of streams has no ends, so a first pass over the packs' tables finds them. A second pass
 // turns the packs into the pages of a backup.
-#include "apps/backup/history_plan.hpp"
+#include "apps/backup/plan/history_plan.hpp"
 
 #include "actors/history/catalog.hpp"
 #include "actors/streams/files/pack_reader.hpp"
 #include "actors/streams/read/stream_list.hpp"
 #include "apps/backup/plan/verdict.hpp"
-#include "apps/backup/whole_point.hpp"
+#include "apps/backup/plan/whole_point.hpp"
 #include "proto/lost_records.hpp"
 #include "storage/files/posix_env.hpp"
 

@@ -1,4 +1,4 @@
-#include "apps/backup/merged_topic.hpp"
+#include "apps/backup/undo/merged_topic.hpp"
 
 #include "proto/saved_consumers.hpp"
 #include "proto/topics.hpp"

@@ -2,7 +2,7 @@
 // See docs/internals/adr/0108-merge.md.
 #pragma once
 
-#include "apps/backup/undo.hpp"
+#include "apps/backup/undo/undo.hpp"
 
 namespace cairn::backup {
 

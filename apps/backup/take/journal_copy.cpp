@@ -1,4 +1,4 @@
-#include "apps/backup/journal_copy.hpp"
+#include "apps/backup/take/journal_copy.hpp"
 
 #include "storage/base/planted_bug.hpp"
 

@@ -1,11 +1,11 @@
 // A round lists the streams, copies the log up to the end of that list, and checks that no live
 // record is missing. If the cleaner was faster, the next round ends at a later position, where
 // those records are dead, or have their successors.
-#include "apps/backup/backup.hpp"
+#include "apps/backup/take/backup.hpp"
 
-#include "apps/backup/journal_copy.hpp"
 #include "apps/backup/saved_cluster.hpp"
-#include "apps/backup/waste.hpp"
+#include "apps/backup/take/journal_copy.hpp"
+#include "apps/backup/take/waste.hpp"
 #include "proto/lost_records.hpp"
 #include "storage/base/topic.hpp"
 

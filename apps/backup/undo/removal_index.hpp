@@ -1,7 +1,7 @@
 // Chooses the streams and removals that an undo is about.
 #pragma once
 
-#include "apps/backup/undo.hpp"
+#include "apps/backup/undo/undo.hpp"
 #include "proto/cairn/v1/undo.pb.h"
 
 namespace cairn::backup {

@@ -1,4 +1,4 @@
-#include "apps/backup/waste.hpp"
+#include "apps/backup/take/waste.hpp"
 
 #include "proto/cairn/v1/undo.pb.h"
 #include "proto/saved_consumers.hpp"

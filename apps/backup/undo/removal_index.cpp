@@ -1,4 +1,4 @@
-#include "apps/backup/removal_index.hpp"
+#include "apps/backup/undo/removal_index.hpp"
 
 namespace cairn::backup {
 namespace {

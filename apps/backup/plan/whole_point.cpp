@@ -1,4 +1,4 @@
-#include "apps/backup/whole_point.hpp"
+#include "apps/backup/plan/whole_point.hpp"
 
 #include "proto/record_codec.hpp"
 #include "storage/base/planted_bug.hpp"

@@ -1,8 +1,8 @@
-#include "apps/backup/undo.hpp"
+#include "apps/backup/undo/undo.hpp"
 
 #include "apps/backup/plan/verdict.hpp"
-#include "apps/backup/removal_index.hpp"
-#include "apps/backup/whole_point.hpp"
+#include "apps/backup/plan/whole_point.hpp"
+#include "apps/backup/undo/removal_index.hpp"
 
 #include <fmt/format.h>
 

@@ -1,9 +1,9 @@
-#include "apps/backup/merge.hpp"
+#include "apps/backup/undo/merge.hpp"
 
 #include "apps/backup/consumer_restore.hpp"
 #include "apps/backup/copy_size.hpp"
-#include "apps/backup/merged_topic.hpp"
 #include "apps/backup/saved_cluster.hpp"
+#include "apps/backup/undo/merged_topic.hpp"
 #include "proto/cluster_version.hpp"
 
 #include <fmt/format.h>

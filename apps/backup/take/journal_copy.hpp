@@ -1,9 +1,9 @@
 // The cluster's journal, while a backup is taken. Private to this folder.
 #pragma once
 
-#include "apps/backup/backup.hpp"
 #include "apps/backup/cursor_places.hpp"
-#include "apps/backup/gap_book.hpp"
+#include "apps/backup/take/backup.hpp"
+#include "apps/backup/take/gap_book.hpp"
 
 namespace cairn::backup {
 

@@ -1,7 +1,7 @@
 // Decides when a backup becomes a full one, to get rid of dead records.
 #pragma once
 
-#include "apps/backup/backup.hpp"
+#include "apps/backup/take/backup.hpp"
 
 namespace cairn::backup {
 

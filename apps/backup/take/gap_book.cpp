@@ -1,4 +1,4 @@
-#include "apps/backup/gap_book.hpp"
+#include "apps/backup/take/gap_book.hpp"
 
 #include "proto/record_codec.hpp"
 
