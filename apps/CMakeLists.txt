@@ -94,6 +94,7 @@ if(NOT CAIRN_SANITIZE)  # a sanitizer has to see every block that is freed
   target_sources(cairnd PRIVATE cairnd/operator_new.cpp)
 endif()
 
+add_subdirectory(copy)
 add_subdirectory(backup)
 add_subdirectory(first_release_data)
 add_subdirectory(sim)

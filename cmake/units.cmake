@@ -28,7 +28,7 @@ cairn_unit(reports cold
   net_records net_auth kafka_formats net_changes net_explain net_outbound net_webhook_core)
 
 cairn_unit(storage hot storage objects)
-cairn_unit(archives cold s3 backup history_plan first_release_data config_values)
+cairn_unit(archives cold s3 copy backup history_plan first_release_data config_values)
 
 # CLI11 and Boost.JSON.
 cairn_unit(commands cold session cli_consumers cli console doctor move command_line)

@@ -27,8 +27,9 @@ OURS = {
     "actors/": ["storage/", "proto/", "actors/raft/", "actors/swim/"],
     # net talks to actors and storage only through net/backend.hpp.
     "net/": ["storage/base/", "proto/"],
-    "apps/sim/": ["storage/", "proto/", "actors/", "apps/backup/"],
-    "apps/": ["storage/", "proto/", "actors/", "net/", "apps/sim/"],
+    "apps/copy/": ["storage/base/", "proto/", "net/explain/human.hpp"],
+    "apps/sim/": ["storage/", "proto/", "actors/", "apps/copy/", "apps/backup/"],
+    "apps/": ["storage/", "proto/", "actors/", "net/", "apps/copy/", "apps/sim/"],
     "tests/": ["storage/", "proto/", "actors/", "net/", "apps/"],
     "bench/": ["storage/", "proto/", "actors/", "net/", "apps/", "tests/support/"],
 }
@@ -50,7 +51,7 @@ ROOMS = [
     "net/peer/", "net/client/", "net/trace/", "net/explain/", "net/ui/",
     "net/service/", "net/webhook/", "net/loop/", "net/http/", "net/http/durable/", "net/http/api/", "net/grpc/",
     "net/kafka/",
-    "apps/backup/", "apps/first_release_data/",
+    "apps/copy/", "apps/backup/", "apps/first_release_data/",
     "apps/logging/", "apps/config/", "apps/metrics/", "apps/peer/", "apps/node/", "apps/gateway/", "apps/cairnd/",
     "apps/sim/base/", "apps/sim/model/", "apps/sim/cluster/", "apps/sim/faults/",
     "apps/sim/workloads/streams/", "apps/sim/workloads/subscriptions/", "apps/sim/workloads/kafka/",
@@ -128,6 +129,7 @@ ALLOWED = {
     "net/kafka/": ["boost", "openssl", "fmt", "prometheus", "lz4", "snappy", "zlib", "zstd"],
     "net/outbound/": ["fmt", "curl", "posix"],
     "net/": ["boost", "openssl", "simdjson", "fmt", "protobuf", "nghttp2", "prometheus", "posix"],
+    "apps/copy/": ["fmt"],
     "apps/sim/": ["fmt"],
     "apps/move/": ["fmt", "posix", "rdkafka"],
     "apps/": [x for x in EVERYTHING if x not in ("doctest", "rapidcheck", "benchmark", "rdkafka")],

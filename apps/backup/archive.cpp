@@ -1,7 +1,5 @@
 #include "apps/backup/archive.hpp"
 
-#include "proto/record_codec.hpp"
-#include "proto/undo_mark.hpp"
 #include "storage/base/checksum.hpp"
 #include "storage/base/topic.hpp"
 #include "storage/base/varint.hpp"
@@ -75,25 +73,6 @@ result<shared_bytes> get_sealed(target& from, const std::string& name) {
                fmt::format("reads of {} return other bytes than it holds", from.describe(name))};
 }
 
-/// Removes the first `count` offsets from a batch with skips, and returns them.
-shared_bytes split_sparse(shared_bytes& bytes, std::uint64_t count) {
-  proto::batch_reader reader(bytes.span());
-  std::uint64_t passed = 0;
-  std::size_t size = 0;
-  for (byte_span record; reader.next(record) && reader.position() <= count;) {
-    passed = reader.position();
-    size = bytes.size() - reader.rest().size();
-  }
-  std::string front(bytes.text().substr(0, size));
-  if (size > 0) proto::put_skip(front, count - passed);
-  byte_span record;
-  // Malformed bytes stay, so that the restore refuses them.
-  if (proto::drop_front(bytes, count)) {
-    if (proto::batch_reader rest(bytes.span()); !rest.next(record) && rest.ok()) bytes = {};
-  }
-  return shared_bytes::from(std::move(front));
-}
-
 }  // namespace
 
 std::string parcel::name() const {
@@ -126,24 +105,6 @@ lost_events lost_events::of(const proto::backup_page& page, bool filtered) {
 void lost_events::add_to(proto::backup_page& page) const {
   page.next_id = std::max(page.next_id, position);
   page.time_ms = std::max({page.time_ms, time_ms, unix_ms{1}});
-}
-
-proto::saved_run split_off(proto::saved_run& r, std::uint64_t count) {
-  CAIRN_CHECK(count <= r.count, "a run of {} records has no {}", r.count, count);
-  proto::saved_run front = r;
-  front.count = count;
-  if (!r.is_gap()) r.position += count;
-  if (r.sparse && count < r.count) {
-    front.bytes = split_sparse(r.bytes, count);
-  } else {
-    proto::batch_reader rest(r.bytes.span());
-    const std::size_t left = count < r.count && rest.skip(count) ? rest.rest().size() : 0;
-    front.bytes = r.bytes.slice(0, r.bytes.size() - left);
-    r.bytes = r.bytes.slice(front.bytes.size(), left);
-  }
-  r.offset += count;
-  r.count -= count;
-  return front;
 }
 
 std::uint64_t total_bytes(std::span<const parcel> parcels) {
@@ -297,7 +258,7 @@ result<prune_summary> prune(target& in, const keep_rule& keep, const page_handle
   prune_summary waiting;
   const auto find_merge = [&](const proto::backup_page& page) {
     const auto s = std::ranges::find_if(
-        page.streams, [](const auto& one) { return proto::undo_mark::of_merge(one).has_value(); });
+        page.streams, [](const auto& one) { return copying::copy_mark::of(one).is_merge(); });
     if (s != page.streams.end()) waiting.merging = first_partition_of(s->name);
     return status();
   };

@@ -4,12 +4,17 @@
 #pragma once
 
 #include "apps/backup/target.hpp"
-#include "proto/backup_page.hpp"
+#include "apps/copy/runs.hpp"
+#include "apps/copy/source.hpp"
 
 #include <functional>
 #include <span>
 
 namespace cairn::backup {
+
+using copying::cluster_access, copying::kafka_names, copying::mark_of, copying::name_set,
+    copying::pacer, copying::page_handler, copying::position_map, copying::range_set,
+    copying::saved_kafka, copying::split_off, copying::topic_streams;
 
 /// An object in the target that holds one backup_page.
 struct parcel {
@@ -62,10 +67,6 @@ struct lost_events {
   }
 };
 
-/// Removes the first `count` offsets from the run, and returns them. A part without records is a
-/// gap. @pre count <= r.count.
-proto::saved_run split_off(proto::saved_run& r, std::uint64_t count);
-
 [[nodiscard]] std::uint64_t total_bytes(std::span<const parcel> parcels);
 
 /// Oldest first.
@@ -81,7 +82,6 @@ status check_present(const manifest& backup, const storage::object_list& objects
 
 result<parcel> write_parcel(target& to, const manifest& of, const proto::backup_page& page,
                             bool has_streams);
-using page_handler = std::function<status(proto::backup_page&)>;
 /// Stops at the first error. Reads ahead on another thread, so `take` must not use the target.
 /// not_found, corruption, unsupported.
 status read_parcels(target& from, const manifest& of, std::span<const parcel> parcels,

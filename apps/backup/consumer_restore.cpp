@@ -1,6 +1,5 @@
 #include "apps/backup/consumer_restore.hpp"
 
-#include "storage/base/checksum.hpp"
 #include "storage/base/topic.hpp"
 
 #include <fmt/format.h>
@@ -109,42 +108,6 @@ status restore_subscriptions(const cluster_access& cluster, const restore_plan& 
 
 }  // namespace
 
-void position_map::tally::add(const proto::saved_run& r) {
-  const std::array facts{r.stream, r.offset, r.count};
-  digest = checksum64(byte_span(std::as_bytes(std::span(facts))), digest);
-  records += r.count;
-}
-
-void position_map::pass_saved(const proto::saved_run& r) {
-  const auto reached = records_before_.lower_bound(std::max(passed_, r.position + r.count));
-  for (auto wanted = records_before_.lower_bound(passed_); wanted != reached; ++wanted)
-    wanted->second = saved_.records + wanted->first - std::min(wanted->first, r.position);
-  passed_ = std::max(passed_, r.position + r.count);
-  saved_.add(r);
-}
-
-void position_map::pass_stored(const proto::saved_run& r) {
-  const bool follows =
-      !jumps_.empty() && r.position - jumps_.back().second == stored_.records - jumps_.back().first;
-  if (!follows && !records_before_.empty()) jumps_.emplace_back(stored_.records, r.position);
-  stored_.add(r);
-}
-
-void position_map::forget_saved() {
-  for (auto& [position, records] : records_before_)
-    records = k_all;
-  passed_ = 0;
-  saved_ = {};
-}
-
-std::uint64_t position_map::translate(std::uint64_t position, std::uint64_t end) const {
-  CAIRN_CHECK(keeps_order(), "position {} has no equal among records in another order", position);
-  const std::uint64_t records = records_before_.at(position);
-  if (records == k_all) return end;
-  const auto jump = std::prev(std::ranges::upper_bound(jumps_, std::pair(records, k_all)));
-  return jump->second + records - jump->first;
-}
-
 status choose_consumers(const cluster_access& cluster, const restore_options& options,
                         restore_plan& plan, consumer_summary& summary) {
   summary.partial = plan.consumers.limit_to(options.prefix);
@@ -161,7 +124,7 @@ status choose_consumers(const cluster_access& cluster, const restore_options& op
                              able.error().detail)};
   }
   const auto ignore = [](const proto::backup_page&) { return status(); };
-  const auto there = cluster.list_all(options.prefix, proto::k_consumers_without_ranges, ignore);
+  const auto there = list_all(cluster, options.prefix, proto::k_consumers_without_ranges, ignore);
   if (!there) return there.error();
   for (const auto& [name, row] : there->subscriptions) {
     const auto saved = plan.consumers.subscriptions.find(name);
@@ -198,7 +161,7 @@ status restore_consumers(const cluster_access& cluster, const restore_plan& plan
 result<consumer_names> consumers_of(const cluster_access& cluster, const std::string& prefix,
                                     const name_set& streams, const name_set& unplaced) {
   const auto ignore = [](const proto::backup_page&) { return status(); };
-  const auto there = cluster.list_all(prefix, proto::k_consumers_without_ranges, ignore);
+  const auto there = list_all(cluster, prefix, proto::k_consumers_without_ranges, ignore);
   if (!there) return there.error();
   consumer_names found;
   for (const auto& [name, row] : there->subscriptions) {

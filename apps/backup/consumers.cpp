@@ -1,5 +1,7 @@
 #include "apps/backup/consumers.hpp"
 
+#include "apps/backup/kafka.hpp"
+
 namespace cairn::backup {
 
 result<std::string> saved_consumers::take(const proto::backup_page& page) {
@@ -72,6 +74,40 @@ status saved_consumers::write(target& to, manifest& backup, const proto::backup_
     backup.streams.push_back(*written);
   } while (next != ranges.end());
   return {};
+}
+
+// Only a node that has consumers is asked for them, so this works with every release.
+result<saved_consumers> list_all(const cluster_access& cluster, const std::string& prefix,
+                                 std::string_view place, const page_handler& take) {
+  // Fifty times as many as the most ranges need.
+  constexpr int k_pages_max = 6000;
+  std::uint64_t from = 0;
+  bool has_consumers = false;
+  const status listed = cluster.list_streams(prefix, [&](proto::backup_page& page) {
+    from = page.last_stream_id + 1;
+    has_consumers = consumer_count(page) > 0;
+    return take(page);
+  });
+  if (!listed) return listed.error();
+  saved_consumers found;
+  std::string next(has_consumers ? place : "");
+  for (int pages = 0; !next.empty(); ++pages) {
+    if (pages == k_pages_max)
+      return error{errc::unavailable,
+                   "subscriptions changed faster than the backup could read them; try again"};
+    const auto bytes = cluster.read(
+        {.what = saved_streams_query{prefix, from, next, cluster.bucket}, .linearizable = true});
+    if (!bytes) return bytes.error();
+    auto page = proto::decode_page(*bytes);
+    if (!page) return page.error();
+    from = page->next_id != 0 ? page->next_id : page->last_stream_id + 1;
+    auto continues = page->next_id != 0 ? result<std::string>(next) : found.take(*page);
+    if (!continues) return continues.error();
+    next = *std::move(continues);
+    if (auto kept = keep_only_kafka(*page); !kept) return kept.error();
+    if (auto taken = take(*page); !taken) return taken.error();
+  }
+  return found;
 }
 
 }  // namespace cairn::backup

@@ -9,8 +9,6 @@
 
 namespace cairn::backup {
 
-using name_set = std::set<std::string>;
-
 struct consumer_names {
   name_set subscriptions;
   name_set cursors;
@@ -40,5 +38,11 @@ struct saved_consumers {
 [[nodiscard]] inline std::uint64_t consumer_count(const proto::backup_page& page) {
   return page.cleaned_to;
 }
+
+/// Passes on the pages of all streams with the prefix, and returns all subscriptions and cursors on
+/// the log as they are at the end of the last page. `place`: proto::k_consumers_start or
+/// proto::k_consumers_without_ranges. unavailable: they change faster than they are read.
+result<saved_consumers> list_all(const cluster_access& cluster, const std::string& prefix,
+                                 std::string_view place, const page_handler& take);
 
 }  // namespace cairn::backup

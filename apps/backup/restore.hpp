@@ -4,9 +4,8 @@
 
 #include "apps/backup/take/backup.hpp"
 #include "apps/backup/take/gap_book.hpp"
+#include "apps/copy/guards.hpp"
 #include "proto/cairn/v1/break.pb.h"
-#include "proto/cairn/v1/undo.pb.h"
-#include "proto/undo_mark.hpp"
 
 namespace cairn::backup {
 
@@ -17,53 +16,43 @@ struct restore_point {
   std::optional<unix_ms> time_ms{};  ///< includes that millisecond
 };
 
-/// The streams as they were at a restore_point.
-struct restore_plan {
-  manifest source;             ///< with the point's position, and the parcels up to it
-  proto::backup_page cluster;  ///< defaults and limits
-  v1::BreaksRow breaks;        ///< of that cluster
-  std::map<std::uint64_t, proto::saved_stream> streams;  ///< by id
+/// What a restore must tell its user, because the backups do not show the point exactly.
+struct plan_caveats {
   /// Names of streams that may have been different at the point, grouped by reason.
   std::map<std::string_view, name_set> doubtful;
   /// The backups do not show all streams that were deleted after the point, not even their names.
   bool may_lack_streams = false;
   name_set unfinished;   ///< left out, because they were being restored at the point
   name_set maybe_empty;  ///< left out; at the point they had no records, or did not exist yet
-  /// Those of the last backup that is not after the point, and the `unplaced`.
-  saved_consumers consumers;
-  std::optional<std::uint64_t> consumers_from;  ///< that backup, if it is before the point
+  std::optional<std::uint64_t> consumers_from;  ///< their backup, if it is before the point
   consumer_names unplaced;                      ///< only the backup after the point has them
   std::uint64_t unsaved_consumers = 0;          ///< how many; an older release has taken the backup
-  saved_kafka kafka;                            ///< only of `streams`
-  topic_streams topics;                         ///< the same as in `kafka`
-  range_set hidden;                             ///< open and aborted records; they become gaps
-  std::vector<proto::saved_range> aborted;  ///< those of `hidden` that no later backup can commit
-  std::map<std::uint64_t, std::uint64_t> compact_to;     ///< of the streams that may have gaps
-  std::map<std::uint64_t, std::uint64_t> purged_offset;  ///< likewise
-  range_set open;                 ///< those of `hidden` that a later backup decides
-  bool has_transactions = false;  ///< the cluster had
-  v1::SavedJournal journal;  ///< without a head: an earlier release has taken or served the backup
-  std::uint64_t listed_from =
-      UINT64_MAX;  ///< the backup's cursors are not older than this position
   /// Cursors and committed offsets may be of another moment. Where that can split a transaction,
   /// there is a doubt too.
   bool has_inexact_cursors = false;
   /// With a doubt about transactions: the latest position before the point that is free of it.
   std::optional<std::uint64_t> whole_before;
+};
+
+/// The streams as they were at a restore_point.
+struct restore_plan : copying::copy_contents, plan_caveats {
+  manifest source;             ///< with the point's position, and the parcels up to it
+  proto::backup_page cluster;  ///< defaults and limits
+  v1::BreaksRow breaks;        ///< of that cluster
+  /// Those of the last backup that is not after the point, and the `unplaced`.
+  saved_consumers consumers;
+  range_set hidden;                         ///< open and aborted records; they become gaps
+  std::vector<proto::saved_range> aborted;  ///< those of `hidden` that no later backup can commit
+  std::map<std::uint64_t, std::uint64_t> compact_to;     ///< of the streams that may have gaps
+  std::map<std::uint64_t, std::uint64_t> purged_offset;  ///< likewise
+  range_set open;            ///< those of `hidden` that a later backup decides
+  v1::SavedJournal journal;  ///< without a head: an earlier release has taken or served the backup
+  std::uint64_t listed_from =
+      UINT64_MAX;  ///< the backup's cursors are not older than this position
   /// If set, it passes on the pages with runs, and `source` has no parcels.
   std::function<status(const page_handler&)> read_records;
-  /// Only in an undo: the position of each stream's removal.
-  std::map<std::uint64_t, std::uint64_t> removals;
-  /// Only in a merge.
-  std::map<std::uint64_t, proto::undo_mark> merge_marks;
-  /// Likewise: the bytes that each holder has while it exists. The copy takes their place.
-  std::map<std::uint64_t, std::uint64_t> replaced_bytes;
-  /// In an undo or a merge, of the streams whose places can return.
-  std::map<std::uint64_t, v1::SavedPlaces::Stream> places;
 
   [[nodiscard]] kafka_names topics_and_groups() const;
-  /// @pre `removals` has the stream.
-  [[nodiscard]] proto::undo_mark undo_mark_of(std::uint64_t id) const;
 };
 
 /// Moves the content of a page with streams into the plan. corruption.
@@ -97,8 +86,6 @@ using run_source = std::function<status(const restore_plan&, const page_handler&
 status read_planned(const run_source& from, const restore_plan& plan, pacer& pace,
                     const std::function<status(proto::saved_run&)>& take);
 
-class copy_size;
-
 struct restore_options {
   std::string prefix;             ///< of the plan
   std::optional<std::string> as;  ///< replaces the prefix in the restored names
@@ -107,16 +94,13 @@ struct restore_options {
   bool clamp_times = false;   ///< times in the future become the time of the restore
   bool no_consumers = false;  ///< restores no subscriptions or cursors on the log
   bool dry_run = false;       ///< changes nothing, and only fills the summary
+  copying::guard_options guards{};
   /// The first check, with the name of this restore. `resumes`: it has opened streams before. An
   /// error ends the restore.
   std::function<status(const std::string& mark, bool resumes)> check_cluster{};
   /// Called before the first change, with the cluster's consumers that will get the records as new
   /// ones. An error ends the restore.
   std::function<status(const consumer_names&)> before_writing{};
-  // Likewise. The first is called before `before_writing`. The second is called before each page of
-  // records, possibly on another thread.
-  std::function<status(copy_size&)> check_room{};
-  std::function<status(const copy_size&)> recheck_room{};
   /// Called when all else is restored, while the same call would still resume.
   std::function<status()> before_finishing{};
 };
@@ -151,14 +135,5 @@ struct restore_summary {
 /// corruption: damage, or the comparison failed; errors of the cluster.
 result<restore_summary> restore(const cluster_access& cluster, target& from, restore_plan plan,
                                 const restore_options& options, pacer& pace);
-/// Likewise. With `removals`, it uses the cluster only on this thread, so `from` may use it too.
-result<restore_summary> restore(const cluster_access& cluster, const run_source& from,
-                                restore_plan plan, const restore_options& options, pacer& pace);
-
-/// The error of an undo that may have copied a value, and cannot get its tombstone: not_found.
-[[nodiscard]] error purged_meanwhile(const std::string& stream);
-
-/// The name of the stream's proto::k_restore_mark; empty if it has none.
-[[nodiscard]] std::string_view mark_of(const proto::saved_stream& s);
 
 }  // namespace cairn::backup

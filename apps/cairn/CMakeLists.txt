@@ -28,7 +28,7 @@ cairn_library(cli KIND cold
     inspect/sim_command.cpp inspect/verify_command.cpp
     read/log_reading.cpp read/read_command.cpp read/reading.cpp read/stream_reading.cpp
     backup_commands.cpp backup_link.cpp backup_names.cpp cluster_restore.cpp history_command.cpp
-    restore_flags.cpp room_check.cpp undo_command.cpp
+    restore_flags.cpp undo_command.cpp
   DEPS cairn::backup cairn::cli_base cairn::cli_consumers cairn::first_release_data cairn::json
     cairn::history_plan cairn::net_tls cairn::proto cairn::recorder cairn::session
     simdjson::simdjson CLI11::CLI11

@@ -6,7 +6,6 @@
 #include "apps/cairn/cluster_restore.hpp"
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/restore_flags.hpp"
-#include "apps/cairn/room_check.hpp"
 #include "apps/cairn/without_session.hpp"
 #include "apps/session/name_advice.hpp"
 #include "apps/session/numbers.hpp"
@@ -34,7 +33,7 @@ boost::json::object json_of_backup(const backup::manifest& m) {
 }
 
 /// One run of a command.
-class backup_job {
+class backup_job final : copying::copy_report {
 public:
   using action = status (backup_job::*)();
 
@@ -174,7 +173,7 @@ public:
     if (auto connected = connect(); !connected) return connected;
     auto plan = flags_.history ? plan_from_history() : plan_from_backup();
     if (!plan) return plan.error();
-    if (auto valid = check_new_names(*plan, flags_); !valid) return valid;
+    if (auto valid = check_new_names(*plan, flags_, "--prefix"); !valid) return valid;
     if (flags_.locate) return locate(*plan, *flags_.locate);
     const backup::manifest source = plan->source;
     const bool exact = is_exact(*plan);
@@ -188,13 +187,9 @@ public:
     cluster_restore around(
         link_, cluster_, flags_.history ? nullptr : target_.get(), flags_, *plan,
         [this](const std::string& line) { say(line); },
-        [this](const std::string& line) {
-          bar_.clear();
-          print_visibly(stderr, fmt::format("warning: {}\n", line));
-        });
+        [this](const std::string& line) { warn(line); });
     around.take_part(options);
-    room_check room(global_, [this](const std::string& line) { warn(line); });
-    room.guard_restore(options, cluster_, flags_.force);
+    options.guards.report = this;
     std::map<std::string, unix_ms> created_ms;
     for (const auto& [id, s] : plan->streams) {
       if (!flags_.prefix.empty()) created_ms[s.name] = s.created_ms;
@@ -429,15 +424,12 @@ private:
   }
 
   /// Prints even with --quiet.
-  void warn(const std::string& line) {
+  void print(const std::string& line) override {
     bar_.clear();
-    fmt::print(stderr, "warning: {}\n", line);
+    print_visibly(stderr, line + '\n');
   }
 
-  void warn(const std::string& line, const backup::name_set& names) {
-    if (!names.empty()) warn(line + ": " + some_names(names));
-  }
-
+  using copy_report::warn;
   void warn(const std::string& line, const backup::consumer_names& names) {
     if (!names.empty()) warn(line + ": " + consumers_text(names));
   }

@@ -1,6 +1,6 @@
 #include "apps/cairn/backup_link.hpp"
 
-#include "net/client/answers.hpp"
+#include "apps/session/json_fields.hpp"
 
 #include <filesystem>
 #include <fmt/format.h>
@@ -25,7 +25,10 @@ result<backup::cluster_access> backup_link::connect() {
     return error{errc::unavailable, link_->latest_server() + " is not a member of a cluster"};
   return backup::cluster_access{link_->cluster_id(),
                                 [this](const read_request& request) { return read(request); },
-                                [this](std::string_view page) { return write(page); }};
+                                [this](std::string_view page) { return write(page); },
+                                bucket_use::needed,
+                                [this] { return limits(); },
+                                [this](std::uint64_t bytes) { return retention(bytes); }};
 }
 
 result<net::http_answer> backup_link::ask(net::cluster_call call) {
@@ -78,13 +81,98 @@ result<shared_bytes> backup_link::read(const read_request& request) {
   return shared_bytes::from(std::move(answer->body));
 }
 
+result<boost::json::object> backup_link::get(const std::string& target) {
+  const auto body = send("GET", target, {}, {});
+  if (!body) return body.error();
+  return net::answer_object(*body);
+}
+
+std::optional<std::uint64_t> backup_link::setting(std::string_view name) {
+  const auto all = get("/v1/settings?consistency=linearizable");
+  if (!all) return std::nullopt;
+  return net::number_of(net::object_of(net::object_of(*all, "settings"), name), "value");
+}
+
+result<boost::json::object> backup_link::log_totals() {
+  auto log = get("/v1/log?segments=false");
+  return log.code() == errc::invalid_argument ? get("/v1/log") : log;  // an older node
+}
+
+// This route needs no permission beyond those of a restore. Nodes before release 0.15.0 tell only
+// an upper bound, and only with the permission 'observe'.
+result<v1::RoomForCopies> backup_link::space_for_copies() {
+  const auto body = send("GET", fmt::format("/v1/backup/removed?from={}", k_setting_max), {}, {});
+  if (body.code() != errc::not_found && body.code() != errc::unsupported) {
+    const auto page = body ? proto::decode_page({nullptr, as_byte_span(*body)}) : body.error();
+    const auto told = page ? proto::attached<v1::SavedRemovals>(*page) : page.error();
+    if (!told) return told.error();
+    if (told->has_room()) return told->room();
+  }
+  v1::RoomForCopies space;
+  space.set_cap_bytes(setting("retention_bytes").value_or(0));
+  if (space.cap_bytes() == 0) return space;
+  const auto log = log_totals();
+  if (const auto live = log ? net::number_of(*log, "live_bytes") : std::nullopt)
+    space.set_counted_bytes(*live);
+  return space;
+}
+
+// The node counts recent writes at once, but needs a moment to see what has been removed. Right
+// after a deletion of 10 GB, its undo would not seem to fit, so this waits for a new measurement.
+result<copying::retention_use> backup_link::retention(std::uint64_t wanted_bytes) {
+  const auto give_up_at = std::chrono::steady_clock::now() + std::chrono::seconds(30);
+  for (std::optional<std::uint64_t> asked_at; !interrupted();) {
+    const auto now = wanted_bytes == 0 ? v1::RoomForCopies() : space_for_copies();
+    if (!now) return now.error();
+    if (now->cap_bytes() == 0) return copying::retention_use();
+    if (!asked_at) asked_at = now->next_position();
+    const copying::retention_use use{now->cap_bytes(), now->counted_bytes()};
+    const bool is_late = std::chrono::steady_clock::now() > give_up_at;
+    if (now->has_counted_bytes() &&
+        (use.free_bytes() >= wanted_bytes || now->measured_to() >= *asked_at || is_late))
+      return use;
+    if (is_late)
+      return error{errc::unavailable,
+                   "the node has not measured what is free under the cluster's retention_bytes. "
+                   "Run 'cairn doctor' and try again, or add --force"};
+    std::this_thread::sleep_for(std::chrono::milliseconds(100));
+  }
+  return error{errc::unavailable, "interrupted"};
+}
+
+result<copying::cluster_limits> backup_link::limits() {
+  constexpr std::uint64_t k_usual_reserve_bytes = std::uint64_t{256} << 20U;
+  const auto space = space_for_copies();
+  if (!space) return space.error();
+  copying::cluster_limits found{space->cap_bytes() != 0, space->awaits_uploads()};
+  const auto rows = [&](const std::string& target, const char* name, std::string_view what) {
+    const auto all = get(target);
+    if (!all && !what.empty() && refusal() != 404)  // an older node lacks the route
+      found.warnings.push_back(fmt::format("cannot check {}: {}", what, all.error().detail));
+    return objects_in(all ? *all : boost::json::object(), name);
+  };
+  for (const auto& node : rows("/v1/node?cluster=true", "nodes", "the free disk space")) {
+    const std::uint64_t size = net::number_of(node, "disk_bytes").value_or(0);
+    if (const auto free = net::number_of(node, "disk_free_bytes"); free && size != 0)
+      found.disks.push_back(
+          {text_in(node, "node"), *free - std::min({*free, size / 6, k_usual_reserve_bytes})});
+  }
+  for (auto& member : rows("/v1/cluster", "members", "")) {
+    if (member["standby"] == true)
+      std::erase_if(found.disks,
+                    [&](const auto& one) { return one.node == text_in(member, "id"); });
+  }
+  for (const auto& one : rows("/v1/quotas", "quotas", "the quotas")) {
+    found.quotas.push_back({net::text_of(one, "prefix"), net::number_of(one, "bytes").value_or(0),
+                            net::number_of(one, "bytes_max").value_or(UINT64_MAX)});
+  }
+  return found;
+}
+
 result<backup_link::history_view> backup_link::history() {
-  auto answer = ask({{.target = "/v1/log?segments=false"}, net::node_choice::leader});
-  if (answer.code() == errc::invalid_argument)  // an older node
-    answer = ask({{.target = "/v1/log"}, net::node_choice::leader});
-  if (!answer) return answer.error();
-  const auto log = net::answer_object(answer->body);
-  const auto& facts = net::object_of(log, "history");
+  const auto log = log_totals();
+  if (!log) return log.error();
+  const auto& facts = net::object_of(*log, "history");
   return history_view{net::text_of(facts, "target"), net::text_of(facts, "trouble"),
                       net::number_of(facts, "next_position").value_or(0) +
                           net::number_of(facts, "local_from").value_or(0)};
@@ -115,9 +203,8 @@ std::vector<std::string_view> backup_link::unsaved_kinds() {
   // A refusal would be in the audit log after each backup.
   if (std::ranges::count(net::array_of(facts, "actions"), boost::json::value("observe")) == 0)
     return kinds;
-  const auto quotas = ask({{.target = "/v1/quotas"}, net::node_choice::leader});
-  if (quotas && !net::array_of(net::answer_object(quotas->body), "quotas").empty())
-    kinds.emplace_back("quotas");
+  const auto quotas = get("/v1/quotas");
+  if (quotas && !net::array_of(*quotas, "quotas").empty()) kinds.emplace_back("quotas");
   return kinds;
 }
 

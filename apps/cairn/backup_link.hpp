@@ -1,8 +1,9 @@
-// How `cairn backup` and `cairn restore` reach the cluster.
+// How backups and copies reach the cluster.
 #pragma once
 
 #include "apps/backup/take/backup.hpp"
 #include "apps/session/context.hpp"
+#include "net/client/answers.hpp"
 #include "net/client/cluster_link.hpp"
 
 namespace cairn::cli {
@@ -29,6 +30,8 @@ public:
   result<std::string> send(std::string_view method, const std::string& target,
                            std::string_view body, std::string_view type = "application/json",
                            net::field_list fields = {});
+  /// A setting of the cluster. Nothing: it cannot be read. @pre connect() has succeeded.
+  std::optional<std::uint64_t> setting(std::string_view name);
   /// The HTTP status with which a node has refused the last request that failed. 0: none has.
   [[nodiscard]] int refusal() const;
 
@@ -40,7 +43,12 @@ private:
   };
 
   result<net::http_answer> ask(net::cluster_call call);
+  result<boost::json::object> get(const std::string& target);
+  result<boost::json::object> log_totals();
   result<history_view> history();
+  result<v1::RoomForCopies> space_for_copies();
+  result<copying::retention_use> retention(std::uint64_t wanted_bytes);
+  result<copying::cluster_limits> limits();
   result<shared_bytes> read(const read_request& request);
   status write(std::string_view page);
 

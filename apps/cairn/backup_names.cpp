@@ -10,13 +10,6 @@
 
 namespace cairn::cli {
 
-std::string some_names(const backup::name_set& names, std::ptrdiff_t most) {
-  const auto shown = std::min<std::ptrdiff_t>(std::ssize(names), most);
-  return fmt::format(
-      "'{}'{}", fmt::join(names.begin(), std::next(names.begin(), shown), "', '"),
-      shown < std::ssize(names) ? fmt::format(" and {} more", std::ssize(names) - shown) : "");
-}
-
 std::string consumers_text(const backup::consumer_names& names, std::ptrdiff_t most) {
   const backup::name_set& subscriptions = names.subscriptions;
   std::string text;
@@ -63,7 +56,8 @@ result<std::string> full_target_name(const std::string& target, bool creates) {
   return path;
 }
 
-status check_new_names(const backup::restore_plan& plan, const backup::restore_options& flags) {
+status check_new_names(const backup::restore_plan& plan, const backup::restore_options& flags,
+                       std::string_view replaced) {
   std::vector<std::string> names;
   names.reserve(plan.streams.size());
   for (const auto& [id, s] : plan.streams)
@@ -87,7 +81,7 @@ status check_new_names(const backup::restore_plan& plan, const backup::restore_o
         errc::invalid_argument,
         fmt::format("--as replaces {}, so '{}' would get the invalid name '{}'; nothing was "
                     "restored{}",
-                    plan.removals.empty() ? "--prefix" : "the name or prefix", s.name, name,
+                    replaced, s.name, name,
                     prefix_helps ? ". Try --as " + *flags.as + flags.prefix : "")};
   }
   return {};

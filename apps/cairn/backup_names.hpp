@@ -5,8 +5,8 @@
 
 namespace cairn::cli {
 
-/// Such as "'a', 'b' and 3 more".
-[[nodiscard]] std::string some_names(const backup::name_set& names, std::ptrdiff_t most = 10);
+using copying::some_names;
+
 /// Such as "2 subscriptions ('a', 'b') and 1 cursor on the log ('c')".
 [[nodiscard]] std::string consumers_text(const backup::consumer_names& names,
                                          std::ptrdiff_t most = 10);
@@ -18,9 +18,11 @@ namespace cairn::cli {
 [[nodiscard]] result<std::string> full_target_name(const std::string& target, bool creates);
 
 /// invalid_argument: --as would give one of the streams an invalid name. Warns on stderr if the
-/// prefix or the new names are probably not the ones that were meant.
+/// prefix or the new names are probably not the ones that were meant. `replaced` is what the
+/// command calls the part of a name that --as replaces.
 [[nodiscard]] status check_new_names(const backup::restore_plan& plan,
-                                     const backup::restore_options& flags);
+                                     const backup::restore_options& flags,
+                                     std::string_view replaced);
 
 /// already_exists: the restore has left out streams whose names are reserved.
 [[nodiscard]] status check_reserved(const backup::restore_summary& done);

@@ -74,7 +74,7 @@ void add_restore_flags(CLI::App& command, backup_flags& flags) {
                    "Restore a point between backups that may be inexact, or a damaged history");
   command.add_flag("--clamp-times", flags.clamp_times,
                    "Replace timestamps in the future with the time of the restore");
-  command.add_flag("--force", flags.force,
+  command.add_flag("--force", flags.guards.force,
                    "Restore even if the cluster's retention_bytes then removes other records");
   command.add_flag("--dry-run", flags.dry_run, "Only list what would be restored");
   add_rate_flag(command, flags.rate_bytes);

@@ -15,7 +15,6 @@ struct backup_flags : backup::restore_options {
   bool full = false;
   bool all = false;
   bool accept_gaps = false;
-  bool force = false;
   bool replaces = false;
   bool keeps_ids = false;
   bool confirmed = false;

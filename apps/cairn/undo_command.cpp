@@ -5,7 +5,6 @@
 #include "apps/cairn/backup_names.hpp"
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/read/read_start.hpp"
-#include "apps/cairn/room_check.hpp"
 #include "apps/cairn/without_session.hpp"
 #include "apps/session/json_fields.hpp"
 #include "apps/session/numbers.hpp"
@@ -34,7 +33,6 @@ struct undo_flags {
   std::string output = "table";
   std::uint64_t rate_bytes = 0;
   bool accept_gaps = false;
-  bool force = false;
   bool confirmed = false;
   bool merges = false;
 };
@@ -66,7 +64,7 @@ int list_removals(const undo_flags& flags, const global_options& global) {
 }
 
 /// One run of the command.
-class undo_job {
+class undo_job final : copying::copy_report {
 public:
   undo_job(const undo_flags& flags, const global_options& global)
       : flags_(flags), global_(global), bar_(!global.quiet) {}
@@ -84,7 +82,7 @@ private:
   status undo() {
     const auto cluster = link_.connect();
     if (!cluster) return cluster.error();
-    room_.guard_undo(options_, flags_.force);
+    options_.guards.report = this;
     if (flags_.merges) return merge(*cluster);
     auto plan = backup::plan_undo(*cluster, flags_.choice);
     if (!plan) return plan.error();
@@ -96,7 +94,7 @@ private:
 
   status check_plan(const backup::undo_plan& plan) {
     options_.prefix = plan.prefix;
-    status fine = check_new_names(plan, options_);
+    status fine = check_new_names(plan, options_, "the name or prefix");
     if (fine) fine = check_rivals(plan);
     if (fine) fine = report_doubts(plan);
     return fine ? check_settings(plan) : fine;
@@ -160,7 +158,7 @@ private:
                                                   backup::undo_plan plan, bool asks) {
     backup::restore_options options = options_;
     options.before_writing = [this, asks, intent = intent_of(plan)](const auto& consumers) {
-      if (!consumers.empty()) warn(repeats_text(consumers));
+      if (!consumers.empty()) warn_once(repeats_text(consumers));
       return asks ? ask(intent) : status();
     };
     return backup::undo(cluster, std::move(plan), std::move(options), pace_);
@@ -210,8 +208,8 @@ private:
         "The merge copies up to {} into {}: the old records, and then the current ones. Their "
         "clients wait meanwhile.",
         bytes_text(plan.bytes), some_names(plan.streams));
-    if (!global_.quiet) tell(intent);
-    if (!plan.repeating.empty()) warn(repeats_text(plan.repeating));
+    if (!global_.quiet) print(intent);
+    if (!plan.repeating.empty()) warn_once(repeats_text(plan.repeating));
     warn("these cursors and Kafka groups go back, and get the later records again", plan.rewound);
     warn("these get their old retention or expiry back, which may remove current records",
          plan.keep_less);
@@ -222,8 +220,8 @@ private:
         plan.plain.removed_before);
     warn("the number of partitions has changed, so a key's records may lie in different partitions",
          plan.regrouped);
-    warn("the places that some cursors had before the removal are not known", plan.lack_cursors);
-    warn(k_open_at_deletion, plan.had_open);
+    warn("the offsets that some cursors had before the removal are not known", plan.lack_cursors);
+    if (plan.had_open != plan.plain.had_open) warn(k_open_at_deletion, plan.had_open);
     warn(
         "readers that keep their own offset must be reset; without a stream id, they get no error. "
         "An append that is retried across the merge may be stored twice");
@@ -236,8 +234,8 @@ private:
       const auto now = backup::read_cluster(cluster);
       if (!now || now->expelled() == 0) return now ? status() : now.error();
       if (looks == 0 && !global_.quiet)
-        tell(fmt::format("waiting for {} of Kafka groups to join again, or to time out",
-                         count_of(now->expelled(), "member")));
+        print(fmt::format("waiting for {} of Kafka groups to join again, or to time out",
+                          count_of(now->expelled(), "member")));
       const std::chrono::milliseconds pause(100);
       std::this_thread::sleep_for(pause);  // tidy-ok: a blocking call on its caller's thread
     }
@@ -260,34 +258,31 @@ private:
     warn("records that were appended after the removal are gone too (--with-later copies them)",
          plan.lost_later);
     warn(k_open_at_deletion, plan.had_open);
-    if (plan.has_inexact_cursors)
-      tell("warning: some cursors and committed offsets were too many to keep");
+    if (plan.has_inexact_cursors) warn("some cursors and committed offsets were too many to keep");
     for (const auto& [reason, names] : plan.doubtful)
       warn(reason, names);
     if (plan.doubtful.empty() || flags_.accept_gaps) return {};
-    return error{errc::not_found, "nothing was restored. To go on anyway, add --accept-gaps"};
+    return error{errc::not_found, "nothing was restored. To continue anyway, add --accept-gaps"};
   }
 
   status check_settings(const backup::undo_plan& plan) {
     constexpr std::uint64_t k_retention_ms_min = 60'000;
-    const auto client = open_client(global_);
-    if (!client) return error{errc::invalid_argument, "nothing was restored"};
-    const auto kept_ms = cluster_setting_of(*client, "undo_ms");
+    const auto kept_ms = link_.setting("undo_ms");
     if (const unix_ms since_ms = flags_.choice.since_ms;
         kept_ms && since_ms != 0 && std::cmp_greater(backup::wall_clock_ms() - since_ms, *kept_ms))
-      tell("warning: this finds only the removals of the last " + duration_text(*kept_ms));
+      warn("this finds only the removals of the last " + duration_text(*kept_ms));
     if (flags_.choice.since_ms != 0 && flags_.choice.since_ms < plan.complete_from_ms)
-      tell("warning: removals before " + utc_text(plan.complete_from_ms) +
+      warn("removals before " + utc_text(plan.complete_from_ms) +
            " may have ended, and are then left out");
-    if (flags_.force || !plan.of_cluster) return {};
-    const std::uint64_t age_ms = cluster_setting_of(*client, "retention_ms").value_or(0);
+    if (options_.guards.force || !plan.of_cluster) return {};
+    const std::uint64_t age_ms = link_.setting("retention_ms").value_or(0);
     if (age_ms != 0 && age_ms < k_retention_ms_min)
       return error{errc::invalid_argument,
                    fmt::format("nothing was restored: the cluster would remove the records again "
                                "after {}. First run 'cairn settings set retention_ms TIME'",
                                duration_text(age_ms))};
-    if (age_ms != 0 || cluster_setting_of(*client, "retention_bytes") != 0U)
-      tell("warning: the cluster's retention applies to restored records; see 'cairn settings'");
+    if (age_ms != 0 || link_.setting("retention_bytes") != 0U)
+      warn("the cluster's retention applies to restored records; see 'cairn settings'");
     return {};
   }
 
@@ -311,16 +306,7 @@ private:
     return error{errc::already_exists, "nothing was restored: all streams already exist"};
   }
 
-  void warn(std::string_view line, const backup::name_set& names) {
-    if (!names.empty()) warn(fmt::format("{}: {}", line, some_names(names)));
-  }
-
-  /// A merge checks some things both before and after it has begun.
-  void warn(const std::string& line) {
-    if (warnings_.insert(line).second) tell("warning: " + line);
-  }
-
-  void tell(const std::string& line) {
+  void print(const std::string& line) override {
     bar_.clear();
     print_visibly(stderr, line + '\n');
   }
@@ -328,10 +314,8 @@ private:
   const undo_flags& flags_;
   const global_options& global_;
   progress_bar bar_;
-  backup_link link_{global_, [this](const std::string& line) { tell(line); }};
-  room_check room_{global_, [this](const std::string& line) { warn(line); }};
+  backup_link link_{global_, [this](const std::string& line) { print(line); }};
   backup::restore_options options_ = flags_.options;
-  std::set<std::string> warnings_;
   std::uint64_t expected_bytes_ = 0;  // to write, and then to compare
   backup::pacer pace_{interrupted(), flags_.rate_bytes, [this](const backup::pacer& now) {
                         bar_.update({now.records, now.bytes, std::max(expected_bytes_, now.bytes)});
@@ -386,7 +370,7 @@ void add_undo_command(CLI::App& app, const global_options& global, int& code) {
   for (const char* const other :
        {"--as", "--with-later", "--skip-existing", "--no-retention", "--accept-gaps"})
     merge->excludes(other);
-  command.add_flag("--force", flags->force,
+  command.add_flag("--force", flags->options.guards.force,
                    "Go on if the copy may not fit the disks or the cluster's retention");
   command.add_flag("--dry-run", flags->options.dry_run, "Only say what would be restored");
   command.add_flag("--yes,-y", flags->confirmed, "Do not ask");

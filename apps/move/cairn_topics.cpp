@@ -1,6 +1,5 @@
 #include "apps/move/cairn_topics.hpp"
 
-#include "apps/backup/restore.hpp"
 #include "net/text/scan.hpp"
 #include "proto/lost_records.hpp"
 #include "storage/base/checksum.hpp"
@@ -41,35 +40,6 @@ void join_topics(const backup::saved_kafka& kafka, const std::map<std::uint64_t,
           one.negative_offset() < 0 ? one.negative_offset() : offset, one.text()};
     }
   }
-}
-
-/// `take` gets each run with the rest of its place, which may begin or end inside the run.
-status read_places(const backup::cluster_access& cluster, std::vector<removed_place> all,
-                   const std::function<status(const removed_place&, const proto::compaction_mark&,
-                                              const proto::saved_run&)>& take) {
-  for (std::span places(all); !places.empty();) {
-    const auto asked = places.first(std::min(places.size(), removed_query::k_places_max));
-    const auto bytes = cluster.read(
-        {.what = removed_query{.places = {asked.begin(), asked.end()}}, .linearizable = true});
-    const auto page = bytes ? proto::decode_page(*bytes) : bytes.error();
-    if (!page) return page.error();
-    error unexpected{errc::corruption, "unexpected response; try another node"};
-    const std::uint64_t first = asked[0].offset;
-    std::size_t i = 0;
-    for (const proto::saved_run& r : page->runs) {
-      i += asked[i].stream != r.stream ? 1 : 0;
-      if (i >= std::min(asked.size(), page->marks.size()) || asked[i].stream != r.stream ||
-          r.offset > asked[i].offset)
-        return unexpected;
-      if (r.offset + r.count <= asked[i].offset) continue;
-      if (auto taken = take(asked[i], page->marks[i], r); !taken) return taken;
-      asked[i].offset = r.offset + r.count;
-    }
-    if (asked[0].offset == first) return unexpected;
-    while (!places.empty() && places[0].offset >= places[0].end)
-      places = places.subspan(1);
-  }
-  return {};
 }
 
 }  // namespace
@@ -156,7 +126,7 @@ status read_cairn(const backup::cluster_access& cluster, const cairn_topics& fro
     }
     return reader.ok() ? taken : reader.failure();
   };
-  return read_places(cluster, std::move(places), take_run);
+  return cluster.read_ranges(std::move(places), take_run);
 }
 
 record_print::record_print(std::uint64_t at, const proto::new_record& record)
@@ -195,42 +165,6 @@ result<by_partition<record_tail>> last_records(const backup::cluster_access& clu
     });
   }
   return found;
-}
-
-// A run comes back as exactly one run, but gaps may merge.
-status write_and_compare(const backup::cluster_access& cluster, const cairn_topics& to,
-                         std::string_view page) {
-  if (auto written = cluster.write(page); !written) return written;
-  const auto sent = proto::decode_page({nullptr, as_byte_span(page)});
-  if (!sent) return sent.error();
-  std::map<std::uint64_t, removed_place> spans;
-  std::map<std::pair<std::uint64_t, std::uint64_t>, const proto::saved_run*> unseen;
-  for (const proto::saved_run& r : sent->runs) {
-    spans.try_emplace(r.stream, removed_place{.stream = r.stream, .offset = r.offset})
-        .first->second.end = r.offset + r.count;
-    if (!r.is_gap()) unseen[{r.stream, r.offset}] = &r;
-  }
-  const auto differs = [&to](const proto::saved_run& r) -> status {
-    const auto named =
-        std::ranges::find(to.partitions, r.stream, [](auto& one) { return one.second.id; });
-    return error{errc::corruption,
-                 fmt::format("{} differs at offset {} from what was written. If another import was "
-                             "running, repeat this one. Otherwise delete the topic first",
-                             named->first.text(), r.offset)};
-  };
-  std::vector<removed_place> places;
-  places.reserve(spans.size());
-  for (const auto& [stream, span] : spans)
-    places.push_back(span);
-  const status read = read_places(cluster, places, [&](auto&, auto&, const proto::saved_run& r) {
-    if (r.is_gap()) return status();
-    const auto own = unseen.extract({r.stream, r.offset});
-    const bool is_same = own && own.mapped()->count == r.count &&
-                         own.mapped()->time_ms == r.time_ms &&
-                         own.mapped()->bytes.text() == r.bytes.text();
-    return is_same ? status() : differs(r);
-  });
-  return !read || unseen.empty() ? read : differs(*unseen.begin()->second);
 }
 
 }  // namespace cairn::moving

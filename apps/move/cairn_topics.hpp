@@ -75,8 +75,9 @@ result<by_partition<record_tail>> last_records(const backup::cluster_access& clu
                                                std::vector<offset_range> left,
                                                std::uint64_t more_bytes = 0);
 
-/// Commits a page with runs, and reads it back. corruption: the cluster has something else.
-status write_and_compare(const backup::cluster_access& cluster, const cairn_topics& to,
-                         std::string_view page);
+/// The mark of a partition that is being imported from this cluster.
+[[nodiscard]] inline std::string import_mark(std::string_view kafka_id) {
+  return copying::copy_mark::of_import(kafka_id).text;
+}
 
 }  // namespace cairn::moving

@@ -1,9 +1,8 @@
-// An import is a restore whose source grows. The ends of the unfinished streams are its progress.
-#include "apps/backup/page_sender.hpp"
+// Kafka as the growing source of a copy. Each pass copies up to Kafka's present end.
+#include "apps/copy/writer.hpp"
 #include "apps/move/activity.hpp"
 #include "apps/move/import_plan.hpp"
 #include "apps/move/import_retention.hpp"
-#include "apps/move/import_room.hpp"
 #include "apps/move/kafka/acls.hpp"
 #include "apps/move/kafka/groups.hpp"
 #include "apps/move/kafka/reader.hpp"
@@ -16,20 +15,64 @@
 namespace cairn::moving {
 namespace {
 
-using proto::restore_step;
-
-std::string route_of(const cairn_partition& copy) {
+std::string route_of(const proto::saved_stream& copy) {
   return "/v1/streams/" + net::url_escaped(copy.name);
 }
 
-class importing {
+class kafka_source final : public copying::copy_source {
 public:
-  importing(const move_job& job, import_plan plan)
-      : job_(job), plan_(std::move(plan)), ids_(partitions_of(plan_.source)) {
-    checked_.write = [this](auto page) {
-      if (auto fits = room_.check_page(page); !fits) return fits;
-      return write_and_compare(job_.cluster, plan_.copies, page);
-    };
+  kafka_source(const move_job& job, import_plan plan)
+      : job_(job), plan_(std::move(plan)), ids_(partitions_of(plan_.source)) {}
+
+  [[nodiscard]] copying::source_traits traits() const override {
+    return {.prefix = job_.flags.stream_prefix(),
+            .grows = true,
+            .finishes_whole_topics = true,
+            .refusal = "nothing was imported"};
+  }
+  [[nodiscard]] const copying::copy_contents& contents() const override { return contents_; }
+  [[nodiscard]] copying::copy_mark mark_for(std::uint64_t /*id*/) const override {
+    return copying::copy_mark::of_import(job_.kafka.cluster_id());
+  }
+  status before_finish() override { return watch_.check(); }
+
+  // Without a bound, only the guard of the cluster's retention reads ahead. So the topics that are
+  // exempt from it are not read twice.
+  status scan(const copying::destination& /*there*/, copying::pacer& /*pace*/,
+              const copying::run_handler& take) override {
+    job_.report.say("Reading the new records once, to see if they fit the cluster's size limit.");
+    std::vector<offset_range> counted = ranges_;
+    std::erase_if(counted, [this](const offset_range& one) {
+      const imported_settings& own = topics_.at(one.partition.topic).settings;
+      return copying::is_spared_copy(own.stream, &own.row);
+    });
+    return scan_kafka(job_, plan_.source, counted, [&](proto::saved_run& r) {
+      r.stream = id_of(counted[r.stream].partition);
+      return take(r);
+    });
+  }
+
+  status read(copying::writer& to) override {
+    // The records of earlier passes were compared with Kafka, so these must be the same streams.
+    for (const offset_range& one : ranges_) {
+      const auto copy = to.there().of(id_of(one.partition));
+      const auto known = plan_.copies.partitions.find(one.partition);
+      if (copy.id == 0)
+        return error{errc::not_found,
+                     one.partition.text() + " was deleted in Cairn, or a fork holds its name"};
+      if (copy.bounds.next.value() != one.first ||
+          (known != plan_.copies.partitions.end() && known->second.id != copy.id))
+        return error{errc::unavailable,
+                     one.partition.text() + " was changed by another command; repeat this one"};
+    }
+    run_builder builder(to.there().log_ms, [&to](auto r) { return to.add(std::move(r)); });
+    status done = read_kafka(
+        job_.kafka, ranges_,
+        [&](auto i, auto offset, auto& record) { return add(builder, i, offset, record); },
+        [this](auto i, const offset_range& lost) { return note_loss(i, lost); });
+    for (std::size_t i = 0; done && i < parts_.size(); ++i)
+      done = builder.end_at(parts_[i].place, ranges_[i].end);
+    return done ? builder.flush() : done;
   }
 
   status run() {
@@ -42,7 +85,9 @@ public:
     if (done) done = drop_copies(*unknown);
     if (!done) return done;
     prepare();
-    done = room_.check_pass(ranges_);
+    writer_.emplace(job_.cluster, *this, copying::guard_options{job_.flags.force, &job_.report},
+                    pace_);
+    done = writer_->check();
     if (done) done = check_retention_ahead(job_, plan_, watch_.first(), ranges_);
     if (done && !job_.flags.dry_run) done = copy();
     if (done && !job_.flags.dry_run && job_.flags.finish) done = finish();
@@ -50,7 +95,7 @@ public:
     if (done.code() == errc::disk_full)
       return error{errc::disk_full,
                    done.error().detail +
-                       "\n  A node's disk is full. Make room, and repeat the command to go on."};
+                       "\n  A node's disk is full. Make room, and repeat the command to continue."};
     return done;
   }
 
@@ -85,23 +130,9 @@ private:
     return activity{*std::move(bounds), *std::move(groups)};
   }
 
-  status look_at_copies() {
-    auto now = list_cairn_topics(job_.cluster, job_.flags.stream_prefix(),
-                                 [this](const auto& name) { return topics_.contains(name); });
-    if (!now) return now.error();
-    plan_.copies = *std::move(now);
-    for (std::size_t i = 0; i < ids_.size(); ++i) {
-      const auto copy = plan_.copies.partitions.find(ids_[i]);
-      copy_place& place = parts_[i].place;
-      if (copy == plan_.copies.partitions.end())
-        return error{errc::not_found,
-                     ids_[i].text() + " was deleted in Cairn, or a fork holds its name"};
-      if (place.stream == 0) place.stream = copy->second.id;
-      if (copy->second.id != place.stream || copy->second.offsets().end != place.next)
-        return error{errc::unavailable,
-                     ids_[i].text() + " was changed by another command; repeat this one"};
-    }
-    return {};
+  /// The id of a partition in `contents_`.
+  [[nodiscard]] std::uint64_t id_of(const partition_id& id) const {
+    return topics_.at(id.topic).first + static_cast<std::uint64_t>(id.number) + 1;
   }
 
   /// Nothing shows that these are copies of Kafka's present topics. Kafka has none of their
@@ -148,12 +179,8 @@ private:
                   [&](const auto& one) { return one.first.topic == name; });
     if (job_.flags.dry_run) return {};
     status done;
-    if (const std::uint64_t end = first.offsets().end; end < k_dropped_end) {
-      proto::backup_page gap{restore_step::fill};
-      // The node lowers the time to the present.
-      gap.runs.push_back({first.id, end, k_dropped_end - end, 0, k_setting_max, {}, true});
-      done = job_.cluster.write(proto::encode_page(gap));
-    }
+    if (const std::uint64_t end = first.offsets().end; end < k_dropped_end)
+      done = copying::abandon(job_.cluster, {first.id, end, k_dropped_end});
     if (done) {
       const auto gone = job_.link.send("DELETE", route_of(first), {}, {},
                                        {{"Cairn-Expected-Offset", std::to_string(k_dropped_end)}});
@@ -180,10 +207,10 @@ private:
       const bool shows_log_time = t.settings.shows_log_time;
       for (std::size_t i = t.first; i < t.end; ++i) {
         const partition_bounds& now = watch_.first().bounds.at(ids_[i]);
-        copy_place place{0, now.first, 0, shows_log_time};
+        copy_place place{id_of(ids_[i]), now.first, 0, shows_log_time};
         if (copy != plan_.copies.topics.end()) {
           const cairn_partition& s = plan_.copies.partitions.at(ids_[i]);
-          place = {s.id, s.offsets().end, s.last_append_ms, shows_log_time};
+          place = {place.stream, s.offsets().end, s.last_append_ms, shows_log_time};
           t.had_records |= s.offsets().first < s.offsets().end;
         }
         parts_.push_back({&t, place});
@@ -191,7 +218,9 @@ private:
       }
       t.was_checked = t.progress.checked_offsets == sum_of_ends(t);
       if (!t.had_records) t.progress.checked_ms = begun_ms_;
+      describe(t);
     }
+    contents_.has_transactions = true;
     job_.report.expect(ranges_);
   }
 
@@ -202,53 +231,48 @@ private:
     return sum;
   }
 
-  /// Creates the chosen topics, or replaces their rows. A command has only whole topics.
-  status put_topics(const std::function<bool(const topic_state&)>& is_chosen) {
-    status sent = runs_.finish();  // one thread at a time may use the cluster
-    backup::page_sender to(job_.cluster, restore_step::open, std::launch::deferred);
-    std::uint64_t number = 0;
-    for (const auto& [name, t] : topics_) {
-      if (!sent || !is_chosen(t)) continue;
-      std::vector<proto::saved_stream> streams(t.end - t.first);
-      for (std::uint32_t i = 0; i < streams.size(); ++i) {
-        const record_offset first(watch_.first().bounds.at(ids_[t.first + i]).first);
-        streams[i].name = partition_stream(proto::stream_of_topic(name), i);
-        streams[i].bounds = {first, first};
-        streams[i].created_ms = k_setting_max;  // the node lowers it to the present
-        streams[i].settings = t.settings.stream;
-        streams[i].cursors = {{import_mark(job_.kafka.cluster_id()), {}}};
-      }
-      v1::SavedKafka rows;
-      v1::SavedKafka::Topic& topic = *rows.add_topics();
-      topic.set_stream_id(streams[0].id = ++number);
-      *topic.mutable_row() = t.settings.row;
-      topic.mutable_row()->set_partitions(static_cast<std::uint32_t>(streams.size()));
-      t.progress.add_to(*topic.mutable_row());
-      sent = to.add(std::move(streams), rows);
+  /// Puts the topic into `contents_`, with its present settings and progress.
+  void describe(const topic_state& t) {
+    std::vector<std::uint64_t> partitions;
+    for (const partition_id& id : std::span(ids_).subspan(t.first, t.end - t.first)) {
+      const partition_bounds& now = watch_.first().bounds.at(id);
+      proto::saved_stream& s = contents_.streams[partitions.emplace_back(id_of(id))];
+      s.name =
+          partition_stream(proto::stream_of_topic(id.topic), static_cast<std::uint32_t>(id.number));
+      s.bounds = {record_offset(now.first), record_offset(now.stable)};
+      s.created_ms = k_setting_max;  // the node lowers it to the present
+      s.settings = t.settings.stream;
+      s.cursors = {{import_cursor(job_.kafka.cluster_id()), s.bounds.next}};
     }
-    return sent ? to.finish() : sent;
+    v1::TopicRow& row = contents_.kafka.topics[partitions.at(0)] = t.settings.row;
+    row.set_partitions(static_cast<std::uint32_t>(partitions.size()));
+    t.progress.add_to(row);
+    contents_.topics[partitions[0]] = partitions;
+  }
+
+  /// Creates the chosen topics, or replaces their rows.
+  status put_topics(const std::function<bool(const topic_state&)>& is_chosen) {
+    if (auto sent = writer_->flush(); !sent) return sent;
+    std::vector<std::uint64_t> chosen;
+    for (const auto& [name, t] : topics_) {
+      if (!is_chosen(t)) continue;
+      describe(t);
+      std::ranges::copy(contents_.topics.at(id_of({name, 0})), std::back_inserter(chosen));
+    }
+    return writer_->open(chosen);
   }
 
   status copy() {
-    // This changes nothing but the log's time. A cluster version without gaps refuses it.
-    status done = job_.cluster.write(
-        proto::encode_page({.step = restore_step::cluster, .has_transactions = true}));
+    status done = copying::probe_gaps(job_.cluster);
     if (done) done = put_topics([](const topic_state& t) { return !t.had_records; });
-    if (done) done = look_at_copies();
     if (!done) return done;
-    run_builder builder(plan_.copies.time_ms, [this](auto r) { return runs_.add(std::move(r)); });
-    done = read_kafka(
-        job_.kafka, ranges_,
-        [&](auto i, auto offset, auto& record) { return add(builder, i, offset, record); },
-        [this](auto i, const offset_range& lost) { return note_loss(i, lost); });
-    for (std::size_t i = 0; done && i < parts_.size(); ++i)
-      done = builder.end_at(parts_[i].place, ranges_[i].end);
-    if (done) done = builder.flush();
-    if (done) done = runs_.finish();
-    if (done) done = look_at_copies();
+    done = writer_->fill();
+    if (done.code() == errc::limit_reached)
+      return error{done.code(), "the import has stopped, and the same command resumes it: " +
+                                    done.error().detail};
+    if (done) done = writer_->compare();
     if (done) done = note_pass();
     if (done) warn_of_differences();
-    if (done) warn_of_full_quotas(job_, plan_.copies);
     return done;
   }
 
@@ -275,7 +299,7 @@ private:
     topic_state& t = *part.topic;
     if (const std::string fault = fault_of_record(record); !fault.empty()) {
       status kept = to.flush();
-      if (kept) kept = runs_.finish();
+      if (kept) kept = writer_->flush();
       if (!kept) return kept;
       return error{
           errc::invalid_argument,
@@ -348,11 +372,13 @@ private:
   void warn_of_differences() {
     backup::name_set shortened;
     backup::name_set oversized;
-    for (const auto& [id, copy] : plan_.copies.partitions) {
+    for (const auto& id : ids_) {
+      const auto copy = writer_->there().of(id_of(id));
       const std::uint64_t bytes_max = topics_.at(id.topic).settings.stream.retention_bytes;
       if (!job_.flags.finish && bytes_max != 0 && copy.bytes > bytes_max)
         oversized.insert(id.topic);
-      if (copy.offsets().first > watch_.first().bounds.at(id).first) shortened.insert(id.topic);
+      if (copy.bounds.lowest.value() > watch_.first().bounds.at(id).first)
+        shortened.insert(id.topic);
     }
     job_.report.warn("the cluster's retention or a trim has removed copied records of these topics",
                      shortened);
@@ -371,20 +397,11 @@ private:
     if (done) done = align_starts();
     if (done) done = check_retention_at_finish(job_, plan_, watch_.first());
     for (const auto& [id, group] : watch_.first().groups) {
-      if (done && why_left_out(id, group).empty()) done = add_group(id, group);
+      if (why_left_out(id, group).empty()) add_group(id, group);
     }
-    if (done) done = watch_.check();
-    backup::page_sender to(job_.cluster, restore_step::finish, std::launch::deferred, true);
-    for (const auto& [name, t] : topics_) {
-      std::vector<proto::saved_stream> streams;
-      for (std::size_t i = t.first; i < t.end; ++i) {
-        proto::saved_stream& s = streams.emplace_back(plan_.copies.partitions.at(ids_[i]));
-        s.settings = t.settings.stream;
-        s.cursors = {{import_cursor(job_.kafka.cluster_id()), s.bounds.next}};
-      }
-      if (done) done = to.add(std::move(streams), {});
-    }
-    if (done) done = to.finish();
+    for (auto& [id, s] : contents_.streams)
+      s.bounds.lowest = writer_->there().of(id).bounds.lowest;
+    if (done) done = writer_->finish();
     if (!done) return done;
     return watch_.check_afterwards(
         "The topics are open already. Stop that client. To get what it has changed, delete them in "
@@ -395,8 +412,9 @@ private:
   status align_starts() {
     backup::name_set longer;
     by_partition<std::uint64_t> shown_ids;  // after a break, they differ from the stored ones
-    for (const auto& [id, copy] : plan_.copies.partitions) {
-      if (watch_.first().bounds.at(id).first <= copy.offsets().first) continue;
+    for (const auto& id : ids_) {
+      const proto::saved_stream& copy = contents_.streams.at(id_of(id));
+      if (copy.bounds.lowest <= writer_->there().of(id_of(id)).bounds.lowest) continue;
       // A trim would open the stream 'default' before its time.
       if (topics_.at(id.topic).progress.is_outrun != 0 || copy.name == k_default_stream) {
         longer.insert(id.topic);
@@ -407,10 +425,10 @@ private:
       shown_ids[id] = net::number_of(net::answer_object(*body), "stream_id").value_or(0);
     }
     // Another stream may take a name at any time. This proves that the ids are those of the copies.
-    if (auto same = shown_ids.empty() ? status() : look_at_copies(); !same) return same;
+    if (auto same = shown_ids.empty() ? status() : writer_->compare(); !same) return same;
     for (const auto& [id, shown_id] : shown_ids) {
       const auto trimmed = job_.link.send(
-          "POST", route_of(plan_.copies.partitions.at(id)) + "/trim",
+          "POST", route_of(contents_.streams.at(id_of(id))) + "/trim",
           fmt::format(R"({{"before_offset":{}}})", watch_.first().bounds.at(id).first),
           "application/json", {{"Cairn-Expected-Stream-Id", std::to_string(shown_id)}});
       if (!trimmed) return trimmed.error();
@@ -419,18 +437,17 @@ private:
     return {};
   }
 
-  status add_group(const std::string& id, const group_state& group) {
-    v1::SavedKafka::Group saved;
+  void add_group(const std::string& id, const group_state& group) {
+    v1::SavedKafka::Group& saved = contents_.kafka.groups[id];
     saved.set_id(id);
     saved.set_protocol_type("consumer");
     for (const auto& [partition, one] : group.offsets) {
       v1::SavedKafka::Offset& to = *saved.add_offsets();
-      to.set_stream_id(plan_.copies.partitions.at(partition).id);
+      to.set_stream_id(id_of(partition));
       to.set_offset(static_cast<std::uint64_t>(std::max<std::int64_t>(one.offset, 0)));
       to.set_negative_offset(std::min<std::int64_t>(one.offset, 0));
       to.set_text(one.text);
     }
-    return backup::send_group(job_.cluster, saved);
   }
 
   void summarize() {
@@ -476,7 +493,6 @@ private:
   const move_job& job_;
   const std::uint64_t begun_ms_ = static_cast<std::uint64_t>(backup::wall_clock_ms());
   import_plan plan_;
-  import_room room_{job_, plan_};
   client_watch watch_{[this] { return look_at_source(); }};
   std::map<std::string, topic_state> topics_;
   // These three have the same order.
@@ -484,9 +500,9 @@ private:
   std::vector<partition_state> parts_;
   std::vector<offset_range> ranges_;  // of this pass
   backup::name_set retimed_;
-  backup::cluster_access checked_;
-  // Last, because its thread uses the members above.
-  backup::page_sender runs_{checked_, restore_step::fill, std::launch::async};
+  copying::copy_contents contents_;
+  copying::pacer pace_{cli::interrupted()};
+  std::optional<copying::writer> writer_;  // once `contents_` has all streams
 };
 
 }  // namespace
@@ -496,7 +512,7 @@ status import_topics(const move_job& job) {
   if (!plan) return plan.error();
   for (const std::string& name : plan->finished)
     job.report.say(fmt::format("topic '{}': already finished", name));
-  return plan->source.empty() ? status() : importing(job, *std::move(plan)).run();
+  return plan->source.empty() ? status() : kafka_source(job, *std::move(plan)).run();
 }
 
 }  // namespace cairn::moving

@@ -395,21 +395,6 @@ result<backup::name_set> check_same_source(const move_job& job, const import_pla
   return unknown;
 }
 
-void warn_of_full_quotas(const move_job& job, const cairn_topics& copies) {
-  const auto body = job.link.send("GET", "/v1/quotas", {}, {});
-  if (!body) return job.report.warn("cannot check the quotas: " + body.error().detail);
-  backup::name_set full;
-  for (const auto& one : cli::objects_in(net::answer_object(*body), "quotas")) {
-    if (net::number_of(one, "bytes") < net::number_of(one, "bytes_max")) continue;
-    for (const auto& [name, topic] : copies.topics) {
-      if (prefix_selects(net::text_of(one, "prefix"), topic.stream)) full.insert(name);
-    }
-  }
-  job.report.warn(
-      "a quota is used up (see 'cairn quotas'), so producers will be refused in these topics",
-      full);
-}
-
 status announce_import(const move_job& job, const import_plan& plan) {
   std::map<std::string, backup::name_set> skipped;
   for (const auto& [name, topic] : plan.source) {

@@ -28,9 +28,6 @@ result<backup::name_set> check_same_source(const move_job& job, const import_pla
 /// Warns of skipped settings, retention, hidden groups, and consumers that will get the records.
 status announce_import(const move_job& job, const import_plan& plan);
 
-/// No quota stops an import, but it would stop the producers afterwards.
-void warn_of_full_quotas(const move_job& job, const cairn_topics& copies);
-
 /// Empty: the group is imported.
 [[nodiscard]] std::string_view why_left_out(const std::string& id, const group_state& group);
 

@@ -1,5 +1,6 @@
 #include "apps/move/import_retention.hpp"
 
+#include "apps/copy/copy_size.hpp"
 #include "apps/move/activity.hpp"
 #include "apps/move/kafka/groups.hpp"
 #include "apps/move/kafka/reader.hpp"
@@ -16,7 +17,7 @@ public:
       : job_(job), copies_(copies) {
     for (const auto& [name, topic] : topics) {
       const imported_settings own = import_settings(topic.config, 0);
-      if (!backup::is_spared_copy(own.stream, &own.row)) limits_[name] = own.stream;
+      if (!copying::is_spared_copy(own.stream, &own.row)) limits_[name] = own.stream;
     }
     for (const auto& [id, copy] : copies.partitions) {
       if (!limits_.contains(id.topic)) continue;
@@ -24,35 +25,22 @@ public:
       total_bytes_ += copy.bytes;
     }
     // If this fails, announce_import() has warned of it.
-    const auto body = job.link.send("GET", "/v1/settings", {}, {});
-    if (!body) return;
-    const auto answer = net::answer_object(*body);
-    cap_bytes_ = net::number_of(
-                     net::object_of(net::object_of(answer, "settings"), "retention_bytes"), "value")
-                     .value_or(0);
+    cap_bytes_ = job.link.setting("retention_bytes").value_or(0);
   }
 
   /// Adds the size of records that are not copied yet, where a limit needs it.
-  status measure(std::vector<offset_range> rest) {
+  status measure(const kafka_topics& topics, std::vector<offset_range> rest) {
     std::erase_if(rest, [this](const offset_range& one) {
       const auto limit = limits_.find(one.partition.topic);
       return limit == limits_.end() ||
              (cap_bytes_ == 0 && (!job_.flags.dry_run || limit->second.retention_bytes == 0));
     });
     if (rest.empty()) return {};
-    std::vector<copy_place> places;
-    places.reserve(rest.size());
-    for (const offset_range& one : rest)
-      places.push_back({places.size(), one.first, 0, false});
-    run_builder builder(backup::wall_clock_ms(), [&](const proto::saved_run& r) {
+    return scan_kafka(job_, topics, rest, [&](const proto::saved_run& r) {
       bytes_[rest[r.stream].partition] += r.bytes.size();
-      total_bytes_ += backup::bytes_on_disk(r.bytes.size(), 1);
+      total_bytes_ += copying::bytes_on_disk(r.bytes.size(), 1);
       return status();
     });
-    const status read = read_kafka(job_.kafka, rest, [&](auto i, auto offset, auto& record) {
-      return fault_of_record(record).empty() ? builder.add(places[i], offset, record) : status();
-    });
-    return read ? builder.flush() : read;
   }
 
   void find_in_cluster() {
@@ -184,11 +172,27 @@ private:
 
 }  // namespace
 
+status scan_kafka(const move_job& job, const kafka_topics& topics,
+                  const std::vector<offset_range>& ranges, const copying::run_handler& take) {
+  std::vector<copy_place> places;
+  places.reserve(ranges.size());
+  for (const offset_range& one : ranges) {
+    const imported_settings own = import_settings(topics.at(one.partition.topic).config, 0);
+    places.push_back({places.size(), one.first, 0, own.shows_log_time});
+  }
+  run_builder builder(backup::wall_clock_ms(), [&take](proto::saved_run r) { return take(r); });
+  const status read = read_kafka(job.kafka, ranges, [&](auto i, auto offset, auto& record) {
+    // The copy itself reports a record that Cairn cannot hold.
+    return fault_of_record(record).empty() ? builder.add(places[i], offset, record) : status();
+  });
+  return read ? builder.flush() : read;
+}
+
 status check_retention_ahead(const move_job& job, const import_plan& plan, const activity& source,
                              std::vector<offset_range> rest) {
   if (!job.flags.dry_run && (!job.flags.finish || job.flags.force)) return {};
   retention_losses losses(job, plan.source, plan.copies);
-  status done = losses.measure(std::move(rest));
+  status done = losses.measure(plan.source, std::move(rest));
   losses.find_in_cluster();
   if (done && job.flags.dry_run) {
     // The summary warns if the groups cannot be listed.

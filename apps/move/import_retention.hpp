@@ -6,6 +6,11 @@
 
 namespace cairn::moving {
 
+/// Reads the ranges as runs, because Kafka does not know their size without compression. The
+/// `stream` of a run is the index of its range. Blocks. Errors of Kafka.
+status scan_kafka(const move_job& job, const kafka_topics& topics,
+                  const std::vector<offset_range>& ranges, const copying::run_handler& take);
+
 // Both block, and change nothing. With --dry-run or --force, they only warn of a loss.
 // limit_reached: records would be lost; otherwise the errors of both clusters.
 

@@ -1,6 +1,5 @@
 #include "apps/move/job.hpp"
 
-#include "apps/cairn/backup_names.hpp"
 #include "apps/move/activity.hpp"
 #include "proto/topics.hpp"
 
@@ -64,13 +63,9 @@ void move_report::say(std::string_view line) {
   if (!is_quiet_) cli::output().write(fmt::format("{}\n", line));
 }
 
-void move_report::warn(std::string_view text) {
+void move_report::print(const std::string& line) {
   bar_.clear();
-  cli::print_error(fmt::format("warning: {}", text));
-}
-
-void move_report::warn(std::string_view text, const backup::name_set& names) {
-  if (!names.empty()) warn(fmt::format("{}: {}", text, cli::some_names(names, 100)));
+  cli::print_error(line);
 }
 
 void move_report::expect(const std::vector<offset_range>& ranges) {

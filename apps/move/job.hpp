@@ -2,7 +2,6 @@
 #pragma once
 
 #include "apps/cairn/backup_link.hpp"
-#include "apps/cairn/room_check.hpp"
 #include "apps/move/kafka/link.hpp"
 #include "apps/session/progress_bar.hpp"
 
@@ -28,15 +27,11 @@ struct move_flags {
 };
 
 /// The summary goes to stdout, and the rest to stderr.
-class move_report {
+class move_report final : public copying::copy_report {
 public:
-  explicit move_report(bool is_quiet) : is_quiet_(is_quiet), bar_(!is_quiet) {}
+  explicit move_report(bool is_quiet) : copy_report(100), is_quiet_(is_quiet), bar_(!is_quiet) {}
 
   void say(std::string_view line);
-  /// Thread-safe.
-  void warn(std::string_view text);
-  /// Prints nothing without names.
-  void warn(std::string_view text, const backup::name_set& names);
 
   /// Starts the progress bar.
   void expect(const std::vector<offset_range>& ranges);
@@ -46,6 +41,8 @@ public:
   void end() { bar_.clear(); }
 
 private:
+  void print(const std::string& line) override;
+
   const bool is_quiet_;
   cli::progress_bar bar_;
   std::vector<offset_range> ranges_;
@@ -60,7 +57,6 @@ struct move_job {
   cli::backup_link& link;
   const backup::cluster_access& cluster;  ///< of `link`
   move_report& report;
-  cli::room_check& room;
 };
 
 /// Watches the source of a --finish. Its checks fail with `unavailable`, and name the clients.

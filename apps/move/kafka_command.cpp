@@ -24,7 +24,6 @@ int run_move(move_action action, const moving::move_flags& flags, moving::kafka_
   moving::move_report report(global.quiet);
   const auto warn = [&report](const std::string& text) { report.warn(text); };
   backup_link link(global, warn);
-  room_check room(global, warn);
   const auto cluster = link.connect();
   status done = cluster ? moving::require_stream_reads(*cluster) : cluster.error();
   if (done) done = kafka.connect();
@@ -33,7 +32,7 @@ int run_move(move_action action, const moving::move_flags& flags, moving::kafka_
     done = error{errc::invalid_argument,
                  fmt::format("{} is a Kafka port of this cluster itself", flags.address)};
   if (done) done = kafka.check_brokers(warn);
-  if (done) done = action({flags, kafka, link, *cluster, report, room});
+  if (done) done = action({flags, kafka, link, *cluster, report});
   report.end();
   if (done) return exit_ok;
   print_error(done.error().detail);

@@ -1,7 +1,6 @@
 #include "apps/move/progress.hpp"
 
 #include "net/text/scan.hpp"
-#include "proto/backup_page.hpp"
 #include "proto/topic_policy.hpp"
 
 namespace cairn::moving {
@@ -19,10 +18,6 @@ constexpr std::array k_export_fields{&export_progress::stream,      &export_prog
                                      &export_progress::clean_below, &export_progress::is_finished};
 
 }  // namespace
-
-std::string import_mark(std::string_view kafka_id) {
-  return fmt::format("{}kafka/{}", proto::k_restore_mark, proto::cursor_of_group(kafka_id));
-}
 
 std::string import_cursor(std::string_view kafka_id) {
   return "kafka:import/" + proto::cursor_of_group(kafka_id);

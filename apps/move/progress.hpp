@@ -7,8 +7,6 @@
 
 namespace cairn::moving {
 
-/// The proto::k_restore_mark of a partition that is being imported from this cluster.
-[[nodiscard]] std::string import_mark(std::string_view kafka_id);
 /// The cursor that a finished import leaves at the end of each partition.
 [[nodiscard]] std::string import_cursor(std::string_view kafka_id);
 

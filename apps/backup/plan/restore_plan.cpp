@@ -99,17 +99,6 @@ kafka_names restore_plan::topics_and_groups() const {
   });
 }
 
-std::string_view mark_of(const proto::saved_stream& s) {
-  for (const cursor_info& cursor : s.cursors) {
-    if (cursor.name.starts_with(proto::k_restore_mark)) return cursor.name;
-  }
-  return {};
-}
-
-proto::undo_mark restore_plan::undo_mark_of(std::uint64_t id) const {
-  return merge_marks.empty() ? proto::undo_mark{removals.at(id), id} : merge_marks.at(id);
-}
-
 status add_to_plan(proto::backup_page& page, restore_plan& to) {
   if (!page.streams.empty()) to.listed_from = std::min(to.listed_from, page.begin);
   for (proto::saved_stream& s : page.streams)
@@ -134,10 +123,6 @@ status add_to_plan(proto::backup_page& page, restore_plan& to) {
   const auto around = proto::attached<v1::SavedCluster>(page);
   if (!around) return around.error();
   if (around->has_breaks()) to.breaks = around->breaks();
-  auto places = proto::attached<v1::SavedPlaces>(page);
-  if (!places) return places.error();
-  for (v1::SavedPlaces::Stream& one : *places->mutable_places())
-    to.places[one.id()] = std::move(one);
   const auto taken = to.consumers.take(page);
   return taken ? to.kafka.take(page) : taken.error();
 }

@@ -11,7 +11,6 @@
 
 #include <fmt/format.h>
 #include <future>
-#include <thread>
 
 namespace cairn::backup {
 namespace {
@@ -328,7 +327,7 @@ private:
       lists_.push_back(shared_bytes::from(proto::encode_page(page)));
       return pace_.pass({});  // its only run has no records
     };
-    auto found = checks_.list_all(made_.prefix, proto::k_consumers_start, take);
+    auto found = list_all(checks_, made_.prefix, proto::k_consumers_start, take);
     if (!found) return found.error();
     consumers_ = *std::move(found);
     made_.partial = consumers_.limit_to(made_.prefix);
@@ -520,22 +519,6 @@ private:
 };
 
 }  // namespace
-
-status pacer::pass(const proto::backup_page& page) {
-  using namespace std::chrono;
-  const std::uint64_t before = bytes;
-  for (const proto::saved_run& r : page.runs) {
-    records += r.sparse ? proto::spread_of(r).count : r.count;
-    bytes += r.bytes.size();
-  }
-  if (on_progress) on_progress(*this);
-  if (bytes_per_s != 0)
-    due = std::max(due + microseconds((bytes - before) * 1'000'000 / bytes_per_s),
-                   steady_clock::now() - 100ms);
-  while (!stop && steady_clock::now() < due)
-    std::this_thread::sleep_until(std::min(due, steady_clock::now() + 50ms));
-  return stop ? error{errc::unavailable, "interrupted"} : status();
-}
 
 std::optional<proto::command> event_of(const proto::saved_run& r) {
   std::vector<proto::command> write;

@@ -3,52 +3,15 @@
 
 #include "apps/backup/kafka.hpp"
 #include "proto/command.hpp"
-#include "storage/base/read.hpp"
 
 #include <unordered_map>
 
 namespace cairn::backup {
 
-/// Access to the cluster. Both functions block, and are called by one thread at a time.
-struct cluster_access {
-  std::string id;
-  /// Returns the page for saved_streams_query, saved_runs_query or removed_query.
-  std::function<result<shared_bytes>(const read_request&)> read;
-  /// Commits a page as a restore command.
-  std::function<status(std::string_view)> write{};
-  bucket_use bucket = bucket_use::needed;  ///< of the queries that the functions below make
-
-  /// Passes on the pages of all streams with the prefix.
-  status list_streams(const std::string& prefix, const page_handler& take) const;
-  /// Likewise, and returns all subscriptions and cursors on the log as they are at the end of the
-  /// last page. `place`: proto::k_consumers_start or proto::k_consumers_without_ranges.
-  /// unavailable: they change faster than they are read.
-  result<saved_consumers> list_all(const std::string& prefix, std::string_view place,
-                                   const page_handler& take) const;
-  /// Passes on the pages of removals: those of the cluster, and of streams with the prefix.
-  status list_removals(const std::string& prefix, const page_handler& take) const;
-  /// Passes on the pages of runs in the positions [from, to).
-  status read_runs(const std::string& prefix, std::uint64_t from, std::uint64_t to,
-                   const page_handler& take) const;
-};
-
 /// True if a node could not read its history.
 [[nodiscard]] inline bool is_of_bucket(const error& why) {
   return why.detail.find(k_bucket_read_failed) != std::string::npos;
 }
-
-/// Counts the work, and limits its rate. One thread.
-struct pacer {
-  const std::atomic<bool>& stop;
-  std::uint64_t bytes_per_s = 0;  ///< 0: no limit
-  std::function<void(const pacer&)> on_progress{};
-  std::uint64_t records = 0;
-  std::uint64_t bytes = 0;
-  std::chrono::steady_clock::time_point due = std::chrono::steady_clock::now();
-
-  /// Waits until the page's runs fit the rate. unavailable: `stop` is set.
-  status pass(const proto::backup_page& page);
-};
 
 /// The deletion or trim that the run records, if any. The result points into the run.
 [[nodiscard]] std::optional<proto::command> event_of(const proto::saved_run& r);

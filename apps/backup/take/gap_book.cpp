@@ -13,38 +13,6 @@ std::pair<std::uint64_t, std::uint64_t> start_of_range(const proto::saved_range&
 
 }  // namespace
 
-void range_set::add(proto::saved_range range) {
-  auto it = firsts_.lower_bound({range.stream, range.first});
-  for (; it != firsts_.end() && it->first.first == range.stream && it->second <= range.end;
-       it = firsts_.erase(it)) {
-    range.first = std::min(range.first, it->second);
-    range.end = std::max(range.end, it->first.second);
-  }
-  firsts_[{range.stream, range.end}] = range.first;
-}
-
-void range_set::add(std::span<const proto::saved_range> ranges) {
-  for (const proto::saved_range& range : ranges)
-    add(range);
-}
-
-std::optional<proto::saved_range> range_set::first_in(const proto::saved_run& r) const {
-  const auto it = firsts_.upper_bound({r.stream, r.offset});
-  const std::uint64_t end = r.offset + r.count;
-  if (r.count == 0 || it == firsts_.end() || it->first.first != r.stream || it->second >= end)
-    return std::nullopt;
-  return proto::saved_range{r.stream, std::max(it->second, r.offset),
-                            std::min(it->first.second, end)};
-}
-
-std::vector<proto::saved_range> range_set::all() const {
-  std::vector<proto::saved_range> ranges;
-  ranges.reserve(firsts_.size());
-  for (const auto& [key, first] : firsts_)
-    ranges.push_back({key.first, first, key.second});
-  return ranges;
-}
-
 void gap_book::inherit(const proto::backup_page& page) {
   was_open_.insert(was_open_.end(), page.open.begin(), page.open.end());
   aborted_.add(page.aborted);

@@ -2,7 +2,7 @@
 // records mean. See docs/internals/formats/backup.md.
 #pragma once
 
-#include "proto/backup_page.hpp"
+#include "apps/backup/archive.hpp"
 #include "proto/journal.hpp"
 
 #include <map>
@@ -15,20 +15,6 @@ namespace cairn::backup {
 [[nodiscard]] inline proto::saved_range range_of(const v1::JournalRange& range) {
   return {range.stream_id(), range.first(), range.first() + range.count()};
 }
-
-/// Offsets of streams. Invariant: its ranges neither overlap nor touch. Pure.
-class range_set {
-public:
-  void add(proto::saved_range range);
-  void add(std::span<const proto::saved_range> ranges);
-  /// The first range that overlaps the run, cut to it.
-  [[nodiscard]] std::optional<proto::saved_range> first_in(const proto::saved_run& r) const;
-  [[nodiscard]] std::vector<proto::saved_range> all() const;
-  [[nodiscard]] std::size_t size() const { return firsts_.size(); }
-
-private:
-  std::map<std::pair<std::uint64_t, std::uint64_t>, std::uint64_t> firsts_;  // by stream and end
-};
 
 /// Follows one backup. Pure.
 class gap_book {

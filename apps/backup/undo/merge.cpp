@@ -1,7 +1,6 @@
 #include "apps/backup/undo/merge.hpp"
 
 #include "apps/backup/consumer_restore.hpp"
-#include "apps/backup/copy_size.hpp"
 #include "apps/backup/saved_cluster.hpp"
 #include "apps/backup/undo/merged_topic.hpp"
 #include "proto/cluster_version.hpp"
@@ -13,7 +12,7 @@ namespace {
 
 struct taken_name {
   std::uint64_t id = 0;
-  std::string mark;
+  copying::copy_mark mark;
 };
 using taken_names = std::map<std::string, taken_name>;
 
@@ -21,7 +20,7 @@ result<taken_names> list_names(const cluster_access& cluster, const std::string&
   taken_names found;
   const status listed = cluster.list_streams(prefix, [&](proto::backup_page& page) {
     for (const proto::saved_stream& s : page.streams)
-      found[s.name] = {s.id, std::string(mark_of(s))};
+      found[s.name] = {s.id, copying::copy_mark::of(s)};
     return status();
   });
   if (!listed) return listed.error();
@@ -39,13 +38,12 @@ std::vector<const taken_name*> partitions_in(const taken_names& names, const std
 
 status find_begun(const taken_names& names, const undo_choice& choice, merge_plan& to) {
   for (const auto& [name, first] : names) {
-    if (!first.mark.starts_with(proto::undo_mark::k_merge_prefix) ||
-        first_partition_of(name) != name || (!choice.is_prefix && name != choice.name))
+    if (!first.mark.is_merge() || first_partition_of(name) != name ||
+        (!choice.is_prefix && name != choice.name))
       continue;
     merge_item item{.name = name, .has_begun = true};
     for (const taken_name* const one : partitions_in(names, name)) {
-      if (const auto mark = proto::undo_mark::parse(one->mark); mark && mark->holder)
-        item.marks.push_back(*mark);
+      if (one->mark.is_merge()) item.marks.push_back(*one->mark.removal());
     }
     if (item.marks.empty() || item.marks[0].source == 0) continue;
     if (const std::uint64_t begun = item.marks[0].position;
@@ -69,11 +67,9 @@ status find_taken(const taken_names& names, merge_plan& to) {
     const auto holders = partitions_in(names, s.name);
     if (first_partition_of(s.name) != s.name || holders.empty()) continue;
     // The plain undo resumes its own streams, and names those of others.
-    if (!holders[0]->mark.empty() &&
-        !holders[0]->mark.starts_with(proto::undo_mark::k_merge_prefix))
-      continue;
+    if (!holders[0]->mark.text.empty() && !holders[0]->mark.is_merge()) continue;
     moved.insert(s.name);
-    if (!holders[0]->mark.empty()) continue;
+    if (!holders[0]->mark.text.empty()) continue;
     if (plan.of_cluster)
       return error{errc::invalid_argument,
                    "a merge cannot undo a change of the cluster's retention; use --as instead"};
@@ -81,7 +77,7 @@ status find_taken(const taken_names& names, merge_plan& to) {
     const std::vector sources = topic != plan.topics.end() ? topic->second : std::vector{id};
     merge_item& item = to.items.emplace_back(merge_item{s.name});
     for (std::size_t i = 0; i < std::max(sources.size(), holders.size()); ++i)
-      item.marks.push_back({plan.removals.at(id), i < sources.size() ? sources[i] : 0,
+      item.marks.push_back({plan.marks.at(id).position, i < sources.size() ? sources[i] : 0,
                             i < holders.size() ? holders[i]->id : 0});
   }
   const auto is_moved = [&](const std::string& name) {
@@ -103,7 +99,7 @@ status find_taken(const taken_names& names, merge_plan& to) {
 }
 
 status preview(const cluster_access& cluster, const merge_item& item, merge_plan& to) {
-  const auto topic = merged_topic::describe(cluster, item.name, item.marks);
+  auto topic = merged_topic::describe(cluster, item.name, item.marks);
   if (!topic) return topic.error();
   if (topic->warnings().revives_keys && !item.has_begun)
     return error{
@@ -113,7 +109,7 @@ status preview(const cluster_access& cluster, const merge_item& item, merge_plan
                     item.name)};
   to.rewound.insert(topic->warnings().rewound.begin(), topic->warnings().rewound.end());
   if (topic->warnings().keeps_less) to.keep_less.insert(item.name);
-  const restore_plan& plan = topic->plan();
+  const kept_streams& plan = topic->plan();
   to.bytes += plan.source.live_bytes;
   for (const auto& [id, s] : plan.streams) {
     to.streams.insert(s.name);
@@ -128,14 +124,51 @@ status preview(const cluster_access& cluster, const merge_item& item, merge_plan
   return {};
 }
 
+/// The old records of one topic, and then those of the holders of its names.
+class merge_source final : public undo_source {
+public:
+  /// `has_begun`: the holders are gone already, so opening the copy frees no space.
+  merge_source(const cluster_access& cluster, merged_topic& topic, bool has_begun,
+               const restore_options& options, pacer& pace)
+      : undo_source(cluster, topic.plan(), topic.runs(pace.stop), options, pace) {
+    if (!has_begun) replaced_bytes_ = topic.held_bytes();
+  }
+
+  [[nodiscard]] copying::source_traits traits() const override {
+    copying::source_traits own = undo_source::traits();
+    own.finishes_whole_topics = true;
+    own.replaced_bytes = replaced_bytes_;
+    return own;
+  }
+
+private:
+  [[nodiscard]] std::string_view advice_after(errc /*code*/) const override {
+    return "The cluster keeps their records.";
+  }
+
+  std::map<std::uint64_t, std::uint64_t> replaced_bytes_;
+};
+
+/// Deletes the holders, or else the `dropped` copy, and opens a new copy in the same command. A
+/// merge cannot be given up, so the first opening reads the whole source: a missing pack must show
+/// while the holders still exist. Dropping a copy only frees space, so no guard refuses that.
+status take_names(const cluster_access& cluster, const merge_item& item, std::uint64_t dropped,
+                  restore_options options, pacer& pace) {
+  auto topic = merged_topic::describe(cluster, item.name, item.marks);
+  if (!topic) return topic.error();
+  if (dropped != 0) options.guards = {.force = true};
+  merge_source from(cluster, *topic, dropped != 0, options, pace);
+  copying::writer to(cluster, from, options.guards, pace);
+  const status fits = to.check(dropped == 0);
+  return fits ? to.open(topic->ids(), dropped) : fits;
+}
+
 /// Reads the places anew: the last opening has made all subscriptions pass over the copy.
 result<restore_summary> copy_topic(const cluster_access& cluster, const merge_item& item,
                                    const restore_options& options, pacer& pace) {
-  const auto topic = merged_topic::describe(cluster, item.name, item.marks);
+  auto topic = merged_topic::describe(cluster, item.name, item.marks);
   if (!topic) return topic.error();
-  restore_plan plan = topic->plan();
-  plan.replaced_bytes.clear();  // the holders are gone already
-  auto done = restore(cluster, topic->runs(pace.stop), std::move(plan), options, pace);
+  auto done = merge_source(cluster, *topic, true, options, pace).run();
   if (done) return done;
   return error{done.code(),
                done.error().detail + "\n  The merge has begun. The same command resumes it."};
@@ -191,27 +224,18 @@ result<merge_plan> plan_merge(const cluster_access& cluster, const undo_choice& 
 
 status check_merge(const cluster_access& cluster, const merge_item& item,
                    const restore_options& options, pacer& pace) {
-  if (item.has_begun || !options.check_room) return {};
-  const auto topic = merged_topic::describe(cluster, item.name, item.marks);
+  if (item.has_begun) return {};
+  auto topic = merged_topic::describe(cluster, item.name, item.marks);
   if (!topic) return topic.error();
-  const run_source runs = topic->runs(pace.stop);
-  copy_size size(topic->plan(), runs, pace, {});
-  return options.check_room(size);
+  merge_source from(cluster, *topic, false, options, pace);
+  return copying::writer(cluster, from, options.guards, pace).check();
 }
 
 result<restore_summary> merge(const cluster_access& cluster, const merge_item& item,
                               restore_options options, pacer& pace) {
   options.prefix = item.name;
   if (!item.has_begun) {
-    const auto before = merged_topic::describe(cluster, item.name, item.marks);
-    if (!before) return before.error();
-    // There is no way back afterwards, so a missing pack or a lack of room must show now.
-    const run_source runs = before->runs(pace.stop);
-    copy_size size(before->plan(), runs, pace, {});
-    status fits = size.measure();
-    if (fits && options.check_room) fits = options.check_room(size);
-    if (!fits) return fits.error();
-    if (auto begun = cluster.write(before->opening()); !begun) return begun.error();
+    if (auto begun = take_names(cluster, item, 0, options, pace); !begun) return begun.error();
   }
   auto done = copy_topic(cluster, item, options, pace);
   if (done.code() != errc::not_found && done.code() != errc::corruption &&
@@ -222,10 +246,11 @@ result<restore_summary> merge(const cluster_access& cluster, const merge_item& i
   const auto names = list_names(cluster, item.name);
   if (!names) return names.error();
   const auto copy = names->find(item.name);
-  if (copy == names->end() || copy->second.mark != item.marks[0].text()) return done;
-  const auto topic = merged_topic::describe(cluster, item.name, item.marks);
-  if (!topic) return topic.error();
-  if (auto again = cluster.write(topic->opening(copy->second.id)); !again) return again.error();
+  if (copy == names->end() ||
+      copy->second.mark.text != copying::copy_mark::of_removal(item.marks[0]).text)
+    return done;
+  if (auto again = take_names(cluster, item, copy->second.id, options, pace); !again)
+    return again.error();
   return copy_topic(cluster, item, options, pace);
 }
 

@@ -36,7 +36,7 @@ struct merge_plan {
 /// the cluster version is too low.
 result<merge_plan> plan_merge(const cluster_access& cluster, const undo_choice& choice);
 
-/// Calls `options.check_room` for the item, as far as it is set. Changes nothing.
+/// Runs the guards for an item that has not begun. Changes nothing.
 status check_merge(const cluster_access& cluster, const merge_item& item,
                    const restore_options& options, pacer& pace);
 

@@ -90,9 +90,9 @@ result<merged_topic> merged_topic::describe(const cluster_access& cluster, const
                    std::pair(&topic.old_, marks[0].source)};
   if (topic.is_trim_) std::ranges::reverse(sides);
   for (const auto& [of, id] : sides) {  // the last settings count
-    if (const auto row = of->plan.kafka.topics.find(id); row != of->plan.kafka.topics.end())
+    if (const auto row = of->kafka.topics.find(id); row != of->kafka.topics.end())
       (plan.kafka.topics[marks[0].source] = row->second).clear_spared();
-    plan.has_transactions |= of->plan.has_transactions;
+    plan.has_transactions |= of->has_transactions;
   }
   name_set strays;
   plan.topics = join_partitions(plan.streams, plan.kafka, strays);
@@ -123,38 +123,38 @@ status merged_topic::read_sides(std::span<const proto::undo_mark> marks) {
     }
   }
   for (const auto& [to, places] : {std::pair(&old_, &sources), {&holders_, &holders}}) {
-    if (auto read = describe_places(*cluster_, *places, true, to->plan); !read) return read;
+    if (auto read = describe_places(*cluster_, *places, true, *to); !read) return read;
     for (const removed_place& place : *places) {
-      if (!to->plan.streams.contains(place.stream) || !to->plan.places.contains(place.stream))
+      if (!to->streams.contains(place.stream) || !to->places.contains(place.stream))
         return error{errc::corruption, "the response lacks a stream; try another node"};
       to->numbers[place.stream] = place.removal;
     }
   }
-  for (const auto& [id, s] : old_.plan.streams) {
+  for (const auto& [id, s] : old_.streams) {
     for (const cursor_info& cursor : s.cursors)
       old_cursors_.insert(cursor.name);
   }
   if (holders.empty()) return error{errc::corruption, "the mark of a merge names no stream"};
-  return check_pair(name_, rows->removal, old_.plan.streams.at(sources[0].stream),
-                    holders_.plan.streams.at(holders[0].stream));
+  return check_pair(name_, rows->removal, old_.streams.at(sources[0].stream),
+                    holders_.streams.at(holders[0].stream));
 }
 
 void merged_topic::add_partition(std::uint32_t number, const proto::undo_mark& mark) {
   const std::uint64_t holder_id = mark.holder.value_or(0);
   const std::uint64_t id = mark.source != 0 ? mark.source : holder_id;
-  const side& first = mark.source != 0 ? old_ : holders_;
-  proto::saved_stream& s = plan_.streams[id] = first.plan.streams.at(id);
+  const kept_streams& first = mark.source != 0 ? old_ : holders_;
+  proto::saved_stream& s = plan_.streams[id] = first.streams.at(id);
   s.name = partition_stream(name_, number);
-  add_places(first.plan.streams.at(id), first, {id});
+  add_places(first.streams.at(id), first, {id});
   for (const auto& [name, offset] : cursors_[id]) {
     if (mark.source != 0 && offset < s.bounds.next.value()) warnings_.rewound.insert(name);
   }
   if (holder_id != 0) {
-    const proto::saved_stream& holder = holders_.plan.streams.at(holder_id);
+    const proto::saved_stream& holder = holders_.streams.at(holder_id);
     sequel& next = sequels_[holder_id] = {id};
     if (holder_id != id) {
       // Members may name different starts in a gap, and a resumed merge must get the same offsets.
-      const bool has_gaps = holders_.plan.places.at(holder_id).may_have_gaps();
+      const bool has_gaps = holders_.places.at(holder_id).may_have_gaps();
       next.first = has_gaps ? 0 : holder.bounds.lowest.value();
       next.at = s.bounds.next.value();
       s.bounds.next = record_offset(next.moved(holder.bounds.next.value()));
@@ -169,11 +169,11 @@ void merged_topic::add_partition(std::uint32_t number, const proto::undo_mark& m
     if (mark.source != 0) add_places(holder, holders_, next);
     if (is_trim_) s.settings = holder.settings;  // a later change of them was no mistake
     warnings_.keeps_less |= keeps_less(s.settings, holder.settings);
-    warnings_.revives_keys |= holder_id != id && holders_.plan.purged_offset[holder_id] != 0;
+    warnings_.revives_keys |= holder_id != id && holders_.purged_offset[holder_id] != 0;
     s.durable = holder.durable;
     s.last_seq = std::max(s.last_seq, holder.last_seq);
     s.last_append_ms = std::max(s.last_append_ms, holder.last_append_ms);
-    plan_.replaced_bytes[id] = holder.bytes;
+    held_[id] = holder.bytes;
   }
   s.cursors.clear();
   for (const auto& [name, offset] : cursors_[id]) {
@@ -184,13 +184,14 @@ void merged_topic::add_partition(std::uint32_t number, const proto::undo_mark& m
   std::stable_sort(ranges.begin(), ranges.end(), [](const auto& a, const auto& b) {
     return a.subscription() < b.subscription();
   });
-  plan_.removals[id] = mark.position;
-  plan_.merge_marks[id] = mark;
+  ids_.push_back(id);
+  plan_.marks[id] = mark;
   plan_.source.live_bytes += s.bytes;
 }
 
 // A cursor takes its lowest place: a later one may follow a jump over records that were gone.
-void merged_topic::add_places(const proto::saved_stream& from, const side& of, const sequel& to) {
+void merged_topic::add_places(const proto::saved_stream& from, const kept_streams& of,
+                              const sequel& to) {
   const auto lower = [&](const std::string& name, std::uint64_t offset) {
     offset = to.moved(std::min(offset, from.bounds.next.value()));
     std::uint64_t& lowest = cursors_[to.stream].emplace(name, offset).first->second;
@@ -200,7 +201,7 @@ void merged_topic::add_places(const proto::saved_stream& from, const side& of, c
     lower(cursor.name, cursor.offset.value());
   // After a trim, the source's places include those of the holder, which is the same stream.
   const bool is_known = plan_.places.contains(to.stream) && from.id == to.stream;
-  const v1::SavedPlaces::Stream& given = of.plan.places.at(from.id);
+  const v1::SavedPlaces::Stream& given = of.places.at(from.id);
   v1::SavedPlaces::Stream& all = plan_.places[to.stream];
   if (is_known) return;
   for (const v1::KeptPlaces::Cursor& cursor : given.cursors())
@@ -223,8 +224,8 @@ bool merged_topic::may_have_read_old(const std::string& cursor) const {
 // A committed offset is a cursor, so it has that cursor's place.
 void merged_topic::add_groups() {
   std::set<std::pair<std::string, std::uint64_t>> added;
-  for (const side* const of : {&old_, &holders_}) {
-    for (const auto& [id, group] : of->plan.kafka.groups) {
+  for (const kept_streams* const of : {&old_, &holders_}) {
+    for (const auto& [id, group] : of->kafka.groups) {
       for (v1::SavedKafka::Offset one : group.offsets()) {
         const auto next = sequels_.find(one.stream_id());
         const std::uint64_t stream = next != sequels_.end() ? next->second.stream : one.stream_id();
@@ -258,17 +259,11 @@ status merged_topic::read_runs(const std::atomic<bool>& stop, const page_handler
     page.runs.push_back(std::move(r));
     return take(page);
   };
-  const auto read = [&](const side& of, const restore_plan& wanted, const auto& visit) {
-    const run_source kept = [&](const restore_plan& left, const page_handler& handler) {
-      return read_removed(*cluster_, left, of.numbers, handler);
-    };
-    return read_planned(kept, wanted, unlimited, visit);
-  };
-  if (auto done = read(old_, old_.plan, pass_on); !done) return done;
+  if (auto done = read_planned(runs_in(*cluster_, old_), old_, unlimited, pass_on); !done)
+    return done;
 
-  restore_plan later = holders_.plan;
-  std::erase_if(later.streams,
-                [this](const auto& s) { return old_.plan.streams.contains(s.first); });
+  kept_streams later = holders_;
+  std::erase_if(later.streams, [this](const auto& s) { return old_.streams.contains(s.first); });
   for (const auto& [id, holder] : later.streams) {
     const sequel& next = sequels_.at(id);
     const std::uint64_t gone = holder.bounds.lowest.value() - next.first;
@@ -281,33 +276,12 @@ status merged_topic::read_runs(const std::atomic<bool>& stop, const page_handler
                                  .sparse = true});
     if (!sent) return sent;
   }
-  return read(holders_, later, [&](proto::saved_run& r) {
+  return read_planned(runs_in(*cluster_, later), later, unlimited, [&](proto::saved_run& r) {
     const sequel& next = sequels_.at(r.stream);
     r.stream = next.stream;
     r.offset = next.moved(r.offset);
     return pass_on(std::move(r));
   });
-}
-
-std::string merged_topic::opening(std::uint64_t dropped_copy) const {
-  proto::backup_page page{proto::restore_step::open};
-  const auto is_first = [this](const auto& s) { return s.second.name == name_; };
-  const std::uint64_t first = std::ranges::find_if(plan_.streams, is_first)->first;
-  const auto topic = plan_.topics.find(first);
-  for (const std::uint64_t id : topic != plan_.topics.end() ? topic->second : std::vector{first})
-    page.streams.push_back({plan_.streams.at(id), id, {}, {{plan_.undo_mark_of(id).text(), {}}}});
-  if (topic != plan_.topics.end()) {
-    v1::SavedKafka kafka;
-    kafka.add_topics()->set_stream_id(first);
-    *kafka.mutable_topics(0)->mutable_row() = plan_.kafka.topics.at(first);
-    proto::attach(page, kafka);
-  }
-  if (dropped_copy != 0) {
-    v1::SavedPlaces restart;
-    restart.set_drops_copy(dropped_copy);
-    proto::attach(page, restart);
-  }
-  return proto::encode_page(page);
 }
 
 }  // namespace cairn::backup

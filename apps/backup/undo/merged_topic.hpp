@@ -17,7 +17,7 @@ public:
                                                      std::span<const proto::undo_mark> marks);
 
   /// Each stream has the id of its source, or else of its holder.
-  [[nodiscard]] const restore_plan& plan() const { return plan_; }
+  [[nodiscard]] kept_streams& plan() { return plan_; }
   struct cautions {
     name_set rewound;           ///< cursors that have removed records yet to read
     bool keeps_less = false;    ///< the old settings may remove records of a holder
@@ -26,15 +26,12 @@ public:
   [[nodiscard]] const cautions& warnings() const { return warnings_; }
   /// Refers to this.
   [[nodiscard]] run_source runs(const std::atomic<bool>& stop) const;
-  /// The command that begins the merge. It first drops the unfinished copy with this id, if any.
-  [[nodiscard]] std::string opening(std::uint64_t dropped_copy = 0) const;
+  /// The ids in plan(), in the order of the partitions.
+  [[nodiscard]] const std::vector<std::uint64_t>& ids() const { return ids_; }
+  /// The bytes that each holder has while it exists. The copy takes their place.
+  [[nodiscard]] const std::map<std::uint64_t, std::uint64_t>& held_bytes() const { return held_; }
 
 private:
-  /// Streams as their rows have them.
-  struct side {
-    restore_plan plan;
-    std::map<std::uint64_t, std::uint64_t> numbers;  // as in undo_plan
-  };
   /// Where the records of a holder go.
   struct sequel {
     std::uint64_t stream = 0;  // in plan_
@@ -49,22 +46,24 @@ private:
   explicit merged_topic(const cluster_access& cluster) : cluster_(&cluster) {}
   [[nodiscard]] status read_sides(std::span<const proto::undo_mark> marks);
   void add_partition(std::uint32_t number, const proto::undo_mark& mark);
-  void add_places(const proto::saved_stream& from, const side& of, const sequel& to);
+  void add_places(const proto::saved_stream& from, const kept_streams& of, const sequel& to);
   void add_groups();
   [[nodiscard]] bool may_have_read_old(const std::string& cursor) const;
   [[nodiscard]] status read_runs(const std::atomic<bool>& stop, const page_handler& take) const;
 
   const cluster_access* cluster_;
   std::string name_;
-  side old_;
-  side holders_;
+  kept_streams old_;
+  kept_streams holders_;
   bool is_trim_ = false;
   std::set<std::string> old_cursors_;        // of any partition
   bool lacks_old_cursors_ = false;           // the deletion had too many to keep
   std::map<std::uint64_t, sequel> sequels_;  // by the id of the holder
   // By the id in plan_, and then by name.
   std::map<std::uint64_t, std::map<std::string, std::uint64_t>> cursors_;
-  restore_plan plan_;
+  kept_streams plan_;
+  std::vector<std::uint64_t> ids_;
+  std::map<std::uint64_t, std::uint64_t> held_;
   cautions warnings_;
 };
 

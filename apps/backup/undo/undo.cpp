@@ -46,7 +46,7 @@ status hide_later_commits(const cluster_access& cluster, std::span<const removed
   std::map<std::uint64_t, std::set<std::uint64_t>> streams;  // by position
   for (const removed_place& place : places) {
     if (place.row != place.removal && plan.streams.contains(place.stream))
-      streams[plan.removals.at(place.stream)].insert(place.stream);
+      streams[plan.marks.at(place.stream).position].insert(place.stream);
   }
   if (streams.empty()) return {};
   const auto bytes = cluster.read(
@@ -93,7 +93,7 @@ result<std::map<std::string, std::uint64_t>> emptied_by_cluster(
     for (const removed_place& one : deletions) {
       if (number < one.removal) places.push_back({number, one.stream, one.row});
     }
-    restore_plan then;
+    kept_streams then;
     if (auto read = describe_places(cluster, places, with_later, then); !read) return read.error();
     for (const std::string& topic : filled_topics(then))
       emptied[topic] = std::max(emptied[topic], number);
@@ -157,7 +157,7 @@ status note_removals(const removal_index& index, std::span<const removed_place> 
       plan.streams.erase(found);
       continue;
     }
-    plan.removals[s.id] = row.position();
+    plan.marks[s.id] = {row.position(), s.id};
     plan.numbers[s.id] = place.removal;
     plan.source.position = std::min(plan.source.position, row.position());
     plan.source.live_bytes += s.bytes;
@@ -190,7 +190,7 @@ result<std::optional<std::uint64_t>> find_earlier_loss(const cluster_access& clu
     for (const proto::saved_stream* const s : topic) {
       if (s->bounds.lowest.value() > 0) places.push_back(index.place_of(*s, earlier));
     }
-    restore_plan then;
+    kept_streams then;
     const status read = describe_places(cluster, places, true, then);
     // not_found: that removal has just become final.
     if (!read && read.code() != errc::not_found) return read.error();
@@ -233,26 +233,19 @@ error nothing_to_undo(const undo_choice& choice) {
                       choice.position ? fmt::format(" at position {}", *choice.position) : "")};
 }
 
-}  // namespace
-
-status describe_places(const cluster_access& cluster, std::span<const removed_place> places,
-                       bool with_later, restore_plan& to) {
-  while (!places.empty()) {
-    auto page = read_places(cluster, places, with_later);
-    if (!page) return page.error();
-    places = places.subspan(page->marks.size());
-    if (auto added = add_to_plan(*page, to); !added) return added;
-  }
-  return {};
+error purged_meanwhile(const std::string& stream) {
+  return {errc::not_found, fmt::format("the source of '{}' was compacted meanwhile, so deleted "
+                                       "keys could come back; start again",
+                                       stream)};
 }
 
-status read_removed(const cluster_access& cluster, const restore_plan& plan,
-                    const std::map<std::uint64_t, std::uint64_t>& numbers,
+status read_removed(const cluster_access& cluster, const kept_streams& plan,
+
                     const page_handler& take) {
   std::vector<removed_place> all;
   for (const auto& [id, s] : plan.streams) {
     if (s.bounds.lowest < s.bounds.next)
-      all.push_back({numbers.at(id), id, 0, s.bounds.lowest.value(), s.bounds.next.value()});
+      all.push_back({plan.numbers.at(id), id, 0, s.bounds.lowest.value(), s.bounds.next.value()});
   }
   std::ranges::stable_sort(all, {}, &removed_place::removal);  // the oldest ends first
   for (std::span places(all); !places.empty();) {
@@ -281,6 +274,63 @@ status read_removed(const cluster_access& cluster, const restore_plan& plan,
     if (auto taken = take(*page); !taken) return taken;
   }
   return {};
+}
+
+}  // namespace
+
+status describe_places(const cluster_access& cluster, std::span<const removed_place> places,
+                       bool with_later, kept_streams& to) {
+  while (!places.empty()) {
+    auto page = read_places(cluster, places, with_later);
+    if (!page) return page.error();
+    places = places.subspan(page->marks.size());
+    if (auto added = add_to_plan(*page, to); !added) return added;
+    auto saved = page->runs.empty() ? v1::SavedPlaces() : proto::attached<v1::SavedPlaces>(*page);
+    if (!saved) return saved.error();
+    for (v1::SavedPlaces::Stream& one : *saved->mutable_places())
+      to.places[one.id()].Swap(&one);
+  }
+  return {};
+}
+
+run_source runs_in(const cluster_access& cluster, const kept_streams& kept) {
+  return [&](const restore_plan&, const page_handler& take) {
+    return read_removed(cluster, kept, take);
+  };
+}
+
+copying::source_traits undo_source::traits() const {
+  copying::source_traits own = restore_source::traits();
+  own.repeats = false;
+  own.reads_cluster = own.must_fit = true;
+  return own;
+}
+
+// A resumed copy may start below the plan, because the source's retention has moved on, or another
+// node has named the start in a gap. If the copy has 0 to 9 and the plan now starts at 20, reading
+// must continue at 10, and the result starts at 0.
+//
+// If a tombstone at 15 was purged meanwhile, the copy may have the value that it deleted.
+status undo_source::read(copying::writer& to) {
+  for (auto& [id, s] : kept_.streams) {
+    const auto [first, copied] = to.there().of(id).bounds;
+    if (to.there().of(id).is_ours) s.bounds.lowest = std::min(s.bounds.lowest, copied);
+    if (std::min(s.bounds.lowest, first) < copied && copied < s.bounds.next &&
+        kept_.purged_offset[id] > copied.value())
+      return purged_meanwhile(s.name);
+  }
+  status done = restore_source::read(to);
+  for (auto& [id, s] : kept_.streams) {
+    if (const auto copy = to.there().of(id); copy.is_ours)
+      s.bounds.lowest = std::min(s.bounds.lowest, copy.bounds.lowest);
+  }
+  return done;
+}
+
+std::string_view undo_source::advice_after(errc code) const {
+  if (code == errc::not_found || code == errc::corruption)
+    return "They have the records that were copied so far; delete them when you have read those.";
+  return "The same command resumes it. To give up, delete them.";
 }
 
 result<undo_plan> plan_undo(const cluster_access& cluster, const undo_choice& choice) {
@@ -332,11 +382,7 @@ result<restore_summary> undo(const cluster_access& cluster, undo_plan plan, rest
   if (!options.as && first_partition_of(plan.prefix) != plan.prefix)
     return error{errc::already_exists,
                  fmt::format("'{}' is one partition; give its copy a name with --as", plan.prefix)};
-  const auto numbers = std::exchange(plan.numbers, {});
-  const run_source kept = [&](const restore_plan& left, const page_handler& take) {
-    return read_removed(cluster, left, numbers, take);
-  };
-  return restore(cluster, kept, std::move(static_cast<restore_plan&>(plan)), options, pace);
+  return undo_source(cluster, plan, runs_in(cluster, plan), options, pace).run();
 }
 
 }  // namespace cairn::backup

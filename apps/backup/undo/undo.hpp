@@ -3,7 +3,7 @@
 // fail with the errors of the cluster.
 #pragma once
 
-#include "apps/backup/restore.hpp"
+#include "apps/backup/restore_source.hpp"
 #include "proto/cairn/v1/removal.pb.h"
 
 namespace cairn::backup {
@@ -24,14 +24,21 @@ struct rival_removals {
   bool is_newest_harmless = false;  ///< it has removed no record so far
 };
 
-struct undo_plan : restore_plan {
+/// Streams whose removed records the cluster still keeps. The maps are by stream id.
+struct kept_streams : restore_plan {
+  std::map<std::uint64_t, std::uint64_t> numbers;  ///< of their removals
+  /// Each stream has a mark of its own, because the next attempt may find other removals.
+  std::map<std::uint64_t, proto::undo_mark> marks;
+  std::map<std::uint64_t, v1::SavedPlaces::Stream> places;  ///< of their readers, where known
+};
+
+struct undo_plan : kept_streams {
   std::string prefix;       ///< for restore_options
   name_set removed_before;  ///< they have an earlier removal that matches too
   name_set passed_over;     ///< they were empty at their newest removal, so they get an earlier one
   name_set lost_later;      ///< records that were appended after the removal are gone too
   name_set had_open;        ///< their deletion has dropped the records of open transactions
-  std::map<std::uint64_t, std::uint64_t> numbers;  ///< of the `removals`
-  unix_ms complete_from_ms = 0;                    ///< some removal before this time has ended
+  unix_ms complete_from_ms = 0;                  ///< some removal before this time has ended
   bool of_cluster = false;                       ///< it undoes a change of the cluster's retention
   std::map<std::string, rival_removals> rivals;  ///< by topic; only of streams that still exist
 };
@@ -48,10 +55,34 @@ result<restore_summary> undo(const cluster_access& cluster, undo_plan plan, rest
 // Their steps, for a merge.
 /// Adds the streams at these places to the plan.
 status describe_places(const cluster_access& cluster, std::span<const removed_place> places,
-                       bool with_later, restore_plan& to);
-/// A run_source for such a plan. `numbers` are as in undo_plan.
-status read_removed(const cluster_access& cluster, const restore_plan& plan,
-                    const std::map<std::uint64_t, std::uint64_t>& numbers,
-                    const page_handler& take);
+                       bool with_later, kept_streams& to);
+/// Reads their records. The arguments must outlive the result.
+[[nodiscard]] run_source runs_in(const cluster_access& cluster, const kept_streams& kept);
+
+/// Unlike a backup, kept records change between attempts, because compaction and retention go on.
+class undo_source : public restore_source {
+public:
+  undo_source(const cluster_access& cluster, kept_streams& kept, run_source runs,
+              const restore_options& options, pacer& pace)
+      : restore_source(cluster, kept, std::move(runs), options, pace), kept_(kept) {}
+
+  [[nodiscard]] copying::source_traits traits() const override;
+  [[nodiscard]] copying::copy_mark mark_for(std::uint64_t id) const override {
+    return copying::copy_mark::of_removal(kept_.marks.at(id));
+  }
+  status read(copying::writer& to) override;
+  [[nodiscard]] const v1::SavedPlaces::Stream* places_of(std::uint64_t id) const override {
+    return kept_.places.contains(id) ? &kept_.places.at(id) : nullptr;
+  }
+
+private:
+  [[nodiscard]] std::string_view advice_after(errc code) const override;
+  [[nodiscard]] std::string_view advice_for_taken_name() const override {
+    return "--merge to keep its records too, ";
+  }
+  status find_borders() override { return {}; }  // no other cluster has served these records
+
+  kept_streams& kept_;
+};
 
 }  // namespace cairn::backup
