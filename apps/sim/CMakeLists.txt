@@ -58,6 +58,9 @@ cairn_library(sim
     workloads/backups/restore_checker.cpp
     workloads/backups/restore_drill.cpp
     workloads/backups/restored_stream.cpp
+    workloads/copies/copy_limits.cpp
+    workloads/copies/finished_copy.cpp
+    workloads/copies/growing_copy.cpp
     workloads/kafka/coordinators.cpp
     workloads/kafka/group_checker.cpp
     workloads/kafka/group_members.cpp

@@ -13,6 +13,7 @@
 #include "apps/sim/faults/small_disks.hpp"
 #include "apps/sim/workloads/application/application.hpp"
 #include "apps/sim/workloads/backups/backup_operator.hpp"
+#include "apps/sim/workloads/copies/growing_copy.hpp"
 #include "apps/sim/workloads/kafka/group_members.hpp"
 #include "apps/sim/workloads/keys/keyed_clients.hpp"
 #include "apps/sim/workloads/standby/standby_site.hpp"
@@ -74,6 +75,7 @@ constexpr std::array k_part_kinds{
     kind<quota_operator>("quotas"),
     kind<standby_site>("standbys"),
     kind<application>("application"),
+    kind<growing_copy>("growing copy"),
 };
 
 }  // namespace

@@ -12,7 +12,8 @@ cairn_test(cluster_sim_tests KIND hot
   DEPS cairn::sim SANITIZE address LABELS sim TIMEOUT 900 ${seeds})
 
 cairn_test(cluster_case_tests
-  SRCS cases/load_test.cpp cases/rot_test.cpp cases/state_logs_test.cpp cases/upgrade_test.cpp
+  SRCS cases/copy_test.cpp
+    cases/load_test.cpp cases/rot_test.cpp cases/state_logs_test.cpp cases/upgrade_test.cpp
   DEPS cairn::sim LABELS sim)
 
 # Known bugs that can be switched on (storage/base/planted_bug.hpp, docs/internals/known_bugs.md), which the

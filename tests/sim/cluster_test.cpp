@@ -152,7 +152,15 @@ TEST_CASE("cluster: an application goes on after each way back") {
                {"application", "recoveries"},
                {"application", "restores"},
                {"application", "killed"},
+               {"application", "refused"},
                {"application", "rolled back"}});
+}
+
+TEST_CASE("cluster: a growing source is copied across kills and refusals") {
+  check_seeds(seed_count() / 5, "calm fault_ms=100 copy_passes=4",
+              {{"growing copies", "finished"},
+               {"growing copies", "killed"},
+               {"growing copies", "refused"}});
 }
 
 TEST_CASE("cluster: every kind of removal is undone") {

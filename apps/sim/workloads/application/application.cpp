@@ -7,6 +7,8 @@
 #include "apps/backup/undo/merge.hpp"
 #include "apps/sim/cluster/direct_reads.hpp"
 #include "apps/sim/workloads/application/programs.hpp"
+#include "apps/sim/workloads/copies/copy_limits.hpp"
+#include "apps/sim/workloads/copies/finished_copy.hpp"
 #include "proto/settings_codec.hpp"
 #include "storage/sim/sim_bucket.hpp"
 
@@ -91,15 +93,19 @@ private:
             }};
   }
 
-  /// Repeats it while it is killed. The repetition of one that had finished is refused.
+  /// Repeats it while it is killed or lacks space. The repetition of one that had finished is
+  /// refused.
   void insist(const std::function<status()>& command) {
+    limits_ = copy_limits(on_.random);
     for (bool is_first = true; on_.failure.empty(); is_first = false) {
       is_killed_ = false;
       const status done = command();
-      if (done || (!is_first && done.code() == errc::already_exists)) return;
-      if (!is_killed_) return on_.fail(done.error().detail);
-      on_.counts.add("application", "killed");
+      if (done || (!is_first && done.code() == errc::already_exists)) break;
+      if (!is_killed_ && !limits_.relieve(done)) return on_.fail(done.error().detail);
+      on_.counts.add("application", is_killed_ ? "killed" : "refused");
     }
+    lone_node twin(*on_.node, on_.random.next());  // the programs still need their records
+    on_.fail(back_up_and_expire(twin));
   }
 
   std::string remove_and_undo(std::uint64_t kind) {
@@ -123,14 +129,15 @@ private:
       create_topic(static_cast<std::uint32_t>(1 + on_.random.below(3)));
     work(kind == 1 ? 2 : 30);
 
-    const backup::cluster_access cluster = link([&] {
+    const auto between = [&] {
       // Such a row shows what was unfinished at that time, and what has come since.
       for (std::uint64_t value = 1; kind >= 2 && value <= on_.last_value; ++value) {
         if (!finished.contains(std::to_string(value)))
           worker_.may_repeat.insert(std::to_string(value));
       }
       work(4);
-    });
+    };
+    const backup::cluster_access cluster = limits_.around(link(between), true);
     backup::restore_options options;
     options.before_finishing = [this] {
       consumer_.heartbeat(on_);
@@ -178,7 +185,9 @@ private:
     testing::sim_env clock;
     testing::sim_bucket bucket(clock);
     const auto target = bucket.open();
-    const backup::cluster_access cluster = link([this] { reader_.step(on_); });
+    // The new node has no other records, so its limit need not stop the restore.
+    const backup::cluster_access cluster =
+        limits_.around(link([this] { reader_.step(on_); }), false);
     const auto taken = backup::take_backup(cluster, *target, "", true, pace_);
     const auto plan = taken ? backup::plan_restore(*target, {}, "", pace_) : taken.error();
     if (!plan) {
@@ -225,6 +234,7 @@ private:
   site_consumer consumer_;
   const std::atomic<bool> never_ = false;
   backup::pacer pace_{never_};
+  copy_limits limits_;
   bool is_killed_ = false;
   std::string story_;
 };

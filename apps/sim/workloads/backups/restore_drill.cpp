@@ -5,6 +5,7 @@
 #include "apps/sim/cluster/bucket_advice.hpp"
 #include "apps/sim/cluster/direct_reads.hpp"
 #include "apps/sim/cluster/lone_node.hpp"
+#include "apps/sim/workloads/copies/finished_copy.hpp"
 
 namespace cairn::sim {
 namespace {
@@ -139,7 +140,8 @@ std::string restore_drill::carry_out(backup::target& from, const backup::restore
   claim.maybe_empty = plan.maybe_empty;
   claim.expiring = done->expiring;
   counts_.add("restores", claim.may_lack_streams || claim.has_inexact_cursors ? "in doubt" : kind);
-  const std::string wrong = check_restored(fresh.store(), claim, past_);
+  std::string wrong = check_restored(fresh.store(), claim, past_);
+  if (wrong.empty()) wrong = back_up_and_expire(fresh);
   return wrong.empty() ? "" : mishaps + wrong;
 }
 

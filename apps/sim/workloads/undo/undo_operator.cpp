@@ -7,6 +7,7 @@
 #include "apps/sim/faults/rot.hpp"
 #include "apps/sim/model/records.hpp"
 #include "apps/sim/workloads/backups/restored_stream.hpp"
+#include "apps/sim/workloads/copies/finished_copy.hpp"
 #include "apps/sim/workloads/undo/kept_records.hpp"
 
 namespace cairn::sim {
@@ -209,7 +210,8 @@ void undo_operator::undo(attempt a, const page_source& read, const bool& is_excu
   const status done = carry_out(a, read, to);
   // Where the removal does not name a stream, its own retention may overtake the undo.
   if (!done && (is_excused || floors != floors_of_topic(book_, a.removal, a.id))) return;
-  const std::string wrong = done ? judge_copy(a, to) : judge_refusal(a, done.error());
+  std::string wrong = done ? judge_copy(a, to) : judge_refusal(a, done.error());
+  if (done && wrong.empty()) wrong = back_up_and_expire(to);
   if (wrong.empty()) return;
   const v1::RemovalRow& row = *a.removal.row;
   cluster_.fail(fmt::format("undo {} --position {} ({} of {} streams): {}",
