@@ -66,6 +66,15 @@ status send_subscription(const cluster_access& cluster, v1::ConsumerCommand c,
   return {};
 }
 
+/// A client has created this name during the restore, which nodes allow if it selects no unfinished
+/// stream. It stays as it is, like one that existed before.
+void note_taken_name(name_set consumer_names::*kind, const std::string& name,
+                     consumer_summary& summary) {
+  (summary.restored.*kind).erase(name);
+  (summary.rewound.*kind).erase(name);
+  (summary.existing.*kind).insert(name);
+}
+
 status restore_subscriptions(const cluster_access& cluster, const restore_plan& plan,
                              const filled_cluster& filled, bool dry_run,
                              consumer_summary& summary) {
@@ -100,8 +109,13 @@ status restore_subscriptions(const cluster_access& cluster, const restore_plan& 
       }
     }
     row.clear_passed();
-    if (auto sent = send_subscription(cluster, std::move(c), ranges[saved.id()]); !sent)
+    status sent = send_subscription(cluster, std::move(c), ranges[saved.id()]);
+    if (sent.code() == errc::already_exists) {
+      note_taken_name(&consumer_names::subscriptions, name, summary);
+      summary.webhooks.erase(name);
+    } else if (!sent) {
       return sent;
+    }
   }
   return {};
 }
@@ -153,7 +167,12 @@ status restore_consumers(const cluster_access& cluster, const restore_plan& plan
     c.mutable_cursor()->mutable_change()->set_prefix(saved.prefix());
     c.mutable_cursor()->mutable_change()->set_position(
         rewinds ? 0 : filled.positions.translate(saved.position(), filled.end_position));
-    if (auto sent = send_consumer(cluster, c); !sent) return sent;
+    status sent = send_consumer(cluster, c);
+    if (sent.code() == errc::already_exists) {
+      note_taken_name(&consumer_names::cursors, name, summary);
+    } else if (!sent) {
+      return sent;
+    }
   }
   return restore_subscriptions(cluster, plan, filled, dry_run, summary);
 }
