@@ -57,7 +57,7 @@ ROOMS = [
     "apps/sim/workloads/streams/", "apps/sim/workloads/subscriptions/", "apps/sim/workloads/kafka/",
     "apps/sim/workloads/keys/", "apps/sim/workloads/", "apps/sim/",
     "apps/session/", "apps/cairn/append/", "apps/cairn/read/", "apps/cairn/consumers/", "apps/cairn/access/",
-    "apps/cairn/cluster/", "apps/cairn/inspect/",
+    "apps/cairn/cluster/", "apps/cairn/copies/", "apps/cairn/inspect/",
     "apps/cairn/", "apps/console/", "apps/doctor/", "apps/move/",
 ]
 

@@ -23,12 +23,13 @@ cairn_library(cli KIND cold
     cluster/removal.cpp cluster/settings_command.cpp cluster/streams_command.cpp
     consumers/cursors_command.cpp consumers/groups_command.cpp consumers/subscriptions_command.cpp
     consumers/transactions_command.cpp consumers/work_command.cpp
+    copies/backup_commands.cpp copies/backup_link.cpp copies/backup_names.cpp
+    copies/cluster_restore.cpp copies/history_command.cpp copies/restore_flags.cpp
+    copies/undo_command.cpp
     inspect/bench_command.cpp inspect/log_level_command.cpp inspect/ready_command.cpp
     inspect/recorder_command.cpp inspect/replay_command.cpp inspect/replay_printer.cpp
     inspect/sim_command.cpp inspect/verify_command.cpp
     read/log_reading.cpp read/read_command.cpp read/reading.cpp read/stream_reading.cpp
-    backup_commands.cpp backup_link.cpp backup_names.cpp cluster_restore.cpp history_command.cpp
-    restore_flags.cpp undo_command.cpp
   DEPS cairn::backup cairn::cli_base cairn::cli_consumers cairn::first_release_data cairn::json
     cairn::history_plan cairn::net_tls cairn::proto cairn::recorder cairn::session
     simdjson::simdjson CLI11::CLI11

@@ -1,7 +1,7 @@
 #include "apps/move/import_plan.hpp"
 
 #include "apps/backup/consumer_restore.hpp"
-#include "apps/cairn/backup_names.hpp"
+#include "apps/cairn/copies/backup_names.hpp"
 #include "apps/move/activity.hpp"
 #include "apps/move/kafka/groups.hpp"
 #include "apps/move/kafka/reader.hpp"

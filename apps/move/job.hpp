@@ -1,7 +1,7 @@
 // What an import or an export is asked to do, and its means. One thread.
 #pragma once
 
-#include "apps/cairn/backup_link.hpp"
+#include "apps/cairn/copies/backup_link.hpp"
 #include "apps/move/kafka/link.hpp"
 #include "apps/session/progress_bar.hpp"
 

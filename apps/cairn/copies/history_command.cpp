@@ -1,7 +1,7 @@
 // `cairn history`: the two decisions about the bucket that a cluster leaves to its operator.
-#include "apps/cairn/backup_link.hpp"
 #include "apps/cairn/commands.hpp"
-#include "apps/cairn/without_session.hpp"
+#include "apps/cairn/copies/backup_link.hpp"
+#include "apps/cairn/copies/without_session.hpp"
 #include "apps/session/json_fields.hpp"
 #include "apps/session/numbers.hpp"
 #include "apps/session/visible_text.hpp"

@@ -1,4 +1,4 @@
-#include "apps/cairn/backup_link.hpp"
+#include "apps/cairn/copies/backup_link.hpp"
 
 #include "apps/session/json_fields.hpp"
 

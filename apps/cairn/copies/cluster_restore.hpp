@@ -4,8 +4,8 @@
 
 #include "apps/backup/restore.hpp"
 #include "apps/backup/saved_cluster.hpp"
-#include "apps/cairn/backup_link.hpp"
-#include "apps/cairn/restore_flags.hpp"
+#include "apps/cairn/copies/backup_link.hpp"
+#include "apps/cairn/copies/restore_flags.hpp"
 
 namespace cairn::cli {
 

@@ -1,4 +1,4 @@
-#include "apps/cairn/restore_flags.hpp"
+#include "apps/cairn/copies/restore_flags.hpp"
 
 #include "apps/cairn/read/read_start.hpp"
 #include "apps/session/numbers.hpp"

@@ -1,6 +1,6 @@
-#include "apps/cairn/cluster_restore.hpp"
+#include "apps/cairn/copies/cluster_restore.hpp"
 
-#include "apps/cairn/backup_names.hpp"
+#include "apps/cairn/copies/backup_names.hpp"
 #include "net/client/answers.hpp"
 #include "proto/access.hpp"
 #include "proto/breaks.hpp"

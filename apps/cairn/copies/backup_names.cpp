@@ -1,4 +1,4 @@
-#include "apps/cairn/backup_names.hpp"
+#include "apps/cairn/copies/backup_names.hpp"
 
 #include "apps/session/context.hpp"
 #include "apps/session/name_advice.hpp"
