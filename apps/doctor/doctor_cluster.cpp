@@ -6,7 +6,6 @@
 #include "net/explain/human.hpp"
 #include "net/text/rfc3339.hpp"
 #include "proto/cluster_version.hpp"
-#include "proto/undo_mark.hpp"
 
 #include <algorithm>
 #include <charconv>
@@ -336,24 +335,62 @@ void check_upkeep(const cluster_api& api, std::vector<finding>& into) {
   }
 }
 
-finding unfinished_undo(const std::string& stream, const proto::undo_mark& mark) {
-  if (mark.holder) {
+finding unfinished_undo(const std::string& stream, const copying::copy_mark& mark) {
+  if (mark.is_merge()) {
     return {"undo", weight::bad,
             fmt::format("The merge into '{}' is unfinished. It blocks appends, erasure and the "
                         "pruning of backups.",
                         stream),
-            fmt::format("If it is not running, run 'cairn undo {} --merge'.",
-                        first_partition_of(stream))};
+            fmt::format("If it is not running, run '{}'.", mark.command(stream))};
   }
   return {
       "undo", weight::bad,
       fmt::format("The undo into '{}' is unfinished. It blocks appends, and keeps the removal at "
                   "position {} on the disks.",
-                  stream, mark.position),
+                  stream, mark.removal()->position),
       fmt::format("If it is not running, run its command again, with --position {} in place of "
                   "any --since. To give up, delete the stream.",
-                  mark.position)};
+                  mark.removal()->position)};
 }
+
+/// The streams that unfinished copies block.
+class unfinished_copies {
+public:
+  void add(const proto::saved_stream& s, std::vector<finding>& into) {
+    const auto mark = copying::copy_mark::of(s);
+    const auto undo = mark.removal();
+    if (undo && undos_.size() < k_stream_names_max && undos_.insert(undo->position).second) {
+      into.push_back(unfinished_undo(s.name, mark));
+    } else if (mark.kind() == copying::copy_kind::import) {
+      imports_[mark.command(s.name)].insert(s.name);
+    } else if (!mark.text.empty() && ++count_ <= k_stream_names_max) {
+      names_.push_back("'" + s.name + "'");
+    }
+  }
+
+  void report(std::vector<finding>& into) {
+    for (const auto& [command, names] : imports_) {
+      into.push_back({"import", weight::bad,
+                      fmt::format("An unfinished import from Kafka blocks appends to {}.",
+                                  copying::some_names(names)),
+                      fmt::format("That is normal between passes. Stop the clients in Kafka, and "
+                                  "run '{}' with the same --from. To give up, delete the topics.",
+                                  command)});
+    }
+    if (count_ == 0) return;
+    if (count_ > names_.size()) names_.push_back(fmt::format("{} more", count_ - names_.size()));
+    into.push_back(
+        {"restore", weight::bad,
+         fmt::format("An unfinished restore blocks appends to {}.", fmt::join(names_, ", ")),
+         "If 'cairn restore' or 'cairn undo' is not running, run the same command again."});
+  }
+
+private:
+  std::set<std::uint64_t> undos_;                     // by the position of the removal
+  std::map<std::string, copying::name_set> imports_;  // by the command that resumes them
+  std::vector<std::string> names_;                    // the first of all others
+  std::size_t count_ = 0;
+};
 
 // Also works for those who may not list the streams. As in the alert CairnUndoStalled.
 void check_undo(const scrape& of, std::vector<finding>& into) {
@@ -390,10 +427,8 @@ void check_streams(cli::command_session& session, bool spares_topics, bool has_b
     if (!page) return page.error();
     return shared_bytes::from(*std::move(page));
   };
-  std::vector<std::string> names;
-  std::size_t count = 0;
   double ahead_s = 0;
-  std::set<std::uint64_t> undos;  // by the position of the removal
+  unfinished_copies copies;
   dormant_topics topics;
   std::size_t deadlines = 0;  // streams with a compact_within_ms
   std::pair<std::uint64_t, std::string> shortest{UINT64_MAX, ""};
@@ -407,13 +442,7 @@ void check_streams(cli::command_session& session, bool spares_topics, bool has_b
             shortest =
                 std::min(shortest, std::pair(stream.settings.compact_within_ms, stream.name));
           }
-          const std::string_view mark = backup::mark_of(stream);
-          const auto undo = proto::undo_mark::parse(mark);
-          if (undo && undos.size() < k_stream_names_max && undos.insert(undo->position).second) {
-            into.push_back(unfinished_undo(stream.name, *undo));
-          } else if (!mark.empty() && ++count <= k_stream_names_max) {
-            names.push_back("'" + stream.name + "'");
-          }
+          copies.add(stream, into);
         }
         return topics.take(page);
       });
@@ -435,12 +464,7 @@ void check_streams(cli::command_session& session, bool spares_topics, bool has_b
                                 seconds_text(ahead_s)),
                     "This affects restores: see " + manual_page("docs/reference/backup.md") + '.'});
   }
-  if (count == 0) return;
-  if (count > names.size()) names.push_back(fmt::format("{} more", count - names.size()));
-  into.push_back(
-      {"restore", weight::bad,
-       fmt::format("An unfinished restore blocks appends to {}.", fmt::join(names, ", ")),
-       "If 'cairn restore' or 'cairn undo' is not running, run the same command again."});
+  copies.report(into);
 }
 
 /// `explain` reports links between followers only once they are needed for an election.
