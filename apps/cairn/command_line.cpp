@@ -209,9 +209,7 @@ bool told_better(const CLI::App& app, const CLI::ParseError& problem) {
   return false;
 }
 
-void add_all_commands(CLI::App& app, command_session& session, int& code,
-                      std::vector<std::string> words) {
-  const global_options& global = session.options;
+void add_all_commands(CLI::App& app, command_session& session, std::vector<std::string> words) {
   // The help shows the commands that were added since the last call under this heading.
   const auto group_as = [&app](const char* heading) {
     for (CLI::App* one : app.get_subcommands({})) {
@@ -228,10 +226,10 @@ void add_all_commands(CLI::App& app, command_session& session, int& code,
   add_groups_command(app, session);
   add_transactions_command(app, session);
   group_as("Process records");
-  add_backup_commands(app, global, code);
-  add_undo_command(app, global, code);
-  add_history_command(app, global, code);
-  add_kafka_command(app, global, code);
+  add_backup_commands(app, session);
+  add_undo_command(app, session);
+  add_history_command(app, session);
+  add_kafka_command(app, session);
   group_as("Back up and recover");
   add_cluster_command(app, session);
   add_settings_command(app, session);
@@ -260,7 +258,6 @@ void add_all_commands(CLI::App& app, command_session& session, int& code,
 int run_command_line(int argc, char** argv) {
   CLI::App app{"cairn: append to and read from the streams of a Cairn cluster", "cairn"};
   command_session session;
-  int code = exit_ok;
   app.require_subcommand(1);
   app.fallthrough();
   app.formatter(std::make_shared<wrapping_formatter>());
@@ -273,7 +270,7 @@ int run_command_line(int argc, char** argv) {
              "  cairn read --from 0 --limit 10\n"
              "  cairn tail -f\n"
              "  cairn help COMMAND\n");
-  add_all_commands(app, session, code, {argv, argv + argc});
+  add_all_commands(app, session, {argv, argv + argc});
   // Called by shell completion. Not a CLI11 command, because any words may follow.
   if (argc > 1 && std::string_view(argv[1]) == "complete-words") {
     for (const std::string& word : completions(app, {argv + 2, argv + argc}))
@@ -304,7 +301,7 @@ int run_command_line(int argc, char** argv) {
     // --help and --version also arrive here; everything else is wrong usage.
     return app.exit(problem) == 0 ? exit_ok : exit_usage;
   }
-  return code != exit_ok ? code : session.code();
+  return session.code();
 }
 
 }  // namespace cairn::cli

@@ -60,7 +60,7 @@ status move_flags::check_selection(const std::vector<partition_id>& found,
 
 void move_report::say(std::string_view line) {
   bar_.clear();
-  if (!is_quiet_) cli::output().write(fmt::format("{}\n", line));
+  if (!session_.options.quiet) cli::output().write(fmt::format("{}\n", line));
 }
 
 void move_report::print(const std::string& line) {

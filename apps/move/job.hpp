@@ -1,9 +1,8 @@
 // What an import or an export is asked to do, and its means. One thread.
 #pragma once
 
-#include "apps/cairn/copies/backup_link.hpp"
+#include "apps/cairn/copies/command_report.hpp"
 #include "apps/move/kafka/link.hpp"
-#include "apps/session/progress_bar.hpp"
 
 namespace cairn::moving {
 
@@ -27,9 +26,9 @@ struct move_flags {
 };
 
 /// The summary goes to stdout, and the rest to stderr.
-class move_report final : public copying::copy_report {
+class move_report final : public cli::command_report {
 public:
-  explicit move_report(bool is_quiet) : copy_report(100), is_quiet_(is_quiet), bar_(!is_quiet) {}
+  explicit move_report(cli::command_session& session) : command_report(session, 100) {}
 
   void say(std::string_view line);
 
@@ -38,13 +37,10 @@ public:
   void copied(std::size_t range, const proto::new_record& record);
   /// One line for each topic, and the sum. A dry run shows what it would copy.
   void summarize(bool dry_run);
-  void end() { bar_.clear(); }
 
 private:
   void print(const std::string& line) override;
 
-  const bool is_quiet_;
-  cli::progress_bar bar_;
   std::vector<offset_range> ranges_;
   std::vector<std::uint64_t> counts_;  // of each range
   std::uint64_t offsets_ = 0;          // of all

@@ -19,9 +19,15 @@ result<moving::properties> read_properties(const std::string& path) {
   return all ? all : error{all.code(), fmt::format("{}: {}", path, all.error().detail)};
 }
 
-int run_move(move_action action, const moving::move_flags& flags, moving::kafka_link& kafka,
-             const global_options& global) {
-  moving::move_report report(global.quiet);
+/// Ends the process once it has a link to Kafka, which is never destroyed: see kafka_link.
+status run_move(const moving::move_flags& flags, command_session& session, move_action action) {
+  auto given = read_properties(flags.config);
+  if (!given) return session.usage(given.error().detail);
+  const global_options& global = session.options;
+  const std::chrono::duration<double> patience(std::max(global.timeout_s, global.retry_s));
+  moving::kafka_link kafka(flags.address, *std::move(given),
+                           std::chrono::ceil<std::chrono::milliseconds>(patience), interrupted());
+  moving::move_report report(session);
   const auto warn = [&report](const std::string& text) { report.warn(text); };
   backup_link link(global, warn);
   const auto cluster = link.connect();
@@ -33,16 +39,11 @@ int run_move(move_action action, const moving::move_flags& flags, moving::kafka_
                  fmt::format("{} is a Kafka port of this cluster itself", flags.address)};
   if (done) done = kafka.check_brokers(warn);
   if (done) done = action({flags, kafka, link, *cluster, report});
-  report.end();
-  if (done) return exit_ok;
-  print_error(done.error().detail);
-  if (interrupted()) return exit_interrupted;
-  if (is_misused) return exit_usage;
-  return link.is_unreachable() ? exit_unreachable : exit_failed;
+  std::_Exit(report.end(done, link, is_misused) ? int{exit_ok} : session.code());
 }
 
 void add_move_flags(CLI::App& command, const char* address_flag, const char* finish_help,
-                    move_action action, const global_options& global, int& code) {
+                    move_action action, command_session& session) {
   auto flags = std::make_shared<moving::move_flags>();
   command
       .add_option(address_flag, flags->address, "Kafka's bootstrap servers, separated by commas")
@@ -61,23 +62,12 @@ void add_move_flags(CLI::App& command, const char* address_flag, const char* fin
     command.add_flag("--force", flags->force,
                      "Continue if retention would remove imported records or those of other "
                      "streams, or if Kafka has a share group");
-  command.callback([flags, action, &global, &code] {
-    auto given = read_properties(flags->config);
-    if (!given) {
-      print_error(given.error().detail);
-      code = exit_usage;
-      return;
-    }
-    const std::chrono::duration<double> patience(std::max(global.timeout_s, global.retry_s));
-    moving::kafka_link kafka(flags->address, *std::move(given),
-                             std::chrono::ceil<std::chrono::milliseconds>(patience), interrupted());
-    std::_Exit(run_move(action, *flags, kafka, global));  // see kafka_link
-  });
+  command.callback(session.callback(run_move, flags, action));
 }
 
 }  // namespace
 
-void add_kafka_command(CLI::App& app, const global_options& global, int& code) {
+void add_kafka_command(CLI::App& app, command_session& session) {
   auto* kafka = app.add_subcommand("kafka", "Move topics and groups from Kafka, and back");
   kafka->require_subcommand(1);
   kafka->footer(
@@ -86,7 +76,7 @@ void add_kafka_command(CLI::App& app, const global_options& global, int& code) {
   auto* in = kafka->add_subcommand("import", "Copy topics from Kafka, with the same offsets");
   add_move_flags(*in, "--from",
                  "Also copy the groups, and open the topics. Stop their clients first",
-                 moving::import_topics, global, code);
+                 moving::import_topics, session);
   in->footer(
       "Kafka is only read. Each run copies what is new, also after an interruption.\n"
       "Kafka clients cannot use the copies before --finish.\n\n"
@@ -94,7 +84,7 @@ void add_kafka_command(CLI::App& app, const global_options& global, int& code) {
       "  cairn kafka import --from kafka1:9093 --config kafka.properties --finish\n");
   auto* out = kafka->add_subcommand("export", "Copy new records back to Kafka");
   add_move_flags(*out, "--to", "Also commit the groups' offsets in Kafka. Stop the clients first",
-                 moving::export_topics, global, code);
+                 moving::export_topics, session);
   out->footer(
       "Each run copies what is new, also after an import or an interruption.\n"
       "Records may get other offsets. Nobody else may write to these topics in Kafka.\n\n"

@@ -21,8 +21,7 @@ std::FILE* question_screen() {
   return ::isatty(STDERR_FILENO) == 1 ? stderr : stdout;
 }
 
-}  // namespace
-
+// True for a yes, or if nobody is there to ask.
 bool user_agrees(const std::string& question) {
   std::FILE* const screen = question_screen();
   if (screen == nullptr) return true;
@@ -42,6 +41,8 @@ bool user_agrees(const std::string& question) {
   print_visibly(screen, "\n");
   return false;
 }
+
+}  // namespace
 
 std::function<void()> command_session::callback(std::function<status()> command) {
   return [this, command = std::move(command)] {

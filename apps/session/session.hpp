@@ -100,7 +100,4 @@ private:
   int code_ = exit_ok;
 };
 
-/// Asks on the terminal, whatever --yes says. True for a yes, or if nobody is there to ask.
-[[nodiscard]] bool user_agrees(const std::string& question);
-
 }  // namespace cairn::cli

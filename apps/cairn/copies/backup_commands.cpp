@@ -2,16 +2,11 @@
 #include "apps/backup/locate.hpp"
 #include "apps/backup/plan/history_plan.hpp"
 #include "apps/cairn/commands.hpp"
-#include "apps/cairn/copies/backup_link.hpp"
 #include "apps/cairn/copies/backup_names.hpp"
 #include "apps/cairn/copies/cluster_restore.hpp"
 #include "apps/cairn/copies/restore_flags.hpp"
-#include "apps/cairn/copies/without_session.hpp"
 #include "apps/session/name_advice.hpp"
 #include "apps/session/numbers.hpp"
-#include "apps/session/options.hpp"
-#include "apps/session/progress_bar.hpp"
-#include "apps/session/visible_text.hpp"
 #include "proto/breaks.hpp"
 #include "storage/base/text.hpp"
 
@@ -33,38 +28,32 @@ boost::json::object json_of_backup(const backup::manifest& m) {
 }
 
 /// One run of a command.
-class backup_job final : copying::copy_report {
+class backup_job final : command_report {
 public:
   using action = status (backup_job::*)();
 
-  backup_job(const backup_flags& flags, const global_options& global)
-      : flags_(flags), global_(global), bar_(!global.quiet) {}
+  backup_job(const backup_flags& flags, command_session& session)
+      : command_report(session), flags_(flags) {}
 
-  int run(action what) {
+  status run(action what) {
     auto opened = backup::open_target(flags_.target, interrupted());
     if (flags_.target == "-" && (what != &backup_job::take || ::isatty(STDOUT_FILENO) == 1))
       opened = error{errc::invalid_argument,
                      "'cairn backup -' writes a tar file to a pipe or file; to read it, unpack it "
                      "with 'tar -x -C DIRECTORY'"};
-    if (!opened) {
-      print_error(opened.error().detail);
-      return exit_usage;
-    }
+    if (!opened) return session_.usage(opened.error().detail);
     target_ = *std::move(opened);
     const auto name = full_target_name(flags_.target, what == &backup_job::take);
     if (name) target_name_ = *name;
     const status done = name ? (this->*what)() : name.error();
-    bar_.clear();
-    if (done) return exit_ok;
-    print_error(done.error().detail);
+    status ended = end(done, link_);
     if (done.code() == errc::corruption &&
         (what == &backup_job::verify || what == &backup_job::prune))
       fmt::print(stderr,
                  "  Later backups may share the damage. If the cluster still runs: cairn backup {} "
                  "--full\n",
                  flags_.target);
-    if (interrupted()) return exit_interrupted;
-    return link_.is_unreachable() ? exit_unreachable : exit_failed;
+    return ended;
   }
 
   status take() {
@@ -72,16 +61,16 @@ public:
     if (auto locked = target_->lock(); !locked) return locked;
     const auto made = backup::take_backup(cluster_, *target_, flags_.prefix, flags_.full, pace_);
     if (!made) return made.error();
-    say(fmt::format("wrote backup {} to {}: {} in {}, before position {}; copied {} in {:.1f} s",
-                    made->number, target_name_, count_of(made->record_count, "record"),
-                    count_of(made->stream_count, "stream"), made->position, bytes_text(pace_.bytes),
-                    bar_.elapsed_s()));
-    say("saved", made->consumers);
-    say("saved", made->kafka);
+    note(fmt::format("wrote backup {} to {}: {} in {}, before position {}; copied {} in {:.1f} s",
+                     made->number, target_name_, count_of(made->record_count, "record"),
+                     count_of(made->stream_count, "stream"), made->position,
+                     bytes_text(pace_.bytes), bar_.elapsed_s()));
+    note("saved", made->consumers);
+    note("saved", made->kafka);
     warn(std::string(k_wider_consumers), made->partial);
     if (made->stream_count == 0)
       warn(fmt::format("no stream name starts with '{}'", flags_.prefix));
-    warn_of_wide_prefix(global_, flags_.prefix);
+    warn_of_wide_prefix(session_, flags_.prefix);
     if (!made->warning.empty()) warn(made->warning);
     if (made->has_old_offsets)
       warn(
@@ -93,29 +82,22 @@ public:
     return {};
   }
 
-  status list_json() {
+  status list() {
+    static constexpr std::string_view k_row = "{:>6}  {:24}  {:>12}  {:>9}  {:>12}  {:>12}  {}\n";
+    session_.print("", fmt::format(k_row, "BACKUP", "TIME", "POSITION", "STREAMS", "RECORDS",
+                                   "RESTORE SIZE", "PREFIX"));
     boost::json::array all;
     status listed = for_backups(true, [&](std::uint64_t number) -> status {
       const auto m = backup::read_manifest(*target_, number);
       if (!m) return m.error();
       all.push_back(json_of_backup(*m));
+      session_.print(
+          "", fmt::format(k_row, number, utc_text(m->taken_ms), m->position, m->stream_count,
+                          m->record_count, bytes_text(total_bytes(m->parcels())), m->prefix));
       return {};
     });
     print_json({{"backups", all}});
     return listed;
-  }
-
-  status list() {
-    if (flags_.output == "json") return list_json();
-    static constexpr std::string_view k_row = "{:>6}  {:24}  {:>12}  {:>9}  {:>12}  {:>12}  {}\n";
-    fmt::print(k_row, "BACKUP", "TIME", "POSITION", "STREAMS", "RECORDS", "RESTORE SIZE", "PREFIX");
-    return for_backups(true, [&](std::uint64_t number) -> status {
-      const auto m = backup::read_manifest(*target_, number);
-      if (!m) return m.error();
-      fmt::print(k_row, number, utc_text(m->taken_ms), m->position, m->stream_count,
-                 m->record_count, bytes_text(total_bytes(m->parcels())), m->prefix);
-      return {};
-    });
   }
 
   status verify() {
@@ -125,9 +107,9 @@ public:
       expected_bytes_ = pace_.bytes + total_bytes(plan->source.records);
       const status read =
           read_planned(backup::runs_in(*target_), *plan, pace_, [](auto&) { return status(); });
-      if (read) say(fmt::format("backup {} is complete and undamaged", number));
-      if (read) say("it has", plan->consumers.names());
-      if (read) say("it has", plan->topics_and_groups());
+      if (read) note(fmt::format("backup {} is complete and undamaged", number));
+      if (read) note("it has", plan->consumers.names());
+      if (read) note("it has", plan->topics_and_groups());
       if (read) print_json(json_of_backup(plan->source));
       warn_if_unsaved(*plan);
       for (const auto& [reason, names] : plan->doubtful)
@@ -138,16 +120,15 @@ public:
   }
 
   status ask_to_prune() {
-    if (flags_.confirmed) return {};
+    if (session_.options.yes) return {};
     const auto numbers = backup::backup_numbers(*target_);
     if (!numbers) return numbers.error();
     const auto surplus = backup::surplus_of(*target_, *numbers, flags_.keep);
     if (!surplus) return surplus.error();
-    if (surplus->empty() || user_agrees(fmt::format("This removes {} of {} from {}.",
-                                                    count_of(surplus->size(), "old backup"),
-                                                    numbers->size(), flags_.target)))
-      return {};
-    return error{errc::forbidden, "nothing was changed"};
+    if (surplus->empty()) return {};
+    return session_.confirm(fmt::format("This removes {} of {} from {}.",
+                                        count_of(surplus->size(), "old backup"), numbers->size(),
+                                        flags_.target));
   }
 
   status prune() {
@@ -162,8 +143,8 @@ public:
           "nothing was pruned, because the newest backup lacks '{0}', which was being merged. "
           "Run 'cairn undo {0} --merge', back up, and prune again",
           freed->merging));
-    say(fmt::format("removed {} and freed {}", count_of(freed->backups, "old backup"),
-                    bytes_text(freed->bytes)));
+    note(fmt::format("removed {} and freed {}", count_of(freed->backups, "old backup"),
+                     bytes_text(freed->bytes)));
     print_json({{"removed", freed->backups}, {"freed_bytes", freed->bytes}});
     if (target_->keeps_versions()) warn(std::string(backup::k_versions_warning));
     return {};
@@ -184,10 +165,8 @@ public:
       if (!names.empty()) warn(repeats_text(names));
       return status();
     };
-    cluster_restore around(
-        link_, cluster_, flags_.history ? nullptr : target_.get(), flags_, *plan,
-        [this](const std::string& line) { say(line); },
-        [this](const std::string& line) { warn(line); });
+    cluster_restore around(link_, cluster_, flags_.history ? nullptr : target_.get(), flags_, *plan,
+                           *this);
     around.take_part(options);
     options.guards.report = this;
     std::map<std::string, unix_ms> created_ms;
@@ -213,7 +192,7 @@ private:
     if (const log_jumps jumps = proto::jumps_of(now->breaks());
         !jumps.all.empty() && jumps.all[0].begin == record_offset{} &&
         jumps.all[0].end.value() <= position && position <= now->next_position()) {
-      say("that is a position of this cluster already");
+      note("that is a position of this cluster already");
     } else {
       found = backup::locate(cluster_, backup::runs_in(*target_), plan, flags_, position, pace_);
     }
@@ -228,7 +207,7 @@ private:
           "the reader may get some records again, because clients have written during the restore");
     warn("the reader will not see the deletion of these streams", found->missed_deletions);
     bar_.clear();
-    if (flags_.output != "json") fmt::print("{}\n", found->position);
+    session_.print("", fmt::format("{}\n", found->position));
     print_json({{"position", found->position},
                 {"was_ahead", found->was_ahead},
                 {"revert_from", found->was_ahead ? found->revert_from : position}});
@@ -253,7 +232,7 @@ private:
                        *flags_.point.before_position));
     if (plan->has_inexact_cursors)
       warn("the backups do not show the cursors and committed offsets at exactly that point");
-    say(fmt::format("using backup {}, before position {}", plan->source.number, position));
+    note(fmt::format("using backup {}, before position {}", plan->source.number, position));
     expected_bytes_ = pace_.bytes + 2 * total_bytes(plan->source.records);  // write, then compare
     return plan;
   }
@@ -270,8 +249,8 @@ private:
                        " is this cluster's own --history-target; nothing was restored. "
                        "Restore into a cluster with another target, or none"};
     if (!is_own) warn("cannot check the cluster's own --history-target: " + is_own.error().detail);
-    say(fmt::format("using {} of cluster {}, before position {}", made->catalog, source.cluster_id,
-                    source.position));
+    note(fmt::format("using {} of cluster {}, before position {}", made->catalog, source.cluster_id,
+                     source.position));
     for (const std::string& why : made->passed_over)
       warn(why);
     warn("packs that are newer than the catalog are not restored", made->newer_packs);
@@ -333,25 +312,24 @@ private:
   status report(const backup::restore_summary& done) {
     const std::string amount =
         count_of(done.records, "record") + " in " + count_of(done.streams.size(), "stream");
-    if (flags_.output == "json") {
-      fmt::print(
-          "{{\"records\":{},\"streams\":{}}}\n", done.records,
-          boost::json::serialize(boost::json::array(done.streams.begin(), done.streams.end())));
+    if (session_.options.json) {
+      fmt::print("{}", summary_json(done));
     } else if (flags_.dry_run) {
-      say("would restore " + amount);
+      note("would restore " + amount);
       for (const std::string& name : done.streams)
         fmt::print("{}\n", name);
     } else if (!done.streams.empty()) {
-      say(fmt::format("restored and compared {} in {:.1f} s: {}", amount, bar_.elapsed_s(),
-                      some_names(done.streams)));
+      note(fmt::format("restored and compared {} in {:.1f} s: {}", amount, bar_.elapsed_s(),
+                       some_names(done.streams)));
     }
-    say(flags_.dry_run ? "would restore" : "restored", done.kafka);
+    note(flags_.dry_run ? "would restore" : "restored", done.kafka);
     if (!done.skipped.empty())
-      say(fmt::format("skipped {}: {}", count_of(done.skipped.size(), "existing stream"),
-                      some_names(done.skipped)));
+      note(fmt::format("skipped {}: {}", count_of(done.skipped.size(), "existing stream"),
+                       some_names(done.skipped)));
     if (!done.defaults.empty())
-      say(fmt::format("the restore {} the defaults for {}",
-                      flags_.skip_existing ? "leaves out" : "includes", some_names(done.defaults)));
+      note(fmt::format("the restore {} the defaults for {}",
+                       flags_.skip_existing ? "leaves out" : "includes",
+                       some_names(done.defaults)));
     warn("skipped streams lack records that the backup has (restore them with --as)", done.lacking);
     warn(flags_.history
              ? "some records are lost, and readers must skip them"
@@ -368,8 +346,8 @@ private:
   }
 
   void report(const backup::consumer_summary& done, std::optional<std::uint64_t> older_backup) {
-    say(flags_.dry_run ? "would restore" : "restored", done.restored);
-    say(flags_.no_consumers ? "left out" : "because of --as, left out", done.unwanted);
+    note(flags_.dry_run ? "would restore" : "restored", done.restored);
+    note(flags_.no_consumers ? "left out" : "because of --as, left out", done.unwanted);
     warn(std::string(k_wider_consumers), done.partial);
     warn("these already exist and are not changed, so restored records are new to them",
          done.existing);
@@ -420,29 +398,23 @@ private:
   }
 
   void print_json(const boost::json::object& result) const {
-    if (flags_.output == "json") fmt::print("{}\n", boost::json::serialize(result));
+    session_.print(boost::json::serialize(result) + '\n', "");
   }
 
-  /// Prints even with --quiet.
-  void print(const std::string& line) override {
-    bar_.clear();
-    print_visibly(stderr, line + '\n');
-  }
-
-  using copy_report::warn;
+  using command_report::note, command_report::warn;
   void warn(const std::string& line, const backup::consumer_names& names) {
     if (!names.empty()) warn(line + ": " + consumers_text(names));
   }
 
-  void say(const std::string& line, const backup::consumer_names& names) {
-    if (!names.empty()) say(line + " " + consumers_text(names));
+  void note(const std::string& line, const backup::consumer_names& names) {
+    if (!names.empty()) note(line + " " + consumers_text(names));
   }
 
-  void say(const std::string& line, const backup::kafka_names& names) {
+  void note(const std::string& line, const backup::kafka_names& names) {
     for (const auto& [some, what] :
          {std::pair(&names.topics, "Kafka topic"), {&names.groups, "Kafka group"}}) {
       if (!some->empty())
-        say(fmt::format("{} {} ({})", line, count_of(some->size(), what), some_names(*some)));
+        note(fmt::format("{} {} ({})", line, count_of(some->size(), what), some_names(*some)));
     }
   }
 
@@ -451,11 +423,6 @@ private:
       warn(fmt::format(
           "a clock was wrong: the log's time was {} at {}. A restore may need --clamp-times",
           utc_text(m.log_ms), utc_text(m.taken_ms)));
-  }
-
-  void say(const std::string& line) {
-    bar_.clear();
-    if (!global_.quiet) fmt::print(stderr, "{}\n", line);
   }
 
   /// Calls `look` for the newest backup, or for all. Continues after a damaged one.
@@ -484,33 +451,33 @@ private:
   }
 
   const backup_flags& flags_;
-  const global_options& global_;
-  progress_bar bar_;
   std::optional<std::uint64_t> expected_bytes_;
   backup::pacer pace_{interrupted(), flags_.rate_bytes, [this](const backup::pacer& now) {
                         bar_.update({now.records, now.bytes, expected_bytes_});
                       }};
   std::unique_ptr<backup::target> target_;
   std::string target_name_;
-  backup_link link_{global_, [this](const std::string& line) { say(line); }};
+  backup_link link_{session_.options, [this](const std::string& line) { note(line); }};
   backup::cluster_access cluster_;
 };
 
 }  // namespace
 
-void add_backup_commands(CLI::App& app, const global_options& global, int& code) {
+void add_backup_commands(CLI::App& app, command_session& session) {
   const auto add = [&](CLI::App& parent, const char* name, const char* help,
                        backup_job::action what) {
     const auto flags = std::make_shared<backup_flags>();
     CLI::App* const command = parent.add_subcommand(name, help);
     command->add_option("TARGET", flags->target,
                         "Where the backups are: a directory, or s3://BUCKET/PATH (required)");
-    add_output_option(*command, flags->output);
-    command->callback([flags, command, what, &global, &code] {
-      if (!command->get_subcommands().empty()) return;
+    add_output_option(*command, session, "text");
+    command->callback(session.callback([flags, command, what, &session] {
+      if (!command->get_subcommands().empty()) return status();
       if (flags->target.empty()) throw CLI::RequiredError("TARGET");
-      code = backup_job(*flags, global).run(what);
-    });
+      // In 'cairn backup --json list', the flag belongs to a command that does not run.
+      if (command->count("--output") + command->count("--json") == 0) session.options.json = false;
+      return backup_job(*flags, session).run(what);
+    }));
     return std::pair(command, flags);
   };
   const auto [take, taking] =
@@ -538,7 +505,7 @@ void add_backup_commands(CLI::App& app, const global_options& global, int& code)
   prune->add_option("--keep-days", pruning->keep.days, "Also keep the first backup of so many days")
       ->transform(whole_number(0));
   prune->footer("Example:\n  cairn backup prune ./backups --keep 7\n");
-  prune->add_flag("--yes,-y", pruning->confirmed, "Do not ask before removing backups");
+  prune->add_flag("--yes,-y", session.options.yes, "Do not ask before removing backups");
   const auto [restore, restoring] = add(
       app, "restore", "Add the streams and subscriptions of a backup to a new or running cluster",
       &backup_job::restore);

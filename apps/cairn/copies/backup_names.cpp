@@ -5,6 +5,7 @@
 #include "net/text/scan.hpp"
 #include "storage/base/topic.hpp"
 
+#include <boost/json/serialize.hpp>
 #include <filesystem>
 #include <fmt/format.h>
 
@@ -66,10 +67,10 @@ status check_new_names(const backup::restore_plan& plan, const backup::restore_o
   if (!flags.as) return {};
   if ((flags.prefix.empty() || flags.prefix.ends_with('/')) && !names.empty() &&
       !flags.as->empty() && std::isalnum(static_cast<unsigned char>(flags.as->back())) != 0) {
-    print_error(
-        fmt::format("warning: --as adds no slash, so '{0}' becomes '{1}{2}'; for a "
-                    "folder use --as {1}/",
-                    names[0], *flags.as, names[0].substr(flags.prefix.size())));
+    print_warning(
+        "--as adds no slash, so '{0}' becomes '{1}{2}'; for a "
+        "folder use --as {1}/",
+        names[0], *flags.as, names[0].substr(flags.prefix.size()));
   }
   for (const auto& [id, s] : plan.streams) {
     const std::string name = *flags.as + s.name.substr(flags.prefix.size());
@@ -85,6 +86,12 @@ status check_new_names(const backup::restore_plan& plan, const backup::restore_o
                     prefix_helps ? ". Try --as " + *flags.as + flags.prefix : "")};
   }
   return {};
+}
+
+std::string summary_json(const backup::restore_summary& done) {
+  const boost::json::array names(done.streams.begin(), done.streams.end());
+  return fmt::format("{{\"records\":{},\"streams\":{}}}\n", done.records,
+                     boost::json::serialize(names));
 }
 
 status check_reserved(const backup::restore_summary& done) {

@@ -24,6 +24,8 @@ using copying::some_names;
                                      const backup::restore_options& flags,
                                      std::string_view replaced);
 
+/// What a restore or an undo prints with -o json.
+[[nodiscard]] std::string summary_json(const backup::restore_summary& done);
 /// already_exists: the restore has left out streams whose names are reserved.
 [[nodiscard]] status check_reserved(const backup::restore_summary& done);
 

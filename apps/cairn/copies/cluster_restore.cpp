@@ -50,14 +50,13 @@ backup::name_set with_previous_ids(const backup::restore_plan& plan) {
 
 cluster_restore::cluster_restore(backup_link& link, const backup::cluster_access& cluster,
                                  backup::target* from, const backup_flags& flags,
-                                 const backup::restore_plan& plan, printer say, printer warn)
+                                 const backup::restore_plan& plan, command_report& report)
     : link_(link),
       cluster_(cluster),
       from_(from),
       flags_(flags),
       replaces_(flags.replaces),
-      say_(std::move(say)),
-      warn_(std::move(warn)),
+      report_(report),
       old_end_(plan.source.position) {
   step_.mutable_restore()->set_added(plan.breaks.added());
   step_.mutable_restore()->set_last_id(plan.cluster.last_stream_id);
@@ -75,7 +74,7 @@ void cluster_restore::take_part(backup::restore_options& options) {
   options.before_writing = [this, earlier = options.before_writing](const auto& names) {
     if (status done = earlier ? earlier(names) : status(); !done) return done;
     if (!replaces_) return add_revocations();
-    if (!keys_warning_.empty()) warn_(keys_warning_);
+    if (!keys_warning_.empty()) report_.warn(keys_warning_);
     const status broken = add_break();
     return broken ? add_access() : broken;
   };
@@ -89,7 +88,7 @@ status cluster_restore::check(const std::string& mark, bool resumes, bool skips_
   found_ = *now;
   can_replace_ = now->version() >= proto::k_cluster_version_replace;
   if (replaces_ && !can_replace_) {
-    warn_(
+    report_.warn(
         fmt::format("--replace has no effect below cluster version {}; see 'cairn cluster version'",
                     proto::k_cluster_version_replace));
     replaces_ = false;
@@ -122,7 +121,7 @@ status cluster_restore::load_rows() {
   } else if (replaces_ || interrupted()) {
     return with_context(found.error(), "nothing was restored");
   } else {
-    warn_("cannot add revocations: " + found.error().detail);
+    report_.warn("cannot add revocations: " + found.error().detail);
   }
   return {};
 }
@@ -138,12 +137,12 @@ result<std::string> cluster_restore::send_access(bool dry_run) {
 
 void cluster_restore::warn_of_replacement() const {
   if (saved_.backup == 0)
-    return warn_(fmt::format(
+    return report_.warn(fmt::format(
         "{} has no rules, tokens, quotas or settings. Set them again, and repeat all revocations",
         from_ == nullptr ? "a history" : "a backup with a prefix, or of a release before 0.17.0,"));
   for (const v1::ClusterRows::Setting& setting : saved_.rows.settings()) {
     if (is_only_printed(setting))
-      warn_(
+      report_.warn(
           fmt::format("this cluster's own {0} applies, because the old one's may have caused the "
                       "loss. To use that, run 'cairn settings set {0} {1}'",
                       setting.name(), setting.value()));
@@ -155,14 +154,16 @@ void cluster_restore::warn_of_replacement() const {
     if (one.is_string()) owners.emplace(one.get_string());
   }
   if (!owners.empty())
-    warn_("the backup is not signed, so check these owners, whom it adds or gives a token: " +
-          some_names(owners, std::ssize(owners)));
+    report_.warn(
+        "the backup is not signed, so check these owners, whom it adds or gives a token: " +
+        some_names(owners, std::ssize(owners)));
   if (const auto* const uses = answer.if_contains("uses_rules"); uses == nullptr || *uses != true)
-    warn_(
+    report_.warn(
         "this cluster runs without --auth-policy, and lets everyone in. The backup's rules and "
         "tokens apply once it has one: then check 'cairn auth list' and 'cairn tokens list'");
-  warn_(fmt::format("rules and tokens are those of backup {}: repeat the revocations since {}",
-                    saved_.backup, utc_text(saved_.taken_ms)));
+  report_.warn(
+      fmt::format("rules and tokens are those of backup {}: repeat the revocations since {}",
+                  saved_.backup, utc_text(saved_.taken_ms)));
 }
 
 // It comes before the access, whose mark then shows a resumed restore that the jump is complete.
@@ -200,7 +201,7 @@ status cluster_restore::add_break() {
 void cluster_restore::advise_readers() const {
   if (flags_.as && *flags_.as != flags_.prefix) return;  // nobody has a place in a copy
   if (breaks_) {
-    return say_(
+    return report_.note(
         "positions of the old cluster are refused. For each reader that has saved one, add "
         "--locate POSITION to this command: it prints where to continue");
   }
@@ -209,7 +210,7 @@ void cluster_restore::advise_readers() const {
           ? fmt::format("From cluster version {}, --replace refuses such places instead",
                         proto::k_cluster_version_breaks)
           : "A restore with --replace into a new cluster refuses such places instead";
-  warn_("readers with saved offsets or positions may skip records; reset them. " + remedy);
+  report_.warn("readers with saved offsets or positions may skip records; reset them. " + remedy);
 }
 
 status cluster_restore::add_access() {
@@ -218,9 +219,9 @@ status cluster_restore::add_access() {
   if (const auto sent = dry_run_ ? preview_ : send_access(false); !sent)
     return with_context(sent.error(), "cannot add the rules and tokens");
   if (saved_.rows.rules_size() + saved_.rows.tokens_size() > 0)
-    say_(fmt::format("{} {} and {}", dry_run_ ? "would restore" : "restored",
-                     size_text(saved_.rows.rules_size(), "rule"),
-                     size_text(saved_.rows.tokens_size(), "token")));
+    report_.note(fmt::format("{} {} and {}", dry_run_ ? "would restore" : "restored",
+                             size_text(saved_.rows.rules_size(), "rule"),
+                             size_text(saved_.rows.tokens_size(), "token")));
   return {};
 }
 
@@ -238,7 +239,7 @@ status cluster_restore::add_revocations() {
     if (size > 0) left_out.push_back(size_text(size, what));
   }
   if (!left_out.empty())
-    warn_(fmt::format(
+    report_.warn(fmt::format(
         "this restore leaves out {}{}", fmt::join(left_out, ", "),
         can_replace_ ? ". To get them, restore with --replace into a new cluster" : ""));
   if (count == 0) return {};
@@ -250,12 +251,12 @@ status cluster_restore::add_revocations() {
   // Released scripts restore without being owners, and into clusters without a policy.
   const int refusal = sent ? 0 : link_.refusal();
   if (refusal == 400 || refusal == 403 || refusal == 409 || refusal == 501) {
-    warn_(fmt::format("this restore leaves out {}, so revoked JWTs may work here: {}", amount,
-                      sent.error().detail));
+    report_.warn(fmt::format("this restore leaves out {}, so revoked JWTs may work here: {}",
+                             amount, sent.error().detail));
     return {};
   }
   if (!sent) return with_context(sent.error(), "cannot add the revocations");
-  say_(fmt::format("{} {}", dry_run_ ? "would restore" : "restored", amount));
+  report_.note(fmt::format("{} {}", dry_run_ ? "would restore" : "restored", amount));
   return {};
 }
 
@@ -273,13 +274,13 @@ status cluster_restore::add_limits() {
                           fmt::format("cannot set the quota of '{}'", clean_text(quota.prefix())));
   }
   if (!saved_.rows.quotas().empty())
-    say_(fmt::format("{} {}", verb, size_text(saved_.rows.quotas_size(), "quota")));
+    report_.note(fmt::format("{} {}", verb, size_text(saved_.rows.quotas_size(), "quota")));
   for (const v1::ClusterRows::Setting& setting : saved_.rows.settings()) {
     if (is_only_printed(setting)) continue;
     const std::string text = fmt::format("{} {}", clean_text(setting.name()), setting.value());
     const auto sent = patch("/v1/settings", {{setting.name(), setting.value()}});
     if (!sent) return with_context(sent.error(), "cannot restore the setting " + text);
-    say_(fmt::format("{} the setting {}", verb, text));
+    report_.note(fmt::format("{} the setting {}", verb, text));
   }
   return {};
 }

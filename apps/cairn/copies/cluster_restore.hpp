@@ -4,7 +4,7 @@
 
 #include "apps/backup/restore.hpp"
 #include "apps/backup/saved_cluster.hpp"
-#include "apps/cairn/copies/backup_link.hpp"
+#include "apps/cairn/copies/command_report.hpp"
 #include "apps/cairn/copies/restore_flags.hpp"
 
 namespace cairn::cli {
@@ -12,12 +12,10 @@ namespace cairn::cli {
 /// Every call blocks. One thread. Errors are those of the link and the target, unless stated.
 class cluster_restore {
 public:
-  using printer = std::function<void(const std::string&)>;
-
   /// `from` is null for a history. It and the references, except `plan`, must outlive this.
   cluster_restore(backup_link& link, const backup::cluster_access& cluster, backup::target* from,
-                  const backup_flags& flags, const backup::restore_plan& plan, printer say,
-                  printer warn);
+                  const backup_flags& flags, const backup::restore_plan& plan,
+                  command_report& report);
 
   /// Adds its steps to those of a restore. `options` then refers to this. With --replace, the
   /// restore fails before any change if the user is no owner, or with already_exists if the cluster
@@ -42,8 +40,7 @@ private:
   backup::target* const from_;
   const backup_flags& flags_;
   bool replaces_;  // false once the cluster is known to be too old for it
-  const printer say_;
-  const printer warn_;
+  command_report& report_;
   bool dry_run_ = false;
   bool can_replace_ = false;
   bool has_access_ = false;  // an earlier attempt has added it

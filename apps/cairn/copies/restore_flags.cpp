@@ -20,8 +20,8 @@ void add_restore_flags(CLI::App& command, backup_flags& flags) {
       throw CLI::ValidationError("--time", wrong);
     constexpr unix_ms k_year_ms = unix_ms{365} * 86'400'000;
     if (*flags.point.time_ms < k_year_ms) {
-      print_error(fmt::format("warning: --time {} means {}: a number counts milliseconds", word,
-                              utc_text(*flags.point.time_ms)));
+      print_warning("--time {} means {}: a number counts milliseconds", word,
+                    utc_text(*flags.point.time_ms));
     }
   };
   auto* number =

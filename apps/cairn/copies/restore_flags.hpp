@@ -10,14 +10,12 @@ struct backup_flags : backup::restore_options {
   std::string target;
   bool history = false;  ///< the target is the --history-target of a cluster
   std::string catalog;
-  std::string output = "text";
   std::uint64_t rate_bytes = 0;
   bool full = false;
   bool all = false;
   bool accept_gaps = false;
   bool replaces = false;
   bool keeps_ids = false;
-  bool confirmed = false;
   std::optional<std::uint64_t> locate;  ///< a position of the backup's cluster
   backup::keep_rule keep;
   backup::restore_point point;

@@ -2,16 +2,11 @@
 #include "apps/backup/saved_cluster.hpp"
 #include "apps/backup/undo/merge.hpp"
 #include "apps/cairn/commands.hpp"
-#include "apps/cairn/copies/backup_link.hpp"
 #include "apps/cairn/copies/backup_names.hpp"
-#include "apps/cairn/copies/without_session.hpp"
+#include "apps/cairn/copies/command_report.hpp"
 #include "apps/cairn/read/read_start.hpp"
-#include "apps/session/json_fields.hpp"
 #include "apps/session/numbers.hpp"
-#include "apps/session/options.hpp"
-#include "apps/session/progress_bar.hpp"
 #include "apps/session/screen.hpp"
-#include "apps/session/visible_text.hpp"
 #include "net/text/rfc3339.hpp"
 #include "storage/base/amount.hpp"
 #include "storage/base/text.hpp"
@@ -30,19 +25,15 @@ constexpr std::string_view k_open_at_deletion =
 struct undo_flags {
   backup::undo_choice choice;
   backup::restore_options options;
-  std::string output = "table";
   std::uint64_t rate_bytes = 0;
   bool accept_gaps = false;
-  bool confirmed = false;
   bool merges = false;
 };
 
-int list_removals(const undo_flags& flags, const global_options& global) {
-  const auto client = open_client(global);
-  if (!client) return exit_usage;
+status list_removals(const undo_flags& flags, command_session& session) {
   boost::json::array all;
   console::table rows({{"POSITION"}, {"TIME"}, {"KIND"}, {"STREAM"}, {"SUBJECT"}, {"UNTIL"}});
-  const status listed = visit_removals(*client, flags.choice.name, [&](const auto& one) {
+  const status listed = session.api().removals(flags.choice.name, [&](const auto& one) {
     if (net::parse_time(text_in(one, "time")) < flags.choice.since_ms) return false;
     const std::string stream = net::text_of(one, "stream");
     all.push_back(one);
@@ -52,31 +43,21 @@ int list_removals(const undo_flags& flags, const global_options& global) {
               held != nullptr && *held == true ? "(held by an undo)" : text_in(one, "until")});
     return true;
   });
-  if (!listed) return report_failure(*client, listed.error(), global);
-  if (flags.output == "json") {
-    print_visibly(stdout, fmt::format("{{\"removals\":{}}}\n", boost::json::serialize(all)));
-    return exit_ok;
-  }
-  print_visibly(stdout, all.empty() ? "There is no removal that can be undone.\n" : rows.text({}));
-  if (!all.empty() && !global.quiet)
+  if (!listed) return listed.error();
+  session.print(fmt::format("{{\"removals\":{}}}\n", boost::json::serialize(all)),
+                all.empty() ? "There is no removal that can be undone.\n" : rows.text({}));
+  if (!all.empty() && !session.options.quiet && !session.options.json)
     fmt::print(stderr, "To undo: cairn undo STREAM, or cairn undo --prefix P --since TIME\n");
-  return exit_ok;
+  return {};
 }
 
 /// One run of the command.
-class undo_job final : copying::copy_report {
+class undo_job final : command_report {
 public:
-  undo_job(const undo_flags& flags, const global_options& global)
-      : flags_(flags), global_(global), bar_(!global.quiet) {}
+  undo_job(const undo_flags& flags, command_session& session)
+      : command_report(session), flags_(flags) {}
 
-  int run() {
-    const status done = undo();
-    bar_.clear();
-    if (done) return exit_ok;
-    print_error(done.error().detail);
-    if (interrupted()) return exit_interrupted;
-    return link_.is_unreachable() ? exit_unreachable : exit_failed;
-  }
+  status run() { return end(undo(), link_); }
 
 private:
   status undo() {
@@ -142,16 +123,16 @@ private:
     if (flags_.choice.with_later) rest += " --with-later";
     if (options_.no_retention) rest += " --no-retention";
     if (options_.dry_run) rest += " --dry-run";
-    for (const std::string& word : connection_words(global_))
+    for (const std::string& word : connection_words(session_.options))
       rest += ' ' + quoted_for_shell(word);
     return fmt::format("\n  To undo the {} at {}{}:\n    cairn undo {} --position {} {}", what,
                        utc_text(row.time_ms()), remark, quoted_for_shell(name), row.position(),
                        rest);
   }
 
-  status ask(const std::string& intent) const {
-    if (flags_.confirmed || flags_.options.dry_run || user_agrees(intent)) return {};
-    return error{errc::forbidden, "nothing was changed"};
+  status ask(const std::string& intent) {
+    bar_.clear();
+    return flags_.options.dry_run ? status() : session_.confirm(intent);
   }
 
   result<backup::restore_summary> restore_plainly(const backup::cluster_access& cluster,
@@ -208,15 +189,14 @@ private:
         "The merge copies up to {} into {}: the old records, and then the current ones. Their "
         "clients wait meanwhile.",
         bytes_text(plan.bytes), some_names(plan.streams));
-    if (!global_.quiet) print(intent);
+    note(intent);
     if (!plan.repeating.empty()) warn_once(repeats_text(plan.repeating));
     warn("these cursors and Kafka groups go back, and get the later records again", plan.rewound);
     warn("these get their old retention or expiry back, which may remove current records",
          plan.keep_less);
     warn(
         "afterwards, only --as can undo the earlier removals of these. To merge several trims, "
-        "give "
-        "the --position of the first",
+        "give the --position of the first",
         plan.plain.removed_before);
     warn("the number of partitions has changed, so a key's records may lie in different partitions",
          plan.regrouped);
@@ -233,9 +213,9 @@ private:
     for (int looks = 0; !interrupted(); ++looks) {
       const auto now = backup::read_cluster(cluster);
       if (!now || now->expelled() == 0) return now ? status() : now.error();
-      if (looks == 0 && !global_.quiet)
-        print(fmt::format("waiting for {} of Kafka groups to join again, or to time out",
-                          count_of(now->expelled(), "member")));
+      if (looks == 0)
+        note(fmt::format("waiting for {} of Kafka groups to join again, or to time out",
+                         count_of(now->expelled(), "member")));
       const std::chrono::milliseconds pause(100);
       std::this_thread::sleep_for(pause);  // tidy-ok: a blocking call on its caller's thread
     }
@@ -293,28 +273,17 @@ private:
          done.expiring);
     warn("an earlier restore or undo has left these unfinished", done.unfinished);
     bar_.clear();
-    if (flags_.output == "json") {
-      const boost::json::array names(done.streams.begin(), done.streams.end());
-      fmt::print("{{\"records\":{},\"streams\":{}}}\n", done.records,
-                 boost::json::serialize(names));
-    } else if (!done.streams.empty() && !global_.quiet) {
-      fmt::print("{} {} in {}: {}\n", flags_.options.dry_run ? "Would restore" : "Restored",
-                 count_of(done.records, "record"), count_of(done.streams.size(), "stream"),
-                 some_names(done.streams));
-    }
+    const std::string text =
+        fmt::format("{} {} in {}: {}\n", flags_.options.dry_run ? "Would restore" : "Restored",
+                    count_of(done.records, "record"), count_of(done.streams.size(), "stream"),
+                    some_names(done.streams));
+    session_.tell(summary_json(done), done.streams.empty() ? "" : text);
     if (auto all = check_reserved(done); !all || !done.streams.empty()) return all;
     return error{errc::already_exists, "nothing was restored: all streams already exist"};
   }
 
-  void print(const std::string& line) override {
-    bar_.clear();
-    print_visibly(stderr, line + '\n');
-  }
-
   const undo_flags& flags_;
-  const global_options& global_;
-  progress_bar bar_;
-  backup_link link_{global_, [this](const std::string& line) { print(line); }};
+  backup_link link_{session_.options, [this](const std::string& line) { print(line); }};
   backup::restore_options options_ = flags_.options;
   std::uint64_t expected_bytes_ = 0;  // to write, and then to compare
   backup::pacer pace_{interrupted(), flags_.rate_bytes, [this](const backup::pacer& now) {
@@ -339,7 +308,7 @@ unix_ms since_ms_of(const std::string& word) {
 
 }  // namespace
 
-void add_undo_command(CLI::App& app, const global_options& global, int& code) {
+void add_undo_command(CLI::App& app, command_session& session) {
   const auto flags = std::make_shared<undo_flags>();
   CLI::App& command = *app.add_subcommand(
       "undo", "List recent deletions, trims and cuts of retention, or undo them");
@@ -373,9 +342,9 @@ void add_undo_command(CLI::App& app, const global_options& global, int& code) {
   command.add_flag("--force", flags->options.guards.force,
                    "Go on if the copy may not fit the disks or the cluster's retention");
   command.add_flag("--dry-run", flags->options.dry_run, "Only say what would be restored");
-  command.add_flag("--yes,-y", flags->confirmed, "Do not ask");
+  command.add_flag("--yes,-y", session.options.yes, "Do not ask");
   add_rate_flag(command, flags->rate_bytes);
-  add_output_option(command, flags->output);
+  add_output_option(command, session, "table");
   command.footer(
       "Removed records are kept for the cluster setting undo_ms. The same command resumes an\n"
       "interrupted undo. Its records are kept until it finishes. To give up, delete its streams;\n"
@@ -387,7 +356,7 @@ void add_undo_command(CLI::App& app, const global_options& global, int& code) {
       "  cairn undo orders --merge\n"
       "  cairn undo orders --as old/orders\n"
       "  cairn undo --prefix users/ --since 10m\n");
-  command.callback([flags, stream, prefix, since, &global, &code] {
+  command.callback(session.callback([flags, stream, prefix, since, &session] {
     // No stream's name ends in a slash.
     flags->choice.is_prefix = stream->empty() || flags->choice.name.ends_with('/');
     if (!stream->empty() && flags->choice.is_prefix && since->empty() && !flags->choice.position) {
@@ -398,10 +367,10 @@ void add_undo_command(CLI::App& app, const global_options& global, int& code) {
     }
     const bool undoes =
         !stream->empty() || flags->choice.position || (!prefix->empty() && !since->empty());
-    if (!undoes && (flags->options.as || flags->confirmed || flags->merges))
+    if (!undoes && (flags->options.as || session.options.yes || flags->merges))
       throw CLI::RequiredError("STREAM, --position, or --prefix with --since");
-    code = undoes ? undo_job(*flags, global).run() : list_removals(*flags, global);
-  });
+    return undoes ? undo_job(*flags, session).run() : list_removals(*flags, session);
+  }));
 }
 
 }  // namespace cairn::cli
