@@ -6,7 +6,6 @@
 #include "apps/move/kafka/writer.hpp"
 #include "apps/move/settings.hpp"
 #include "apps/move/translate.hpp"
-#include "apps/session/json_fields.hpp"
 #include "net/client/answers.hpp"
 
 #include <ranges>
@@ -37,18 +36,14 @@ std::string topic_config_text(const topic_config& config) {
   return text;
 }
 
-/// Reads all pages of /v1/NAME.
-status list_all(cli::backup_link& link, const char* name,
+/// Reads all pages of the groups or the transactions.
+status list_all(cli::backup_link& link, decltype(&cli::cluster_api::groups) list,
                 const std::function<void(const boost::json::object&)>& take) {
-  for (std::string after;;) {
-    const auto body = link.send(
-        "GET", fmt::format("/v1/{}?limit=1000&consistency=linearizable{}", name, after), {}, {});
-    if (!body) return body.error();
-    const auto page = net::answer_object(*body);
-    std::ranges::for_each(cli::objects_in(page, name), take);
-    if (!page.contains("next")) return {};
-    after = "&after=" + net::url_escaped(net::text_of(page, "next"));
-  }
+  const auto each = [&take](const boost::json::object& row) {
+    take(row);
+    return true;
+  };
+  return (link.api().*list)(each, "&consistency=linearizable");
 }
 
 /// A group that has never committed may be reading any topic.
@@ -56,7 +51,7 @@ status find_cairn_members(cli::backup_link& link, group_states& groups) {
   std::map<std::string, group_state*> by_cursor;
   for (auto& [id, group] : groups)
     by_cursor[proto::cursor_of_group(id)] = &group;
-  return list_all(link, "groups", [&](const auto& one) {
+  return list_all(link, &cli::cluster_api::groups, [&](const auto& one) {
     if (net::array_of(one, "members").empty()) return;
     if (const auto own = by_cursor.find(net::text_of(one, "cursor")); own != by_cursor.end()) {
       own->second->has_members = true;
@@ -71,13 +66,13 @@ status find_cairn_members(cli::backup_link& link, group_states& groups) {
 /// group. So this waits for those that began before the latest use. Later ones cannot prolong it.
 status await_open_offsets(const move_job& job) {
   std::string used;  // these times sort as text
-  status done = list_all(job.link, "groups", [&used](const auto& one) {
+  status done = list_all(job.link, &cli::cluster_api::groups, [&used](const auto& one) {
     used = std::max(used, net::text_of(one, "last_used"));
   });
   for (const auto since = kafka_link::clock::now(); done;
        std::this_thread::sleep_for(std::chrono::milliseconds(100))) {
     std::vector<std::string> open;
-    done = list_all(job.link, "transactions", [&](const auto& one) {
+    done = list_all(job.link, &cli::cluster_api::transactions, [&](const auto& one) {
       if (net::text_of(one, "started") <= used) open.push_back(net::text_of(one, "id"));
     });
     if (open.empty()) break;

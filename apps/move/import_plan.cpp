@@ -7,7 +7,6 @@
 #include "apps/move/kafka/reader.hpp"
 #include "apps/move/progress.hpp"
 #include "apps/move/settings.hpp"
-#include "apps/session/json_fields.hpp"
 #include "storage/base/text.hpp"
 
 namespace cairn::moving {
@@ -173,26 +172,24 @@ result<bool> check_compacted(const move_job& job, const cairn_topics& copies,
 }
 
 void warn_of_cluster_retention(const move_job& job, const kafka_topics& topics) {
-  const auto body = job.link.send("GET", "/v1/settings", {}, {});
-  if (!body) return job.report.warn("cannot check the cluster's retention: " + body.error().detail);
-  const auto answer = net::answer_object(*body);
+  const auto all = job.link.api().settings();
+  if (!all) return job.report.warn("cannot check the cluster's retention: " + all.error().detail);
   for (const std::string_view name : {"retention_ms", "retention_bytes"}) {
     const bool is_age = name == "retention_ms";
-    const auto limit =
-        net::number_of(net::object_of(net::object_of(answer, "settings"), name), "value");
-    if (limit.value_or(0) == 0) continue;
+    const std::uint64_t limit = all->values.contains(name) ? all->values.at(name) : 0;
+    if (limit == 0) continue;
     backup::name_set affected;
     for (const auto& [topic, source] : topics) {
       const imported_settings own = import_settings(source.config, 0);
       const bool ends_sooner =
-          is_age && own.stream.retention_ms != 0 && own.stream.retention_ms <= *limit;
+          is_age && own.stream.retention_ms != 0 && own.stream.retention_ms <= limit;
       if (!ends_sooner && !proto::is_compact_only(own.row)) affected.insert(topic);
     }
     job.report.warn(
         fmt::format("the cluster's {} ({}) removes the oldest records of all streams, even during "
                     "the import; see 'cairn settings'. It can remove records that Kafka keeps in "
                     "these topics",
-                    name, is_age ? cli::duration_text(*limit) : cli::bytes_text(*limit)),
+                    name, is_age ? cli::duration_text(limit) : cli::bytes_text(limit)),
         affected);
   }
 }

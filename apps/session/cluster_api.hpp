@@ -98,7 +98,14 @@ public:
   result<std::string> change_rules(const boost::json::object& patch) const;
   /// The newest first. Always linearizable, so give the sender no read_mode.
   status removals(const std::string& prefix, const row_handler& take) const;
-  status groups(const row_handler& take) const { return for_each(k_groups, "groups", take); }
+  /// Here and below, `more` has further parameters, each after a '&'.
+  status groups(const row_handler& take, const std::string& more = {}) const {
+    return for_each(k_groups + more, "groups", take);
+  }
+  status transactions(const row_handler& take, const std::string& more) const {
+    return for_each("/v1/transactions?limit=1000" + more, "transactions", take);
+  }
+  result<json_answer> first_transactions() const { return get("/v1/transactions"); }
   /// Only the first page, without members and offsets.
   result<json_answer> group_names() const { return get(k_groups + std::string("&details=false")); }
   result<json_answer> node(const std::string& id) const { return get("/v1/node?node=" + id); }
@@ -107,7 +114,7 @@ public:
   result<json_answer> log() const { return get("/v1/log"); }
   /// log() without the segments, unless the node is too old to leave them out.
   result<json_answer> log_totals() const;
-  /// A page for proto::decode_page(). `more` has further parameters, each after a '&'.
+  /// A page for proto::decode_page().
   result<std::string> saved_streams(std::uint64_t from, const std::string& more = {}) const {
     return send("GET", "/v1/backup/streams?from=" + std::to_string(from) + more);
   }

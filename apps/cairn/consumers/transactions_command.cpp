@@ -58,7 +58,7 @@ void add_transactions_command(CLI::App& app, command_session& session) {
       "Readers of a stream wait at its first open record. The oldest transaction comes first.\n\n"
       "Examples:\n  cairn transactions\n  cairn transactions abort billing-1\n");
   const auto show = [&session] {
-    return session.show(session.api().get("/v1/transactions"), transactions_text);
+    return session.show(session.api().first_transactions(), transactions_text);
   };
   add_list_word(*list, session.callback(show));
   auto* end = list->add_subcommand("abort", "Discard an open transaction, and fence its producer");

@@ -1,6 +1,6 @@
 #include "apps/cairn/copies/backup_link.hpp"
 
-#include "apps/session/json_fields.hpp"
+#include "apps/session/error_causes.hpp"
 
 #include <filesystem>
 #include <fmt/format.h>
@@ -23,32 +23,41 @@ result<backup::cluster_access> backup_link::connect() {
   if (!found) return found.error();
   if (link_->cluster_id().empty())
     return error{errc::unavailable, link_->latest_server() + " is not a member of a cluster"};
+  const auto read_page = [this](const read_request& request) -> result<shared_bytes> {
+    auto body = read(request);
+    if (!body) return body.error();
+    return shared_bytes::from(std::move(*body));
+  };
   return backup::cluster_access{link_->cluster_id(),
-                                [this](const read_request& request) { return read(request); },
+                                read_page,
                                 [this](std::string_view page) { return write(page); },
                                 bucket_use::needed,
                                 [this] { return limits(); },
                                 [this](std::uint64_t bytes) { return retention(bytes); }};
 }
 
-result<net::http_answer> backup_link::ask(net::cluster_call call) {
+result<std::string> backup_link::ask(net::cluster_call call) {
   auto answer = link_->run(call);
-  if (answer) return answer;
-  // Both an unknown path and a deleted stream have this status.
+  if (answer) return std::move(answer->body);
   const auto& refused = link_->failure().refused;
-  if (refused && refused->status == 404 && refused->detail.starts_with("unknown path"))
+  if (refused && refused->status == 404 && is_unknown_route(refused->detail))
     return error{
         errc::unsupported,
         link_->latest_server() + " runs a release without this feature; upgrade all nodes first"};
-  return answer;
+  return answer.error();
 }
 
 result<std::string> backup_link::send(std::string_view method, const std::string& target,
                                       std::string_view body, std::string_view type,
                                       net::field_list fields) {
-  auto answer = ask({{method, target, std::move(fields), type, body}, net::node_choice::leader});
-  if (!answer) return answer.error();
-  return std::move(answer->body);
+  return ask({{method, target, std::move(fields), type, body}, net::node_choice::leader});
+}
+
+cluster_api backup_link::api(const char* suffix) {
+  return cluster_api(
+      [this, suffix](std::string_view method, const std::string& target, std::string_view body) {
+        return send(method, target + suffix, body, body.empty() ? "" : "application/json");
+      });
 }
 
 int backup_link::refusal() const {
@@ -56,46 +65,29 @@ int backup_link::refusal() const {
   return refused ? static_cast<int>(refused->status) : 0;
 }
 
-result<shared_bytes> backup_link::read(const read_request& request) {
-  std::string url;
+result<std::string> backup_link::read(const read_request& request) {
+  const cluster_api follower([this](std::string_view, std::string url, std::string_view) {
+    if (bucket_ == bucket_use::none) url += "&bucket=false";
+    return ask({{.target = std::move(url)}, net::node_choice::follower});
+  });
   if (const auto* const runs = request.as<saved_runs_query>()) {
     bucket_ = runs->bucket;
-    url = fmt::format("/v1/backup/records?to={}&from={}&prefix={}", runs->to, runs->from,
-                      net::url_escaped(runs->prefix));
-  } else if (const auto* const removed = request.as<removed_query>()) {
+    return follower.send("GET", fmt::format("/v1/backup/records?to={}&from={}&prefix={}", runs->to,
+                                            runs->from, net::url_escaped(runs->prefix)));
+  }
+  if (const auto* const removed = request.as<removed_query>()) {
     bucket_ = bucket_use::needed;
-    url = fmt::format("/v1/backup/removed?from={}&prefix={}&later={}&places=", removed->from,
-                      net::url_escaped(removed->prefix), removed->with_later);
+    auto url = fmt::format("/v1/backup/removed?from={}&prefix={}&later={}&places=", removed->from,
+                           net::url_escaped(removed->prefix), removed->with_later);
     for (const removed_place& at : removed->places)
       url += fmt::format("{}-{}-{}-{}-{},", at.removal, at.stream, at.row, at.offset, at.end);
-  } else {
-    const auto& query = std::get<saved_streams_query>(request.what);
-    bucket_ = query.bucket;
-    url = fmt::format("/v1/backup/streams?from={}&prefix={}", query.from,
-                      net::url_escaped(query.prefix));
-    if (!query.consumers.empty()) url += "&consumers=" + net::url_escaped(query.consumers);
+    return follower.send("GET", url);
   }
-  if (bucket_ == bucket_use::none) url += "&bucket=false";
-  auto answer = ask({{.target = url}, net::node_choice::follower});
-  if (!answer) return answer.error();
-  return shared_bytes::from(std::move(answer->body));
-}
-
-result<boost::json::object> backup_link::get(const std::string& target) {
-  const auto body = send("GET", target, {}, {});
-  if (!body) return body.error();
-  return net::answer_object(*body);
-}
-
-std::optional<std::uint64_t> backup_link::setting(std::string_view name) {
-  const auto all = get("/v1/settings?consistency=linearizable");
-  if (!all) return std::nullopt;
-  return net::number_of(net::object_of(net::object_of(*all, "settings"), name), "value");
-}
-
-result<boost::json::object> backup_link::log_totals() {
-  auto log = get("/v1/log?segments=false");
-  return log.code() == errc::invalid_argument ? get("/v1/log") : log;  // an older node
+  const auto& query = std::get<saved_streams_query>(request.what);
+  bucket_ = query.bucket;
+  std::string more = "&prefix=" + net::url_escaped(query.prefix);
+  if (!query.consumers.empty()) more += "&consumers=" + net::url_escaped(query.consumers);
+  return follower.saved_streams(query.from, more);
 }
 
 // This route needs no permission beyond those of a restore. Nodes before release 0.15.0 tell only
@@ -111,8 +103,8 @@ result<v1::RoomForCopies> backup_link::space_for_copies() {
   v1::RoomForCopies space;
   space.set_cap_bytes(setting("retention_bytes").value_or(0));
   if (space.cap_bytes() == 0) return space;
-  const auto log = log_totals();
-  if (const auto live = log ? net::number_of(*log, "live_bytes") : std::nullopt)
+  const auto log = api().log_totals();
+  if (const auto live = log ? net::number_of(log->fields, "live_bytes") : std::nullopt)
     space.set_counted_bytes(*live);
   return space;
 }
@@ -145,34 +137,31 @@ result<copying::cluster_limits> backup_link::limits() {
   const auto space = space_for_copies();
   if (!space) return space.error();
   copying::cluster_limits found{space->cap_bytes() != 0, space->awaits_uploads()};
-  const auto rows = [&](const std::string& target, const char* name, std::string_view what) {
-    const auto all = get(target);
-    if (!all && !what.empty() && refusal() != 404)  // an older node lacks the route
-      found.warnings.push_back(fmt::format("cannot check {}: {}", what, all.error().detail));
-    return objects_in(all ? *all : boost::json::object(), name);
+  const auto cannot_check = [&](std::string_view what, const error& why) {
+    if (refusal() != 404)  // an older node lacks the route
+      found.warnings.push_back(fmt::format("cannot check {}: {}", what, why.detail));
   };
-  for (const auto& node : rows("/v1/node?cluster=true", "nodes", "the free disk space")) {
-    const std::uint64_t size = net::number_of(node, "disk_bytes").value_or(0);
-    if (const auto free = net::number_of(node, "disk_free_bytes"); free && size != 0)
-      found.disks.push_back(
-          {text_in(node, "node"), *free - std::min({*free, size / 6, k_usual_reserve_bytes})});
+  const auto disks = api().disks();
+  if (!disks) cannot_check("the free disk space", disks.error());
+  for (const auto& [node, size, free] : disks ? *disks : std::vector<listed_disk>()) {
+    if (size != 0)
+      found.disks.push_back({node, free - std::min({free, size / 6, k_usual_reserve_bytes})});
   }
-  for (auto& member : rows("/v1/cluster", "members", "")) {
-    if (member["standby"] == true)
-      std::erase_if(found.disks,
-                    [&](const auto& one) { return one.node == text_in(member, "id"); });
+  if (const auto all = api().members()) {
+    for (const listed_member& one : all->members)
+      std::erase_if(found.disks, [&](const auto& d) { return one.is_standby && d.node == one.id; });
   }
-  for (const auto& one : rows("/v1/quotas", "quotas", "the quotas")) {
-    found.quotas.push_back({net::text_of(one, "prefix"), net::number_of(one, "bytes").value_or(0),
-                            net::number_of(one, "bytes_max").value_or(UINT64_MAX)});
-  }
+  const auto quotas = api().quotas();
+  if (!quotas) cannot_check("the quotas", quotas.error());
+  for (const listed_quota& one : quotas ? quotas->quotas : std::vector<listed_quota>())
+    found.quotas.push_back({one.prefix, one.bytes.value_or(0), one.bytes_max});
   return found;
 }
 
 result<backup_link::history_view> backup_link::history() {
-  const auto log = log_totals();
+  const auto log = api().log_totals();
   if (!log) return log.error();
-  const auto& facts = net::object_of(*log, "history");
+  const auto& facts = net::object_of(log->fields, "history");
   return history_view{net::text_of(facts, "target"), net::text_of(facts, "trouble"),
                       net::number_of(facts, "next_position").value_or(0) +
                           net::number_of(facts, "local_from").value_or(0)};
@@ -195,7 +184,7 @@ std::vector<std::string_view> backup_link::unsaved_kinds() {
   std::vector<std::string_view> kinds;
   const auto who = ask({{.target = "/v1/whoami"}, net::node_choice::leader});
   if (!who) return kinds;
-  const auto facts = net::answer_object(who->body);
+  const auto facts = net::answer_object(*who);
   for (const char* const kind : {"rules", "tokens"}) {
     if (net::number_of(net::object_of(facts, "cluster"), kind).value_or(0) > 0)
       kinds.emplace_back(kind);
@@ -203,8 +192,8 @@ std::vector<std::string_view> backup_link::unsaved_kinds() {
   // A refusal would be in the audit log after each backup.
   if (std::ranges::count(net::array_of(facts, "actions"), boost::json::value("observe")) == 0)
     return kinds;
-  const auto quotas = get("/v1/quotas");
-  if (quotas && !net::array_of(*quotas, "quotas").empty()) kinds.emplace_back("quotas");
+  const auto quotas = api().quotas();
+  if (quotas && !quotas->quotas.empty()) kinds.emplace_back("quotas");
   return kinds;
 }
 

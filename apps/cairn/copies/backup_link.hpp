@@ -2,8 +2,8 @@
 #pragma once
 
 #include "apps/backup/take/backup.hpp"
+#include "apps/session/cluster_api.hpp"
 #include "apps/session/context.hpp"
-#include "net/client/answers.hpp"
 #include "net/client/cluster_link.hpp"
 
 namespace cairn::cli {
@@ -30,8 +30,12 @@ public:
   result<std::string> send(std::string_view method, const std::string& target,
                            std::string_view body, std::string_view type = "application/json",
                            net::field_list fields = {});
+  /// Calls send(), with `suffix` after each target. It refers to this.
+  [[nodiscard]] cluster_api api(const char* suffix = "");
   /// A setting of the cluster. Nothing: it cannot be read. @pre connect() has succeeded.
-  std::optional<std::uint64_t> setting(std::string_view name);
+  std::optional<std::uint64_t> setting(std::string_view name) {
+    return api("?consistency=linearizable").setting(name);
+  }
   /// The HTTP status with which a node has refused the last request that failed. 0: none has.
   [[nodiscard]] int refusal() const;
 
@@ -42,14 +46,12 @@ private:
     std::uint64_t progress = 0;
   };
 
-  result<net::http_answer> ask(net::cluster_call call);
-  result<boost::json::object> get(const std::string& target);
-  result<boost::json::object> log_totals();
+  result<std::string> ask(net::cluster_call call);
   result<history_view> history();
   result<v1::RoomForCopies> space_for_copies();
   result<copying::retention_use> retention(std::uint64_t wanted_bytes);
   result<copying::cluster_limits> limits();
-  result<shared_bytes> read(const read_request& request);
+  result<std::string> read(const read_request& request);
   status write(std::string_view page);
 
   const global_options& global_;

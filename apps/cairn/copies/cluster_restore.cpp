@@ -1,7 +1,6 @@
 #include "apps/cairn/copies/cluster_restore.hpp"
 
 #include "apps/cairn/copies/backup_names.hpp"
-#include "net/client/answers.hpp"
 #include "proto/access.hpp"
 #include "proto/breaks.hpp"
 #include "proto/cluster_version.hpp"
@@ -9,7 +8,6 @@
 #include "storage/base/jumps.hpp"
 #include "storage/base/text.hpp"
 
-#include <boost/json/serialize.hpp>
 #include <fmt/ranges.h>
 
 namespace cairn::cli {
@@ -243,10 +241,9 @@ status cluster_restore::add_revocations() {
         "this restore leaves out {}{}", fmt::join(left_out, ", "),
         can_replace_ ? ". To get them, restore with --replace into a new cluster" : ""));
   if (count == 0) return {};
-  const auto sent =
-      dry_run_ ? link_.send("GET", "/v1/policy", "", "")
-               : link_.send("PATCH", "/v1/policy",
-                            boost::json::serialize(boost::json::object{{"add", revocations}}));
+  const auto status_of = [](const auto& answer) { return answer ? status() : answer.error(); };
+  const status sent = dry_run_ ? status_of(link_.api().rules())
+                               : status_of(link_.api().change_rules({{"add", revocations}}));
   const std::string amount = size_text(count, "revocation");
   // Released scripts restore without being owners, and into clusters without a policy.
   const int refusal = sent ? 0 : link_.refusal();
@@ -261,14 +258,10 @@ status cluster_restore::add_revocations() {
 }
 
 status cluster_restore::add_limits() {
-  const auto patch = [this](const std::string& path, const boost::json::object& change) {
-    return dry_run_ ? result<std::string>("")
-                    : link_.send("PATCH", path, boost::json::serialize(change));
-  };
+  const cluster_api api = link_.api();
   const std::string_view verb = dry_run_ ? "would restore" : "restored";
   for (const v1::Quota& quota : saved_.rows.quotas()) {
-    const auto sent =
-        patch("/v1/quotas", {{"prefix", quota.prefix()}, {"bytes_max", quota.bytes_max()}});
+    const auto sent = dry_run_ ? std::string() : api.set_quota(quota.prefix(), quota.bytes_max());
     if (!sent)
       return with_context(sent.error(),
                           fmt::format("cannot set the quota of '{}'", clean_text(quota.prefix())));
@@ -278,7 +271,7 @@ status cluster_restore::add_limits() {
   for (const v1::ClusterRows::Setting& setting : saved_.rows.settings()) {
     if (is_only_printed(setting)) continue;
     const std::string text = fmt::format("{} {}", clean_text(setting.name()), setting.value());
-    const auto sent = patch("/v1/settings", {{setting.name(), setting.value()}});
+    const auto sent = dry_run_ ? std::string() : api.set_setting(setting.name(), setting.value());
     if (!sent) return with_context(sent.error(), "cannot restore the setting " + text);
     report_.note(fmt::format("{} the setting {}", verb, text));
   }
