@@ -84,7 +84,7 @@ status restore_subscriptions(const cluster_access& cluster, const restore_plan& 
     // Its position would pass over the records of those streams.
     const bool reads_others = selects_any(settings, filled.others);
     const bool rewinds = reads_others || !filled.positions.keeps_order() || saved.restoring() ||
-                         plan.unplaced.subscriptions.contains(name);
+                         plan.caveats.unplaced.subscriptions.contains(name);
     summary.restored.subscriptions.insert(name);
     if (rewinds) summary.rewound.subscriptions.insert(name);
     if (settings.has_webhook()) summary.webhooks.insert(name);
@@ -158,7 +158,8 @@ status restore_consumers(const cluster_access& cluster, const restore_plan& plan
                          const filled_cluster& filled, bool dry_run, consumer_summary& summary) {
   for (const auto& [name, saved] : plan.consumers.cursors) {
     const bool rewinds = has_name_with(filled.others, saved.prefix()) ||
-                         !filled.positions.keeps_order() || plan.unplaced.cursors.contains(name);
+                         !filled.positions.keeps_order() ||
+                         plan.caveats.unplaced.cursors.contains(name);
     summary.restored.cursors.insert(name);
     if (rewinds) summary.rewound.cursors.insert(name);
     if (dry_run) continue;

@@ -35,11 +35,12 @@ struct plan_caveats {
 };
 
 /// The streams as they were at a restore_point.
-struct restore_plan : copying::copy_contents, plan_caveats {
+struct restore_plan : copying::copy_contents {
+  plan_caveats caveats;
   manifest source;             ///< with the point's position, and the parcels up to it
   proto::backup_page cluster;  ///< defaults and limits
   v1::BreaksRow breaks;        ///< of that cluster
-  /// Those of the last backup that is not after the point, and the `unplaced`.
+  /// Those of the last backup that is not after the point, and `caveats.unplaced`.
   saved_consumers consumers;
   range_set hidden;                         ///< open and aborted records; they become gaps
   std::vector<proto::saved_range> aborted;  ///< those of `hidden` that no later backup can commit

@@ -302,11 +302,11 @@ void apply_cut(const v1::JournalCut& cut, const std::set<std::uint64_t>& transac
   to.has_blind_end = cut.is_lost();
   for (const auto& [id, s] : to.plan.streams) {
     if (cut.may_split() && s.bounds.lowest != s.bounds.next)
-      to.plan.doubtful[k_split_transaction].insert(s.name);
+      to.plan.caveats.doubtful[k_split_transaction].insert(s.name);
     const auto mark = to.plan.compact_to.find(id);
     if (transactional.contains(id) && mark != to.plan.compact_to.end() &&
         !has_latest_values(to.plan.open, id, 0, s.bounds.next.value(), mark->second))
-      to.plan.doubtful[k_replaced_by_lost].insert(s.name);
+      to.plan.caveats.doubtful[k_replaced_by_lost].insert(s.name);
   }
 }
 

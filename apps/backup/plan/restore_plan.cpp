@@ -49,7 +49,7 @@ status plan_between(target& from, const manifest& earlier, const manifest& later
   plan = *std::move(made);
   for (const std::uint64_t id : start->unsure_streams) {
     if (const auto s = plan.streams.find(id); s != plan.streams.end())
-      plan.doubtful[k_split_append].insert(s->second.name);
+      plan.caveats.doubtful[k_split_append].insert(s->second.name);
   }
   return doubt_old_offsets(from, plan);  // the later list may begin before the point
 }
@@ -77,17 +77,17 @@ proto::saved_run take_part(proto::saved_run& r, const range_set& hidden) {
 /// Leaves out the rest of the topics that have unfinished partitions, and joins the others.
 void choose_topics(restore_plan& plan) {
   name_set unfinished;
-  for (const std::string& name : plan.unfinished)
+  for (const std::string& name : plan.caveats.unfinished)
     unfinished.emplace(first_partition_of(name));
   std::erase_if(plan.streams, [&](const auto& row) {
     const std::string& name = row.second.name;
     return !unfinished.empty() && unfinished.contains(std::string(first_partition_of(name))) &&
-           plan.unfinished.insert(name).second;
+           plan.caveats.unfinished.insert(name).second;
   });
   plan.kafka.keep([&plan](std::uint64_t id) { return plan.streams.contains(id); });
   name_set strays;
   plan.topics = join_partitions(plan.streams, plan.kafka, strays);
-  if (!strays.empty()) plan.doubtful[k_stray] = std::move(strays);
+  if (!strays.empty()) plan.caveats.doubtful[k_stray] = std::move(strays);
 }
 
 }  // namespace
@@ -115,7 +115,7 @@ status add_to_plan(proto::backup_page& page, restore_plan& to) {
     to.compact_to[mark.stream] = std::max(to.compact_to[mark.stream], mark.compact_to);
     to.purged_offset[mark.stream] = std::max(to.purged_offset[mark.stream], mark.purged_offset);
   }
-  to.unsaved_consumers = consumer_count(page);
+  to.caveats.unsaved_consumers = consumer_count(page);
   if (page.runs.empty()) return status();
   auto journal = proto::attached<v1::SavedJournal>(page);
   if (!journal) return journal.error();
@@ -189,15 +189,15 @@ status limit_plan(restore_plan& plan, const std::string& prefix) {
     return !name.starts_with(prefix) || !name.starts_with(plan.source.prefix) ||
            name.starts_with('_');
   };
-  for (auto& [reason, names] : plan.doubtful)
+  for (auto& [reason, names] : plan.caveats.doubtful)
     std::erase_if(names, is_other);
-  std::erase_if(plan.doubtful, [](const auto& row) { return row.second.empty(); });
-  std::erase_if(plan.maybe_empty, is_other);
+  std::erase_if(plan.caveats.doubtful, [](const auto& row) { return row.second.empty(); });
+  std::erase_if(plan.caveats.maybe_empty, is_other);
   std::erase_if(plan.cluster.defaults, [&](const auto& row) { return is_other(row.first); });
   std::erase_if(plan.streams, [&](const auto& row) {
     if (is_other(row.second.name)) return true;
     if (mark_of(row.second).empty()) return false;
-    plan.unfinished.insert(row.second.name);
+    plan.caveats.unfinished.insert(row.second.name);
     return true;
   });
   choose_topics(plan);

@@ -44,8 +44,8 @@ void rewind_streams(evidence& known) {
     const verdict found = judge.judge(s);
     CAIRN_CHECK(found.reason.empty() != (found.is == verdict::finding::doubtful),
                 "the verdict on stream {} and its reason differ", id);
-    if (found.is == verdict::finding::doubtful) plan.doubtful[found.reason].insert(s.name);
-    if (found.may_be_empty) plan.maybe_empty.insert(s.name);
+    if (found.is == verdict::finding::doubtful) plan.caveats.doubtful[found.reason].insert(s.name);
+    if (found.may_be_empty) plan.caveats.maybe_empty.insert(s.name);
     if (!found.is_restored) continue;
     if (found.bounds.next < s.bounds.next) {
       s.durable.closed = false;
@@ -56,12 +56,12 @@ void rewind_streams(evidence& known) {
         std::max(s.last_append_ms, known.of(id).trail.value_or(stream_trail{}).last_ms);
     s.bounds = found.bounds;
     s.created_ms = found.created_ms;
-    plan.has_inexact_cursors |= !rewind_cursors(known, s);
+    plan.caveats.has_inexact_cursors |= !rewind_cursors(known, s);
     chosen.erase(std::exchange(ids[s.name], id));  // deleted, but the event was cleaned
     chosen.emplace(id, std::move(s));
   }
   for (const std::string& name : known.merged) {
-    if (!ids.contains(name)) plan.doubtful[k_not_copied].insert(name);
+    if (!ids.contains(name)) plan.caveats.doubtful[k_not_copied].insert(name);
   }
   plan.streams = std::move(chosen);
 }
@@ -99,14 +99,15 @@ void rewind_kafka(evidence& known) {
 void rewind_consumers(evidence& known) {
   restore_plan& plan = known.later;
   const saved_consumers later = std::exchange(plan.consumers, std::move(known.earlier.consumers));
-  if (!plan.consumers.names().empty()) plan.consumers_from = known.earlier.source.number;
+  if (!plan.consumers.names().empty()) plan.caveats.consumers_from = known.earlier.source.number;
   for (const auto& [name, row] : later.subscriptions) {
     if (row.created_ms() <= known.created_by_ms() + (known.point.time_ms ? 0 : 1) &&
         plan.consumers.subscriptions.emplace(name, row).second)
-      plan.unplaced.subscriptions.insert(name);
+      plan.caveats.unplaced.subscriptions.insert(name);
   }
   for (const auto& [name, row] : later.cursors) {
-    if (plan.consumers.cursors.emplace(name, row).second) plan.unplaced.cursors.insert(name);
+    if (plan.consumers.cursors.emplace(name, row).second)
+      plan.caveats.unplaced.cursors.insert(name);
   }
 }
 
@@ -131,8 +132,8 @@ result<restore_plan> rewind(target& from, const manifest& earlier, restore_plan 
   plan.source.position = known.end;
   plan.hidden.add(known.earlier.aborted);
   if (earlier.number != 0) plan.cluster.defaults = known.earlier.cluster.defaults;
-  plan.may_lack_streams = may_lack_streams(known);
-  if (!known.without_id.empty()) plan.doubtful[k_no_id] = known.without_id;
+  plan.caveats.may_lack_streams = may_lack_streams(known);
+  if (!known.without_id.empty()) plan.caveats.doubtful[k_no_id] = known.without_id;
   rewind_streams(known);
   known.splits->add_doubts(plan);
   doubt_partial_import(known.undone.imported, plan);

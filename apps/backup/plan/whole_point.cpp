@@ -90,7 +90,7 @@ result<undone_steps> undo_steps(restore_plan& plan, const restore_point& point,
     if (whole.splits(step) && step.commits()) whole = {step.position()};
     if (!at.precedes(step)) return;
     undone.blurs_commits |= at.splits(step) && step.commits();
-    plan.has_inexact_cursors |= at.splits(step) && !step.moves().empty();
+    plan.caveats.has_inexact_cursors |= at.splits(step) && !step.moves().empty();
     undone.cursors.undo(step);
     for (const v1::JournalRange& range : step.committed()) {
       if (!planted(95)) plan.hidden.add(range_of(range));
@@ -100,7 +100,7 @@ result<undone_steps> undo_steps(restore_plan& plan, const restore_point& point,
       undone.imported.push_back(range_of(range));
   });
   if (!read) return read.error();
-  if (undone.blurs_commits) plan.whole_before = std::max(whole.position, since);
+  if (undone.blurs_commits) plan.caveats.whole_before = std::max(whole.position, since);
   return undone;
 }
 
@@ -132,7 +132,7 @@ void split_search::pass(const proto::saved_run& r, bool is_before_point) {
 void split_search::add_doubts(restore_plan& to) const {
   for (const std::uint64_t id : written_) {
     if (const auto s = to.streams.find(id); may_go_on_ && s != to.streams.end())
-      to.doubtful[k_split_transaction].insert(s->second.name);
+      to.caveats.doubtful[k_split_transaction].insert(s->second.name);
   }
 }
 
@@ -165,7 +165,7 @@ result<append_start> find_append_start(target& from, const restore_plan& plan,
 status doubt_old_offsets(target& from, restore_plan& plan) {
   const std::uint64_t begin = plan.listed_from;
   // No journal has brought the list to its end, so a cursor may have moved after its page.
-  plan.has_inexact_cursors |= begin < plan.source.position;
+  plan.caveats.has_inexact_cursors |= begin < plan.source.position;
   if (!plan.has_transactions || plan.kafka.groups.empty() || begin >= plan.source.position)
     return {};
   std::vector<parcel> parcels = plan.source.records;
@@ -182,7 +182,7 @@ status doubt_old_offsets(target& from, restore_plan& plan) {
   for (const auto& [id, group] : plan.kafka.groups) {
     for (const v1::SavedKafka::Offset& one : group.offsets()) {
       if (const auto s = plan.streams.find(one.stream_id()); s != plan.streams.end())
-        plan.doubtful[k_old_offsets].insert(s->second.name);
+        plan.caveats.doubtful[k_old_offsets].insert(s->second.name);
     }
   }
   return {};
@@ -197,7 +197,7 @@ void doubt_partial_import(std::span<const proto::saved_range> imported, restore_
     is_partial |= s->second.bounds.next.value() < range.end;
     if (s->second.bounds.next.value() > range.first) begun.insert(s->second.name);
   }
-  if (is_partial && !begun.empty()) plan.doubtful[k_split_transaction].merge(begun);
+  if (is_partial && !begun.empty()) plan.caveats.doubtful[k_split_transaction].merge(begun);
 }
 
 }  // namespace cairn::backup

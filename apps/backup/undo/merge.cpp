@@ -92,9 +92,9 @@ status find_taken(const taken_names& names, merge_plan& to) {
   plan.kafka.keep(stays);
   // A merge has the later records, and so the latest value of each key.
   std::erase_if(plan.lost_later, is_moved);
-  for (auto& [reason, doubted] : plan.doubtful)
+  for (auto& [reason, doubted] : plan.caveats.doubtful)
     std::erase_if(doubted, is_moved);
-  std::erase_if(plan.doubtful, [](const auto& one) { return one.second.empty(); });
+  std::erase_if(plan.caveats.doubtful, [](const auto& one) { return one.second.empty(); });
   return {};
 }
 
@@ -118,7 +118,7 @@ status preview(const cluster_access& cluster, const merge_item& item, merge_plan
     to.repeating.subscriptions.insert(places.unknown().begin(), places.unknown().end());
     if (places.had_open()) to.had_open.insert(s.name);
   }
-  if (plan.has_inexact_cursors) to.lack_cursors.insert(item.name);
+  if (plan.caveats.has_inexact_cursors) to.lack_cursors.insert(item.name);
   if (item.marks.back().source == 0 || item.marks.back().holder == 0U)
     to.regrouped.insert(item.name);
   return {};

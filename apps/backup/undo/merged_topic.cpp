@@ -177,7 +177,7 @@ void merged_topic::add_partition(std::uint32_t number, const proto::undo_mark& m
   }
   s.cursors.clear();
   for (const auto& [name, offset] : cursors_[id]) {
-    plan_.has_inexact_cursors |= s.cursors.size() == k_merged_cursors_max;
+    plan_.caveats.has_inexact_cursors |= s.cursors.size() == k_merged_cursors_max;
     if (s.cursors.size() < k_merged_cursors_max) s.cursors.push_back({name, record_offset(offset)});
   }
   auto& ranges = *plan_.places[id].mutable_ranges();
@@ -213,7 +213,7 @@ void merged_topic::add_places(const proto::saved_stream& from, const kept_stream
   }
   all.mutable_unknown()->MergeFrom(given.unknown());
   all.set_had_open(all.had_open() || given.had_open());
-  plan_.has_inexact_cursors |= given.lacks_cursors() || lacks_old_cursors_;
+  plan_.caveats.has_inexact_cursors |= given.lacks_cursors() || lacks_old_cursors_;
 }
 
 // Without a place in an old partition, such a reader has all of that yet to read.

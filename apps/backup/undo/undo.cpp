@@ -65,8 +65,8 @@ status hide_later_commits(const cluster_access& cluster, std::span<const removed
     }
     if (!undone->blurs_commits && (undone->is_known || undone->has_all_aborts)) continue;
     for (const std::uint64_t id : ids) {
-      plan.doubtful["transactions may be split at that point (--with-later has them whole)"].insert(
-          plan.streams.at(id).name);
+      plan.caveats.doubtful["transactions may be split at that point (--with-later has them whole)"]
+          .insert(plan.streams.at(id).name);
     }
   }
   plan.hidden.add(plan.open.all());
@@ -152,7 +152,7 @@ status note_removals(const removal_index& index, std::span<const removed_place> 
     // If later records have replaced all of them, only a gap is left, and the stream seems empty.
     if (row.streams().empty() && s.bounds.lowest == s.bounds.next &&
         !has_latest_values(plan.open, s.id, 0, s.bounds.next.value(), plan.compact_to[s.id]))
-      plan.doubtful[k_replaced_since].insert(s.name);
+      plan.caveats.doubtful[k_replaced_since].insert(s.name);
     if (row.streams().empty() && !filled.contains(std::string(first_partition_of(s.name)))) {
       plan.streams.erase(found);
       continue;
@@ -162,7 +162,7 @@ status note_removals(const removal_index& index, std::span<const removed_place> 
     plan.source.position = std::min(plan.source.position, row.position());
     plan.source.live_bytes += s.bytes;
     plan.of_cluster |= row.streams().empty();
-    plan.has_inexact_cursors |= row.lacks_cursors();
+    plan.caveats.has_inexact_cursors |= row.lacks_cursors();
     if (row.kind() == v1::RemovalRow::DELETE) deleted.insert(s.id);
     if (row.kind() != v1::RemovalRow::DELETE) plan.places.erase(s.id);
     if (plan.places.contains(s.id) && plan.places.at(s.id).had_open()) plan.had_open.insert(s.name);
@@ -365,13 +365,14 @@ result<undo_plan> plan_undo(const cluster_access& cluster, const undo_choice& ch
   if (done && plan.has_transactions && !choice.with_later)
     done = hide_later_commits(cluster, all, plan);
   if (!done) return done.error();
-  if (plan.streams.empty() && plan.doubtful.contains(k_replaced_since))
+  if (plan.streams.empty() && plan.caveats.doubtful.contains(k_replaced_since))
     return error{errc::not_found, fmt::format("'{}': {}", choice.name, k_replaced_since)};
   if (plan.streams.empty()) return nothing_to_undo(choice);
   name_set alone;
   plan.topics = join_partitions(plan.streams, plan.kafka, alone);
   for (const auto& [id, s] : plan.streams) {
-    if (may_lack_keys(plan, s, plan.compact_to[id])) plan.doubtful[k_replaced_since].insert(s.name);
+    if (may_lack_keys(plan, s, plan.compact_to[id]))
+      plan.caveats.doubtful[k_replaced_since].insert(s.name);
   }
   return plan;
 }

@@ -43,7 +43,7 @@ struct undo_plan : kept_streams {
   std::map<std::string, rival_removals> rivals;  ///< by topic; only of streams that still exist
 };
 
-/// Changes nothing. If `doubtful` is not empty, the undo would not be exact.
+/// Changes nothing. If `caveats.doubtful` is not empty, the undo would not be exact.
 /// not_found: no removal matches, or its time has ended.
 result<undo_plan> plan_undo(const cluster_access& cluster, const undo_choice& choice);
 

@@ -112,7 +112,7 @@ public:
       if (read) note("it has", plan->topics_and_groups());
       if (read) print_json(json_of_backup(plan->source));
       warn_if_unsaved(*plan);
-      for (const auto& [reason, names] : plan->doubtful)
+      for (const auto& [reason, names] : plan->caveats.doubtful)
         warn(std::string(reason), names);
       warn_if_ahead(plan->source);
       return read;
@@ -158,7 +158,7 @@ public:
     if (flags_.locate) return locate(*plan, *flags_.locate);
     const backup::manifest source = plan->source;
     const bool exact = is_exact(*plan);
-    const std::optional<std::uint64_t> consumers_from = plan->consumers_from;
+    const std::optional<std::uint64_t> consumers_from = plan->caveats.consumers_from;
     warn_if_unsaved(*plan);
     backup::restore_options options = flags_;
     options.before_writing = [this](const backup::consumer_names& names) {
@@ -230,7 +230,7 @@ private:
     if (flags_.point.before_position > position)
       warn(fmt::format("position {} is inside an append or a deletion, which is left out whole",
                        *flags_.point.before_position));
-    if (plan->has_inexact_cursors)
+    if (plan->caveats.has_inexact_cursors)
       warn("the backups do not show the cursors and committed offsets at exactly that point");
     note(fmt::format("using backup {}, before position {}", plan->source.number, position));
     expected_bytes_ = pace_.bytes + 2 * total_bytes(plan->source.records);  // write, then compare
@@ -279,20 +279,20 @@ private:
   }
 
   static bool is_exact(const backup::restore_plan& plan) {
-    return plan.doubtful.empty() && !plan.may_lack_streams;
+    return plan.caveats.doubtful.empty() && !plan.caveats.may_lack_streams;
   }
 
   status report_doubts(const backup::restore_plan& plan) {
-    for (const auto& [reason, names] : plan.doubtful)
+    for (const auto& [reason, names] : plan.caveats.doubtful)
       warn(std::string(reason), names);
-    if (plan.may_lack_streams)
+    if (plan.caveats.may_lack_streams)
       warn(fmt::format(
           "streams that existed at that point may be missing: the backups up to number {} do not "
           "show every stream that was deleted after it",
           plan.source.number));
-    if (!is_exact(plan) && plan.whole_before)
+    if (!is_exact(plan) && plan.caveats.whole_before)
       warn(fmt::format("--before-position {} is the latest earlier point with known transactions",
-                       *plan.whole_before));
+                       *plan.caveats.whole_before));
     if (!is_exact(plan) && !flags_.accept_gaps)
       return error{
           errc::not_found,
@@ -302,8 +302,9 @@ private:
     warn(
         "skipped streams whose restore was still running at that point, or their undo or merge (an "
         "earlier point may have them)",
-        plan.unfinished);
-    warn("skipped streams that were empty at that point, or did not exist yet", plan.maybe_empty);
+        plan.caveats.unfinished);
+    warn("skipped streams that were empty at that point, or did not exist yet",
+         plan.caveats.maybe_empty);
     if (!flags_.prefix.empty() && !flags_.prefix.starts_with(plan.source.prefix))
       warn(fmt::format("the backup has only the streams that start with '{}'", plan.source.prefix));
     return {};
@@ -390,11 +391,11 @@ private:
   }
 
   void warn_if_unsaved(const backup::restore_plan& plan) {
-    if (plan.unsaved_consumers > 0)
+    if (plan.caveats.unsaved_consumers > 0)
       warn(fmt::format(
           "an older release took this backup, and did not save the subscriptions and cursors on "
           "the log (there were {})",
-          plan.unsaved_consumers));
+          plan.caveats.unsaved_consumers));
   }
 
   void print_json(const boost::json::object& result) const {

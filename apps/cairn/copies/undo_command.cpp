@@ -238,10 +238,11 @@ private:
     warn("records that were appended after the removal are gone too (--with-later copies them)",
          plan.lost_later);
     warn(k_open_at_deletion, plan.had_open);
-    if (plan.has_inexact_cursors) warn("some cursors and committed offsets were too many to keep");
-    for (const auto& [reason, names] : plan.doubtful)
+    if (plan.caveats.has_inexact_cursors)
+      warn("some cursors and committed offsets were too many to keep");
+    for (const auto& [reason, names] : plan.caveats.doubtful)
       warn(reason, names);
-    if (plan.doubtful.empty() || flags_.accept_gaps) return {};
+    if (plan.caveats.doubtful.empty() || flags_.accept_gaps) return {};
     return error{errc::not_found, "nothing was restored. To continue anyway, add --accept-gaps"};
   }
 

@@ -39,7 +39,7 @@ TEST_CASE_FIXTURE(busy_backups, "a backup has the cursor that a redrive moves du
   const restore_plan made = plan({});
   REQUIRE(made.streams.at(2).cursors.size() == 1);
   CHECK(made.streams.at(2).cursors[0].offset.value() == 3);
-  CHECK_FALSE(made.has_inexact_cursors);
+  CHECK_FALSE(made.caveats.has_inexact_cursors);
 }
 
 TEST_CASE_FIXTURE(busy_backups,
@@ -48,16 +48,16 @@ TEST_CASE_FIXTURE(busy_backups,
   writer.put("abc");
   subscribe();
   back_up();
-  CHECK_FALSE(plan({}).has_inexact_cursors);
+  CHECK_FALSE(plan({}).caveats.has_inexact_cursors);
   back_up_beside([this] {
     old.write({"kept", proto::op::set_cursor{"c", 1}});
     writer.put("d");
   });
   SUBCASE("at the end of the backup") {
-    CHECK(plan({}).has_inexact_cursors);
+    CHECK(plan({}).caveats.has_inexact_cursors);
   }
   SUBCASE("at a point inside the list") {
-    CHECK(plan({.before_position = old.position() - 1}).has_inexact_cursors);
+    CHECK(plan({.before_position = old.position() - 1}).caveats.has_inexact_cursors);
   }
 }
 
@@ -129,11 +129,11 @@ TEST_CASE_FIXTURE(gapped_backups, "an undo doubts replaced keys behind an open f
   writer.put("a");
   writer.put("b");
   old.write({"kept", proto::op::trim{2}});
-  CHECK(plan_undo(old.access(), {"kept"})->doubtful.empty());
+  CHECK(plan_undo(old.access(), {"kept"})->caveats.doubtful.empty());
   writer.end(true);
   writer.put("b");
   old.compact();
-  CHECK(plan_undo(old.access(), {"kept"})->doubtful.size() == 1);
+  CHECK(plan_undo(old.access(), {"kept"})->caveats.doubtful.size() == 1);
 }
 
 TEST_CASE_FIXTURE(gapped_backups, "an undo names a stream whose records were all replaced since") {
@@ -157,7 +157,7 @@ TEST_CASE_FIXTURE(gapped_backups, "an undo names a stream whose records were all
   old.compact();
   const auto both = plan_undo(old.access(), {.name = "kept", .is_prefix = true});
   REQUIRE_MESSAGE(both.ok(), both.error().detail);
-  CHECK(both->doubtful.size() == (had_records ? 1 : 0));
+  CHECK(both->caveats.doubtful.size() == (had_records ? 1 : 0));
   const auto alone = plan_undo(old.access(), {"kept"});
   REQUIRE(alone.code() == errc::not_found);
   CHECK((alone.error().detail.find("--with-later") != std::string::npos) == had_records);

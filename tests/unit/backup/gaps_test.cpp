@@ -46,8 +46,8 @@ TEST_CASE_FIXTURE(gapped_backups, "gaps of any length are restored, and a chain 
   old.compact();
   CHECK(back_up().records.at(0).name() == first.records.at(0).name());
   CHECK(restored() == before + ".a");
-  CHECK(plan({.before_position = first.position + 1}).doubtful.size() == 1);
-  CHECK(plan({.before_position = first.position + 2}).doubtful.empty());
+  CHECK(plan({.before_position = first.position + 1}).caveats.doubtful.size() == 1);
+  CHECK(plan({.before_position = first.position + 2}).caveats.doubtful.empty());
 }
 
 TEST_CASE_FIXTURE(gapped_backups, "a backup reads on to the records that have replaced others") {
@@ -98,10 +98,10 @@ TEST_CASE_FIXTURE(gapped_backups, "no restore silently undoes a purged tombstone
   old.compact();
   old.compact();
   writer.put("d");
-  CHECK(plan({.before_position = back_up().position - 1}).doubtful.size() == 1);
+  CHECK(plan({.before_position = back_up().position - 1}).caveats.doubtful.size() == 1);
   CHECK(restored() == latest);
   writer.put("ef");
-  CHECK(plan({.before_position = back_up().position - 1}).doubtful.empty());
+  CHECK(plan({.before_position = back_up().position - 1}).caveats.doubtful.empty());
 }
 
 TEST_CASE_FIXTURE(gapped_backups, "a restore aborts what was open, and later backups decide it") {
@@ -147,10 +147,10 @@ TEST_CASE_FIXTURE(gapped_backups, "without a journal, aborts before a trim are i
   old.write({"kept", proto::op::trim{2}});
   old.compact();
   back_up();
-  const auto doubts = plan({.before_position = trimmed_at}).doubtful;
+  const auto doubts = plan({.before_position = trimmed_at}).caveats.doubtful;
   REQUIRE(doubts.size() == 1);
   CHECK(doubts.begin()->first.find("aborted") != std::string_view::npos);
-  CHECK(plan({.before_position = trimmed_at + 1}).doubtful.empty());
+  CHECK(plan({.before_position = trimmed_at + 1}).caveats.doubtful.empty());
 }
 
 TEST_CASE_FIXTURE(gapped_backups, "aborted records stay out when the cluster has forgotten them") {
@@ -171,7 +171,7 @@ TEST_CASE_FIXTURE(gapped_backups, "aborted records stay out when the cluster has
   is_deleted ? old.write({"kept", proto::op::remove{}}) : old.write({"kept", proto::op::trim{2}});
   if (!is_deleted) old.compact();
   back_up();
-  CHECK(plan(point).doubtful.empty());
+  CHECK(plan(point).caveats.doubtful.empty());
   CHECK(restored(point) == "a.c");
 }
 
@@ -194,13 +194,13 @@ TEST_CASE_FIXTURE(gapped_backups, "a point inside a transaction has none of it, 
   writer.put("C");
   SUBCASE("with a journal") {
     back_up();
-    CHECK(plan(point).doubtful.empty());
+    CHECK(plan(point).caveats.doubtful.empty());
     CHECK(restored(point) == "a.");
   }
   SUBCASE("without one") {
     old.has_journal = false;
     back_up();
-    CHECK(plan(point).doubtful.size() == 1);
+    CHECK(plan(point).caveats.doubtful.size() == 1);
   }
   SUBCASE("if it has replaced a record since") {
     old.write({"kept", proto::op::configure{testing::naming({.compact = 1})}});
@@ -209,7 +209,7 @@ TEST_CASE_FIXTURE(gapped_backups, "a point inside a transaction has none of it, 
     writer.end(true);
     old.compact();
     back_up();
-    CHECK(plan(inside).doubtful.size() == 1);
+    CHECK(plan(inside).caveats.doubtful.size() == 1);
   }
 }
 
@@ -244,7 +244,7 @@ TEST_CASE_FIXTURE(gapped_backups, "the cursor of a redrive is as old as its subs
   const restore_plan made = plan({.before_position = old.position() - 1});
   CHECK(made.streams.at(2).cursors.at(0).offset.value() == 2);
   CHECK(made.streams.at(2).cursors.at(1).offset.value() == 1);
-  CHECK(made.has_inexact_cursors);
+  CHECK(made.caveats.has_inexact_cursors);
 }
 
 TEST_CASE_FIXTURE(gapped_backups, "only a journal knows the cursors of a deleted stream") {
@@ -260,7 +260,7 @@ TEST_CASE_FIXTURE(gapped_backups, "only a journal knows the cursors of a deleted
   back_up();
   const restore_plan made = plan({.before_position = point});
   CHECK(made.streams.at(2).cursors.empty() == !old.has_journal);
-  CHECK(made.has_inexact_cursors == !old.has_journal);
+  CHECK(made.caveats.has_inexact_cursors == !old.has_journal);
 }
 
 TEST_CASE_FIXTURE(gapped_backups, "a purge without tombstones does not end a chain") {

@@ -200,12 +200,12 @@ TEST_CASE_FIXTURE(lost_node, "a history has no transaction that was open where i
     v1::Catalog earlier = catalog();
     earlier.clear_cut();
     put(earlier);
-    CHECK(planned().plan.doubtful.size() == 1);
+    CHECK(planned().plan.caveats.doubtful.size() == 1);
     return;
   }
   writer.end(true);
   put(catalog());
-  CHECK(planned().plan.doubtful.empty());
+  CHECK(planned().plan.caveats.doubtful.empty());
   CHECK((*restored(planned().plan) != kept) == is_whole);
 }
 
@@ -312,8 +312,8 @@ TEST_CASE_FIXTURE(lost_node, "a history doubts only compacted streams that trans
   put(catalog());
   const history_plan made = planned();
   CHECK(made.compacted.contains("plain"));
-  REQUIRE(made.plan.doubtful.size() == 1);
-  CHECK(made.plan.doubtful.begin()->second == name_set{"kept"});
+  REQUIRE(made.plan.caveats.doubtful.size() == 1);
+  CHECK(made.plan.caveats.doubtful.begin()->second == name_set{"kept"});
 }
 
 TEST_CASE_FIXTURE(lost_node, "a history leaves out what is dead, although packs still have it") {

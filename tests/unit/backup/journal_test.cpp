@@ -82,7 +82,7 @@ TEST_CASE_FIXTURE(journaled_state, "a full journal is exact at a point, or says 
     plan.journal = state->journal().save();
     const auto undone = undo_steps(plan, {.before_position = position}, 0);
     REQUIRE(undone.ok());
-    if (plan.whole_before) suggested.insert(*plan.whole_before);
+    if (plan.caveats.whole_before) suggested.insert(*plan.caveats.whole_before);
     if (!undone->is_known || undone->blurs_commits) continue;
     exact.insert(position);
     const auto open = plan.hidden.first_in({k_id, 0, then.next, 0, 0, {}});

@@ -317,18 +317,18 @@ TEST_CASE_FIXTURE(kafka_backups, "restore of topics: each point has the partitio
   for (const auto& [position, expected] : points) {
     CAPTURE(position);
     state_cluster fresh;
-    CHECK(plan({{}, position}).doubtful.empty());
+    CHECK(plan({{}, position}).caveats.doubtful.empty());
     REQUIRE(restore_to(fresh, {{}, position}).ok());
     CHECK(fresh.topics() == expected);
     if (fresh.state.find("grows~3") == nullptr) continue;
     CHECK(fresh.state.find("grows~3")->settings() == fresh.state.find("grows")->settings());
     CHECK(fresh.commits() == lines{"g  grows 7 first", "g  grows~3 0 "});
   }
-  CHECK(plan({{}, deleted_at}).doubtful.empty());
+  CHECK(plan({{}, deleted_at}).caveats.doubtful.empty());
   // A position inside the deletion of a topic counts as its start.
   CHECK(plan({{}, deleted_at + 1}).source.position == deleted_at);
   state_cluster inside;
-  CHECK(plan({{}, deleted_at + 4}).doubtful.empty());
+  CHECK(plan({{}, deleted_at + 4}).caveats.doubtful.empty());
   REQUIRE(restore_to(inside, {{}, deleted_at + 4}).ok());
   CHECK(inside.topics() == lines{"brief 3 -", "grows 4 delete"});
 }
@@ -344,8 +344,8 @@ TEST_CASE_FIXTURE(kafka_backups, "restore without a journal: all parts of an app
   back_up();
   for (const std::uint64_t position : {without_run, without_run + 1}) {
     const restore_plan split = plan({{}, position});
-    REQUIRE(split.doubtful.size() == 1);
-    CHECK(split.doubtful.begin()->second == name_set{"a", "b"});
+    REQUIRE(split.caveats.doubtful.size() == 1);
+    CHECK(split.caveats.doubtful.begin()->second == name_set{"a", "b"});
   }
 }
 
@@ -355,7 +355,7 @@ TEST_CASE_FIXTURE(kafka_backups, "restore of topics: one that may have existed i
   old.step_ms = 0;
   old.append("new");
   back_up();
-  CHECK(plan({{}, position}).maybe_empty == name_set{"new", "new~1"});
+  CHECK(plan({{}, position}).caveats.maybe_empty == name_set{"new", "new~1"});
 }
 
 TEST_CASE_FIXTURE(kafka_backups, "restore of topics: an earlier cluster version refuses") {

@@ -133,11 +133,11 @@ std::string restore_drill::carry_out(backup::target& from, const backup::restore
 
   for (const auto& [id, s] : plan.streams)
     claim.ids[s.name] = id;
-  for (const auto& [reason, names] : plan.doubtful)
+  for (const auto& [reason, names] : plan.caveats.doubtful)
     claim.doubtful.insert(names.begin(), names.end());
-  claim.may_lack_streams = plan.may_lack_streams || !claim.doubtful.empty();
-  claim.has_inexact_cursors = plan.has_inexact_cursors;
-  claim.maybe_empty = plan.maybe_empty;
+  claim.may_lack_streams = plan.caveats.may_lack_streams || !claim.doubtful.empty();
+  claim.has_inexact_cursors = plan.caveats.has_inexact_cursors;
+  claim.maybe_empty = plan.caveats.maybe_empty;
   claim.expiring = done->expiring;
   counts_.add("restores", claim.may_lack_streams || claim.has_inexact_cursors ? "in doubt" : kind);
   std::string wrong = check_restored(fresh.store(), claim, past_);

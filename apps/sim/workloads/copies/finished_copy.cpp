@@ -56,7 +56,7 @@ result<checked_backup> take_checked_backup(const lone_node& of) {
   });
   const auto compare = [&](const proto::backup_page& page) -> status {
     for (const proto::saved_stream& s : page.streams) {
-      if (made.plan.unfinished.contains(s.name)) continue;
+      if (made.plan.caveats.unfinished.contains(s.name)) continue;
       const auto read = read_digests(of, s);
       if (!read) return read.error();
       if (*read != made.records[s.id])

@@ -1,5 +1,5 @@
 // Copies a topic that grows between passes, as an import does. It has a node of its own. Passes are
-// killed at any command, guards refuse them, and the node loses power between them.
+// killed at any command, guards refuse them, and the node restarts between them.
 //
 // The rule: the topic refuses appends until the finish, and then has exactly the source's records.
 #pragma once

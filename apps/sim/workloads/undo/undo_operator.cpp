@@ -251,7 +251,7 @@ std::string undo_operator::judge_copy(const attempt& a, const lone_node& to) {
   }
   const auto age_ms = static_cast<std::uint64_t>(book_.log_ms() - a.removal.row->time_ms());
   if (a.removal.is_held && age_ms > book_.window_ms()) counts_.add("undone", "overdue");
-  counts_.add("undone", a.plan.doubtful.empty() ? kind_of(*a.removal.row) : "in doubt");
+  counts_.add("undone", a.plan.caveats.doubtful.empty() ? kind_of(*a.removal.row) : "in doubt");
   return {};
 }
 
@@ -271,8 +271,9 @@ std::string undo_operator::judge_stream(const attempt& a, std::uint64_t id,
   const past_records then(all, position);
   if (std::string wrong = then.check_written(*got); !wrong.empty()) return wrong;
   if (std::string wrong = then.check_shown(*got, was.lowest); !wrong.empty()) return wrong;
-  const bool is_doubtful = std::ranges::any_of(
-      a.plan.doubtful, [&name](const auto& reason) { return reason.second.contains(name); });
+  const bool is_doubtful =
+      std::ranges::any_of(a.plan.caveats.doubtful,
+                          [&name](const auto& reason) { return reason.second.contains(name); });
   if (is_doubtful && !is_compacted_beyond(all, position)) return "is in doubt without a reason";
   std::uint64_t first = book_.kept_from(one, id);
   // A stream may have been over its limit, because the leader's count was late.
