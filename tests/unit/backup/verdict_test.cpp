@@ -1,0 +1,85 @@
+// The proofs that a stream is exact at the point of a restore. Each case takes away the evidence
+// for one proof, and leaves that for all the others.
+#include "apps/backup/plan/verdict.hpp"
+
+#include <doctest/doctest.h>
+
+namespace cairn::backup::verdict_test {
+namespace {
+
+/// A stream that was created between two backups, had the offsets 0 to 4 at the point, and was
+/// deleted before the later backup.
+struct judged_stream {
+  judged_stream() {
+    row.id = 2;
+    row.name = "team/orders";
+    row.created_ms = 1000;
+    seen().trail = stream_trail{.to = 5};
+  }
+
+  stream_evidence& seen() { return known.streams[row.id]; }
+  /// The stream was not deleted: the later backup lists it with these offsets.
+  void survive(std::uint64_t lowest, std::uint64_t next) {
+    (known.later.streams[row.id] = row).bounds = {record_offset(lowest), record_offset(next)};
+  }
+  [[nodiscard]] bool is_exact() const {
+    return stream_judge(known).judge(row).is == verdict::finding::exact;
+  }
+  [[nodiscard]] bool is_doubted_for(std::string_view words) const {
+    const verdict found = stream_judge(known).judge(row);
+    return found.is == verdict::finding::doubtful &&
+           found.reason.find(words) != std::string_view::npos;
+  }
+
+  evidence known{restore_plan(), restore_point{.before_position = 100}};
+  proto::saved_stream row;
+};
+
+TEST_CASE_FIXTURE(judged_stream, "verdict: a backup of a prefix lacks a stream that no list has") {
+  seen().is_unlisted = true;
+  CHECK(is_exact());
+  known.later.source.prefix = "team/";
+  CHECK(is_doubted_for("--prefix"));
+  seen().is_unlisted = false;
+  CHECK(is_exact());
+}
+
+TEST_CASE_FIXTURE(judged_stream, "verdict: the last records before the point may be missing") {
+  SUBCASE("the first record after the point does not follow on") {
+    seen().continues_at = 5;
+    CHECK(is_exact());
+    seen().continues_at = 7;
+  }
+  SUBCASE("the later backup lists offsets that no run has") {
+    survive(5, 5);
+    CHECK(is_exact());
+    survive(7, 7);
+  }
+  SUBCASE("the stream was deleted, and the cleaner ran before the later backup") {
+    CHECK(is_exact());
+    known.is_cleaned = true;
+  }
+  CHECK(is_doubted_for("removed before a backup"));
+}
+
+TEST_CASE_FIXTURE(judged_stream, "verdict: missing first records need a trim before the point") {
+  seen().continues_at = 5;
+  known.is_cleaned = true;
+  seen().trail = stream_trail{.from = 2, .to = 5, .trimmed_to = 2};
+  CHECK(is_exact());
+  seen().trail = stream_trail{.from = 2, .to = 5, .trimmed_to = 1};
+  CHECK(is_doubted_for("removed before a backup"));
+}
+
+TEST_CASE_FIXTURE(judged_stream, "verdict: a trim whose event is lost may precede the point") {
+  survive(3, 5);
+  known.lost_until_ms = row.created_ms - 1;
+  CHECK(is_exact());
+  known.lost_until_ms = row.created_ms;
+  CHECK(is_doubted_for("trimmed"));
+  survive(0, 5);
+  CHECK(is_exact());
+}
+
+}  // namespace
+}  // namespace cairn::backup::verdict_test
