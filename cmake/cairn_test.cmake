@@ -106,16 +106,20 @@ function(cairn_select_cases result program tier)
   set(${result} --source-file=${patterns} PARENT_SCOPE)
 endfunction()
 
-# cairn_script_test(script TIMEOUT s [SANITIZE] [ARGS ...] [TIER tier] [COST s])
+# cairn_script_test(script TIMEOUT s [SANITIZE] [ARGS ...] [TIER tier] [COST s] [GROUP group])
 #
 # A Python test with real processes. Its folder gives it a label and the first part of its name. Its cases
 # that are marked @long form a second test, NAME_long. With SANITIZE, it also runs with nodes under the
-# sanitizers.
+# sanitizers. GROUP adds a second label, and takes the place of the folder in the name.
 function(cairn_script_test script)
-  cmake_parse_arguments(PARSE_ARGV 1 arg "SANITIZE" "TIER;TIMEOUT;COST" "ARGS")
+  cmake_parse_arguments(PARSE_ARGV 1 arg "SANITIZE" "TIER;TIMEOUT;COST;GROUP" "ARGS")
   cmake_path(GET CMAKE_CURRENT_SOURCE_DIR FILENAME folder)
   cmake_path(GET script STEM stem)
   set(name ${folder}_${stem})
+  if(arg_GROUP)
+    string(REGEX REPLACE "^${arg_GROUP}_" "" stem ${stem})
+    set(name ${arg_GROUP}_${stem})
+  endif()
   set(common COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/${script} ${arg_ARGS}
     TIMEOUT ${arg_TIMEOUT} COST ${arg_COST})
   if(CAIRN_SANITIZE)
@@ -124,7 +128,7 @@ function(cairn_script_test script)
     endif()
     return()
   endif()
-  list(APPEND common LABELS ${folder})
+  list(APPEND common LABELS ${folder} ${arg_GROUP})
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${script})
   file(STRINGS ${script} long_cases REGEX "^ *@long( |$)")
   if(long_cases AND NOT arg_TIER STREQUAL "long")

@@ -9,6 +9,7 @@ add_subdirectory(ui)
 add_subdirectory(clients)
 add_subdirectory(kafka)
 add_subdirectory(cluster)
+add_subdirectory(copy)
 add_subdirectory(manual)
 
 # ctest does not run compose/compose_test.py, package/machines_test.py and package/roots_test.py,

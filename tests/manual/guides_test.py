@@ -19,7 +19,7 @@ from two_sites import TwoSites
 ELSEWHERE = {"start/install": "tests/package", "start/tutorial": "tests/clients",
              "build/payment": "tests/clients", "build/testing": "tests/clients", "build/disasters": "tests/kafka",
              "operate/kubernetes": "tests/kubernetes", "operate/proxies": "tests/ui",
-             "runbooks/kafka_move": "tests/kafka"}
+             "runbooks/kafka_move": "tests/copy"}
 
 
 def code_in(preview):

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""`cairn undo`, and the backup after a mistake. tests/kafka/undo_test.py has topics and transactions."""
+"""`cairn undo`, and the backup after a mistake. kafka_undo_test.py has topics and transactions."""
 
 import json
 import signal
