@@ -190,6 +190,34 @@ class Merges(MergeCase):
             self.assertEqual(cursors(self.api, name), {"passed": 1, "ahead": 6})
             self.assertEqual(work.drain(), {name: [2, 3, 6]})
 
+    def test_after_a_retention_it_names_the_subscriptions_that_may_repeat_finished_work(self):
+        self.api.append_many({"s": [0, 1]})
+        busy, stopped = (Subscription(self.node, name).create(stream="s") for name in ("busy", "stopped"))
+        busy.drain()
+        self.api.call("PATCH", path("s"), {"retention_records": 1}, 200)
+        self.assertNotIn("'busy'", self.said("undo", "s", "--merge", "--dry-run"))
+        for value in (2, 3, 4):
+            self.api.append("s", value)
+            self.finish(busy, 1)
+        printed = [self.said("undo", "s", "--merge", *flags) for flags in (["--dry-run"], [])]
+        self.assertEqual((busy.drain(), stopped.drain()), ({"s": [2, 3]}, {"s": [0, 1, 2, 3, 4]}))
+        for said in printed:
+            self.assertRegex(said, "warning: .*'busy'.* again")
+
+    def test_it_names_them_too_if_the_usual_retention_has_passed_a_trim(self):
+        self.api.call("PUT", path("s"), {"retention_records": 2}, 201)
+        self.api.append_many({"s": [0, 1]})
+        work = Subscription(self.node).create(stream="s")
+        work.drain()
+        self.api.call("POST", path("s", "/trim"), {"before_offset": 1}, 200)
+        self.assertNotIn("'work'", self.said("undo", "s", "--merge", "--dry-run"))
+        self.api.append_many({"s": [2, 3]})
+        work.drain()
+        self.api.call("PATCH", path("s"), {"retention_records": 100}, 200)
+        said = self.said("undo", "s", "--merge")
+        self.assertEqual(work.drain(), {"s": [1]})
+        self.assertRegex(said, "warning: .*'work'.* again")
+
     def test_the_hint_after_a_removal_names_it_where_it_works(self):
         self.api.append_many({"s": [0, 1], "default": [0, 1]})
         self.assertIn("--merge", self.said("streams", "trim", "s", "--before", 1))

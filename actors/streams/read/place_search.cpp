@@ -18,10 +18,18 @@ public:
       if (!end) return end.error();
       // The row of a trim in between may have ended.
       for (const place_facts::reader& reader : facts_.readers) {
-        if (row != facts_.rows.front()) add(reader.id, known_to, kept.floor_offset());
+        if (row != facts_.rows.front() && add(reader.id, known_to, kept.floor_offset()))
+          unknown_.insert(reader.name);
       }
       known_to = std::max({known_to, kept.floor_offset(), *end});
       if (auto taken = take_row(*row, kept, *end); !taken) return taken.error();
+    }
+    // A merge has not deleted the stream yet when it prints its warnings. The row of that deletion
+    // will begin at the present floor, and so leave such a stretch too.
+    if (!facts_.rows.empty() &&
+        std::max(known_to, s_.info.bounds.lowest.value()) < facts_.floor.offset) {
+      for (const place_facts::reader& reader : facts_.readers)
+        unknown_.insert(reader.name);
     }
     finish();
     return std::move(found_);
@@ -64,31 +72,42 @@ private:
       std::uint64_t& lowest = cursors_.emplace(cursor.name(), cursor.offset()).first->second;
       lowest = std::min(lowest, cursor.offset());
     }
-    std::set<std::uint64_t> known;
+    std::map<std::uint64_t, const place_facts::reader*> known;
     for (const place_facts::reader& reader : facts_.readers) {
       if (row.has_places() && reader.started_at < row.position()) {
-        known.insert(reader.id);
+        known.emplace(reader.id, &reader);
       } else {
         unknown_.insert(reader.name);
         add(reader.id, kept.floor_offset(), end);
       }
     }
+    // A trim or a deletion removes its records at once, but a retention goes on removing them. Say
+    // that a limit of 50 records is set, and a worker then finishes 200 new ones. The row shows all
+    // 200 as unfinished. Nothing tells which of the 150 removed ones the worker got in time, so it
+    // gets them all again, and the merge must warn of that.
+    const bool may_be_outdated = row.kind() == v1::RemovalRow::RETENTION;
     for (const v1::KeptPlaces::Range& r : kept.places().ranges()) {
-      if (known.contains(r.subscription())) add(r.subscription(), r.next(), std::min(r.end(), end));
+      if (!known.contains(r.subscription())) continue;
+      if (add(r.subscription(), r.next(), std::min(r.end(), end)) && may_be_outdated)
+        unknown_.insert(known.at(r.subscription())->name);
     }
     for (const v1::KeptPlaces::Unreached& rest : kept.places().unreached()) {
       if (!known.contains(rest.subscription())) continue;
       const auto first = first_unreached(rest);
       if (!first) return first.error();
-      add(rest.subscription(), *first, end);
+      const place_facts::reader& reader = *known.at(rest.subscription());
+      if (add(reader.id, *first, end) && may_be_outdated && reader.reached > rest.position())
+        unknown_.insert(reader.name);
     }
     return {};
   }
 
-  void add(std::uint64_t reader, std::uint64_t next, std::uint64_t end) {
+  /// False if the stream has none of these offsets.
+  bool add(std::uint64_t reader, std::uint64_t next, std::uint64_t end) {
     next = std::max(next, s_.info.bounds.lowest.value());
     end = std::min(end, s_.info.bounds.next.value());
     if (next < end) spans_.insert({reader, next, end});
+    return next < end;
   }
 
   void finish() {
@@ -127,7 +146,8 @@ place_facts place_facts_of(const stream_state& state, const stream_view& s, std:
     facts.floor = floor_before(*last);
   for (const auto& [name, reader] : state.subscriptions().all()) {
     if (proto::selects(reader->settings(), s.info.name))
-      facts.readers.push_back({reader->id, name, reader->started_at()});
+      facts.readers.push_back({reader->id, name, reader->started_at(),
+                               reader->is_behind() ? reader->position() : UINT64_MAX});
   }
   return facts;
 }

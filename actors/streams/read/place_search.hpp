@@ -13,6 +13,7 @@ struct place_facts {
     std::uint64_t id = 0;
     std::string name;
     std::uint64_t started_at = 0;
+    std::uint64_t reached = 0;  ///< it has delivered no record from this position on
   };
   std::vector<removal_table::row_ptr> rows{};  ///< those that have the stream
   std::vector<reader> readers{};               ///< the subscriptions that select it now
@@ -24,7 +25,7 @@ struct place_facts {
                                          std::uint64_t removal);
 
 /// `s` has the floor from before the removal, and its lowest offset. Where no row shows what a
-/// subscription has finished, it gets everything. Errors of run_search.
+/// subscription has finished, it gets everything, and is listed as unknown. Errors of run_search.
 [[nodiscard]] result<v1::SavedPlaces::Stream> find_places(const stream_view& s,
                                                           const place_facts& facts, disk_use disk,
                                                           read_outcome& out);
