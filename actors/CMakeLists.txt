@@ -110,6 +110,7 @@ cairn_library(streams
     streams/copy/copy_receiver.cpp
     streams/copy/repair_copy.cpp
     streams/copy/room_copy.cpp
+    streams/read/awaited_restore.cpp
     streams/read/consumer_lists.cpp
     streams/read/kafka_lists.cpp
     streams/read/place_search.cpp

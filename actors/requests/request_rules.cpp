@@ -5,6 +5,7 @@
 #include "actors/state/rules/merge_rules.hpp"
 #include "actors/state/stream_state.hpp"
 #include "actors/streams/applied_streams.hpp"
+#include "actors/streams/read/awaited_restore.hpp"
 #include "proto/access.hpp"
 #include "proto/backup_page.hpp"
 #include "proto/cluster_version.hpp"
@@ -88,6 +89,33 @@ status check_transaction_timeout(std::string_view body, const applied_streams& s
                            timeout_ms, most)};
 }
 
+/// Looks only at the top-level fields, because leases and acks are frequent, and have many parts.
+bool may_create_consumer(std::string_view body) {
+  google::protobuf::UnknownFieldSet fields;
+  if (!fields.ParseFromArray(body.data(), static_cast<int>(body.size()))) return false;
+  for (int i = 0; i < fields.field_count(); ++i) {
+    const int number = fields.field(i).number();
+    if (number == v1::ConsumerCommand::kCreateFieldNumber ||
+        number == v1::ConsumerCommand::kCursorFieldNumber)
+      return true;
+  }
+  return false;
+}
+
+/// unavailable: the command would save an offset that an unfinished restore may still bring back.
+status check_awaited_restore(const proto::command& c, const applied_streams& streams) {
+  if (!c.cursor().empty()) {
+    return streams.with_state([&](const stream_state& state, const auto&) {
+      return check_cursors_restored(state, c.stream);
+    });
+  }
+  const auto* const consumer = c.as<proto::op::consumer>();
+  if (consumer == nullptr || !may_create_consumer(consumer->body)) return {};
+  const auto parsed = parse_command<v1::ConsumerCommand>(consumer->body);
+  return streams.with_state(
+      [&](const stream_state& state, const auto&) { return check_new_consumer(state, parsed); });
+}
+
 }  // namespace
 
 status require_version(std::uint32_t version, std::uint32_t needed, std::string_view feature) {
@@ -141,6 +169,7 @@ result<append_item> request_rules::prepare_write(std::span<proto::command> parts
       std::ranges::any_of(parts, appends_tombstone))
     return require_version(version_, proto::k_cluster_version_kafka, "a tombstone").error();
   if (const status fits = check_flags(c, *streams); !fits) return fits.error();
+  if (const status ready = check_awaited_restore(c, *streams); !ready) return ready.error();
   return encode_with_partitions(parts, *streams);
 }
 

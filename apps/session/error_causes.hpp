@@ -19,6 +19,10 @@ inline bool is_link_refused_by_policy(const error& why) {
 inline bool is_unknown_route(std::string_view detail) {
   return detail.starts_with("unknown path");
 }
+inline bool awaits_restore(const error& why) {
+  return why.code == errc::unavailable &&
+         why.detail.find("unfinished restore") != std::string::npos;
+}
 inline bool is_out_of_descriptors(const error& why) {
   return why.detail.ends_with(std::make_error_code(std::errc::too_many_files_open).message());
 }

@@ -21,7 +21,10 @@ void change_cursor(request& from, v1::ConsumerCommand c,
   };
   if (!from.service().config.keeper) return send_command(from, c, answer);
   if (auto refused = from.who.require_some(action::read)) return from.fail(*refused);
-  const log_cursors_query known{.name = c.name(), .with_lag = false};
+  // This lookup must not wait for the restore of any stream: the write is checked by its prefix.
+  const auto no_stream =
+      std::make_shared<const consumer_page::filter>([](std::string_view, bool) { return false; });
+  const log_cursors_query known{.name = c.name(), .page = {.shown = no_stream}, .with_lag = false};
   from.read(known, [&from, c = std::move(c), answer](const outcome<consumers_reply>& got) mutable {
     const auto* const failed = std::get_if<failure>(&got);
     if (failed != nullptr && (failed->code != errc::not_found || !c.cursor().has_change()))
@@ -67,7 +70,7 @@ void describe_log_cursors(request& from, log_cursors_query query, bool lineariza
     return from.fail(*wrong);
   if (auto refused = one ? from.who.require_some(action::read) : std::nullopt)
     return from.fail(*refused);
-  if (!one) query.page.shown = consumers_readable_by(from);
+  query.page.shown = consumers_readable_by(from);
   from.read(std::move(query), linearizable,
             [&from, one, done = std::move(done)](const consumers_reply& reply) {
               const v1::LogCursorList& list = reply.consumers->log_cursors();

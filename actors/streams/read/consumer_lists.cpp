@@ -3,6 +3,7 @@
 #include "actors/state/streams/selected_streams.hpp"
 #include "actors/state/streams/topic_table.hpp"
 #include "actors/state/subscriptions/scheduled.hpp"
+#include "actors/streams/read/awaited_restore.hpp"
 #include "actors/streams/read/consumer_search.hpp"
 #include "storage/base/invalid.hpp"
 
@@ -157,8 +158,8 @@ status answer_query(consumer_search& search, const subscriptions_query& query) {
   if (search.must_be_quick() && query.with_lag)
     return error{errc::would_block, "finding a lag may be slow"};
   v1::SubscriptionList& list = *search.reply().mutable_subscriptions();
-  const bool found = search.with_state([&](const stream_state& state) {
-    return fill_page(state.subscriptions().all(), query, list, [&](const auto&, const auto& s) {
+  status found = search.with_state([&](const stream_state& state) -> status {
+    const auto add = [&](const auto&, const auto& s) {
       const v1::SubscriptionSettings& of = s->settings();
       if (query.name.empty() && !is_shown(query.page, proto::selector_of(of), of.has_prefix()))
         return false;
@@ -171,10 +172,11 @@ status answer_query(consumer_search& search, const subscriptions_query& query) {
                                       about.warning().empty() ? "" : " ", about.warning()));
       }
       return true;
-    });
+    };
+    if (fill_page(state.subscriptions().all(), query, list, add)) return {};
+    return missing_or_awaited(state, missing_subscription({query.name}), query.page.shown.get());
   });
-  if (!found) return missing_subscription({query.name});
-  if (!query.with_lag) return {};
+  if (!found || !query.with_lag) return found;
   for (v1::Subscription& about : *list.mutable_subscriptions()) {
     if (auto good = find_lag(search, about); !good) return good;
   }
@@ -215,9 +217,9 @@ status answer_query(consumer_search& search, const log_cursors_query& query) {
   if (search.must_be_quick() && query.with_lag)
     return error{errc::would_block, "finding a lag may be slow"};
   v1::LogCursorList& list = *search.reply().mutable_log_cursors();
-  const bool found = search.with_state([&](const stream_state& state) {
+  status found = search.with_state([&](const stream_state& state) -> status {
     const auto add = [&](const std::string& name, const log_cursor_table::cursor& known) {
-      if (!is_shown(query.page, known.prefix, true)) return false;
+      if (query.name.empty() && !is_shown(query.page, known.prefix, true)) return false;
       v1::LogCursor& cursor = *list.add_cursors();
       cursor.set_name(name);
       cursor.set_position(known.position);
@@ -229,10 +231,10 @@ status answer_query(consumer_search& search, const log_cursors_query& query) {
         cursor.set_expired_before(first);
       return true;
     };
-    return fill_page(state.log_cursors().all(), query, list, add);
+    if (fill_page(state.log_cursors().all(), query, list, add)) return {};
+    return missing_or_awaited(state, missing_log_cursor(query.name), query.page.shown.get());
   });
-  if (!found) return missing_log_cursor(query.name);
-  if (!query.with_lag) return {};
+  if (!found || !query.with_lag) return found;
   for (v1::LogCursor& cursor : *list.mutable_cursors()) {
     v1::SubscriptionSettings selection;
     selection.set_prefix(cursor.prefix());

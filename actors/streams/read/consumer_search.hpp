@@ -5,6 +5,7 @@
 
 #include "actors/state/subscriptions/subscription_table.hpp"
 #include "actors/streams/live/liveness.hpp"
+#include "actors/streams/read/awaited_restore.hpp"
 #include "actors/streams/read/run_search.hpp"
 #include "proto/topics.hpp"
 
@@ -60,13 +61,14 @@ public:
   auto with_state(auto look) const {
     return streams_.with_state([&](const stream_state& state, const auto&) { return look(state); });
   }
-  /// Likewise `look(state, subscription)`. subscription_not_found.
+  /// Likewise `look(state, subscription)`. subscription_not_found, or see missing_or_awaited().
   status with_subscription(const subscription_key& key, auto look) {
     return with_state([&](const stream_state& state) -> status {
       const subscription* const s = state.subscriptions().find(key);
       out_.applied_to = state.applied().next_position;
-      if (s == nullptr) return missing_subscription(key);
-      return look(state, *s);
+      if (s != nullptr) return look(state, *s);
+      if (key.id != 0) return missing_subscription(key);  // it was deleted
+      return missing_or_awaited(state, missing_subscription(key), nullptr);
     });
   }
 

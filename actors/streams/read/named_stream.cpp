@@ -1,5 +1,7 @@
 #include "actors/streams/read/named_stream.hpp"
 
+#include "actors/streams/read/awaited_restore.hpp"
+
 namespace cairn::actors {
 namespace {
 
@@ -66,13 +68,15 @@ status open_stream(const applied_streams& streams, wanted_stream wanted, opened_
       static_cast<stream_view&>(s) = view_of(state, *found, tables);
       s.is_stale = s.may_have_gaps && streams.is_stale(state);
       copy_stream(state, *found, wanted, s);
-      // Its cursors come last, and a reader without one would start again.
+      // An undo sets the cursors last, and a reader without one would start again.
       if (wanted.cursor != nullptr && !wanted.cursor->empty() && s.cursors.empty() &&
           state.kept().holds().contains(s.id))
         passed =
             error{errc::unavailable, fmt::format("stream '{}' is being restored", wanted.name)};
       is_earlier = is_of_earlier_stream(state, *found, s.generation, wanted.offset);
     }
+    if (passed && wanted.cursor != nullptr && !wanted.cursor->empty())
+      passed = check_cursors_restored(state, wanted.name);
     held = wanted.durable && s.id == 0 && state.is_held(wanted.name);
     // This node may be behind the one that the reader has used before. If not, the id is that of
     // another cluster.

@@ -3,6 +3,7 @@
 #include "apps/cairn/consumers/worker.hpp"
 
 #include "apps/cairn/consumers/job_process.hpp"
+#include "apps/session/error_causes.hpp"
 #include "apps/session/visible_text.hpp"
 #include "net/text/rfc3339.hpp"
 #include "storage/files/write_all.hpp"
@@ -300,6 +301,17 @@ void supervise(std::list<job_slot>& slots, work_state& shared) {
   }
 }
 
+/// Waits while a restore may still bring the subscription back. That may take hours, so --retry
+/// does not limit it.
+auto describe_after_restore(net::log_client& client, const std::string& name) {
+  for (bool is_first = true;; is_first = false) {
+    auto about = net::subscription(client, name).describe();
+    if (about || !awaits_restore(about.error()) || interrupted().load()) return about;
+    if (is_first) say(name + " does not exist yet; waiting for an unfinished restore");
+    std::this_thread::sleep_for(500ms);  // tidy-ok: a blocking call on its caller's thread
+  }
+}
+
 }  // namespace
 
 status run_worker(const work_options& options, command_session& session) {
@@ -307,7 +319,7 @@ status run_worker(const work_options& options, command_session& session) {
   if (const status found = find_program(options.command.front()); !found)
     return session.fail(found.error().detail);
   if (auto connected = session.connect(); !connected) return connected;
-  const auto about = net::subscription(session.client(), options.subscription).describe();
+  const auto about = describe_after_restore(session.client(), options.subscription);
   if (!about) return about.error();
   if (about->settings.paused == true) say(about->name + " is paused; waiting");
   if (!about->warning.empty()) say("warning: " + about->warning);

@@ -1,0 +1,90 @@
+#include "actors/streams/read/awaited_restore.hpp"
+
+#include "actors/state/streams/selected_streams.hpp"
+
+#include <fmt/format.h>
+
+namespace cairn::actors {
+namespace {
+
+/// Applying waits during a search, so each one looks at no more streams than this.
+constexpr std::size_t k_restore_search_streams = 4096;
+
+/// The mark of a restore ends in a checksum, as in "_restore/00f3a9c4d1e07b52". The marks of undos,
+/// merges and imports have a word there.
+bool is_filled_by_restore(const stream_state& state, const stream_row* s) {
+  if (s == nullptr || !s->importing) return false;
+  const auto mark = state.all_cursors().lower_bound({s->id, std::string(proto::k_restore_mark)});
+  return mark != state.all_cursors().end() && mark->first.first == s->id &&
+         mark->first.second.find_first_not_of("0123456789abcdef", proto::k_restore_mark.size()) ==
+             std::string::npos;
+}
+
+/// Marks are cursors, which are sorted by stream id. A restore creates all its streams except
+/// 'default', so they have the highest ids, and the search begins there.
+bool has_unfinished_restore(const stream_state& state, const consumer_page::filter* readable) {
+  const auto counts = [&](const stream_row* s) {
+    return is_filled_by_restore(state, s) && (readable == nullptr || (*readable)(s->name, false));
+  };
+  const auto& cursors = state.all_cursors();
+  auto end = cursors.end();
+  for (std::size_t i = 0; i < k_restore_search_streams && end != cursors.begin(); ++i) {
+    const std::uint64_t id = std::prev(end)->first.first;
+    if (counts(state.find(id))) return true;
+    end = cursors.lower_bound({id, std::string()});
+  }
+  return counts(state.find(k_default_stream));
+}
+
+/// If the prefix has too many streams to look at, any unfinished restore counts.
+bool selects_restored_stream(const stream_state& state, std::string_view prefix) {
+  std::size_t seen = 0;
+  bool found = false;
+  const bool saw_all = visit_selected(state, prefix, {}, [&](const stream_row& s) {
+    found = is_filled_by_restore(state, &s);
+    return !found && ++seen < k_restore_search_streams;
+  });
+  return found || (!saw_all && has_unfinished_restore(state, nullptr));
+}
+
+error awaited_consumer(const error& missing) {
+  return {errc::unavailable,
+          fmt::format("{} yet, but an unfinished restore may bring it back; try again when that "
+                      "has finished. 'cairn doctor' lists the streams that are being restored",
+                      missing.detail)};
+}
+
+}  // namespace
+
+// With --replace, clients get their tokens back before the restore has created any stream. So each
+// of these functions also asks awaits_streams().
+status check_cursors_restored(const stream_state& state, std::string_view stream) {
+  if (!state.breaks().awaits_streams() && !is_filled_by_restore(state, state.find(stream)))
+    return {};
+  return error{errc::unavailable, fmt::format("stream '{}' is being restored", stream)};
+}
+
+status check_new_consumer(const stream_state& state, const v1::ConsumerCommand& c) {
+  const bool awaits_streams = state.breaks().awaits_streams();
+  if (c.has_create() && state.subscriptions().find({c.name()}) == nullptr) {
+    const v1::SubscriptionSettings& wanted = c.create().settings();
+    if (awaits_streams ||
+        (wanted.has_prefix() ? selects_restored_stream(state, wanted.prefix())
+                             : is_filled_by_restore(state, state.find(wanted.stream()))))
+      return awaited_consumer(missing_subscription({c.name()}));
+  }
+  if (c.cursor().has_change() && !c.cursor().restores() &&
+      !state.log_cursors().all().contains(c.name()) &&
+      (awaits_streams || selects_restored_stream(state, c.cursor().change().prefix())))
+    return awaited_consumer(missing_log_cursor(c.name()));
+  return {};
+}
+
+error missing_or_awaited(const stream_state& state, error missing,
+                         const consumer_page::filter* readable) {
+  if (state.breaks().awaits_streams() || has_unfinished_restore(state, readable))
+    return awaited_consumer(missing);
+  return missing;
+}
+
+}  // namespace cairn::actors

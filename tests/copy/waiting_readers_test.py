@@ -1,0 +1,173 @@
+#!/usr/bin/env python3
+"""Workers and readers wait for the offsets that an unfinished copy will bring back, and others do not wait."""
+
+import json
+import subprocess
+import sys
+
+from harness.access import Access, auth_flags
+from harness.backups import BackupCase, cursors
+from harness.case import REPOSITORY, bin_dir, main, wait_until
+from harness.kafka.brokers import Broker
+from harness.node import clean_environment
+from harness.relay import before_step, run_relayed
+from harness.secure import Certs
+from harness.streams import Streams, path
+from harness.subscriptions import PATIENCE_S, Subscription
+
+CURSOR, LOG_CURSOR = path("jobs/a", "/cursors/reader"), "/v1/log/cursors/view"
+WORKER = """
+import cairn
+with cairn.Client(retry_for=120) as client:
+    client.create_subscription("all", prefix="jobs/", lease_ms=3_600_000)
+    client.work("all", lambda record: print(record.value), concurrency=1, until_idle=True)
+"""
+
+
+class Readers(BackupCase):
+    def setUp(self):
+        """Each reader has finished three of five jobs at the time of the backup."""
+        super().setUp()
+        self.api = self.cluster()
+        self.api.append_many({"jobs/a": [0, 1, 2]})
+        Subscription(self.node, "one").create(stream="jobs/a").drain()
+        Subscription(self.node, "all").create(prefix="jobs/").drain()
+        Subscription(self.node, "idle").create(prefix="later/")
+        self.api.call("PUT", CURSOR, {"offset": 3}, 200)
+        position = self.api.append("jobs/a", 3)["position"]
+        self.api.call("PUT", LOG_CURSOR, {"position": position, "prefix": "jobs/"}, 200)
+        self.api.append("jobs/a", 4)
+        self.cairn("backup", self.target)
+
+    def kill_before(self, step, *words):
+        code, printed = run_relayed(self.node, words, before_step(step))
+        self.assertLess(code, 0, printed)
+
+    def stall(self, step="compare", *flags):
+        self.api = self.cluster()
+        self.kill_before(step, "restore", self.target, *flags)
+
+    def assert_cursor_waits(self):
+        self.api.get(CURSOR, 503)
+        self.api.get(path("jobs/a", "/records?from=cursor:reader"), 503)
+        self.api.call("PUT", CURSOR, {"offset": 0}, 503)
+        self.api.call("DELETE", CURSOR, status=503)
+
+    def assert_all_wait(self):
+        self.assert_cursor_waits()
+        self.api.get(LOG_CURSOR, 503)
+        self.api.get("/v1/log/records?from=cursor:view", 503)
+        for prefix in ("", "jobs/", "jobs/a~"):
+            self.api.call("PUT", LOG_CURSOR, {"position": 0, "prefix": prefix}, 503)
+            Subscription(self.node, "all").create(503, prefix=prefix)
+        work = Subscription(self.node, "one").create(503, stream="jobs/a")
+        self.assertIn("unfinished restore", work.call("GET", status=503)["detail"])
+        work.call("POST", "/pull", {}, 503)
+
+    def assert_all_go_on(self):
+        self.assertEqual(Subscription(self.node, "one").create(200, stream="jobs/a").drain(), {"jobs/a": [3, 4]})
+        self.assertEqual(cursors(self.api, "jobs/a"), {"reader": 3})
+        Subscription(self.node, "missing").call("GET", status=404)
+        self.api.get("/v1/log/cursors/missing", 404)
+
+    def test_they_wait_for_a_restore_also_after_a_restart(self):
+        self.stall()
+        self.assert_all_wait()
+        self.node.stop()
+        self.api = self.start()
+        self.assert_all_wait()
+        self.kill_before("finish", "restore", self.target)
+        self.assert_cursor_waits()
+        self.cairn("restore", self.target)
+        self.assert_all_go_on()
+
+    def test_with_replace_they_wait_before_their_stream_exists(self):
+        self.stall("open", "--replace")
+        self.assert_all_wait()
+        self.cairn("restore", self.target, "--replace")
+        self.assert_all_go_on()
+
+    def test_programs_that_start_during_a_restore_repeat_nothing(self):
+        def refusals():
+            lines = self.api.get("/metrics", None).body.decode().splitlines()
+            return sum(float(line.split()[-1]) for line in lines if 'status="503"' in line and "/v1/" in line)
+
+        def start(*command):
+            env = clean_environment() | self.env | {"PYTHONPATH": str(REPOSITORY / "clients/python")}
+            process = self.enterContext(subprocess.Popen(command, env=env, stdout=subprocess.PIPE, text=True))
+            self.addCleanup(process.kill)
+            return process
+
+        self.stall()
+        patient = (bin_dir() / "cairn", "--retry", "120")
+        programs = [start(sys.executable, "-B", "-c", WORKER),
+                    start(bin_dir() / "cairn", "work", "one", "--until-empty", "--", "sh", "-c", "cat; echo"),
+                    start(*patient, "read", "jobs/a", "--cursor", "reader", "--format", "raw"),
+                    start(*patient, "read", "--prefix", "jobs/", "--cursor", "view", "--format", "raw")]
+        wait_until(lambda: refusals() >= 2 * len(programs), PATIENCE_S, "the programs retry")
+        self.cairn("restore", self.target)
+        for program in programs:
+            self.assertEqual((program.communicate(timeout=PATIENCE_S)[0].split(), program.returncode), (["3", "4"], 0))
+
+    def test_readers_of_other_streams_do_not_wait(self):
+        self.stall()
+        self.api.append("other", 0)
+        self.assertEqual(Subscription(self.node, "new").create(prefix="o").drain(), {"other": [0]})
+        self.api.get(path("other", "/cursors/new"), 404)
+        self.api.call("PUT", path("other", "/cursors/new"), {"offset": 1}, 200)
+        self.api.call("PUT", "/v1/log/cursors/new", {"position": 0, "prefix": "o"}, 200)
+        self.api.call("PUT", "/v1/log/cursors/new", {"position": 1}, 200)
+        self.assertEqual(self.api.values("jobs/a"), [0, 1, 2, 3, 4])
+
+    def test_a_subject_does_not_wait_for_streams_that_it_may_not_read(self):
+        self.stall()
+        certs = Certs(self.dir / "certs")
+        certs.add_to_policy("p, team, team/**, read")
+        self.node.stop()
+        self.node.args += auth_flags(certs)
+        self.start()
+        for subject, status in (("team", 404), ("admin", 503)):
+            api = Access(self.node, certs.token(subject))
+            api.call("PUT", f"/v1/log/cursors/{subject}", {"position": 0, "prefix": "team/"}, 200)
+            api.get(LOG_CURSOR, status)
+            api.get("/v1/subscriptions/one", status)
+
+    def test_cancelling_a_restore_ends_the_wait(self):
+        self.stall("compare", "--prefix", "jobs/")
+        self.assert_all_wait()
+        self.api.call("DELETE", path("jobs/a"), status=204)
+        self.api.get(LOG_CURSOR, 404)
+        Subscription(self.node, "all").create(prefix="jobs/")
+
+    def test_a_name_that_is_taken_meanwhile_does_not_fail_the_restore(self):
+        def take_names():
+            Subscription(self.node, "idle").create(prefix="later/")
+            self.api.call("PUT", LOG_CURSOR, {"position": 0, "prefix": "later/"}, 200)
+
+        self.api = self.cluster()
+        code, printed = run_relayed(self.node, ["restore", self.target], before_step("compare", take_names))
+        self.assertEqual(code, 0, printed)
+        self.assertRegex(printed, "exist.*'idle'.*'view'")
+        self.assert_all_go_on()
+
+    def test_they_wait_for_an_undo_and_a_merge(self):
+        for removal in (["delete", "jobs/a"], ["trim", "jobs/a", "--before", 5]):
+            self.cairn("streams", *removal)
+            self.kill_before("finish", "undo", "jobs/a", "--merge")
+            self.assert_cursor_waits()
+            self.assertEqual(Subscription(self.node, "one").create(200, stream="jobs/a").drain(), {})
+            self.cairn("undo", "jobs/a", "--merge")
+        self.assert_all_go_on()
+
+    def test_an_unfinished_import_delivers(self):
+        source = self.enterContext(Broker(self.dir / "kafka")).start()
+        Streams(source).append("topic", {"n": 0})
+        self.cairn("kafka", "import", "--from", source.bootstrap, "--topic", "topic")
+        self.assertEqual(Subscription(self.node, "new").create(stream="topic").drain(), {"topic": [{"n": 0}]})
+        for selection in (["topic"], ["--prefix", "topic"]):
+            printed = self.cairn("read", *selection, "--cursor", "new", "--format", "raw").stdout
+            self.assertEqual(json.loads(printed), {"n": 0})
+
+
+if __name__ == "__main__":
+    main()
