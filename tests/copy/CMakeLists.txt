@@ -1,6 +1,7 @@
 # Backups, restores, undos, merges, and moving from and to Kafka, with real nodes.
 # tests/e2e/README.md says how to run a single test.
 
+cairn_script_test(guards_test.py TIMEOUT 900 COST 30 TIER ci)
 cairn_script_test(waiting_readers_test.py TIMEOUT 600)
 
 cairn_script_test(backup_test.py GROUP e2e TIMEOUT 400)
