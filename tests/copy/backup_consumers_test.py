@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from harness.backups import BackupCase, fill
 from harness.case import REPOSITORY, main, wait_until
+from harness.commands import ReadsStderr
 from harness.receiver import Receiver, in_turn
 from harness.streams import Streams, path
 from harness.subscriptions import NEVER_MS, PATIENCE_S, Subscription, places
@@ -79,12 +80,9 @@ def populate(node):
     return work, leases["in/leased"]
 
 
-class Case(BackupCase):
+class Case(ReadsStderr, BackupCase):
     def work(self, name="work"):
         return Subscription(self.node, name)
-
-    def restore(self, *flags, code=0):
-        return self.cairn("restore", self.target, *flags, code=code).stderr.decode()
 
     def assert_populated(self, api, delay_has_passed=False):
         delayed = [] if delay_has_passed else [("in/delayed", 0, 1, "later")]

@@ -4,11 +4,12 @@ import subprocess
 
 from harness.backups import BackupCase, contents
 from harness.case import REPOSITORY, main
+from harness.commands import ReadsStderr
 from harness.streams import path
 from harness.subscriptions import Subscription
 
 
-class StoredBackup(BackupCase):
+class StoredBackup(ReadsStderr, BackupCase):
     def setUp(self):
         super().setUp()
         self.stored = self.dir / "stored"
@@ -18,9 +19,6 @@ class StoredBackup(BackupCase):
         self.api = self.cluster()
         # This machine's clock may be behind the one that wrote it.
         self.cairn("restore", self.stored, "--clamp-times")
-
-    def restore(self, *flags, code=0):
-        return self.cairn("restore", self.target, *flags, code=code).stderr.decode()
 
     def assert_whole(self, api):
         self.assertEqual(api.get(path("orders", "?consistency=linearizable"))["partitions"], 3)

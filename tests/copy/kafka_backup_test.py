@@ -9,6 +9,7 @@ from harness.kafka.brokers import ANY_PORT, SMALL
 from confluent_kafka.admin import ConfigResource, NewPartitions
 from harness.backups import BackupCase
 from harness.case import REPOSITORY, long, main, wait_until
+from harness.commands import ReadsStderr
 from harness.node import address_of, cairn
 from harness.streams import path
 from kafka.structs import OffsetAndMetadata, TopicPartition
@@ -23,15 +24,12 @@ OFFSETS = {TopicPartition("orders", 1): OffsetAndMetadata(1, "text"),
            TopicPartition("_schemas", 0): OffsetAndMetadata(0, "é")}
 
 
-class Case(BackupCase):
+class Case(ReadsStderr, BackupCase):
     def broker(self, *args):
         api = self.cluster(*ANY_PORT, *SMALL, *args)
         self.bootstrap = "%s:%d" % address_of(self.node.ports, "kafka")
         self.rd = Rdkafka(self, self.bootstrap, log_level=0)
         return api
-
-    def restore(self, *flags, code=0):
-        return self.cairn("restore", self.target, *flags, code=code).stderr.decode()
 
     def commit(self, group, offsets):
         consumer = kafka.KafkaConsumer(bootstrap_servers=self.bootstrap, group_id=group, enable_auto_commit=False)

@@ -8,17 +8,15 @@ import time
 from harness.backups import BackupCase, cursors, fill
 from harness.case import main, wait_until
 from harness.cluster import Cluster
+from harness.commands import ReadsStderr
 from harness.streams import Streams, path
 from harness.subscriptions import Subscription
 
 
-class MergeCase(BackupCase):
+class MergeCase(ReadsStderr, BackupCase):
     def setUp(self):
         super().setUp()
         self.api = self.cluster()
-
-    def said(self, *words, code=0):
-        return self.cairn(*words, code=code).stderr.decode()
 
     def delete(self, name):
         time.sleep(0.002)  # a copy is known by a time before the removal

@@ -10,6 +10,7 @@ import time
 from harness.backups import BackupCase, fill
 from harness.case import bin_dir, long, main, wait_until
 from harness.cluster import Cluster
+from harness.commands import ReadsStderr
 from harness.mounts import tmpfs
 from harness.node import Node, cairn, clean_environment
 from harness.streams import Streams, path
@@ -18,12 +19,9 @@ from harness.uploads import DirectoryTarget, wait_moved
 PATIENCE_S = 120
 
 
-class RoomCase(BackupCase):
+class RoomCase(ReadsStderr, BackupCase):
     def begin(self, *args):
         self.api = self.cluster("--retention-check-ms", "100", *args)
-
-    def said(self, *words, code=0):
-        return self.cairn(*words, code=code).stderr.decode()
 
     def bounds(self, name):
         facts = self.api.get(path(name, "?consistency=linearizable"))

@@ -9,6 +9,7 @@ import subprocess
 from harness.backups import BackupCase, cursors, fill
 from harness.case import bin_dir, long, main, wait_until
 from harness.cluster import Cluster
+from harness.commands import ReadsStderr
 from harness.kafka.drain import bytes_read_by
 from harness.mounts import tmpfs
 from harness.node import Node, cairn, clean_environment
@@ -20,7 +21,7 @@ from harness.uploads import DirectoryTarget, MinioTarget, store, wait_history, w
 PATIENCE_S = 120
 
 
-class UndoCase(BackupCase):
+class UndoCase(ReadsStderr, BackupCase):
     def begin(self, *args):
         self.api = self.cluster(*args)
 
@@ -30,9 +31,6 @@ class UndoCase(BackupCase):
         records = [(one["offset"], one["timestamp"], one.get("key"), hash(json.dumps(one["value"])))
                    for one in self.api.pages(path(name, "/records?limit=10000"), "offset", "earliest")]
         return [facts.get(field) for field in ("lowest_offset", "next_offset", "settings", "content_type")], records
-
-    def said(self, *words, code=0):
-        return self.cairn(*words, code=code).stderr.decode()
 
     def delete(self, name):
         before = self.state(name)

@@ -6,22 +6,18 @@ import json
 import time
 
 from harness.case import Case, bin_dir, main, wait_until
-from harness.node import Node, cairn, clean_environment
+from harness.commands import RunsCairn
+from harness.node import Node, clean_environment
 from harness.terminal import CTRL_C, CTRL_D, Terminal
 
 QUESTION = "Continue? [y/N] "
 
 
-class Care(Case):
+class Care(RunsCairn, Case):
     def setUp(self):
         super().setUp()
         self.node = Node(self.dir / "n1").start()
         self.addCleanup(self.node.close)
-
-    def cairn(self, *arguments, code=0, **options):
-        done = cairn("--server", self.node.url, *arguments, **options)
-        self.assertEqual(done.returncode, code, done.stdout + done.stderr)
-        return done
 
     def terminal(self, *arguments):
         return self.enterContext(Terminal([bin_dir() / "cairn", "-s", self.node.url, *arguments], clean_environment()))

@@ -4,6 +4,7 @@ import json
 import re
 
 from harness.case import Case, main
+from harness.commands import RunsCairn
 from harness.http import EventStream
 from harness.node import Node, cairn
 from harness.secure import SecureCase, bearer
@@ -17,7 +18,7 @@ def lines(numbers):
     return "".join(f'{{"n":{n}}}\n' for n in numbers).encode()
 
 
-class WithNode(Case):
+class WithNode(RunsCairn, Case):
     def setUp(self):
         super().setUp()
         self.node = self.enterContext(Node(self.dir / "n1")).start()
@@ -26,11 +27,6 @@ class WithNode(Case):
     def post(self, target, body, **headers):
         return self.client.request("POST", target, {**LINES, **{n.replace("_", "-"): v for n, v in headers.items()}},
                                    body)
-
-    def cairn(self, *words, code=0, **options):
-        done = cairn("--server", self.node.url, *words, **options)
-        self.assertEqual(done.returncode, code, done)
-        return done
 
 
 class Routes(WithNode):

@@ -5,13 +5,13 @@ from urllib.parse import quote
 
 from harness import rpc
 from harness.case import main, wait_until
+from harness.commands import RunsCairn
 from harness.kafka.batch import Record, batch
 from harness.kafka.brokers import SecureBroker
 from harness.kafka.case import WireCase
 from harness.kafka.member import Member
 from harness.kafka.transactions import Transactor
 from harness.kafka.wire import LATEST, PATIENCE_S, SASL_AUTHENTICATE, SASL_HANDSHAKE, Connection, Error
-from harness.node import cairn
 from harness.receiver import Receiver
 from harness.secure import SecureCase, bearer
 
@@ -29,7 +29,7 @@ def content(record):
     return {name: value for name, value in record.items() if name not in places}
 
 
-class PortsCase(WireCase):
+class PortsCase(RunsCairn, WireCase):
     partitions = 3
     args = ("--webhook-allow", "127.0.0.1")
 
@@ -45,11 +45,6 @@ class PortsCase(WireCase):
 
     def get(self, target):
         return self.ask(200, "GET", target)
-
-    def cairn(self, *words, **options):
-        done = cairn("--server", self.node.url, *words, **options)
-        self.assertEqual(done.returncode, 0, done)
-        return done
 
 
 class Records(PortsCase):
