@@ -33,7 +33,7 @@ void catch_up_copy::begin(const copy_wanted& wanted, copy_receiver* running) {
   offered_ = std::max(offered_, wanted.index);
   done_to_.reset();
   store_.out.copied = copy_ended{wanted.index, false};  // the leader will offer it again
-  if (room_.asks(wanted.from)) return;
+  if (!store_.writable || room_.asks(wanted.from)) return;
   if (running != nullptr) running->stop();
   room_.want(raft::k_nobody);
   if (const raft::log_position applied = store_.applied().entry; applied.index >= wanted.index) {
@@ -196,7 +196,7 @@ status catch_up_copy::take(const wire::copy_answer& answer) {
 // copy.
 status catch_up_copy::finish() {
   CAIRN_CHECK(!writer_ && !state_writer_, "a file of the copy is unfinished");
-  const error overtaken{errc::unavailable, "this node has caught up and no longer needs the copy"};
+  error overtaken{errc::unavailable, "this node has caught up and no longer needs the copy"};
   const stream_files& disk = files_.disk();
   auto state = read_state_head(disk, state_);
   if (!state) return state.error();
@@ -224,7 +224,8 @@ status catch_up_copy::finish() {
   state = disk.read_state({&state_, 1});
   if (state) edit.saved = (*state)->applied();  // with the fields that depend on other rows
   if (!state || !store_.streams->replace(std::move(*state), next->tables)) {
-    const status undone = saved ? disk.write_manifest(files_.content()) : status();
+    // Even a write that has failed may have replaced the manifest.
+    const status undone = disk.write_manifest(files_.content());
     if (!undone) return in_doubt(undone);
     return state ? overtaken : state.error();
   }
