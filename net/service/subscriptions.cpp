@@ -36,13 +36,15 @@ void authorize(request& from, const std::string& name, action most,
   if (auto wrong = check_stream_name(name, "subscription")) return from.fail(*wrong);
   if (!from.service().config.keeper) return then({name});
   if (auto refused = from.who.require_some(most)) return from.fail(*refused);
-  from.read(subscriptions_query{.name = name, .with_lag = false},
-            [&from, most, then = std::move(then)](const consumers_reply& reply) {
-              const v1::Subscription& found = reply.consumers->subscriptions().subscriptions(0);
-              if (auto refused = require_selection(from.who, found.settings(), most))
-                return from.fail(*refused);
-              then({found.name(), found.id()});
-            });
+  from.read(
+      subscriptions_query{
+          .name = name, .page = {.shown = consumers_readable_by(from)}, .with_lag = false},
+      [&from, most, then = std::move(then)](const consumers_reply& reply) {
+        const v1::Subscription& found = reply.consumers->subscriptions().subscriptions(0);
+        if (auto refused = require_selection(from.who, found.settings(), most))
+          return from.fail(*refused);
+        then({found.name(), found.id()});
+      });
 }
 
 /// Checks what applying cannot: names, permissions and this node's rules. Completes `define`.
@@ -359,7 +361,10 @@ void redrive_subscription(request& from, const std::string& name, const v1::Redr
                 });
               });
   };
-  from.read(subscriptions_query{.name = name, .with_lag = false}, true, std::move(search));
+  from.read(
+      subscriptions_query{
+          .name = name, .page = {.shown = consumers_readable_by(from)}, .with_lag = false},
+      true, std::move(search));
 }
 
 void pull_leases(request& from, const std::string& name, const v1::PullOptions& options,

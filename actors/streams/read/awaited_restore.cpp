@@ -47,6 +47,13 @@ bool selects_restored_stream(const stream_state& state, std::string_view prefix)
   return found || (!saw_all && has_unfinished_restore(state, nullptr));
 }
 
+/// With --replace, clients get their tokens back before the restore has created any stream. It
+/// needs an unused cluster. So once there are records, it has either marked its streams or been
+/// abandoned.
+bool awaits_replacement(const stream_state& state) {
+  return state.breaks().awaits_streams() && !state.tables().streams.is_used();
+}
+
 error awaited_consumer(const error& missing) {
   return {errc::unavailable,
           fmt::format("{} yet, but an unfinished restore may bring it back; try again when that "
@@ -56,16 +63,13 @@ error awaited_consumer(const error& missing) {
 
 }  // namespace
 
-// With --replace, clients get their tokens back before the restore has created any stream. So each
-// of these functions also asks awaits_streams().
 status check_cursors_restored(const stream_state& state, std::string_view stream) {
-  if (!state.breaks().awaits_streams() && !is_filled_by_restore(state, state.find(stream)))
-    return {};
+  if (!awaits_replacement(state) && !is_filled_by_restore(state, state.find(stream))) return {};
   return error{errc::unavailable, fmt::format("stream '{}' is being restored", stream)};
 }
 
 status check_new_consumer(const stream_state& state, const v1::ConsumerCommand& c) {
-  const bool awaits_streams = state.breaks().awaits_streams();
+  const bool awaits_streams = awaits_replacement(state);
   if (c.has_create() && state.subscriptions().find({c.name()}) == nullptr) {
     const v1::SubscriptionSettings& wanted = c.create().settings();
     if (awaits_streams ||
@@ -82,7 +86,7 @@ status check_new_consumer(const stream_state& state, const v1::ConsumerCommand& 
 
 error missing_or_awaited(const stream_state& state, error missing,
                          const consumer_page::filter* readable) {
-  if (state.breaks().awaits_streams() || has_unfinished_restore(state, readable))
+  if (awaits_replacement(state) || has_unfinished_restore(state, readable))
     return awaited_consumer(missing);
   return missing;
 }

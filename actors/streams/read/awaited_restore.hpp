@@ -6,7 +6,7 @@
 //
 // Only requests are refused; applying does not use these rules. An import from Kafka restores no
 // subscriptions, and an undo keeps those that exist, so neither counts as a restore here.
-// All functions are pure, and take a bounded time.
+// All functions are pure.
 #pragma once
 
 #include "actors/state/stream_state.hpp"
