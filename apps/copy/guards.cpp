@@ -93,7 +93,8 @@ status guard_disks(guarded_copy& copy) {
 status guard_quotas(guarded_copy& copy) {
   const bool has_bound = copy.traits.bytes_max.has_value();
   for (const cluster_limits::quota& one : std::exchange(copy.limits.quotas, {})) {
-    if (!copy.size.bytes_under(one.prefix)) continue;
+    const auto added = copy.size.bytes_under(one.prefix);
+    if (!added || (has_bound && *added == 0)) continue;
     const auto total = [&] { return one.bytes + *copy.size.bytes_under(one.prefix); };
     if (has_bound && total() >= one.bytes_max) {
       if (auto known = copy.size.measure(); !known) return known;

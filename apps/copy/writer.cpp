@@ -51,7 +51,9 @@ status writer::check(bool reads_all) {
   CAIRN_CHECK(stage_ == stage::created, "a copy is checked twice");
   first_position_ = there_.has_begun && traits_.repeats ? 0 : there_.end_position;
   auto limits = cluster_.limits();
-  if (!limits) return limits.error();
+  if (!limits && !options_.force) return limits.error();
+  if (!limits) limits = cluster_limits();
+  if (options_.force) limits->warnings.clear();
   guarded_copy& copy = guarded_.emplace(guarded_copy{
       cluster_, traits_, contents_, options_, {from_, there_, pace_}, *std::move(limits)});
   for (const std::string& text : copy.limits.warnings)

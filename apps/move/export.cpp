@@ -103,7 +103,7 @@ public:
     if (done) done = compare_last_records();
     if (done && writes) done = copy();
     if (done && writes) done = check_target();
-    if (done) done = warn_of_single_replicas();
+    if (done) warn_of_single_replicas();
     if (done && writes && job_.flags.finish) done = finish();
     if (done) summarize();
     return done;
@@ -343,10 +343,10 @@ private:
   }
 
   /// Existing topics count too, because an interrupted export may have created them.
-  status warn_of_single_replicas() {
+  void warn_of_single_replicas() {
     const auto now =
         describe_topics(job_.kafka, [this](auto& name) { return existing_.contains(name); });
-    if (!now) return now.error();
+    if (!now) return job_.report.warn("cannot check the topics' replicas: " + now.error().detail);
     backup::name_set single;
     for (const auto& [name, topic] : *now) {
       if (topic.replicas == 1) single.insert(name);
@@ -355,7 +355,6 @@ private:
         "with only one replica in Kafka, one failed disk loses records. Use "
         "kafka-reassign-partitions.sh to raise the replication factor of these topics",
         single);
-    return {};
   }
 
   status copy() {

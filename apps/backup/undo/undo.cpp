@@ -240,7 +240,6 @@ error purged_meanwhile(const std::string& stream) {
 }
 
 status read_removed(const cluster_access& cluster, const kept_streams& plan,
-
                     const page_handler& take) {
   std::vector<removed_place> all;
   for (const auto& [id, s] : plan.streams) {

@@ -333,7 +333,7 @@ void add_undo_command(CLI::App& app, command_session& session) {
   command.add_flag("--no-retention", flags->options.no_retention,
                    "Drop the streams' retention, expiry and compaction");
   command.add_flag("--accept-gaps", flags->accept_gaps,
-                   "Go on if compaction has changed a stream since the removal");
+                   "Continue if compaction has changed a stream since the removal");
   auto* merge =
       command.add_flag("--merge", flags->merges,
                        "If the name is in use, put the old records before that stream's own");
@@ -341,7 +341,7 @@ void add_undo_command(CLI::App& app, command_session& session) {
        {"--as", "--with-later", "--skip-existing", "--no-retention", "--accept-gaps"})
     merge->excludes(other);
   command.add_flag("--force", flags->options.guards.force,
-                   "Go on if the copy may not fit the disks or the cluster's retention");
+                   "Continue if the copy may not fit the disks or the cluster's retention");
   command.add_flag("--dry-run", flags->options.dry_run, "Only say what would be restored");
   command.add_flag("--yes,-y", session.options.yes, "Do not ask");
   add_rate_flag(command, flags->rate_bytes);
