@@ -87,6 +87,15 @@ class Readers(BackupCase):
         self.cairn("restore", self.target, "--replace")
         self.assert_all_go_on()
 
+    def test_nobody_waits_for_an_abandoned_replacement_once_the_cluster_has_records(self):
+        self.stall("open", "--replace")
+        self.assert_all_wait()
+        self.api.append("jobs/a", "new")
+        self.api.get(CURSOR, 404)
+        self.api.get(LOG_CURSOR, 404)
+        self.api.call("PUT", CURSOR, {"offset": 1}, 200)
+        self.assertEqual(Subscription(self.node, "one").create(stream="jobs/a").drain(), {"jobs/a": ["new"]})
+
     def test_programs_that_start_during_a_restore_repeat_nothing(self):
         def refusals():
             lines = self.api.get("/metrics", None).body.decode().splitlines()
@@ -122,7 +131,8 @@ class Readers(BackupCase):
     def test_a_subject_does_not_wait_for_streams_that_it_may_not_read(self):
         self.stall()
         certs = Certs(self.dir / "certs")
-        certs.add_to_policy("p, team, team/**, read")
+        for action in ("read", "append", "manage"):
+            certs.add_to_policy(f"p, team, team/**, {action}")
         self.node.stop()
         self.node.args += auth_flags(certs)
         self.start()
@@ -131,6 +141,9 @@ class Readers(BackupCase):
             api.call("PUT", f"/v1/log/cursors/{subject}", {"position": 0, "prefix": "team/"}, 200)
             api.get(LOG_CURSOR, status)
             api.get("/v1/subscriptions/one", status)
+            for action, body in (("pull", {}), ("seek", {"from": "latest"}), ("redrive", {})):
+                api.call("POST", f"/v1/subscriptions/one/{action}", body, status)
+            api.call("DELETE", "/v1/subscriptions/one", status=status)
 
     def test_cancelling_a_restore_ends_the_wait(self):
         self.stall("compare", "--prefix", "jobs/")
