@@ -82,10 +82,28 @@ class Readers(BackupCase):
         self.assert_all_go_on()
 
     def test_with_replace_they_wait_before_their_stream_exists(self):
-        self.stall("open", "--replace")
-        self.assert_all_wait()
-        self.cairn("restore", self.target, "--replace")
-        self.assert_all_go_on()
+        for flags in (["--replace"], ["--replace", "--keep-ids"]):
+            self.stall("open", *flags)
+            self.assert_all_wait()
+            self.cairn("restore", self.target, *flags)
+            self.assert_all_go_on()
+
+    def test_with_replace_they_wait_while_only_some_streams_exist(self):
+        def kill_once_streams_exist(_, body):
+            return body if self.api.call("GET", path("jobs/a")).status == 404 else None
+
+        self.api.append("deleted", 0)  # the gap in the ids makes the new cluster look used
+        self.api.call("DELETE", path("deleted"), status=204)
+        for group in range(60):  # too many for one command
+            self.api.append_many({f"{group}/{number:0230}": [0] for number in range(100)})
+        self.api.append("last", 0)
+        self.cairn("backup", self.target)
+        self.api = self.cluster()
+        code, printed = run_relayed(self.node, ["restore", self.target, "--replace"], kill_once_streams_exist)
+        self.assertLess(code, 0, printed)
+        self.api.get(path("last"), 404)
+        self.api.get(path("last", "/cursors/reader"), 503)
+        Subscription(self.node).create(503, stream="last")
 
     def test_nobody_waits_for_an_abandoned_replacement_once_the_cluster_has_records(self):
         self.stall("open", "--replace")

@@ -47,11 +47,16 @@ bool selects_restored_stream(const stream_state& state, std::string_view prefix)
   return found || (!saw_all && has_unfinished_restore(state, nullptr));
 }
 
-/// With --replace, clients get their tokens back before the restore has created any stream. It
-/// needs an unused cluster. So once there are records, it has either marked its streams or been
-/// abandoned.
+/// With --replace, clients get their tokens back before the restore has created its streams. It
+/// needs an unused cluster, so it counts as abandoned if the cluster is used and no stream has a
+/// mark. Use alone proves nothing: thousands of streams take several commands to create, and the
+/// first may bring a trimmed stream or a gap in the ids.
 bool awaits_replacement(const stream_state& state) {
-  return state.breaks().awaits_streams() && !state.tables().streams.is_used();
+  const stream_table& streams = state.tables().streams;
+  if (state.breaks().awaits_streams())
+    return !streams.is_used() || has_unfinished_restore(state, nullptr);
+  // With --keep-ids, the break does not say which streams will come.
+  return state.breaks().head().mark().starts_with(proto::k_restore_mark) && !streams.is_used();
 }
 
 error awaited_consumer(const error& missing) {
