@@ -136,6 +136,17 @@ class Readers(BackupCase):
         for program in programs:
             self.assertEqual((program.communicate(timeout=PATIENCE_S)[0].split(), program.returncode), (["3", "4"], 0))
 
+    def test_a_waiting_worker_outlasts_an_outage(self):
+        self.stall()
+        words = [bin_dir() / "cairn", "--retry", "1", "work", "one", "--", "cat"]
+        worker = self.enterContext(subprocess.Popen(words, env=clean_environment() | self.env, stderr=subprocess.PIPE,
+                                                    text=True))
+        self.addCleanup(worker.kill)
+        self.assertTrue(any("waiting for an unfinished restore" in line for line in worker.stderr))
+        self.node.kill()
+        self.assertTrue(any(line.endswith("; trying again\n") for line in worker.stderr), "the worker has ended")
+        self.assertIsNone(worker.poll())
+
     def test_readers_of_other_streams_do_not_wait(self):
         self.stall()
         self.api.append("other", 0)

@@ -67,6 +67,10 @@ std::string default_worker_name() {
   return fmt::format("{}:{}", host.data(), ::getpid());
 }
 
+bool is_refused_for_good(const net::client_failure& failure) {
+  return failure.refused && failure.refused->status < 500 && failure.refused->status != 429;
+}
+
 /// What the slots share. The members that are not atomic do not change while slots run.
 struct work_state {
   work_options options;
@@ -145,7 +149,7 @@ private:
       }
       const net::client_failure& failure = client_->failure();
       in_doubt_ = in_doubt_ || failure.outcome_unknown;
-      if (failure.refused && failure.refused->status < 500 && failure.refused->status != 429) {
+      if (is_refused_for_good(failure)) {
         shared_.give_up(got.error().detail);
         return got;
       }
@@ -302,12 +306,17 @@ void supervise(std::list<job_slot>& slots, work_state& shared) {
 }
 
 /// Waits while a restore may still bring the subscription back. That may take hours, so --retry
-/// does not limit it.
+/// does not limit it. Once it waits, it outlasts an outage, as a running worker does.
 auto describe_after_restore(net::log_client& client, const std::string& name) {
+  bool was_cut_off = false;
   for (bool is_first = true;; is_first = false) {
     auto about = net::subscription(client, name).describe();
-    if (about || !awaits_restore(about.error()) || interrupted().load()) return about;
+    if (about || interrupted().load()) return about;
+    const bool is_cut_off = !awaits_restore(about.error());
+    if (is_cut_off && (is_first || is_refused_for_good(client.failure()))) return about;
     if (is_first) say(name + " does not exist yet; waiting for an unfinished restore");
+    if (is_cut_off && !was_cut_off) say(about.error().detail + "; trying again");
+    was_cut_off = is_cut_off;
     std::this_thread::sleep_for(500ms);  // tidy-ok: a blocking call on its caller's thread
   }
 }
