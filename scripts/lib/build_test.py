@@ -1,6 +1,7 @@
 """How the scripts build: the number of compilers, the time left, background jobs, and the simulator on demand."""
 
 import os
+import shutil
 import signal
 import subprocess
 import tempfile
@@ -9,6 +10,7 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 GIB = 1 << 30
+PROJECT = "cmake_minimum_required(VERSION 3.25)\nproject(p NONE)\n"
 
 
 def call(*words, **variables):
@@ -52,13 +54,48 @@ class Build(unittest.TestCase):
         self.assertEqual(call("jobs_for", 3900, 3, CMAKE_BUILD_PARALLEL_LEVEL="2").stdout, "2\n")
         self.assertEqual(call("jobs_for", 3900, 3, CMAKE_BUILD_PARALLEL_LEVEL="0").returncode, 1)
 
-    def test_a_project_with_file_patterns_gets_an_estimate(self):
-        root = self.folder({"a.cpp": "", "b.cpp": "", "log": "[1/3] Building CXX object CMakeFiles/p.dir/a.cpp.o",
-                            "CMakeLists.txt": "cmake_minimum_required(VERSION 3.25)\nproject(p CXX)\n"
-                                              "file(GLOB all CONFIGURE_DEPENDS *.cpp)\nadd_library(p ${all})"})
-        subprocess.run(["cmake", "-G", "Ninja", "-S", root, "-B", root / "build"], capture_output=True, check=True)
-        (root / "weights").write_text(call("weigh_steps", root / "build").stdout)
-        self.assertIn("about 11 min left", call("build_progress", root / "log", root / "weights", 0).stdout)
+    def build(self, root):
+        """Builds the project in `root` with a copy of the scripts, and without CAF."""
+        shutil.copytree(HERE, root / "scripts/lib", dirs_exist_ok=True)
+        shutil.copy(HERE.parents[1] / "CMakePresets.json", root)
+        script = ('set -euo pipefail; for name in common memory configure; do . "scripts/lib/$name.sh"; done; '
+                  "find_caf() { caf_root=/none; }; build dev")
+        return subprocess.run(["bash", "-c", script], cwd=root, env={"PATH": os.environ["PATH"]},
+                              capture_output=True, text=True, check=False)
+
+    def test_the_steps_are_weighed_after_cmake_has_found_a_new_file(self):
+        project = PROJECT + "enable_language(CXX)\nfile(GLOB all CONFIGURE_DEPENDS *.cpp)\nadd_library(p ${all})"
+        root = self.folder({"CMakeLists.txt": project})
+        for name in ("a.cpp", "b.cpp"):
+            (root / name).touch()
+            done = self.build(root)
+            self.assertEqual(done.returncode, 0, done.stderr)
+            self.assertEqual((root / "build/dev/build.weights").read_text(), f"15000 CMakeFiles/p.dir/{name}.o\n")
+
+    def test_cmake_runs_under_the_lock(self):
+        root = self.folder({"CMakeLists.txt": PROJECT + "execute_process(COMMAND flock -n -E 7 ${CMAKE_BINARY_DIR} "
+                                                        'true RESULT_VARIABLE code)\nmessage("flock: ${code}")'})
+        self.build(root)
+        self.assertIn("flock: 7", (root / "build/dev/configure.log").read_text())
+
+    def test_a_killed_compiler_gets_advice(self):
+        root = self.folder({"CMakeLists.txt": PROJECT + "add_custom_target(p ALL cat ../../output COMMAND false)"})
+        for output, killed in (("c++: fatal error: Killed signal terminated program cc1plus", True),
+                               ("Killed", True), ("a.cpp:1:1: error: 'Killed' does not name a type", False)):
+            (root / "output").write_text(f"{output}\n")
+            done = self.build(root)
+            self.assertEqual((done.returncode, "lack of memory" in done.stderr), (1, killed), done.stderr)
+
+    def test_the_counter_of_cmakes_checks_is_not_shown(self):
+        root = self.folder({"build.weights": "1 a.o", "build.log": "[0/2] Re-checking globbed directories..."})
+        self.assertRegex(call("build_progress", root, 3, 0).stdout, r"^10 min \d+ s, the first steps[a-z ]+$")
+
+    def test_the_estimate_allows_for_running_compilers(self):
+        # Nine units of 590 s take three compilers 1,770 s, and 600 s have passed.
+        root = self.folder({"build.weights": "\n".join(f"1 {number}.o" for number in range(9)),
+                            "build.log": "[1/9] Building CXX object 0.o",
+                            ".ninja_log": "0\t5\t1\t0.o\tab\n0\t590000\t2\t0.o\tab"})
+        self.assertRegex(call("build_progress", root, 3, 0).stdout, r"^\[1/9\] .*, about 20 min left$")
 
 
 class Background(unittest.TestCase):

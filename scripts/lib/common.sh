@@ -53,6 +53,17 @@ elapsed() {
   fi
 }
 
+# lock_folder DIR HOLDER: creates and locks DIR, and sets `lock` to the descriptor. Child processes inherit it, and
+# the lock ends when all have closed it: `exec {lock}<&-`.
+lock_folder() {
+  mkdir -p "$1"
+  exec {lock}<"$1"
+  flock -n "$lock" || {
+    note "another $2 is running in $1; waiting for it"
+    flock "$lock"
+  }
+}
+
 # run_logged LOG COMMAND...: writes the output to LOG, and shows its end only if the command fails.
 run_logged() {
   local log=$1

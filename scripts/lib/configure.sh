@@ -61,13 +61,25 @@ weigh_steps() { # BUILD_DIR [TARGET...]
   done || true
 }
 
-# Progress of the build: "[57/138] 3 min 10 s, about 4 min left".
-build_progress() { # LOG WEIGHTS START
-  printf '%s %s' "$(grep -ao '^\[[0-9]*/[0-9]*\]' "$1" | tail -n 1)" "$(elapsed "$3")"
-  awk -v seconds=$((SECONDS - $3)) '
-    FILENAME == ARGV[1] { weight[$2] = $1; all += $1; next }
-    /^\[/ { built += weight[$NF] }
-    END { if (built > all / 20) printf ", about %d min left", 1 + seconds * (all - built) / built / 60 }' "$2" "$1"
+# Progress of the build: "[57/138] 3 min 10 s, about 4 min left". A large unit compiles for minutes, so much of the
+# elapsed time has gone into unfinished ones. The speed therefore comes from the durations that ninja has recorded.
+build_progress() { # BUILD_DIR JOBS START
+  awk -v jobs="$2" -v seconds=$((SECONDS - $3)) -v elapsed="$(elapsed "$3")" '
+    function min(a, b) { return a < b ? a : b }
+    FILENAME == ARGV[1] { weight[$2] = $1; all += $1; unfinished++; next }
+    FILENAME == ARGV[2] { took[$4] = ($2 - $1) / 1000; next }
+    # The checks of CMake have a counter of their own.
+    /^\[[0-9]+\/[0-9]+\] / && $2 !~ /^Re-/ {
+      counter = $1
+      if ($NF in weight) { built += weight[$NF]; spent += took[$NF]; unfinished-- }
+    }
+    END {
+      printf "%s", counter ? counter " " elapsed : elapsed ", the first steps are still running"
+      if (built <= all / 20 || unfinished <= 0) exit
+      work = spent * (all - built) / built
+      work -= min(jobs * seconds - spent, work / 2) # what the running compilers have already done
+      printf ", about %d min left", 1 + work / min(jobs, unfinished) / 60
+    }' "$1/build.weights" <(cat "$1/.ninja_log" 2>/dev/null) "$1/build.log"
 }
 
 # Shows progress: on a terminal it updates one line, otherwise it prints a line every 30 s.
@@ -75,14 +87,9 @@ build_preset() { # PRESET [TARGET...]
   local preset=$1 dir=$repo_root/build/$1 start=$SECONDS shown=$SECONDS every=30 line='      %s\n' ninja_pid jobs
   shift
   jobs=$(build_jobs)
-  # Two builds must not share a folder, and `cairn sim` may have started one.
-  local lock
-  exec {lock}<"$dir"
-  flock -n "$lock" || {
-    note "another build is running in $dir; waiting for it"
-    flock "$lock"
-  }
   [ ! -t 2 ] || every=2 line='\r\033[K      %s'
+  # If CMake must run again, that changes the steps, so it comes before they are weighed.
+  run_logged "$dir/build.log" ninja -C "$dir" build.ninja
   weigh_steps "$dir" "$@" >"$dir/build.weights"
   NINJA_STATUS='[%f/%t] ' ninja -C "$dir" -j "$jobs" "$@" >"$dir/build.log" 2>&1 </dev/null &
   ninja_pid=$!
@@ -91,24 +98,27 @@ build_preset() { # PRESET [TARGET...]
     if [ $((SECONDS - shown)) -ge "$every" ]; then
       shown=$SECONDS
       # shellcheck disable=SC2059 # the format is one of the two above
-      printf "$line" "$(build_progress "$dir/build.log" "$dir/build.weights" "$start")" >&2
+      printf "$line" "$(build_progress "$dir" "$jobs" "$start")" >&2
     fi
   done
   [ ! -t 2 ] || printf '\r\033[K' >&2
   if ! wait "$ninja_pid"; then
     grep -a -A 25 -m 3 '^FAILED:' "$dir/build.log" >&2 || tail -n 40 "$dir/build.log" >&2
-    ! grep -aq 'Killed signal terminated program' "$dir/build.log" ||
+    ! grep -aqE 'Killed signal terminated program|(^|: )Killed$' "$dir/build.log" ||
       warn "a compiler was killed, probably for lack of memory. Close other programs, or set" \
         "CMAKE_BUILD_PARALLEL_LEVEL=1. The next run continues where this one stopped."
     die "the build of preset $preset failed (full output: $dir/build.log)"
   fi
-  exec {lock}<&-
   note "preset $preset is built ($(elapsed "$start"))"
 }
 
 # Builds a preset. The Debian packages must already be installed.
 build() { # PRESET [TARGET...]
   find_caf "$(caf_variant_of_preset "$1")"
+  # Neither CMake nor ninja can share its folder. `cairn sim` takes this lock too.
+  local lock
+  lock_folder "$repo_root/build/$1" build
   configure_preset "$1"
   build_preset "$@"
+  exec {lock}<&-
 }

@@ -31,15 +31,17 @@ fetch_linters() {
 }
 
 run_linters() { # ARGUMENT... of scripts/lint
-  local dir=$repo_root/build/lint headers skip=()
+  local dir=$repo_root/build/lint headers lock skip=()
   [ -e "$cairn_cache/ruff/fetched" ] || skip+=(--skip ruff)
   [ -e "$repo_root/scripts/linters/node_modules/fetched" ] || skip+=(--skip eslint --skip tsc)
   # clang-tidy needs the compiler options of each file, and Protobuf's headers. Nothing is compiled.
   find_caf release
+  lock_folder "$dir" build
   configure_preset lint
   run_logged "$dir/build.log" ninja -C "$dir" build.ninja
   mapfile -t headers < <(ninja -C "$dir" -t targets all | sed -n 's/^\(generated\/.*\.pb\.h\): .*/\1/p')
   run_logged "$dir/build.log" ninja -C "$dir" build.ninja "${headers[@]}"
+  exec {lock}<&-
   # Huge pages and larger caches in malloc save clang-tidy nearly a tenth of its time.
   GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.top_pad=67108864:glibc.malloc.tcache_count=1000 \
     python3 -B "$repo_root/scripts/linters/lint.py" "${skip[@]}" "$@"
