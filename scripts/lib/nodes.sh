@@ -1,6 +1,6 @@
 # shellcheck shell=bash disable=SC2154
 # The nodes of scripts/up: one directory each, with a log and a process id. Needs common.sh, and from the sourcing
-# script: data_dir, nodes, program, http_first, grpc_first, peer_first, kafka_first, no_kafka, again.
+# script: data_dir, nodes, program, http_first, grpc_first, peer_first, kafka_first, no_kafka, again, lock.
 
 readonly host=127.0.0.1
 readonly ready_timeout_s=60 down_timeout_s=15
@@ -104,7 +104,7 @@ start_node() { # NUMBER
   # A separate session keeps the node running after Ctrl-C, or after this terminal is closed.
   CAIRN_KAFKA=$kafka setsid "$program" --node-id "n$number" --data-dir "$dir" \
     --http "$host:$(http_port "$number")" --grpc "$host:$((grpc_first + number - 1))" \
-    --peer "$(peer_address "$number")" "${begin[@]}" >>"$dir/cairnd.log" 2>&1 </dev/null &
+    --peer "$(peer_address "$number")" "${begin[@]}" >>"$dir/cairnd.log" 2>&1 </dev/null {lock}<&- &
   echo "$!" >"$dir/cairnd.pid"
   disown "$!"
 }

@@ -7,6 +7,7 @@ import re
 import signal
 import socket
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 from harness.case import REPOSITORY, Case, bin_dir, main, wait_until
 from harness.cluster import free_block
@@ -67,6 +68,14 @@ class Up(Case):
     def ran_well(self, ran):
         self.assertEqual(ran.returncode, 0, ran.stdout + ran.stderr)
         return ran.stdout
+
+    def test_two_runs_at_once_start_each_node_once(self):
+        with ThreadPoolExecutor() as pool:
+            runs = list(pool.map(lambda _: self.up(), range(2)))
+        for ran in runs:
+            self.ran_well(ran)
+        self.assertEqual(sorted(ran.stderr.count("is already running") for ran in runs), [0, 3])
+        self.assertEqual(self.ran_well(self.up("--down")).count("has stopped"), 3)
 
     def test_one_node_comes_goes_and_keeps_its_data(self):
         self.ran_well(self.up("--nodes", "1"))
