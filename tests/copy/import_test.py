@@ -540,6 +540,8 @@ class Refusals(ImportCase):
         self.assertIn("this cluster", self.command("kafka", "import", "--from", self.node.bootstrap, code=1))
         closed = f"127.0.0.1:{free_ports('127.0.0.1', 1)[0]}"
         self.assertIn("refused", self.command("--timeout", 6, "kafka", "import", "--from", closed, code=1))
+        http = self.node.url.removeprefix("http://")
+        self.assertIn("speaks HTTP", self.command("--timeout", 6, "kafka", "import", "--from", http, code=1))
         config = self.dir / "config"
         for name in ("isolation.level", "auto.offset.reset", "group.id", "no.such", "security.protocol"):
             config.write_text(f"{name}=hunter2\n")

@@ -178,6 +178,9 @@ status kafka_link::connect() {
           rd_kafka_version_str());
     if (has_trouble("Disconnected"))
       failed.detail += "\n  If the port needs TLS or a login, set that in the file of --config.";
+    // librdkafka takes the four bytes "HTTP" for a size, and advises a higher limit.
+    if (has_trouble("Invalid response size 1213486160"))
+      failed.detail += "\n  This port speaks HTTP. Use the port for Kafka clients, often 9092.";
     return failed;
   }
   client = open(RD_KAFKA_CONSUMER, {{"isolation.level", "read_uncommitted"}});
