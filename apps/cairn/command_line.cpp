@@ -42,6 +42,7 @@ public:
 void warn_of_stray_key(const CLI::App& app, const cairn::net::client_credentials& who) {
   if (who.key_file.empty() || (!who.cert_file.empty() && ::access(who.key_file.c_str(), F_OK) == 0))
     return;
+  if (app.got_subcommand("certs")) return;  // it may be about to create the file in CAIRN_KEY
   print_warning(
       "--key names the file with the TLS key of --cert, not a record's key{}",
       app.got_subcommand("append") ? "; for that use --record-key KEY or --key-field FIELD" : "");
