@@ -62,7 +62,7 @@ void add_ready_command(CLI::App& app, command_session& session) {
           ->description("Exit with 0 only if the node is empty and waits to join a cluster");
   const auto* in_sync =
       ready->add_flag("--in-sync")
-          ->description("Exit with 0 only if it votes and has caught up; its disk may be full")
+          ->description("Exit with 0 only if it has joined and caught up; its disk may be full")
           ->excludes(joining);
   const auto* local = ready->add_flag("--local")->description(
       "If a node runs in CAIRN_DATA_DIR, ask it, with its own address and TLS files");
