@@ -2,12 +2,13 @@
 
 import asyncio
 import itertools
+import math
 import re
 import secrets
 import ssl
 import time
 from collections import defaultdict
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from contextvars import Context
 from dataclasses import dataclass, field
@@ -34,6 +35,8 @@ _UNSHARED_MAX = 100  # connections to one address, for small appends that are re
 _BULK_REFUSED = Response(0, {})  # an item's result if it must be sent alone
 _PROBE_PATH = "/v1/cluster"
 _KEY = re.compile(r"[!-~]{1,255}")
+# Only the text tells a restore from the other causes of a 503.
+_RESTORING = re.compile(r"unfinished restore|is being restored")
 _TOO_OLD = re.compile(r"(?:unknown|duplicate) query parameter '(where|where_syntax|last)'"
                       r"|(?:unknown|the) header Cairn-Retry-Conflicts(?:$| is not supported)", re.IGNORECASE)
 
@@ -65,6 +68,8 @@ class Call:
     bulk_item: bytes | None = None  #: its form in a shared request, which only the first attempt may use
     is_retry: bool = False
     append_count: int = 1
+    awaits_restore: bool = False  #: once a node reports an unfinished restore, the retries have no time limit
+    stopping: Callable[[], bool] | None = None  #: ends that wait with `Stopped`
 
     def retrying_conflicts(self, expected: dict[str, int | None]) -> Self:
         self.headers["Cairn-Retry-Conflicts"], self.expected = "true", expected
@@ -117,6 +122,10 @@ class Answer:
         return "Cairn-Replayed" in self.headers or bool(self.json.get("replayed"))
 
 
+class Stopped(Exception):
+    """The caller no longer wants to wait for a restore."""
+
+
 class _Unusable(Unavailable):
     """This address will not work by itself: its certificate is refused, it is too old, or it is not in our cluster."""
 
@@ -156,7 +165,10 @@ class Link:
         urls = self._access.urls
         patience = self._retry_for if call.retry_for is None else call.retry_for
         failing_since, unusable, reasons, foreign_s = None, set(), {}, 0.0
+        saw_restore = False
         for count in itertools.count(1):
+            if saw_restore and call.stopping and call.stopping():
+                raise Stopped
             index = self._current
             try:
                 return await self._attempt(urls[index], call)
@@ -172,6 +184,9 @@ class Link:
             if isinstance(error, _Unusable) and not renewed:
                 unusable.add(index)
             reasons[index] = f"{urls[index]}: {error}"
+            if call.awaits_restore and not saw_restore and error.status == 503 and _RESTORING.search(str(error)):
+                saw_restore, patience = True, math.inf
+                warn("waiting for an unfinished restore: %s", error)
             rounds, rest = divmod(count, len(urls))
             if failing_since is None:
                 failing_since = time.monotonic()

@@ -10,7 +10,7 @@ from datetime import datetime
 from typing import Any, Literal, TypeVar
 
 from ._background import warn
-from ._errors import NotFound, OffsetNotWritten, OutcomeUnknown
+from ._errors import Error, NotFound, OffsetNotWritten, OutcomeUnknown
 from ._info import build
 from ._json import given
 from ._link import Answer, Call, Link, change, get, segment
@@ -171,8 +171,16 @@ class _Reader(Paged[R]):
                 await self._save_cursor(self._next)
         if self._left <= 0 or (self._next is not None and self._next >= self._end):
             return False
-        answer = await self._next_page()
+        try:
+            answer = await self._next_page()
+        except Error as error:
+            # A restored stream may begin after the offset at which this reader has waited for it.
+            if error.lowest_offset and await self._move_to_restored_cursor():
+                return True
+            raise
         page = answer.json
+        if page.get("stream_id") and await self._move_to_restored_cursor():
+            return True
         records = self._take_page(page)
         if self._cursor_path and self._saved is None and self._cursor_fields() is not None:
             # Create it before the caller gets a record, so that every later move has a condition.
@@ -189,6 +197,15 @@ class _Reader(Paged[R]):
         passed_gap = "expired_before" in page or (saves_progress and self._next != self._saved)
         self._unsaved = bool(page["records"]) or passed_gap
         return True
+
+    async def _move_to_restored_cursor(self) -> bool:
+        """A stream that appears may come from a backup, with the cursor that was missing. True if it has one."""
+        if not self._follows or not self._cursor_path or self._saved is not None:
+            return False
+        await self._load_cursor(self._cursor_path)
+        if self._saved is not None:
+            self._next, self._unsaved = self._saved, False
+        return self._saved is not None
 
     async def _next_page(self) -> Answer:
         if self._stale:
@@ -211,17 +228,23 @@ class _Reader(Paged[R]):
                              where=self._where or None, **place)
         if any(_NEWER_CONDITION.match(one) for one in self._where):
             call.query["where_syntax"] = 2  # an older node would find nothing, but it refuses this
+        call.awaits_restore = self._follows
         if waits:
             call.wait_s, call.retry_for = _WAIT_S, math.inf
         return call
 
     async def _load_cursor(self, path: str) -> None:
+        call = get(path)
+        call.awaits_restore = self._follows
+        if self._follows and self._next is not None:
+            call.retry_for = math.inf
         try:
-            answer = await self._link.run(get(path))
+            answer = await self._link.run(call)
         except NotFound:
             return
         self._take_cursor(answer.json, int(answer.headers.get("Cairn-Stream-Id", 0)))
         self._start = self._saved = answer.json[self._unit]
+        self._saving = None  # a cancelled attempt to create the cursor must not pass for the next move
 
     async def _save_cursor(self, place: int) -> None:
         path, fields = self._cursor_path, self._cursor_fields()

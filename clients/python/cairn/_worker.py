@@ -16,7 +16,7 @@ from ._background import warn
 from ._errors import Error, LeaseLost, OutcomeUnknown, Unavailable
 from ._handlers import TimeLimit
 from ._info import PendingRow
-from ._link import Link, get
+from ._link import Link, Stopped, get
 from ._reading import Listing
 from ._records import Ack, Append, Job, Lease
 from ._sharing import Sharing
@@ -141,7 +141,11 @@ class Worker:
     async def run(self) -> None:
         """The first cancellation drains, and the second one abandons the leases."""
         self._acks = Sharing(copy_context())
-        about = await self._read_settings()
+        try:
+            about = await self._read_settings(awaits_restore=True)
+        except Stopped:
+            await self._handler.close()
+            return
         # Only the warning about a topic's partitions. It is normal for a worker to start before its streams exist.
         if f"{about['settings'].get('stream')}~" in (about.get("warning") or ""):
             warn("subscription %s: %s", self._subscription, about["warning"])
@@ -160,8 +164,10 @@ class Worker:
     def _stopping(self) -> bool:
         return self._draining or self._asked_to_stop()
 
-    async def _read_settings(self) -> Any:
-        about = (await self._link.run(get(self._path))).json
+    async def _read_settings(self, awaits_restore: bool = False) -> Any:
+        call = get(self._path)
+        call.awaits_restore, call.stopping = awaits_restore, self._stopping
+        about = (await self._link.run(call)).json
         self._lease_s = about["settings"]["lease_ms"] / 1000
         return about
 

@@ -53,9 +53,9 @@ export class Cursor {
   }
 
   /** @internal */
-  async place(options: QueryOptions): Promise<Place | undefined> {
+  async place(options: QueryOptions, more?: Partial<Call>): Promise<Place | undefined> {
     try {
-      const { body, headers } = await this.#link.get(this.#path, {}, options);
+      const { body, headers } = await this.#link.get(this.#path, {}, options, more);
       const found = fromApi<{ offset: number; position: number; prefix?: string }>(body);
       const streamId = Number(headers.get("Cairn-Stream-Id")) || undefined;
       return { next: found[this.#unit], streamId, prefix: found.prefix };

@@ -32,6 +32,8 @@ export interface Call extends CallOptions {
   waitMs?: number;
   requestTimeoutMs?: number;
   retryForMs?: number;
+  /** Once a node reports an unfinished restore, the retries have no time limit. */
+  awaitsRestore?: boolean;
   /** Ends the retries with the last error. Unlike `signal`, it lets the current attempt finish. */
   stop?: AbortSignal;
 }
@@ -49,6 +51,8 @@ const DOUBT_MS_MAX = 9 * 60_000;
 /** A program that retried for ever would never learn that its cluster has been replaced. */
 const FOREIGN_MS_MAX = 30_000;
 const TIMER_MS_MAX = 2 ** 30;
+/** Only the text tells a restore from the other causes of a 503. */
+const RESTORING = /unfinished restore|is being restored/;
 
 /** A name as one part of a path. fetch would resolve dots, and the call would hit something else. */
 export function escaped(name: string): string {
@@ -145,6 +149,7 @@ export class Link {
     const retryForMs = call.retryForMs ?? this.#options.retryForMs ?? 30_000;
     let failingSince: number | undefined;
     let doubtSince: number | undefined;
+    let sawRestore = false;
     const wrong = new Set<number>();
     const interrupted = (cause: unknown) => {
       if (doubtSince === undefined) return cause;
@@ -179,7 +184,11 @@ export class Link {
       // Calls that fail together move on by one node, not by one each.
       if (failure.status !== 429 && node === this.#current) this.#current = (node + 1) % this.#servers.length;
       failingSince ??= Date.now();
-      const leftMs = failingSince + retryForMs - Date.now();
+      if (call.awaitsRestore && !sawRestore && failure.status === 503 && RESTORING.test(failure.message)) {
+        sawRestore = true;
+        console.warn(`cairn: waiting for an unfinished restore: ${failure.message}`);
+      }
+      const leftMs = sawRestore ? Infinity : failingSince + retryForMs - Date.now();
       if ((leftMs <= 0 && !hasUntried) || (call.write === "once" && doubtSince !== undefined)) throw error;
       try {
         if (this.#options.onRetry) this.#options.onRetry(error);

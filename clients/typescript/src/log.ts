@@ -68,7 +68,7 @@ export class Log<T = unknown> {
     if (options.last !== undefined && options.from !== undefined) throw new TypeError("last: not with `from`");
     const link = this.#link.pinned();
     const cursor = options.cursor === undefined ? undefined : new Log(link, this.#prefix).cursor(options.cursor);
-    const place = await cursor?.place(options);
+    const place = await cursor?.place(options, { awaitsRestore: follows });
     if (place && this.#prefix !== undefined && place.prefix !== this.#prefix) {
       throw new TypeError(`cursor "${options.cursor}" has the prefix "${place.prefix}", not "${this.#prefix}"`);
     }

@@ -3,9 +3,9 @@
 // Invariant: after the first answer, each request names an exact place. So a retry on any node
 // neither skips nor repeats a record.
 import type { Cursor } from "./cursor.js";
-import { checkRange, hasCode } from "./errors.js";
+import { CairnError, checkRange, hasCode } from "./errors.js";
 import { isDate } from "./json.js";
-import type { Answer, Link, Query } from "./link.js";
+import type { Answer, Call, Link, Query } from "./link.js";
 import type { QueryOptions } from "./options.js";
 import type { ApiRecord } from "./records.js";
 
@@ -54,7 +54,7 @@ interface Source {
   query: Query;
   follows: boolean;
   cursor?: Cursor | undefined;
-  /** Where the cursor is, if it exists. */
+  /** Where the cursor is, if it exists. The read keeps this up to date. */
   saved?: number | undefined;
   /** No warning if no record has a condition's field. */
   mayLackFields?: boolean;
@@ -82,18 +82,39 @@ function fieldWarner(isSettled: boolean): (answer: Answer<Page>, isLast: boolean
 }
 
 /** Moves the cursor of a read. Each move has a condition, which exposes a second reader. */
-function cursorSaver({ cursor, saved, follows }: Source, { saveCursor, signal }: ReadOptions) {
+function cursorSaver(source: Source, { saveCursor, signal }: ReadOptions) {
+  const { cursor, follows } = source;
   if (!saveCursor) return undefined;
   if (!cursor) throw new TypeError("saveCursor needs a cursor");
   return async (page: Page, next: number, hasNews: boolean): Promise<void> => {
+    const { saved } = source;
     if (page.stream_id === 0 || next === saved) return;
     if (saved !== undefined && !hasNews && next <= saved + UNSAVED_POSITIONS_MAX) return;
     // After a merge, the cursor may have the expected offset in other records.
     const headers: Record<string, string> = {};
     if (page.stream_id) headers["Cairn-Expected-Stream-Id"] = String(page.stream_id);
     await cursor.setWith(next, { expected: saved, signal }, { headers, ...(follows && { retryForMs: Infinity }) });
-    saved = next;
+    source.saved = next;
   };
+}
+
+function askForPage(link: Link, path: string, query: Query, options: QueryOptions, more: Partial<Call>) {
+  return link.get<Page>(path, query, options, more).catch((error: unknown) => {
+    if (!options.stale || !hasCode(error, "offset-not-written")) throw error;
+    // After a failover, a stale node may lack what another has shown. Asking the leader makes it wait.
+    return link.get<Page>(path, query, { signal: options.signal }, more);
+  });
+}
+
+/** A stream that appears may come from a backup, with the cursor that was missing. Returns that cursor's place. */
+async function restoredCursor({ cursor, saved, follows }: Source, asking: Promise<Answer<Page>>, signal?: AbortSignal) {
+  if (!follows || !cursor || saved !== undefined) return undefined;
+  const hasAppeared = await asking.then(
+    ({ body }) => Boolean(body.stream_id),
+    // A restored stream may begin after the offset at which this reader has waited for it.
+    (error: unknown) => error instanceof CairnError && Boolean(error.facts.lowestOffset),
+  );
+  return hasAppeared ? cursor.place({ signal }, { awaitsRestore: true, retryForMs: Infinity }) : undefined;
 }
 
 /** @internal Yields what `take` makes of each item, unless that is undefined. */
@@ -111,7 +132,7 @@ export async function* readPages<T>(
   // An older node would find nothing with these forms, but it refuses the parameter.
   const filter = { where, where_syntax: where.some((one) => /^[^=]*(\[]|\*=)/.test(one)) ? 2 : undefined };
   let left = options.limit ?? Infinity;
-  const since = isDate(from) ? from : undefined;
+  let since = isDate(from) ? from : undefined;
   let query: Query = { ...source.query, ...(isDate(from) ? { from_time: from.toISOString() } : { from, last }) };
   let end = Infinity;
   let stalled = false;
@@ -122,13 +143,15 @@ export async function* readPages<T>(
     const waits = source.follows && !first;
     const waitMs = waits ? WAIT_MS : 0;
     const asked = { ...query, ...filter, limit: Math.min(left, PAGE_RECORDS), wait_ms: waitMs };
-    const ask = (stale: boolean | undefined): Promise<Answer<Page>> =>
-      link.get<Page>(source.path, asked, { signal, stale }, waits ? { waitMs, retryForMs: Infinity } : {});
-    // After a failover, a stale node may lack what another has shown. Asking the leader makes it wait.
-    const answer = await ask(options.stale && !stalled).catch((error: unknown) => {
-      if (options.stale && hasCode(error, "offset-not-written")) return ask(false);
-      throw error;
-    });
+    const more = { awaitsRestore: source.follows, ...(waits && { waitMs, retryForMs: Infinity }) };
+    const asking = askForPage(link, source.path, asked, { signal, stale: options.stale && !stalled }, more);
+    const restored = query.stream_id ? undefined : await restoredCursor(source, asking, signal);
+    if (restored) {
+      [source.saved, since] = [restored.next, undefined];
+      query = { ...source.query, from: restored.next, stream_id: restored.streamId };
+      continue;
+    }
+    const answer = await asking;
     const { body } = answer;
     if (body.expired_before && body.expired_before > expiredBefore) {
       expiredBefore = body.expired_before;

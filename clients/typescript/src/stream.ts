@@ -165,7 +165,7 @@ export class Stream<T = unknown> {
     checkFields("options", options, [...READ_OPTIONS, "streamId"]);
     const link = this.#link.pinned();
     const cursor = options.cursor === undefined ? undefined : new Stream(link, this.name).cursor(options.cursor);
-    const place = await cursor?.place(options);
+    const place = await cursor?.place(options, { awaitsRestore: follows });
     const query = { stream_id: options.streamId ?? place?.streamId, create: follows ? "wait" : undefined };
     yield* readPages(
       link,

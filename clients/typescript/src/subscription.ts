@@ -44,7 +44,12 @@ export class Subscription<T = unknown> {
   }
 
   async describe(options: QueryOptions = {}): Promise<SubscriptionInfo> {
-    return fromApi((await this.#link.get(this.#path, {}, options)).body);
+    return this.describeWith(options, {});
+  }
+
+  /** @internal */
+  async describeWith(options: QueryOptions, more: Partial<Call>): Promise<SubscriptionInfo> {
+    return fromApi((await this.#link.get(this.#path, {}, options, more)).body);
   }
 
   update(settings: SubscriptionChange, options: CallOptions = {}): Promise<SubscriptionInfo> {

@@ -100,6 +100,7 @@ interface JobSource<T> {
   readonly name: string;
   readonly sharesRequests: boolean;
   describe(options: CallOptions): Promise<SubscriptionInfo>;
+  describeWith(options: CallOptions, more: Partial<Call>): Promise<SubscriptionInfo>;
   pending(options: CallOptions & { state: "parked" }): AsyncIterable<PendingRow>;
   pullWith(options: PullOptions, more: Partial<Call>): Promise<Lease<T>[]>;
   ackWith(acks: Ack | readonly Ack[], options: AckOptions, more: Partial<Call>): Promise<AckResult>;
@@ -220,7 +221,7 @@ export class Worker<T> {
     let wake = () => {};
     const watching = this.#watchEventLoop(drained.signal);
     try {
-      const { settings, warning } = await this.#learnLeaseMs(stop);
+      const { settings, warning } = await this.#learnLeaseMs(stop, { awaitsRestore: true });
       // Only the warning about a topic's partitions. It is normal for a worker to start before its streams exist.
       if (warning?.includes(`${settings.stream}~`)) console.warn(`subscription ${this.#subscription.name}: ${warning}`);
       renewing = this.#renew(drained.signal);
@@ -286,8 +287,8 @@ export class Worker<T> {
   }
 
   // A lease's `expires` is of no use here: this machine's clock may differ from the cluster's.
-  async #learnLeaseMs(signal: AbortSignal): Promise<SubscriptionInfo> {
-    const about = await this.#subscription.describe({ signal });
+  async #learnLeaseMs(signal: AbortSignal, more: Partial<Call> = {}): Promise<SubscriptionInfo> {
+    const about = await this.#subscription.describeWith({ signal }, more);
     this.#leaseMs = about.settings.leaseMs;
     return about;
   }
