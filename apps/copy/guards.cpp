@@ -89,22 +89,25 @@ status guard_disks(guarded_copy& copy) {
   return {};
 }
 
-// No quota stops a copy, but it would stop the clients afterwards.
+// No quota stops a copy, but it would stop the clients afterwards. Kafka and a bucket do not tell
+// the sizes of their streams, so those are counted page by page.
 status guard_quotas(guarded_copy& copy) {
   const bool has_bound = copy.traits.bytes_max.has_value();
   for (const cluster_limits::quota& one : std::exchange(copy.limits.quotas, {})) {
-    const auto added = copy.size.bytes_under(one.prefix);
-    if (!added || (has_bound && *added == 0)) continue;
-    const auto total = [&] { return one.bytes + *copy.size.bytes_under(one.prefix); };
-    if (has_bound && total() >= one.bytes_max) {
+    auto added = copy.size.bytes_under(one.prefix);
+    if (!added) continue;
+    const bool is_estimated = *added != 0 && has_bound && !copy.size.has_pages();
+    if (is_estimated && one.bytes + *added >= one.bytes_max) {
       if (auto known = copy.size.measure(); !known) return known;
+      added = copy.size.bytes_under(one.prefix);
     }
-    if (total() >= one.bytes_max) {
+    const std::uint64_t total = one.bytes + added.value_or(0);
+    if (total >= one.bytes_max && (total > one.bytes || !has_bound)) {
       copy.warn(fmt::format(
           "the copy exceeds the quota of the prefix '{}' ({} of {}). Once a quota is used "
           "up, appends to it will be refused; see 'cairn quotas'",
-          one.prefix, bytes_text(total()), bytes_text(one.bytes_max)));
-    } else if (!has_bound) {
+          one.prefix, bytes_text(total), bytes_text(one.bytes_max)));
+    } else if (!is_estimated) {
       copy.limits.quotas.push_back(one);  // a later page may exceed it
     }
   }
