@@ -226,7 +226,8 @@ class WayOut(Case):
         old.kill()
         node = self.enterContext(Node(old.directory, args=SMALL, log=old.log))
         restart(node)
-        Streams(node).call("DELETE", path("big"), status=204)
+        # The cleaner starts at once, and its copy can take the last space until the old segment is removed.
+        wait_until(lambda: Streams(node).call("DELETE", path("big")).status == 204, PATIENCE_S, "the deletion succeeds")
         self.assert_appends_return(node)
 
     def test_three_full_disks(self):
