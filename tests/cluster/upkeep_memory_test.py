@@ -257,10 +257,12 @@ class CatchUp(Case):
         api.call("DELETE", path("erased"), status=204)
         for node in cluster.live():
             node.wait_for(lambda node=node: (node.ask(RAFT) or {}).get("first_index", 0) > missed, "the erasure")
+        # It shows the copy at once, but follows the log only after the leader has offered that copy again.
+        follows = path("missed", "/records?consistency=linearizable")
         for _ in range(3):
             late.spawn()
             late.wait_listening(PATIENCE_S)
-            wait_until(lambda: not late.alive() or late.ask(path("missed")), PATIENCE_S, late.output)
+            wait_until(lambda: not late.alive() or late.ask(follows), PATIENCE_S, late.output)
             if late.alive():
                 break
         self.assertTrue(late.alive(), late.output())
