@@ -143,7 +143,9 @@ private:
   void hook(std::uint64_t ticket, const inspect_handler& handler, const char* what);
   /// Refuses the question and returns true if this node is not a member or the log is unknown.
   bool needs_log(std::uint64_t ticket);
-  template <class Report, class Ask, class Then>
+  /// The priority is high by default, so that a busy actor still answers.
+  template <class Report, caf::message_priority Priority = caf::message_priority::high, class Ask,
+            class Then>
   void ask_actor(std::uint64_t ticket, const caf::actor& whom, const char* kind, Ask what,
                  Then then);
 

@@ -56,12 +56,11 @@ bool inspect_state::needs_log(std::uint64_t ticket) {
   return true;
 }
 
-template <class Report, class Ask, class Then>
+template <class Report, caf::message_priority Priority, class Ask, class Then>
 void inspect_state::ask_actor(std::uint64_t ticket, const caf::actor& whom, const char* kind,
                               Ask what, Then then) {
   open_.at(ticket).waits_for = kind;
-  // High priority, so that a busy node still answers.
-  self_->request<caf::message_priority::high>(whom, caf::infinite, std::move(what))
+  self_->request<Priority>(whom, caf::infinite, std::move(what))
       .then([this, ticket, then](Report& report) { finish(ticket, then(report)); },
             [this, ticket, kind](const caf::error& why) {
               fail(ticket, errc::unavailable,
@@ -171,15 +170,17 @@ void inspect_state::wake_events() {
 
 void inspect_state::actors(std::uint64_t ticket, const v1::AskActors& ask) {
   if (!config_.node) return fail(ticket, errc::unavailable, why_no_log());
-  ask_actor<actor_list>(ticket, config_.node, "the NodeActor", list_actors{ask.actor()},
-                        [after = ask.after()](actor_list& list) {
-                          if (list.code != errc::none) {
-                            return refused_answer(list.code, list.detail);
-                          }
-                          answer what;
-                          fill_actors(list.actors, after, *what.mutable_actors());
-                          return what;
-                        });
+  // An urgent question would overtake the messages that introduce new actors, and miss those.
+  ask_actor<actor_list, caf::message_priority::normal>(
+      ticket, config_.node, "the NodeActor", list_actors{ask.actor()},
+      [after = ask.after()](actor_list& list) {
+        if (list.code != errc::none) {
+          return refused_answer(list.code, list.detail);
+        }
+        answer what;
+        fill_actors(list.actors, after, *what.mutable_actors());
+        return what;
+      });
 }
 
 void inspect_state::raft(std::uint64_t ticket) {

@@ -252,6 +252,20 @@ TEST_CASE("describe: an actor that does not answer is listed as busy after a sec
   CHECK(busy == 1);
 }
 
+TEST_CASE("describe: an actor is listed although its introduction was still in the mailbox") {
+  backend_world world;
+  const std::size_t before = world.describe().size();
+  const auto port = world.backend->open_port([] {});
+  answer<net::inspect_answer> done;
+  world.ask_actors(done, 0);
+  REQUIRE(world.scheduler().prioritize(world.node->inspect()));
+  world.run();
+  port->poll();
+  world.run();
+  REQUIRE(done.ok());
+  CHECK(reports_of(done.value()).size() == before + 1);
+}
+
 TEST_CASE("describe: ten thousand segments are listed, and cost memory only") {
   backend_world world;
   constexpr std::size_t k_segments = 10'000;

@@ -260,12 +260,16 @@ TEST_CASE("threads: while the disk hangs, refusals and descriptions are still an
     std::unique_lock lock(mutex);
     CHECK(changed.wait_for(lock, std::chrono::seconds(30), [&] { return entered; }));
   }
+  // The first sync may be another actor's, so the LogActor may answer until it has the append.
   std::string log_state;
-  list_actors(loop.port(), [&](const auto& all) {
-    for (const auto& actor : all)
-      if (actor.kind() == "log") log_state = actor.state();
-  });
-  CHECK(loop.run_until([&] { return !log_state.empty(); }));
+  do {
+    log_state.clear();
+    list_actors(loop.port(), [&](const auto& all) {
+      for (const auto& actor : all)
+        if (actor.kind() == "log") log_state = actor.state();
+    });
+    CHECK(loop.run_until([&] { return !log_state.empty(); }));
+  } while (stored == 0 && !log_state.empty() && !log_state.starts_with("busy"));
   CHECK(log_state.starts_with("busy"));
   CHECK(stored == 0);
   {
