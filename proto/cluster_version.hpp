@@ -46,7 +46,9 @@ inline constexpr std::uint32_t k_cluster_version_fetch_codecs = 16;
 inline constexpr std::uint32_t k_cluster_version_replace = 17;
 /// Allows breaks and merges; places return with an undo; catalogs show where two logs have forked.
 inline constexpr std::uint32_t k_cluster_version_breaks = 18;
+/// After a disaster, a result is proven or refused: takeovers, saved positions, a standby's tail.
+inline constexpr std::uint32_t k_cluster_version_proofs = 19;
 /// This program supports all versions up to this one.
-inline constexpr std::uint32_t k_cluster_version_max = 18;
+inline constexpr std::uint32_t k_cluster_version_max = 19;
 
 }  // namespace cairn::proto
