@@ -4,6 +4,7 @@
 #include "storage/base/planted_bug.hpp"
 
 #include <algorithm>
+#include <set>
 
 namespace cairn::actors {
 
@@ -16,6 +17,18 @@ raft::node_set standbys_of(const raft::configuration& members) {
     if (member != nullptr && member->standby) found.push_back(node);
   }
   return found;
+}
+
+raft::node_set standbys_since(const raft::config_history& configs, log_index commit) {
+  std::set<raft::node_id> found;
+  for (auto item = configs.items().rbegin(); item != configs.items().rend(); ++item) {
+    for (const raft::node_id node : standbys_of(item->config)) {
+      // A commit may need a voter. The entry that took its flag was committed before it became one.
+      if (!configs.latest().config.is_voter(node)) found.insert(node);
+    }
+    if (item->index <= commit) break;
+  }
+  return {found.begin(), found.end()};
 }
 
 // The learner must have all that was written before it joined. A small lag is not enough: it may be

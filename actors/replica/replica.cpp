@@ -150,10 +150,11 @@ bool replica::take_ready() {
   const raft::log_position at{told.index, core_.log().term_of(told.index).value_or(term_id{})};
   const bool changed = std::exchange(members_at_, at) != at;
   out_.members_changed |= changed;
-  if (changed || members_version_ == 0) {
+  const bool was_committed = std::exchange(members_committed_, at.index <= core_.commit_index());
+  if (changed || members_version_ == 0 || members_committed_ != was_committed) {
     const auto context = proto::decode_cluster_context(members().context.span());
     members_version_ = context ? context->version : config_.version_assumed;
-    standby_batches_.set_standbys(standbys_of(members()));
+    standby_batches_.set_standbys(standbys_since(core_.configs(), core_.commit_index()));
   }
   apply_visible();
   take_proposals(ready.proposals);

@@ -456,6 +456,7 @@ private:
   record_offset published_;
   raft::log_position members_at_;      // of the last configuration reported
   std::uint32_t members_version_ = 0;  // its cluster version
+  bool members_committed_ = false;     // as of the last take_ready()
   std::uint64_t rules_ = 0;            // as applied; may be out of date
 
   // Time.

@@ -24,6 +24,7 @@ public:
   /// A batch of this size goes at once.
   static constexpr std::uint64_t k_full_bytes = 256 * k_kib_bytes;
 
+  /// See standbys_since(). A node that is no longer listed gets all that has waited for it.
   void set_standbys(const raft::node_set& nodes);
   /// Takes the messages to hold out of `messages`, and adds those that are due. `term` and
   /// `commit` are this node's.

@@ -1,14 +1,36 @@
 #include "actors/replica/survivor.hpp"
 
 #include "actors/raft/quorum.hpp"
+#include "actors/replica/promotion.hpp"
 #include "actors/state/kafka/transaction_table.hpp"
 #include "actors/state/stream_state.hpp"
 #include "actors/streams/live/stream_holes.hpp"
 #include "actors/streams/stream_store.hpp"
+#include "proto/cluster_context.hpp"
 
 #include <fmt/format.h>
 
 namespace cairn::actors {
+namespace {
+
+/// True if a configuration that is in effect at the commit index, or later, passes the test.
+bool any_since_commit(const raft::boot_state& boot, const auto& test) {
+  bool found = test(boot.start_config);
+  for (const auto& [index, members] : boot.configs)
+    found = test(members) || (found && index > boot.committed);
+  return found;
+}
+
+}  // namespace
+
+// Whoever sent the last entry had the same configurations before it: see standbys_since().
+bool got_only_committed(const raft::boot_state& boot, raft::node_id self) {
+  return !any_since_commit(boot, [self](const raft::configuration& members) {
+    if (!raft::holds(standbys_of(members), self)) return true;
+    const auto context = proto::decode_cluster_context(members.context.span());
+    return !context || context->version < proto::k_cluster_version_proofs;
+  });
+}
 
 // The leader that sent the tail is no witness: it may have crashed before its own sync.
 bool has_doubtful_tail(const raft::boot_state& boot, raft::node_id self) {
@@ -17,10 +39,7 @@ bool has_doubtful_tail(const raft::boot_state& boot, raft::node_id self) {
     return members.joint() ||  // the others may have left it already
            raft::is_quorum(members, [self](raft::node_id node) { return node != self; });
   };
-  bool is_doubtful = goes_on_without(boot.start_config);
-  for (const auto& [index, members] : boot.configs)
-    is_doubtful = goes_on_without(members) || (is_doubtful && index > boot.committed);
-  return is_doubtful;
+  return any_since_commit(boot, goes_on_without) && !got_only_committed(boot, self);
 }
 
 result<survivor> examine_survivor(log_store& store) {

@@ -21,6 +21,10 @@ struct survivor {
 /// and those of log_store::load_streams(). @pre the store was just opened.
 [[nodiscard]] result<survivor> examine_survivor(log_store& store);
 
+/// True if the node is a standby whose whole log is committed, even beyond its stored commit index.
+/// Below cluster version 19, a leader may have sent it uncommitted entries. Pure.
+[[nodiscard]] bool got_only_committed(const raft::boot_state& boot, raft::node_id self);
+
 /// A stopped node's *tail* is the entries that it does not know to be committed. True if another
 /// leader may have committed others in their place. Pure. See docs/internals/adr/0107-breaks.md.
 [[nodiscard]] bool has_doubtful_tail(const raft::boot_state& boot, raft::node_id self);

@@ -164,7 +164,8 @@ result<remains> read_remains(actors::log_store& store, raft::node_id self) {
                  .last = {found->boot.last, store.log().last_term()},
                  .next_position = found->boot.next_offset,
                  .last_ms = found->boot.last_timestamp_ms,
-                 .unconfirmed_count = found->unconfirmed_count,
+                 .unconfirmed_count =
+                     actors::got_only_committed(found->boot, self) ? 0 : found->unconfirmed_count,
                  .half_filled = found->half_filled,
                  .holes = std::move(found->holes),
                  .settings = store.streams()->report_settings().set,

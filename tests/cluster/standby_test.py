@@ -4,7 +4,6 @@
 import os
 import re
 import shutil
-import subprocess
 from pathlib import Path
 
 from harness import mounts
@@ -15,8 +14,10 @@ from harness.kafka.batch import TRANSACTIONAL, batch
 from harness.kafka.brokers import BrokerCluster
 from harness.kafka.transactions import ADD_PARTITIONS, Transactor, partitions_of
 from harness.kafka.wire import FIND_COORDINATOR, METADATA, PRODUCE, Connection, Error
-from harness.node import STEADY_LEADER, Node, cairn
+from harness.node import STEADY_LEADER, Node, cairn, recover
+from harness.shim import Shim
 from harness.streams import Streams, path
+from harness.subscriptions import Subscription
 from harness.uploads import PATIENCE_S, SMALL, DirectoryTarget, store, wait_history, wait_moved, wait_trouble
 
 LAG = 'cairn_standby_lag_seconds{log="default",peer="%s"}'
@@ -43,9 +44,7 @@ class Standby(Case):
         return next(one for one in replicas if one["node"] == node.node_id)
 
     def recover(self, far, *flags, takes_over=True):
-        recover = [far.cairnd, "recover", "--data-dir", far.directory]
-        preview = subprocess.check_output(recover, text=True, stderr=subprocess.STDOUT)
-        subprocess.check_output([*recover, "--confirm", re.search(r"--confirm (\w+)", preview)[1], *flags])
+        recover(far, *flags)
         far.start()
         if takes_over:
             cairn("-s", far.url, "history", "takeover", "--yes", check=True)
@@ -222,6 +221,49 @@ class Standby(Case):
         Streams(far).append("orders", "new")
         self.assertEqual(Streams(far).values("orders"), ["old", "new"])
         self.assertEqual(cairn("-s", first.url, "read", "--stream", "orders", "--format", "raw").stdout, b'"old"\n')
+
+    def fail_over_during_a_sync(self, *args):
+        """Kills both sites while jobs arrive and run. Returns the recovery's output, and the keys before and after."""
+        def take_keys(work):
+            return {(lease["stream_id"], one["offset"]) for lease in work.pull(leases=1000) for one in lease["records"]}
+
+        first, shim = self.start(3, *args), Shim(self.dir)
+        far = self.cluster.make_standby()
+        far.env.update(shim.env)
+        self.in_sync(far.spawn())
+        api, work = Streams(first), Subscription(first).create(stream="jobs", order="none")
+        Streams(far).append("jobs", 0)
+        work.wait_for(lag_records=1)
+        self.assertEqual(Streams(far).values("jobs"), [0])
+        shim.say("hold .store 1")
+        for _ in range(10):
+            api.append_many({"jobs": list(range(5))})
+        self.wait(shim.calls)
+        before = take_keys(work)
+        self.assertEqual(len(before), 51)
+        for node in self.cluster:
+            node.kill()
+        shim.say("ok")
+        said = recover(far, "--replace")
+        after = take_keys(Subscription(far.start(), "again").create(stream="jobs", order="none"))
+        self.assertEqual(len(after), len(Streams(far).values("jobs")))
+        return said, before, after
+
+    def test_a_failover_under_load_keeps_the_keys_of_all_jobs(self):
+        said, before, after = self.fail_over_during_a_sync()
+        self.assertEqual(after - before, set())
+        self.assertNotIn("can change idempotency keys", said)
+
+    def test_below_version_19_a_failover_warns_of_changed_keys(self):
+        said, before, after = self.fail_over_during_a_sync("--max-cluster-version", "18")
+        self.assertTrue(after - before)
+        self.assertIn("can change idempotency keys", said)
+
+    def test_it_learns_of_its_removal(self):
+        first = self.start(1)
+        far = self.add_standby()
+        cairn("-s", first.url, "cluster", "remove", "n2", check=True)
+        self.wait((far.directory / "retired").exists)
 
     def test_a_first_site_goes_on_beside_a_drill(self):
         first, far = self.fail_over()

@@ -1,6 +1,10 @@
-// What a leader sends to a standby, and what it says of its lag.
+// What a leader sends to a standby, what a recovery concludes from that, and the lag.
 #include "actors/replica/lag_meter.hpp"
+#include "actors/replica/promotion.hpp"
 #include "actors/replica/standby_batches.hpp"
+#include "actors/replica/survivor.hpp"
+#include "tests/support/members.hpp"
+#include "tests/unit/replica/trio.hpp"
 
 #include <doctest/doctest.h>
 
@@ -91,6 +95,95 @@ TEST_CASE("standby batches: an entry waits for its commit, and then says that it
   SUBCASE("the node loses the flag") {
     batches.set_standbys({});
     CHECK(std::get<raft::append_request>(pass(1, 5).at(0).body).commit == log_index(5));
+  }
+}
+
+/// Three voters, and the learner k_far.
+raft::configuration with_learner(bool is_standby,
+                                 std::uint32_t version = proto::k_cluster_version_proofs) {
+  raft::configuration members = testing::voters_of({1, 2, 3});
+  members.learners = {k_far};
+  proto::cluster_context context = *proto::decode_cluster_context(members.context.span());
+  context.members.emplace_back(testing::member_of(k_far.value())).standby = is_standby;
+  context.version = version;
+  members.context = proto::encode(context);
+  return members;
+}
+
+TEST_CASE("standby: it gets no uncommitted entry while its removal or promotion may still fail") {
+  using action = raft::member_change::action;
+  testing::replica_group group(4);
+  group.isolate(k_far.value());
+  testing::replica_host& leader = group.elect();
+  group.heal(k_far.value());
+  leader.it.change_membership(1, {{action::add_learner, k_far}}, with_learner(true).context);
+  group.tick(8);
+  const auto last_of = [](const testing::replica_host& host) {
+    return host.it.core().log().last_index();
+  };
+  const testing::replica_host& standby = group[k_far.value()];
+  const log_index committed = leader.it.core().commit_index();
+  REQUIRE(last_of(standby) == committed);
+  const auto hold_followers = [&](bool holds_writes) {
+    for (std::uint64_t number = 1; number <= 3; ++number)
+      group[number].hold_writes = holds_writes && number != group.number_of(leader);
+  };
+  hold_followers(true);
+  leader.it.append(1, {testing::item_of(1)});
+  group.tick();
+  REQUIRE(last_of(leader) > committed);
+
+  SUBCASE("it is removed") {
+    leader.it.change_membership(2, {{action::remove, k_far}}, with_learner(true).context);
+    group.tick();
+    REQUIRE_FALSE(leader.it.members().contains(k_far));
+    CHECK(last_of(standby) == committed);
+  }
+  SUBCASE("it loses the flag") {
+    leader.it.change_membership(2, {}, with_learner(false).context);
+    group.tick();
+    REQUIRE(standbys_of(leader.it.members()).empty());
+    CHECK(last_of(standby) == committed);
+
+    hold_followers(false);
+    group.tick(2);
+    hold_followers(true);
+    leader.it.append(1, {testing::item_of(2)});
+    group.tick();
+    CHECK(last_of(standby) > leader.it.core().commit_index());  // like any learner
+  }
+}
+
+TEST_CASE("standby: a leader with an old commit index holds entries back, but not from a voter") {
+  raft::config_history configs({log_index(1), testing::voters_of({1, 2, 3})});
+  configs.append(log_index(3), with_learner(true));
+  configs.append(log_index(7), with_learner(false));
+  CHECK(raft::holds(standbys_since(configs, log_index(1)), k_far));
+  CHECK(raft::holds(standbys_since(configs, log_index(6)), k_far));
+  CHECK(standbys_since(configs, log_index(7)).empty());
+  configs.append(log_index(9), testing::voters_of({1, 2, 3, 4}));
+  CHECK(standbys_since(configs, log_index(1)).empty());
+}
+
+TEST_CASE("standby: its tail is trusted only if it has been a standby since its commit index") {
+  const auto is_doubted = [](const raft::configuration& first, std::uint64_t changed_at,
+                             const raft::configuration& second) {
+    raft::boot_state boot;
+    boot.start_config = first;
+    boot.configs = {{log_index(changed_at), second}};
+    boot.committed = log_index(5);
+    boot.last = log_index(7);
+    return has_doubtful_tail(boot, k_far);
+  };
+  const raft::configuration standby = with_learner(true);
+  CHECK_FALSE(is_doubted(standby, 6, standby));
+  for (const raft::configuration& other :
+       {with_learner(false), with_learner(true, proto::k_cluster_version_breaks),
+        testing::voters_of({1, 2, 3}), testing::voters_of({1, 2, 3, 4})}) {
+    CHECK_FALSE(is_doubted(other, 5, standby));
+    CHECK(is_doubted(other, 6, standby));
+    CHECK(is_doubted(standby, 5, other));
+    CHECK(is_doubted(standby, 6, other));
   }
 }
 
