@@ -76,7 +76,10 @@ result<bool> try_recovery(storage::env& disk, raft::node_id survivor,
   if (found->half_filled || !found->holes.empty())
     return error{errc::unavailable, "it has not finished copying"};
   const std::uint64_t last = found->boot.last.value();
-  if (last > committed.size() || committed[last - 1].term != store.log().last_term()) return false;
+  if (last > committed.size() || committed[last - 1].term != store.log().last_term()) {
+    if (!actors::got_only_committed(found->boot, survivor)) return false;
+    return error{errc::internal, fmt::format("it trusts entry {}, which is not committed", last)};
+  }
 
   raft::configuration alone;
   alone.voters = {survivor};

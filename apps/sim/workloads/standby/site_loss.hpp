@@ -1,5 +1,6 @@
 // What if all machines but one were lost now? The rule: a recovery is refused, or it gives the
 // state that the cluster had at the survivor's last entry, with the open transactions aborted.
+// If it does not doubt a standby's last entry, that entry must be committed.
 #pragma once
 
 #include "apps/sim/model/model.hpp"
