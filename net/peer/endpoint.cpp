@@ -171,7 +171,8 @@ peer_endpoint::impl::objection peer_endpoint::impl::object_to_cluster(
   const auto cluster = config_.cluster_id();
   if (cluster.empty() && hello.cluster_id.empty()) {
     return {peer_refusal::no_cluster,
-            "neither node belongs to a cluster yet: start one of them with --bootstrap"};
+            "neither node belongs to a cluster yet: both wait to join one. Check that --join names "
+            "a member, and that this member is running"};
   }
   if (!cluster.empty() && !hello.cluster_id.empty() && cluster != hello.cluster_id) {
     return {peer_refusal::wrong_cluster,

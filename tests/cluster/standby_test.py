@@ -139,6 +139,17 @@ class Standby(Case):
         Streams(first).call("POST", "/v1/cluster/members?timeout_ms=25000", {"id": "n2", "peer": far.peer})
         self.assertTrue(self.replica(self.in_sync(far))["standby"])
 
+    def test_nodes_that_wait_to_join_are_not_told_to_create_a_cluster(self):
+        first = self.start(1)
+        waiting, far = self.cluster.make_standby(), self.cluster.make_standby()
+        first.pause()
+        waiting.spawn().wait_listening()
+        far.join = [waiting.peer]
+        far.spawn()
+        advice = self.wait(lambda: re.search("neither node.*\n", far.output()))[0]
+        self.assertNotIn("--bootstrap", advice)
+        self.assertIn("--join", advice)
+
     def test_its_full_disk_ends_no_undo(self):
         first = self.start(1, "--segment-bytes", "1MiB")
         api = Streams(first)
