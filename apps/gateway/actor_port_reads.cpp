@@ -25,7 +25,7 @@ request_id actor_port::read(read_request request, net::completion<read_reply> do
     scheduler_ = std::make_unique<actors::read_scheduler>(node.streams(), node.reader(),
                                                           *node.admission(), node.observer());
   }
-  if (request.wants_time() || request.as<seek_query>() != nullptr)
+  if (request.wants_time())
     request.now_ms = backend_.actors().admission()->log_time_ms.load(std::memory_order_relaxed);
   const bool idle = !polling_ && !scheduler_->has_work();
   reads_.emplace(id, std::move(done));

@@ -285,6 +285,7 @@ struct removal_info {
   std::uint64_t stream_id = 0;
   std::uint64_t partitions = 0;
   bool is_held = false;  ///< by an unfinished undo, so it outlasts `until_ms`
+  bool is_undone = false;
 };
 
 struct removals_reply {
@@ -386,7 +387,7 @@ struct any_query
 struct read_request {
   any_query what{};
   bool linearizable = false;  ///< learn the end from the leader first
-  unix_ms now_ms = 0;         ///< the log's time, for lags. The node sets it if wants_time()
+  unix_ms now_ms = 0;         ///< the log's time. The node sets it if wants_time()
   bool skips_bucket = false;  ///< fail with would_block instead of asking the bucket
 
   /// Null: it asks something else.
@@ -397,7 +398,7 @@ struct read_request {
   [[nodiscard]] bool wants_time() const {
     return as<subscriptions_query>() != nullptr || as<log_cursors_query>() != nullptr ||
            as<stream_cursors_query>() != nullptr || as<groups_query>() != nullptr ||
-           as<transactions_query>() != nullptr;
+           as<transactions_query>() != nullptr || as<seek_query>() != nullptr;
   }
   /// Null: it asks for no records.
   [[nodiscard]] read_page* page() {

@@ -142,8 +142,9 @@ class Seeks(OneNode):
         with self.subTest("a record follows"):
             busy.call("POST", "/seek", second)
             self.assertEqual(busy.drain(), {"a/old": [0, 1], "a/new": [0], "a/later": [1]})
-        clocks.write("n1", "+10m")
-        wait_until(lambda: quiet.describe()["lag_ms"] >= 590_000, PATIENCE_S, "the node's new time")
+        lag_ms = quiet.describe()["lag_ms"]
+        clocks.write("n1", "+10s")
+        wait_until(lambda: quiet.describe()["lag_ms"] >= lag_ms + 10_000, PATIENCE_S, "the node's new time")
         quiet.call("POST", "/seek", third)
         self.assertEqual(quiet.drain(), {"a/old": [0, 1], "a/new": [0]})
 

@@ -8,8 +8,9 @@ namespace {
 
 /// One scan looks at no more runs, so that it does not keep a reader's thread for long.
 constexpr std::size_t k_seek_runs_max = 16 * k_look_rows * k_look_rows;
-/// A time that is at most this old may stand for "now".
-constexpr std::uint64_t k_seek_present_ms = 30'000;
+/// A time that is at most this old may stand for "now". A request does not say which was meant. If
+/// "now" arrives later than this, the seek keeps too much and says so, which loses no record.
+constexpr std::uint64_t k_seek_present_ms = 5'000;
 
 class seek_search {
 public:
