@@ -112,7 +112,10 @@ void subscription_operator::seek(const subscription_key& key) {
   draw_start(*to, cluster_.log.end().value(), checker_.log_ms(), random_);
   node& n = workers_.choose_node();
   n.later(0, [this, &n, query = seek_query{key, to}] {
-    n.consumers->read({query}, [this, &n](const actors::read_outcome& got) {
+    // Drawn times are up to 3 s old. This delay makes some of them too old to stand for "now".
+    constexpr unix_ms k_delay_ms = 4000;
+    const read_request request{.what = query, .now_ms = checker_.log_ms() + k_delay_ms};
+    n.consumers->read(request, [this, &n](const actors::read_outcome& got) {
       if (got.code == errc::internal) return cluster_.fail("a seek fails: " + got.detail);
       if (got.code != errc::none || workers_.phase != work_phase::wild) return;
       n.consumers->send(got.as<consumers_reply>().consumers->seek(), [](const append_outcome&) {});
