@@ -132,7 +132,8 @@ std::optional<subscription_watch::lag> subscription_watch::find_lag(
   const v1::Subscription& now = reply.subscriptions().subscriptions(0);
   found.ms = now.lag_ms();
   found.counted = about.lag_records();
-  found.records = std::min(found.counted, now.lag_records());
+  found.records =
+      now.has_lag_records() ? std::min(found.counted, now.lag_records()) : found.counted;
   const std::uint64_t own_ms =
       now.has_oldest() ? now.oldest().retention_ms() : reply.retention_ms();
   if (own_ms != 0 && (found.retention_ms == 0 || own_ms < found.retention_ms))

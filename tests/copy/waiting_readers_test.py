@@ -201,6 +201,20 @@ class Readers(BackupCase):
             self.cairn("undo", "jobs/a", "--merge")
         self.assert_all_go_on()
 
+    def test_a_subscription_is_not_empty_during_a_merge(self):
+        self.cairn("streams", "delete", "jobs/a")
+        self.api.append("jobs/a", 5)
+        self.kill_before("finish", "undo", "jobs/a", "--merge")
+        lags = [Subscription(self.node, name).describe()["lag_records"] for name in ("one", "all", "idle")]
+        self.assertEqual(lags, [None, None, 0])
+        words = [bin_dir() / "cairn", "work", "one", "--until-empty", "--", "sh", "-c", "cat; echo"]
+        worker = self.enterContext(subprocess.Popen(words, env=clean_environment() | self.env, text=True,
+                                                    stdout=subprocess.PIPE, stderr=subprocess.PIPE))
+        self.addCleanup(worker.kill)
+        self.assertTrue(any("unfinished undo" in line for line in worker.stderr))
+        self.cairn("undo", "jobs/a", "--merge")
+        self.assertEqual((worker.communicate(timeout=PATIENCE_S)[0].split(), worker.returncode), (["3", "4", "5"], 0))
+
     def test_an_unfinished_import_delivers(self):
         source = self.enterContext(Broker(self.dir / "kafka")).start()
         Streams(source).append("topic", {"n": 0})

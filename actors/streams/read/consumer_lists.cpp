@@ -105,26 +105,55 @@ bool is_full_of_scheduled(const range_table& ranges) {
                                 k_looks);
 }
 
+/// True if an unfinished undo or merge writes a selected stream. Applying waits during this search,
+/// so with thousands of such streams, every prefix counts.
+bool selects_unfinished_undo(const stream_state& state, const v1::SubscriptionSettings& settings) {
+  constexpr std::size_t k_copies_max = 4096;
+  const auto& copies = state.kept().holds();
+  if (!settings.has_prefix()) {
+    const auto* const s = state.find(settings.stream());
+    return s != nullptr && copies.contains(s->id);
+  }
+  return copies.size() > k_copies_max || std::ranges::any_of(copies, [&](const auto& copy) {
+           const auto* const s = state.find(copy.first);
+           return s != nullptr && proto::selects(settings, s->name);
+         });
+}
+
 // A range knows only a time that its first record is not older than. So this looks up ranges in
 // that order, until none can have an older record than the one it has found.
 status find_lag(consumer_search& search, v1::Subscription& about) {
   std::vector<range> ranges;
   log_stretch unscanned;
   std::uint64_t in_ranges = 0;
+  // A merge takes all unfinished records away, and returns them at its end. A lag of 0 in between
+  // would tell workers that they are done. It may begin or end during the search, so look twice.
+  bool awaits_undo = false;
+  const auto look_for_undo = [&](const stream_state& state) {
+    awaits_undo = awaits_undo || selects_unfinished_undo(state, about.settings());
+  };
   const status known =
-      search.with_subscription({about.name(), about.id()}, [&](const auto&, const auto& s) {
+      search.with_subscription({about.name(), about.id()}, [&](const auto& state, const auto& s) {
         for (const auto& [time_ms, id] : s.ranges().by_time()) {
           if (ranges.size() > k_oldest_ranges_max) break;
           ranges.push_back(*s.ranges().find(id));
         }
         if (s.is_behind()) unscanned = unscanned_of(s);
         in_ranges = s.ranges().records();
+        look_for_undo(state);
         return status();
       });
   if (!known) return {};  // it has just been deleted
   auto oldest = search.first_selected(about.settings(), unscanned);
   if (!oldest) return oldest.error();
   if (!*oldest) about.set_lag_records(in_ranges);  // the others have expired
+  if (about.has_lag_records()) about.set_lag_records(std::max(about.lag_records(), in_ranges));
+  search.with_state(look_for_undo);
+  if (awaits_undo) {
+    about.clear_lag_records();
+    about.set_warning(fmt::format("An unfinished undo may bring back more of its records.{}{}",
+                                  about.warning().empty() ? "" : " ", about.warning()));
+  }
   std::uint64_t unseen_ms = UINT64_MAX;
   for (std::size_t i = 0; i < ranges.size() && !(*oldest && (*oldest)->time_ms < ranges[i].time_ms);
        ++i) {

@@ -177,7 +177,7 @@ private:
     const auto now = subscription().describe();
     if (!now) return now.error();
     if (now->lag_records == 0U) return true;
-    if (now->parked == 0 || now->leased > 0 || now->delayed > 0) return false;
+    if (!now->lag_records || now->parked == 0 || now->leased > 0 || now->delayed > 0) return false;
     // Parked rows fill its table, so it takes no further streams.
     if (now->blocked) return now->settings.paused != true;
     std::uint64_t records = 0;
