@@ -39,6 +39,10 @@ std::vector<std::uint64_t> opening_order(const restore_plan& plan, std::uint64_t
   return order;
 }
 
+bool awaits_records(const proto::saved_stream& s, const destination::stream& copy) {
+  return s.bounds.lowest != s.bounds.next && copy.bounds.next < s.bounds.next;
+}
+
 status check_times(const restore_plan& plan, unix_ms log_ms) {
   for (const auto& [id, s] : plan.streams) {
     const unix_ms newest_ms = std::max(s.created_ms, s.last_append_ms);
@@ -108,6 +112,7 @@ result<restore_summary> restore_source::run() {
                     : cluster_.write(proto::encode_page({proto::restore_step::cluster}));
   if (done) done = to.list();
   if (done) done = choose(to.there());
+  if (done && !summary_.consumers.existing.empty()) done = refuse_early_readers(to.there());
   if (done) done = to.check();
   if (done && options_.before_writing) done = announce(to.there());
   if (done) done = options_.dry_run ? add_consumers(to) : write(to);
@@ -147,7 +152,7 @@ status restore_source::announce(const destination& there) const {
   name_set unplaced;  // subscriptions get all their records
   name_set unknown;
   for (const auto& [id, s] : plan_.streams) {
-    if (s.bounds.lowest == s.bounds.next || there.of(id).bounds.next >= s.bounds.next) continue;
+    if (!awaits_records(s, there.of(id))) continue;
     unfilled.insert(s.name);
     const auto* const places = places_of(id);
     if (places == nullptr || prefix_ != options_.prefix ||
@@ -163,12 +168,47 @@ status restore_source::announce(const destination& there) const {
   return options_.before_writing(*found);
 }
 
+// A worker that starts before the streams are opened creates its subscription anew. The saved one
+// could then not be restored, and all finished jobs would run again. Without --replace, a name that
+// was there before this attempt may be the cluster's own, so it gets only a warning.
+status restore_source::refuse_early_readers(const destination& there) const {
+  if (there.has_begun && !options_.replaces) return {};
+  consumer_names saved = plan_.consumers.names();
+  if (options_.replaces) {
+    consumer_names existing = summary_.consumers.existing;
+    saved.subscriptions.merge(existing.subscriptions);
+    saved.cursors.merge(existing.cursors);
+  }
+  if (saved.empty()) return {};
+  name_set unfilled;
+  for (const auto& [id, s] : plan_.streams) {
+    if (awaits_records(s, there.of(id))) unfilled.insert(s.name);
+  }
+  const auto found = consumers_of(cluster_, prefix_, unfilled, unfilled);
+  if (!found) return found.error();
+  std::string commands;
+  for (const std::string& name : found->subscriptions) {
+    if (saved.subscriptions.contains(name)) commands += "\n    cairn subscriptions delete " + name;
+  }
+  for (const std::string& name : found->cursors) {
+    if (saved.cursors.contains(name))
+      commands += "\n    cairn streams cursors --all --delete " + name;
+  }
+  if (commands.empty()) return {};
+  return error{errc::already_exists,
+               "subscriptions or cursors of the backup already exist in this cluster, so their "
+               "readers would repeat finished work. Stop those readers, run these commands, and "
+               "repeat the restore:" +
+                   commands};
+}
+
 status restore_source::write(copying::writer& to) {
   for (const auto& [name, row] : plan_.consumers.subscriptions)
     to.positions().want(row.position());
   for (const auto& [name, row] : plan_.consumers.cursors)
     to.positions().want(row.position());
   status done = open(to);
+  if (done) done = refuse_early_readers(to.there());  // from here on, nodes make new ones wait
   if (done) done = to.fill();
   if (done) done = to.compare();
   if (done) done = add_consumers(to);  // while the marks make a repeated restore resume

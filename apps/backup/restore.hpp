@@ -95,6 +95,7 @@ struct restore_options {
   bool clamp_times = false;   ///< times in the future become the time of the restore
   bool no_consumers = false;  ///< restores no subscriptions or cursors on the log
   bool dry_run = false;       ///< changes nothing, and only fills the summary
+  bool replaces = false;      ///< the cluster takes the place of the one that was backed up
   copying::guard_options guards{};
   /// The first check, with the name of this restore. `resumes`: it has opened streams before. An
   /// error ends the restore.

@@ -37,6 +37,7 @@ private:
   void leave_out_partial_topics(const copying::destination& there);
   status require_kafka(std::string_view why);
   [[nodiscard]] status announce(const copying::destination& there) const;
+  [[nodiscard]] status refuse_early_readers(const copying::destination& there) const;
   status open(copying::writer& to) const;
   status write(copying::writer& to);
   status add_consumers(copying::writer& to);

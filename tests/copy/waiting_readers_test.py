@@ -2,6 +2,7 @@
 """Workers and readers wait for the offsets that an unfinished copy will bring back, and others do not wait."""
 
 import json
+import re
 import subprocess
 import sys
 
@@ -191,6 +192,29 @@ class Readers(BackupCase):
         self.assertEqual(code, 0, printed)
         self.assertRegex(printed, "exist.*'idle'.*'view'")
         self.assert_all_go_on()
+
+    def test_a_reader_that_has_started_too_early_stops_the_restore(self):
+        def start_readers():
+            Subscription(self.node, "one").create(stream="jobs/a")
+            Subscription(self.node, "unsaved").create(stream="jobs/a")
+            self.api.call("PUT", LOG_CURSOR, {"position": 0, "prefix": "jobs/"}, 200)
+
+        for flags in (["--replace"], []):
+            with self.subTest(flags):
+                self.api = self.cluster()
+                if flags:
+                    start_readers()
+                step = (lambda _, body: body) if flags else before_step("open", start_readers)
+                code, printed = run_relayed(self.node, ["restore", self.target, *flags], step)
+                self.assertEqual((code, self.api.log("jobs/")), (1, []), printed)
+                commands = re.findall(r"^ +cairn (.*)", printed, re.MULTILINE)
+                self.assertEqual(len(commands), 2, printed)
+                for command in commands:
+                    self.cairn(*command.split())
+                self.cairn("restore", self.target, *flags)
+                self.assert_all_go_on()
+                unread = self.api.get("/v1/log/records?from=cursor:view")["records"]
+                self.assertEqual([record["value"] for record in unread], [3, 4])
 
     def test_they_wait_for_an_undo_and_a_merge(self):
         for removal in (["delete", "jobs/a"], ["trim", "jobs/a", "--before", 5]):

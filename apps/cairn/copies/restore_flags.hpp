@@ -14,7 +14,6 @@ struct backup_flags : backup::restore_options {
   bool full = false;
   bool all = false;
   bool accept_gaps = false;
-  bool replaces = false;
   bool keeps_ids = false;
   std::optional<std::uint64_t> locate;  ///< a position of the backup's cluster
   backup::keep_rule keep;
