@@ -30,6 +30,22 @@ class MergeCase(ReadsStderr, BackupCase):
             work.ack(work.one())
 
 
+class Listing(MergeCase):
+    def test_only_removals_whose_records_are_back_are_marked_as_undone(self):
+        for name in ("plain", "copied", "merged"):
+            self.api.append_many({name: [0, 1]})
+            self.api.call("POST", path(name, "/trim"), {"before_offset": 1}, 200)
+            self.delete(name)
+        self.api.append("merged", 2)
+        for words in (["plain"], ["copied", "--as", "old"], ["merged", "--merge"]):
+            self.cairn("undo", *words)
+        self.node.stop()
+        listed = self.start().get("/v1/removals?consistency=linearizable")["removals"]
+        self.assertEqual([(one["stream"], one["kind"]) for one in listed if one.get("undone")],
+                         [("merged", "delete"), ("merged", "delete"), ("plain", "delete")])  # a merge deletes too
+        self.assertEqual(self.cairn("undo").stdout.count(b"(undone)"), 3)
+
+
 class Places(MergeCase):
     def test_a_worker_gets_only_what_was_unfinished(self):
         self.api.append_many({"jobs/a": list(range(10))})

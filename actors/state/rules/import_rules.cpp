@@ -276,6 +276,7 @@ append_outcome finish_import(state_tables& state, const proto::saved_stream& sav
     return cannot_restore(saved.name, passed.error().detail, passed.code());
   if (places != nullptr && places->after_first_open() != 0)
     state.breaks.end_border_at(*s, places->after_first_open() - 1);
+  state.kept.note_undone(*s);
   remove_import_mark(state, *s, death_kind::other);
   for (const cursor_info& one : saved.cursors) {
     // A committed offset is there already, and may be beyond the end.

@@ -352,6 +352,24 @@ void removal_table::note_written(std::uint64_t copy_id) {
     holds_.edit(copy_id).set_written_ms(streams_.applied().timestamp_ms);
 }
 
+// A merge brings back the records of all its rows, and a plain undo only those of the first. A
+// topic's row is undone by the last partition that holds it.
+void removal_table::note_undone(const stream_row& copy) {
+  if (streams_.rules() < proto::k_cluster_version_proofs || !holds_.contains(copy.id)) return;
+  const v1::UndoHold& own = holds_.at(copy.id);
+  for (const std::uint64_t number : own.rows()) {
+    const row_ptr* const row = rows_.find(number);
+    if (row == nullptr || (*row)->streams().empty() || hold_counts_.at(number) > 1 ||
+        (!own.is_merge() && number != own.rows(0)) ||
+        name_of_removal(**row) != first_partition_of(copy.name))
+      continue;
+    auto undone = std::make_shared<v1::RemovalRow>(**row);
+    undone->set_is_undone(true);
+    index_row(number, **row, false);
+    index_row(number, *rows_.put(number, std::move(undone)), true);
+  }
+}
+
 void removal_table::release(std::uint64_t copy_id) {
   const auto gone = holds_.erase(copy_id);
   if (!gone) return;

@@ -121,6 +121,8 @@ public:
   void hold(std::uint64_t copy_id, const proto::undo_mark& mark);
   // These do nothing for a stream without a hold.
   void note_written(std::uint64_t copy_id);
+  /// Marks the rows that the finished copy has undone. Call it before release().
+  void note_undone(const stream_row& copy);
   void release(std::uint64_t copy_id);
   /// Like release(), and the rows' undo_ms begins again.
   void give_up(std::uint64_t copy_id);

@@ -20,6 +20,7 @@ removal_info describe_removal(const v1::RemovalRow& row, const cluster_settings&
   removal_info info{row.position(), row.time_ms(), until_ms, row.subject(),
                     k_kinds.at(static_cast<std::size_t>(row.kind()))};
   if (row.streams().empty()) return info;
+  info.is_undone = row.is_undone();
   info.stream = row.streams(0).name();
   info.stream_id = row.streams(0).id() + added_to_ids;
   info.partitions = static_cast<std::uint64_t>(row.streams_size());

@@ -38,9 +38,10 @@ status list_removals(const undo_flags& flags, command_session& session) {
     const std::string stream = net::text_of(one, "stream");
     all.push_back(one);
     const auto* const held = one.if_contains("held");
+    const std::string until = text_in(one, "until") + (one.contains("undone") ? " (undone)" : "");
     rows.add({std::to_string(net::number_of(one, "position").value_or(0)), text_in(one, "time"),
               text_in(one, "kind"), stream.empty() ? "(cluster)" : stream, text_in(one, "subject"),
-              held != nullptr && *held == true ? "(held by an undo)" : text_in(one, "until")});
+              held != nullptr && *held == true ? "(held by an undo)" : until});
     return true;
   });
   if (!listed) return listed.error();

@@ -37,6 +37,7 @@ void run_list_removals(exchange& x, const request_head&, std::string_view) {
              }
              time_member(out, "until", one.until_ms);
              member(out, "held", one.is_held);
+             if (one.is_undone) member(out, "undone", true);
              out += '}';
            });
            if (reply.next) member(out, "next", *reply.next);
