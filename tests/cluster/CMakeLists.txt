@@ -12,7 +12,7 @@ else()
   message(STATUS "no libnetfilter_queue: cluster tests with delay and loss will be skipped")
 endif()
 
-foreach(shim clock_shim hosts_shim kill_shim)
+foreach(shim clock_shim heap_shim hosts_shim kill_shim)
   add_library(${shim} MODULE ${shim}.c)
   target_compile_options(${shim} PRIVATE -Wall -Wextra -Werror)
   target_link_libraries(${shim} PRIVATE ${CMAKE_DL_LIBS})
@@ -27,6 +27,8 @@ cairn_script_test(soak_test.py TIMEOUT 600 COST 80 TIER long)
 if(NOT CAIRN_SANITIZE)
   cairn_add_test(cluster_soak_short_undo TIMEOUT 600 COST 80 TIER long LABELS cluster
     COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/soak_test.py --undo-ms 10s)
+  cairn_add_test(cluster_soak_long_life TIMEOUT 900 COST 80 TIER long LABELS cluster
+    COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/soak_test.py --days 8 --pace 3)
 endif()
 cairn_script_test(workers_test.py TIMEOUT 600 COST 20)
 cairn_script_test(upkeep_memory_test.py TIMEOUT 1200 TIER ci)

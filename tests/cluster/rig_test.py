@@ -9,9 +9,11 @@ import time
 
 from harness.cluster_case import Case, main
 from harness.faults.clocks import Clocks
+from harness.growth import disk_figures, growth
 from harness.history import History
 from harness.node import Node
 from harness.replicas import differences, frames_of
+from harness.streams import Streams
 from harness.workload import append
 
 # Prints the clocks of a running process, one line per query.
@@ -188,6 +190,27 @@ class Replicas(Case):
 
     def test_records_that_all_lack_are_missed(self):
         self.assertNotEqual(self.compare(end=self.end + 1), [])
+
+
+class Growth(Case):
+    def test_only_a_steady_rise_without_a_known_bound_is_a_leak(self):
+        samples = [{"groups: rows": 3 * day, "journal: rows": 3 * day, "keys: rows": 100,
+                    "streams: rows": 10 * min(day, 70), "trash: rows": 10 * (day % 50)} for day in range(100)]
+        self.assertEqual({name: leaks for name, _, _, leaks in growth(samples)},
+                         {"groups: rows": True, "journal: rows": False, "streams: rows": False, "trash: rows": False})
+
+    def test_deleted_rows_of_a_checkpoint_do_not_count(self):
+        node = self.enterContext(Node(self.dir / "n1", args=["--segment-bytes", "64KiB"])).start()
+        api = Streams(node)
+
+        def saved_streams():
+            for _ in range(3):
+                api.append("default", "x" * 70_000)
+            return disk_figures(node.wait_idle())["streams: rows"]
+        api.append_many({f"s{number}": [1] for number in range(50)})
+        self.assertEqual(saved_streams(), 51)
+        api.call("DELETE", "/v1/streams/s0", status=204)
+        self.assertEqual(saved_streams(), 50)
 
 
 if __name__ == "__main__":

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """soak_test.py [--minutes M] [--seed S] [--nodes N] [--only FAULT,FAULT] [--compression] [--bucket] [--undo-ms T]
+soak_test.py --days D [--minutes M] [--seed S] [--pace ROUNDS_A_SECOND]
 
 Injects the faults of harness/faults/{nodes,space}.py in random order, under light load on every node, and prints
 the seed. The cluster is repaired after each fault. At the end the whole history is checked, and a backup is restored
@@ -9,6 +10,9 @@ move their records to MinIO, and the faults are those of harness/faults/bucket.p
 
 A stream is deleted or trimmed before each fault, and `cairn undo` must bring it back afterwards, unless the removal has
 ended. With a short --undo-ms, such as 10s, removals end and their space is freed during the faults.
+
+With --days, it looks for leaks instead. The clocks move through that many days, while the live data stays the same and
+one node never restarts. See "A long life" in docs/internals/testing.md.
 """
 
 import argparse
@@ -16,11 +20,12 @@ import sys
 import time
 from datetime import datetime
 
-from harness.case import choose_seed
+from harness.case import Case, choose_seed
 from harness.cluster_case import ClusterCase, main, say
 from harness.faults.bucket import BucketFaults
 from harness.faults.nodes import wait_free_of_faults
 from harness.faults.space import PATIENCE_S, SpaceFaults
+from harness.long_life import LongLife
 from harness.node import Node, cairn
 from harness.stream_load import StreamLoad
 from harness.streams import Streams
@@ -95,6 +100,12 @@ class Soak(ClusterCase):
         say(f"  soak: the backup gave back {len(expected)} records and {len(streams)} more streams")
 
 
+class Life(Case):
+    def test_nothing_grows_at_constant_live_data(self):
+        say(f"  soak: seed {Soak.seed}, {options.days} days in {options.minutes} minutes")
+        self.assertEqual(LongLife(self, Soak.seed).run(options.minutes, options.days, options.pace), [])
+
+
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--minutes", type=float, help="with it, the default seed is random")
@@ -104,8 +115,15 @@ if __name__ == "__main__":
     parser.add_argument("--compression", "--history", action="store_true")
     parser.add_argument("--bucket", action="store_true")
     parser.add_argument("--undo-ms")
+    parser.add_argument("--days", type=int)
+    parser.add_argument("--pace", type=float, default=0.5, help="with --days: rounds of the load a second")
     options, rest = parser.parse_known_args()
+    if options.days is not None:
+        if not 5 <= options.days <= 360 or options.pace <= 0:
+            parser.error("--days must be from 5 to 360, because the certificates last a year, and --pace above 0")
+        if options.nodes != 3 or options.only or options.undo_ms:
+            parser.error("--days cannot be combined with --nodes, --only or --undo-ms")
     Soak.seed = choose_seed(options.seed, soak=options.minutes is not None)
     options.minutes = options.minutes or 1.0
-    sys.argv[1:] = rest
+    sys.argv[1:] = [*rest, "Life" if options.days else "Soak"]
     main()
