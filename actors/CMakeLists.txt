@@ -178,6 +178,9 @@ cairn_library(replica
     history/pack_confirmer.cpp
     history/pack_rebuilder.cpp
     history/pack_sweep.cpp
+    history/takeover_before_proofs.cpp
+    history/takeover_planner.cpp
+    history/takeover_proof.cpp
     history/trash_collector.cpp
     replica/log_repair.cpp
     replica/promotion.cpp

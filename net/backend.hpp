@@ -103,6 +103,7 @@ struct history_description {
   std::uint64_t unknown = 0;
   std::uint64_t missing = 0;
   std::string foreign{};  ///< empty: none
+  std::string refusal{};  ///< of the last takeover; empty: none
 };
 
 struct log_description {

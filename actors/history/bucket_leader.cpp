@@ -1,6 +1,8 @@
 #include "actors/history/bucket_leader.hpp"
 
 #include "actors/history/pack_rebuilder.hpp"
+#include "actors/state/upkeep/compaction_table.hpp"
+#include "actors/state/upkeep/round_ids.hpp"
 #include "actors/streams/upkeep/budget.hpp"
 #include "storage/base/planted_bug.hpp"
 
@@ -31,7 +33,8 @@ bool readers_use_old_packs(const stream_state& state,
 maybe_command bucket_leader::lead(const history_facts& now, history_effects& out) {
   has_more_ = false;
   if (std::exchange(settings_, now.settings) != now.settings) sweep_.emplace(node_, settings_);
-  if (!now.head.takes_over()) adopted_to_ = 0;
+  if (!now.head.takes_over()) planner_.reset();
+  if (now.head.takes_over() && !planner_) planner_.emplace(node_, tenure_);
   if (job_ && job_->row.token() != now.head.open_token()) job_ended(now, out);
   // Also without work, so that a wrong setting shows at once, not when the first records are old.
   tenure_.watch(now.head, now.has_catalogs() ? bucket_interval_ms(settings_) : 0);
@@ -102,6 +105,12 @@ void bucket_leader::job_ended(const history_facts& now, history_effects& out) {
       fmt::format("positions {} to {}", job.row.begin(), job.row.end() - 1);
   if (job.kind == job_kind::give_up)
     return out.warnings.push_back("dropped the lost packs with " + positions);
+  if (job.kind == job_kind::adopt && (job.plan.is_unproven || !now.has_proofs())) {
+    out.warnings.push_back(fmt::format(
+        "rebuilt {} without a proof ({}): keys may be missing or come back, and records may be "
+        "the other cluster's",
+        positions, job.plan.is_unproven ? "--accept-gaps" : "that needs cluster version 19"));
+  }
   out.events.push_back(fmt::format("{} {}: {} bytes in the bucket",
                                    job.kind == job_kind::upload ? "uploaded" : "rewrote", positions,
                                    job.bytes.size()));
@@ -117,6 +126,7 @@ void bucket_leader::warn_of_versions(const history_facts& now, history_effects& 
 }
 
 std::string bucket_leader::bucket_trouble() const {
+  if (planner_ && !planner_->trouble().empty()) return planner_->trouble();
   if (tenure_.has_taken_over() && !uploads_.trouble.empty()) return uploads_.trouble;
   if (tenure_.takes_over() && !cataloguing_.trouble.empty()) return cataloguing_.trouble;
   std::string text = tenure_.trouble();
@@ -143,6 +153,9 @@ std::string bucket_leader::job_trouble() const {
 maybe_command bucket_leader::choose_job(const history_facts& now) {
   CAIRN_CHECK(!job_ && now.head.open_token() == 0, "a job cannot begin");
   if (now.has_expired_packs && tenure_.may_drop()) return tidy(now);  // needs no PUT
+  // Before the catalog, which would stop the other cluster, and hide its catalog from a restore.
+  if (now.has_proofs() && tenure_.is_taking_over() && !plan_takeover(now, node_.local_from()))
+    return std::nullopt;
   // The look keeps the job's number above those in the bucket.
   if (cataloguing_.is_due(now_ns()) && catalogs_.is_due(now.head) &&
       tenure_.look(bucket_tenure::scope::catalogs) && catalogs_.is_due(now.head))
@@ -169,13 +182,28 @@ maybe_command bucket_leader::choose_job(const history_facts& now) {
   return begin_job(now, job_kind::upload, *now.upload);
 }
 
+bool bucket_leader::plan_takeover(const history_facts& now, std::uint64_t local_from) {
+  using stage = takeover_planner::stage;
+  if (!planner_) return false;  // the takeover is newer than `now`
+  const stage reached = planner_->advance(local_from);
+  has_more_ |= reached == stage::reading;
+  if (reached != stage::unproven) return reached == stage::ready;
+  if (!now.head.accepts_gaps()) tenure_.refuse_takeover(planner_->refusal());
+  return now.head.accepts_gaps();
+}
+
 maybe_command bucket_leader::finish_takeover(const history_facts& now) {
+  const std::uint64_t local_from = node_.local_from();
+  if (!plan_takeover(now, local_from) || !planner_) return std::nullopt;
   for (const pack_row& pack : tenure_.found().missing) {
-    const bool is_here = pack->begin() >= node_.local_from();
-    if (pack->begin() < adopted_to_ || (!is_here && tenure_.successors_of(*pack).packs.empty()))
-      continue;
+    const bool is_here = pack->begin() >= local_from;
+    const rebuild_plan* const plan = is_here ? nullptr : planner_->plan_of(span_of(*pack));
+    if (!is_here && plan == nullptr) continue;
     if (!uploads_.is_due(now_ns())) return std::nullopt;
-    return begin_job(now, is_here ? job_kind::upload : job_kind::adopt, span_of(*pack));
+    maybe_command begun =
+        begin_job(now, is_here ? job_kind::upload : job_kind::adopt, span_of(*pack));
+    if (job_ && plan != nullptr) job_->plan = *plan;
+    return begun;
   }
   tenure_.end_takeover();
   return std::nullopt;
@@ -260,6 +288,7 @@ maybe_command bucket_leader::begin_job(const history_facts& now, job_kind kind,
   c.mutable_begin()->set_token(job.row.token());
   if (kind == job_kind::catalog) c.mutable_begin()->set_catalog_job(job.row.job());
   c.mutable_begin()->set_opens_tenure(!has_begun_ && now.rules >= proto::k_cluster_version_breaks);
+  if (now.has_proofs()) c.mutable_begin()->set_cluster_id(node_.bucket.cluster_id());
   return c;
 }
 
@@ -313,6 +342,7 @@ status bucket_leader::build(const history_facts& now, own_job& job, history_effe
   rewriter to(job.row.token(), job.row.begin());
   const bool uploads = job.kind == job_kind::upload;
   const bool adopts = job.kind == job_kind::adopt;
+  if (now.has_proofs()) inherit_origin(job);
   if (uploads) {
     live_scan scan(*node_.streams, job.row.begin(), job.row.end(), node_.log.get());
     if (status added = to.add(scan); !added) {
@@ -325,6 +355,9 @@ status bucket_leader::build(const history_facts& now, own_job& job, history_effe
   } else if (status added = add_packs(now, job, to); !added) {
     return added;
   }
+  // The new source of a lost pack may have passed more rounds than the pack had.
+  if (now.has_proofs() && (uploads || adopts) && job.row.begin() < now.packs_end)
+    note_compaction(job);
   job.bytes = to.finish(job.row);
   if (adopts && job.bytes.empty()) return error{errc::not_found, {}};
   v1::HistoryCommand::Commit& c = *job.commit.emplace().mutable_commit();
@@ -336,33 +369,48 @@ status bucket_leader::build(const history_facts& now, own_job& job, history_effe
   return {};
 }
 
-status bucket_leader::add_packs(const history_facts& now, const own_job& job, rewriter& to) {
+void bucket_leader::inherit_origin(own_job& job) const {
+  v1::PackOrigin& to = *job.row.mutable_origin();
+  for (const pack_row& pack : node_.packs_in(job.row.begin(), job.row.end())) {
+    const v1::PackOrigin& from = pack->origin();
+    to.set_unproven_job(std::max(to.unproven_job(), from.unproven_job()));
+    if (from.compacted_job() <= to.compacted_job()) continue;
+    to.set_compacted_job(from.compacted_job());
+    *to.mutable_round() = from.round();
+  }
+  // This node's files may still have records that the lost pack had dropped.
+  if (job.plan.is_unproven ||
+      (job.kind == job_kind::upload && node_.streams->files_round() < to.round().round()))
+    to.set_unproven_job(job.row.job());
+  to.set_has_open_transaction(node_.with_state([&job](const stream_state& state) {
+    const auto& open = state.transactions().open();
+    return !open.empty() && open.begin()->first < job.row.end();
+  }));
+}
+
+void bucket_leader::note_compaction(own_job& job) const {
+  job.row.mutable_origin()->set_compacted_job(job.row.job());
+  *job.row.mutable_origin()->mutable_round() = node_.with_state(
+      [](const stream_state& state) { return last_round_id(state.compaction().head()); });
+}
+
+status bucket_leader::add_packs(const history_facts& now, own_job& job, rewriter& to) {
   if (job.kind == job_kind::give_up) return {};
   const std::vector<pack_row> own = node_.packs_in(job.row.begin(), job.row.end());
   CAIRN_CHECK(!own.empty(), "no pack has position {}", job.row.begin());
   if (own.front()->begin() != job.row.begin() || own.back()->end() != job.row.end())
     return error{errc::unavailable, "another leader has changed the packs"};
-  const auto is_expired = [&](const pack_row& pack) {
-    return pack->end() <= now.applied.kept_below.value();
-  };
   if (job.kind == job_kind::adopt) {
-    bucket_tenure::successors foreign = tenure_.successors_of(*own.front());
-    std::erase_if(foreign.packs, is_expired);
-    pack_rebuilder rebuilt(node_, *own.front(), tenure_.found().missing, foreign.trusted_end, to);
-    if (foreign.may_lack_rounds) rebuilt.leave_out_compacted();
-    if (foreign.goes_by_times) {
-      if (status judged = rebuilt.trust_by_times(foreign.packs); !judged) return judged;
-    }
-    for (const pack_row& pack : foreign.packs) {
-      if (status added = rebuilt.add(*pack, k_pack_step_bytes); !added) return added;
-    }
-    return foreign.may_have_forked ? status() : rebuilt.finish();
+    return pack_rebuilder(node_, *own.front(), tenure_.found().missing, job.plan, to)
+        .run(k_pack_step_bytes);
   }
   for (const pack_row& pack : own) {
-    if (is_expired(pack)) continue;
+    if (pack->end() <= now.applied.kept_below.value()) continue;
     live_scan scan = node_.scan_of(*pack);
     if (job.kind == job_kind::compact) compactor_.filter(scan);
     if (status added = to.add(scan, k_pack_step_bytes); !added) return added;
+    // Merges and sweeps drop purged tombstones too.
+    if (now.has_proofs() && scan.totals().thinned_runs != 0) note_compaction(job);
   }
   return {};
 }
@@ -393,7 +441,7 @@ void bucket_leader::abandon(const own_job& job, const error& why) {
       uploads_.trouble += ". To go on without that object, delete it";
     return;
   } else if (job.kind == job_kind::adopt) {
-    adopted_to_ = job.row.end();  // it stays a lost pack
+    if (planner_) planner_->give_up(span_of(job.row));
   } else if (job.kind == job_kind::sweep) {
     sweep_->skip(job.row.end(), why);
   } else if (job.kind == job_kind::compact) {

@@ -7,6 +7,7 @@
 #include "actors/history/pack_compactor.hpp"
 #include "actors/history/pack_confirmer.hpp"
 #include "actors/history/pack_sweep.hpp"
+#include "actors/history/takeover_planner.hpp"
 #include "actors/history/trash_collector.hpp"
 #include "actors/streams/live/rewriter.hpp"
 
@@ -29,6 +30,7 @@ struct history_facts {
   bool is_crowded = false;          ///< the disk needs the room
 
   [[nodiscard]] bool has_catalogs() const { return rules >= proto::k_cluster_version_settings; }
+  [[nodiscard]] bool has_proofs() const { return rules >= proto::k_cluster_version_proofs; }
 };
 
 struct history_effects {
@@ -76,7 +78,8 @@ private:
   /// A job that this node has asked for.
   struct own_job {
     job_kind kind = job_kind::upload;
-    v1::PackRow row{};  // its number, token and positions
+    v1::PackRow row{};    // its number, token and positions
+    rebuild_plan plan{};  // only to adopt
     // Built once, so that a late PUT cannot bring other bytes.
     maybe_command commit{};
     std::string bytes{};
@@ -93,6 +96,8 @@ private:
   void warn_of_versions(const history_facts& now, history_effects& out);
 
   [[nodiscard]] maybe_command choose_job(const history_facts& now);
+  /// True if all missing packs below `local_from` have a plan, and the takeover may continue.
+  [[nodiscard]] bool plan_takeover(const history_facts& now, std::uint64_t local_from);
   [[nodiscard]] maybe_command finish_takeover(const history_facts& now);
   [[nodiscard]] maybe_command mend_losses(const history_facts& now);
   [[nodiscard]] maybe_command act_on(const history_facts& now, job_kind kind, search_step searched);
@@ -105,7 +110,10 @@ private:
   [[nodiscard]] maybe_command advance_job(const history_facts& now, own_job& job,
                                           history_effects& out);
   [[nodiscard]] status build(const history_facts& now, own_job& job, history_effects& out);
-  [[nodiscard]] status add_packs(const history_facts& now, const own_job& job, rewriter& to);
+  [[nodiscard]] status add_packs(const history_facts& now, own_job& job, rewriter& to);
+  /// Call these before and after a pack's records are read.
+  void inherit_origin(own_job& job) const;
+  void note_compaction(own_job& job) const;
   void upload_failed(const history_facts& now, own_job& job, const error& why);
   void abandon(const own_job& job, const error& why);
   [[nodiscard]] backoff& backoff_of(job_kind kind);
@@ -120,14 +128,14 @@ private:
   pack_compactor compactor_{node_};
   cluster_settings settings_ = node_.streams->settings();
   std::optional<pack_sweep> sweep_{std::in_place, node_, settings_};  // with settings_; never empty
+  std::optional<takeover_planner> planner_;                           // while a takeover runs
 
   std::optional<own_job> job_;
   bool has_more_ = false;
   bool has_begun_ = false;  // the log has had a job of this leader
   bool asked_for_versions_ = false;
-  bool swept_last_ = false;       // the last choice of a job has given the sweep its turn
-  std::uint64_t adopted_to_ = 0;  // the running takeover can rebuild no pack below this position
-  std::uint64_t tidy_from_ = 0;   // an expired pack below this position could not be rewritten
+  bool swept_last_ = false;      // the last choice of a job has given the sweep its turn
+  std::uint64_t tidy_from_ = 0;  // an expired pack below this position could not be rewritten
   std::uint64_t search_steps_ = 0;
   std::uint64_t tidy_retry_ns_ = 0;
   // The last commit and first position at which choose_packs() has found nothing.

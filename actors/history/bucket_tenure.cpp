@@ -25,65 +25,10 @@ bool have_same_jobs(const v1::HistoryRow& a, const v1::HistoryRow& b) {
   return a.last_job() == b.last_job() && a.open_token() == b.open_token();
 }
 
-/// 0: none is known.
-std::uint64_t last_common_job(const v1::HistoryRow& own, const v1::Catalog& other) {
-  std::uint64_t job = 0;
-  for (const v1::Tenure& ours : own.tenures()) {
-    for (const v1::Tenure& theirs : other.tenures()) {
-      if (ours.token() == theirs.token()) job = std::min(ours.last_job(), theirs.last_job());
-    }
-  }
-  return job;
-}
-
-/// For the last common job: has this cluster gone on as the writer? Then the other is a copy, which
-/// may have cancelled the job.
-bool went_on_alone(const v1::HistoryRow& own, const v1::Catalog& other, std::uint64_t job) {
-  for (const v1::Tenure& ours : own.tenures()) {
-    for (const v1::Tenure& theirs : other.tenures()) {
-      if (ours.token() == theirs.token() && theirs.last_job() == job)
-        return std::max(ours.last_job(), own.settled_job()) > job;
-    }
-  }
-  return false;
-}
-
-/// The last job of a pack that both have. 0: there is none.
-std::uint64_t last_common_pack(std::span<const pack_row> own, const v1::Catalog& other) {
-  std::set<std::uint64_t> theirs;
-  for (const v1::PackRow& pack : other.packs())
-    theirs.insert(pack.token());
-  std::uint64_t job = 0;
-  for (const pack_row& pack : own) {
-    if (pack->file_bytes() != 0 && theirs.contains(pack->token())) job = std::max(job, pack->job());
-  }
-  return job;
-}
-
-/// For two logs without a common tenure: can both have run this job before they had tenures?
-bool precedes_tenures(const v1::HistoryRow& own, const v1::Catalog& other, std::uint64_t job) {
-  if (std::max(own.tenures_size(), other.tenures_size()) >= k_tenures_max) return false;
-  const bool began_with_tenures = own.tenures(0).token() == own.lineage().token();
-  return job < own.tenures(0).last_job() && (!began_with_tenures || other.tenures().empty());
-}
-
-/// Two logs that have a job are equal up to the end of its pack.
-std::uint64_t end_of_common_packs(std::span<const pack_row> own, const v1::Catalog& other,
-                                  std::uint64_t common_job) {
-  std::uint64_t end = 0;
-  for (const pack_row& pack : own) {
-    if (pack->job() <= common_job) end = std::max(end, pack->end());
-  }
-  for (const v1::PackRow& pack : other.packs()) {
-    if (pack.job() <= common_job) end = std::max(end, pack.end());
-  }
-  return end;
-}
-
 /// The name of one whose content could not be read; empty: there is none.
 std::string damaged_one(const std::map<std::string, v1::Catalog>& catalogs) {
-  const auto found =
-      std::ranges::find_if(catalogs, [](const auto& one) { return one.second.interval_ms() == 0; });
+  const auto found = std::ranges::find_if(
+      catalogs, [](const auto& one) { return is_damaged_catalog(one.second); });
   return found == catalogs.end() ? "" : found->first;
 }
 
@@ -209,7 +154,7 @@ status bucket_tenure::list(scope at) {
 // A damaged one still shows another writer, so it counts as one without content.
 status bucket_tenure::read_foreign() {
   std::erase_if(foreign_, [this](const auto& one) {
-    return !found_.foreign.contains(one.first) || (takeover_ && one.second.interval_ms() == 0);
+    return !found_.foreign.contains(one.first) || (takeover_ && is_damaged_catalog(one.second));
   });
   for (const std::string& name : found_.foreign) {
     if (foreign_.contains(name)) continue;
@@ -239,7 +184,11 @@ void bucket_tenure::follow_takeover(std::uint64_t looked_ns) {
     c.set_last_job(head_.last_job());
     c.set_foreign(*found_.foreign.rbegin());
   }
-  takeover_->has_waited = !has_failed && !catalog_.empty() && looked_ns >= wait_until_ns_;
+  if (!has_failed && !catalog_.empty() && looked_ns >= wait_until_ns_) {
+    takeover_->stage = takeover_stage::unanswered;
+  } else if (is_at(takeover_stage::unanswered)) {
+    takeover_->stage = takeover_stage::announcing;
+  }
 }
 
 // This node may have a directory of its own, even one from an earlier term. Packs that it uploaded
@@ -309,7 +258,7 @@ status bucket_tenure::judge_foreign() {
 
 bool bucket_tenure::may_delete() const {
   if (planted(83)) return is_current_;
-  return may_write() && !is_contested() && (has_waited_ || (takeover_ && takeover_->was_refused));
+  return may_write() && !is_contested() && (has_waited_ || is_at(takeover_stage::bucket_full));
 }
 
 std::string bucket_tenure::about_foreign() const {
@@ -322,9 +271,10 @@ std::string bucket_tenure::about_foreign() const {
 }
 
 std::string bucket_tenure::trouble() const {
+  if (is_current_ && is_contested() && !head_.refusal().empty()) return head_.refusal();
   if (looks_in_trouble_ < 2) return {};  // see watch()
   if (!looking_.trouble.empty()) return looking_.trouble;
-  if (has_taken_over() && !found_.missing.empty() && !damaged_one(foreign_).empty()) {
+  if (is_taking_over() && !found_.missing.empty() && !damaged_one(foreign_).empty()) {
     return fmt::format(
         "the takeover cannot rebuild the missing packs: {} is damaged. Put it back, or delete it",
         node_.bucket.objects().describe(damaged_one(foreign_)));
@@ -376,7 +326,8 @@ void bucket_tenure::wrote(const v1::CatalogRow& catalog) {
 }
 
 void bucket_tenure::catalog_was_refused() {
-  if (takeover_ && now_ns() >= takeover_->begun_ns + wait_ns()) takeover_->was_refused = true;
+  if (takeover_ && is_at(takeover_stage::announcing) && now_ns() >= takeover_->begun_ns + wait_ns())
+    takeover_->stage = takeover_stage::bucket_full;
 }
 
 // If this fails, the next job tries again. It must not stop this one: the bucket may be full, or
@@ -388,44 +339,14 @@ void bucket_tenure::renew_owner() {
 // --- taking over ---------------------------------------------------------------------------------
 
 bool bucket_tenure::has_taken_over() const {
-  return is_current_ && takeover_ && takeover_->has_waited;
+  return is_current_ && is_at(takeover_stage::unanswered);
 }
 
-bucket_tenure::successors bucket_tenure::successors_of(const v1::PackRow& missing) const {
-  for (const auto& [name, catalog] : std::views::reverse(foreign_)) {
-    // Disks from before the first catalog begin a new lineage, but keep the id.
-    const bool is_related = catalog.lineage().token() == head_.lineage().token();
-    if (!is_related && catalog.cluster_id() != node_.bucket.cluster_id()) continue;
-    const std::uint64_t shift =
-        is_related ? head_.lineage().bytes() - catalog.lineage().bytes() : 0;
-    std::vector<pack_row> found;
-    for (const v1::PackRow& pack : catalog.packs()) {
-      if (pack.end() <= missing.begin() || pack.begin() >= missing.end() ||
-          pack.file_bytes() == 0 || pack.token() == missing.token())
-        continue;
-      const auto row = std::make_shared<v1::PackRow>(pack);
-      row->set_bytes_shift(pack.bytes_shift() + shift);  // may wrap around
-      found.push_back(row);
-    }
-    if (found.empty()) continue;
-    const std::vector<pack_row> own = node_.packs_in(0, UINT64_MAX);
-    const std::uint64_t by_tenures = last_common_job(head_, catalog);
-    const std::uint64_t common = std::max(by_tenures, last_common_pack(own, catalog));
-    const auto is_older = [&](const pack_row& pack) { return pack->job() < missing.job(); };
-    const bool may_lack_commit = std::ranges::any_of(found, is_older) ||
-                                 (common == missing.job() && went_on_alone(head_, catalog, common));
-    if (common >= missing.job()) return {.packs = found, .may_lack_rounds = may_lack_commit};
-    // If the logs have parted before they had tenures, only the times of their rows show a fork.
-    const bool has_tenures = !head_.tenures().empty();
-    const bool goes_by_times =
-        !has_tenures || (by_tenures == 0 && precedes_tenures(head_, catalog, missing.job()));
-    return {.packs = found,
-            .may_have_forked = has_tenures,
-            .trusted_end = end_of_common_packs(own, catalog, common),
-            .goes_by_times = goes_by_times,
-            .may_lack_rounds = may_lack_commit || !goes_by_times};
-  }
-  return {};
+void bucket_tenure::refuse_takeover(const std::string& why) {
+  v1::HistoryCommand::TakeoverEnded& c = *command_.emplace().mutable_takeover_ended();
+  c.set_last_job(node_.history(&history_table::head).last_job());
+  c.set_foreign(found_.findings().foreign());  // older clients see the failure only by this
+  c.set_refusal(why);
 }
 
 void bucket_tenure::end_takeover() {

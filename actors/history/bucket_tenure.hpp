@@ -21,6 +21,11 @@ namespace cairn::actors {
 inline constexpr std::uint64_t k_interval_ms_max = 10'000;
 inline constexpr std::uint64_t k_intervals_to_wait = 3;
 
+/// A foreign catalog that cannot be decoded is kept as an empty one.
+[[nodiscard]] inline bool is_damaged_catalog(const v1::Catalog& catalog) {
+  return catalog.interval_ms() == 0;
+}
+
 /// Owner: one thread, which waits for the network. Nothing here is durable. Errors of the bucket go
 /// to trouble().
 class bucket_tenure {
@@ -54,6 +59,8 @@ public:
   [[nodiscard]] bool takes_over() const { return takes_over_; }
   /// What concerns packs is as of the last look at all objects.
   [[nodiscard]] const bucket_difference& found() const { return found_; }
+  /// The foreign catalogs by name, without their lists of streams.
+  [[nodiscard]] const std::map<std::string, v1::Catalog>& foreign() const { return foreign_; }
   /// Empty: none.
   [[nodiscard]] std::string trouble() const;
 
@@ -72,27 +79,29 @@ public:
   /// Names the last job in `owner`, if this leader may.
   void renew_owner();
 
+  /// The last look has succeeded, and a takeover was running.
+  [[nodiscard]] bool is_taking_over() const { return is_current_ && takeover_.has_value(); }
   /// True when nobody has answered a takeover. Rebuild the missing packs, then call end_takeover().
   [[nodiscard]] bool has_taken_over() const;
-  /// The packs of a foreign catalog that have replaced a missing one.
-  struct successors {
-    std::vector<pack_row> packs;             ///< as this member would name them
-    bool may_have_forked = false;            ///< their log may have other records at its positions
-    std::uint64_t trusted_end = UINT64_MAX;  ///< their rows from this position on must not be taken
-    bool goes_by_times = false;              ///< but may be, if no row's time shows a fork
-    bool may_lack_rounds = false;  ///< they may have records that compaction has removed here
-  };
-  [[nodiscard]] successors successors_of(const v1::PackRow& missing) const;
   void end_takeover();
+  /// Ends it without a change in the bucket. `why` becomes the trouble.
+  void refuse_takeover(const std::string& why);
 
 private:
+  enum class takeover_stage : std::uint8_t {
+    announcing,   // it writes a catalog, and waits for an answer
+    bucket_full,  // the bucket has refused that catalog for as long as a wait
+    unanswered,   // the wait is over
+  };
   struct takeover {
     std::set<std::string> displaced;  // the foreign catalogs when it began
     std::uint64_t begun_ns = 0;
-    bool has_waited = false;
-    bool was_refused = false;  // its catalog, for as long as a wait
+    takeover_stage stage = takeover_stage::announcing;
   };
 
+  [[nodiscard]] bool is_at(takeover_stage stage) const {
+    return takeover_ && takeover_->stage == stage;
+  }
   [[nodiscard]] status try_to_look(scope at);
   [[nodiscard]] status list(scope at);
   [[nodiscard]] status read_foreign();

@@ -7,42 +7,13 @@
 
 namespace cairn::actors {
 
-// A log that has gone another way has other records at these positions, mostly at other times.
-bool pack_rebuilder::is_in_time(const storage::run& r) const {
-  return r.time_ms >= lost_.first_ms() && r.time_ms <= lost_.last_ms();
-}
-
-void pack_rebuilder::look_for_fork(const live_scan& scan) {
-  for (const storage::run& r : scan.runs_with_dead())
-    has_forked_ |= r.position >= lost_.begin() && r.position < lost_.end() && !is_in_time(r);
-}
-
-void pack_rebuilder::leave_out_compacted() {
-  left_out_ = node_.with_state(
-      [](const stream_state& state) { return state.compaction().streams_after(0); });
-}
-
-// The fork may lie before the row that shows it, so this cannot wait for add().
-status pack_rebuilder::trust_by_times(std::span<const pack_row> foreign) {
-  for (const pack_row& pack : foreign) {
-    live_scan scan = node_.scan_of(*pack);
-    while (scan.next())
-      look_for_fork(scan);
-    if (!scan.outcome() && scan.outcome().code() != errc::not_found) return scan.outcome();
-  }
-  if (has_forked_) {
-    leave_out_compacted();
-  } else {
-    end_ = lost_.end();
-  }
-  return {};
-}
-
 bool pack_rebuilder::takes(const storage::run& r) {
   if (std::ranges::binary_search(left_out_, r.stream)) return false;
   if (r.is_gap() && r.first_position() < lost_.end() && r.position >= lost_.end())
     long_gaps_.push_back(r);
-  if (r.position < next_ || r.end_position() > end_ || !is_in_time(r)) return false;
+  if (r.position < next_ || r.end_position() > std::min(lost_.end(), plan_.end) ||
+      !is_in_times_of(lost_, r))
+    return false;
   if (!r.is_gap()) next_ = r.end_position();
   positions_.push_back(r.position);
   std::uint64_t& taken = taken_[r.stream];
@@ -50,20 +21,22 @@ bool pack_rebuilder::takes(const storage::run& r) {
   return true;
 }
 
-status pack_rebuilder::add(const v1::PackRow& foreign, std::uint64_t step_bytes) {
-  live_scan scan = node_.scan_of(foreign);
-  scan.keep_only([this](const storage::run& r) { return takes(r); });
-  while (scan.next(step_bytes)) {
-    look_for_fork(scan);
-    for (const live_run& r : scan.runs())
-      to_.add(r, r.bytes.text());
+status pack_rebuilder::run(std::uint64_t step_bytes) {
+  if (plan_.skips_compacted) {
+    left_out_ = node_.with_state(
+        [](const stream_state& state) { return state.compaction().streams_after(0); });
   }
-  return scan.outcome().code() == errc::not_found ? status() : scan.outcome();
+  for (const pack_row& source : plan_.sources) {
+    live_scan scan = node_.scan_of(*source);
+    scan.keep_only([this](const storage::run& r) { return takes(r); });
+    // An operator may have deleted it, because it was damaged.
+    if (status added = to_.add(scan, step_bytes); !added && added.code() != errc::not_found)
+      return added;
+  }
+  return plan_.takes_long_gaps && !long_gaps_.empty() ? add_long_gaps() : status();
 }
 
-status pack_rebuilder::finish() {
-  // After a fork, those gaps may cover offsets at which this cluster had live records.
-  if (has_forked_ || long_gaps_.empty()) return {};
+status pack_rebuilder::add_long_gaps() {
   const auto own = own_next_rows();
   if (!own) return own.error();
   std::ranges::sort(positions_);
@@ -73,7 +46,7 @@ status pack_rebuilder::finish() {
     const storage::run& next = found->second;
     std::uint64_t& taken = taken_[gap.stream];
     const auto take = [&](const storage::run& r) {
-      // Another row at its position shows a fork too.
+      // Another row at its position shows a fork.
       if (r.end_offset() <= taken || std::ranges::binary_search(positions_, r.position)) return;
       to_.add_gap(r);
       taken = r.end_offset();

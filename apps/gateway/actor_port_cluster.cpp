@@ -101,7 +101,8 @@ std::optional<net::history_description> history_of(const node_actors& node,
                                   .taking_over = head.takes_over() || uploads.takes_over,
                                   .unknown = head.findings().unknown_packs(),
                                   .missing = head.findings().missing_packs(),
-                                  .foreign = head.findings().foreign()};
+                                  .foreign = head.findings().foreign(),
+                                  .refusal = head.refusal()};
 }
 
 caf::message inspect_message(v1::InspectRequest question, std::chrono::milliseconds deadline) {

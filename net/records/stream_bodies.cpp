@@ -225,6 +225,15 @@ result<std::uint64_t> parse_number_field(std::string_view body, std::string_view
   return number;
 }
 
+result<bool> parse_flag_field(std::string_view body, std::string_view name) {
+  simdjson::dom::parser parser;
+  const auto fields = fields_of_body(parser, body, {name}, 0);
+  if (!fields) return fields.error();
+  const body_field& field = fields->front();
+  if (field && !field->is_bool()) return at(name, "expected true or false");
+  return field && field->get_bool().value_unsafe();
+}
+
 result<settings_patch> parse_settings_patch(std::string_view body) {
   std::vector<std::string_view> names(k_cluster_settings.size());
   std::ranges::transform(k_cluster_settings, names.begin(), &cluster_setting::name);

@@ -47,6 +47,8 @@ struct group_reset {
 /// Likewise for an object with one whole number.
 [[nodiscard]] result<std::uint64_t> parse_number_field(std::string_view body,
                                                        std::string_view name);
+/// Likewise for an object with one boolean, which is false if it is absent.
+[[nodiscard]] result<bool> parse_flag_field(std::string_view body, std::string_view name);
 /// Checks the names, but not the ranges. invalid_argument names the field.
 [[nodiscard]] result<settings_patch> parse_settings_patch(std::string_view body);
 

@@ -8,7 +8,7 @@ import subprocess
 
 from harness.case import Case, long, main, wait_until
 from harness.cluster import Cluster
-from harness.node import STEADY_LEADER, Node, cairn, have, start_all
+from harness.node import STEADY_LEADER, Node, cairn, have, recover, start_all
 from harness.replicas import frames_of, stores_of
 from harness.streams import Streams, path
 from harness.uploads import (HEALTHY, PATIENCE_S, SMALL, DirectoryTarget, MinioTarget, history_of, holds, store,
@@ -274,6 +274,80 @@ class Recovery(BucketCase):
             self.decide(node, "discard")
         wait_erased(node, end)
         self.assertNotIn(pack, self.target.packs())
+
+
+class Proofs(BucketCase):
+    """A table with 100 keys is in one pack. Then its cluster forks."""
+
+    def put(self, node, keys, **fields):
+        records = [{"key": f"k{key}", **fields} for key in keys]
+        Streams(node).call("POST", "/v1/append", {"appends": [{"stream": "table", "records": records}]}, 201)
+
+    def compact(self, node):
+        wait_until(lambda: (table := Streams(node).get(path("table")))["compacted_offset"] == table["next_offset"],
+                   PATIENCE_S, node.output)
+
+    def fork(self):
+        """Returns both nodes, which are stopped."""
+        original = self.node("n1", *ERASING).start()
+        Streams(original).call("PUT", path("table"), {"compact": True, "compact_within_ms": 1000}, 201)
+        self.put(original, range(100), value="old")
+        self.compact(original)
+        wait_moved([original], store(original, FIRST))
+        self.stop(original.wait_idle())
+        shutil.copytree(original.directory, self.dir / "copy")
+        return original, self.node("copy", *ERASING)
+
+    def check_refused(self, node):
+        missing = wait_history(node.start(), writes=False, missing=bool)["missing"]
+        objects = self.target.names()
+        self.assertRegex(self.decide(node, "takeover", code=1), "(?s)'table'.*--history.*--accept-gaps")
+        wait_history(node, writes=False, taking_over=False, missing=missing, refusal=bool)
+        self.assertEqual(self.target.names(), objects)
+
+        Streams(node).call("POST", TAKEOVER, {"accept_gaps": "yes"}, 400)
+        self.assertIn("'table'", self.run_cairn("-s", node.url, "history", "takeover", "--yes", "--accept-gaps"))
+        wait_history(node, writes=True, refusal=None)
+        self.assertEqual(Streams(node).values("kept"), OLD)
+
+    def test_taking_back_a_mistaken_replace_loses_no_keys_unasked(self):
+        original, copy = self.fork()
+        packs = self.target.packs()
+        recover(copy, "--replace")
+        self.decide(copy.start(), "takeover")
+        self.put(copy, range(50), value="new")
+        self.compact(copy)
+        wait_until(lambda: packs - self.target.packs(), PATIENCE_S, "the deletion of a pack")
+        self.stop(copy.wait_idle())
+        self.check_refused(original)
+
+    @long
+    def test_a_pack_that_still_has_deleted_keys_neither_revives_them_nor_leaves_a_hole_unasked(self):
+        original, copy = self.fork()
+        before = {name: self.target.get(name) for name in self.target.names()}
+        self.put(original.start(), range(50), tombstone=True)
+        self.compact(original)
+        self.stop(original)
+        for name in self.target.names():  # as if the copy had taken over in time, and discarded these
+            self.target.delete(name)
+        for name, data in before.items():
+            self.target.put(name, data)
+        wait_erased(copy.start(), delete(copy, "user"))
+        for _ in range(5):  # its catalog must be newer than the original's
+            wait_moved([copy], store(copy, {"more": [0]}))
+        self.stop(copy.wait_idle())
+        self.check_refused(original)
+
+    def test_a_table_that_was_only_rewritten_needs_no_flag(self):
+        original, copy = self.fork()
+        packs = self.target.packs()
+        store(original.start(), {"kept": LOST})
+        delete(original, "user")
+        wait_until(lambda: packs - self.target.packs(), PATIENCE_S, "the deletion of a pack")
+        self.stop(original)
+        recover(copy, "--replace")
+        self.decide(copy.start(), "takeover")
+        self.assertEqual(Streams(copy).values("table"), ["old"] * 100)
 
 
 class MissingMount(BucketCase):

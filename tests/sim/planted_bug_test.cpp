@@ -253,6 +253,10 @@ TEST_CASE("planted bug 93: an open record replaces a committed one") {
   must_be_found(93, k_keys_and_transactions);
 }
 
+TEST_CASE("planted bug 105: a takeover trusts a pack that was compacted in a lost round") {
+  must_be_found(105, k_bucket + "recovery=1 erase_ms=1000 keyed_ms=100 keys=10");
+}
+
 TEST_CASE("planted bug 94: a backup has the offsets of groups from before its position") {
   // with a subscription, the list has a second page
   must_be_found(94,

@@ -1,5 +1,6 @@
 #include "actors/state/upkeep/compaction_table.hpp"
 
+#include "actors/state/upkeep/round_ids.hpp"
 #include "proto/record_codec.hpp"
 #include "storage/base/planted_bug.hpp"
 
@@ -351,6 +352,8 @@ bool compaction_table::begin(const expiry_time& now, bool takes_all) {
   if (is_too_soon(now)) return false;
   const auto steps = find_steps(now, takes_all, takes_all ? SIZE_MAX : k_round_streams_max);
   if (steps.empty()) return false;
+  if (streams_.rules() >= proto::k_cluster_version_proofs)
+    note_term_of_round(head_, streams_.applied().entry.term.value());
   head_.set_round(round() + 1);
   head_.set_began_ms(streams_.applied().timestamp_ms);
   const std::uint64_t ranges = transactions_.aborted().size();

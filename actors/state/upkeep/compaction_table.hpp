@@ -60,6 +60,7 @@ public:
   /// The last round that has begun, and the last that all members and packs have passed.
   [[nodiscard]] std::uint64_t round() const { return head_.round(); }
   [[nodiscard]] std::uint64_t finished_round() const { return head_.finished_round(); }
+  [[nodiscard]] const v1::RoundsRow& head() const { return head_; }
   /// The ids of the streams with work for files that have passed only this round. Rising.
   [[nodiscard]] std::vector<std::uint64_t> streams_after(std::uint64_t passed_round) const;
   [[nodiscard]] const std::set<std::uint64_t>& held() const { return held_; }

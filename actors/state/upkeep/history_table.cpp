@@ -127,14 +127,24 @@ bool history_table::apply_with_catalogs(const v1::HistoryCommand& c, const place
           !are_strangers(c.listed().findings().unknown()))
         return false;
       *head_.mutable_findings() = c.listed().findings();
+      if (head_.findings().foreign().empty() || head_.findings().missing_packs() == 0)
+        head_.clear_refusal();
       return true;
     case v1::HistoryCommand::kTakeover:
       head_.set_takes_over(true);
+      if (c.takeover().accepts_gaps() && at.rules >= proto::k_cluster_version_proofs)
+        head_.set_accepts_gaps(true);
+      head_.clear_refusal();
       return true;
     case v1::HistoryCommand::kTakeoverEnded:
       if (!head_.takes_over() || c.takeover_ended().last_job() != head_.last_job() ||
           !are_strangers(c.takeover_ended().catalogs()))
         return false;
+      // The operator's consent may have overtaken the refusal.
+      if (head_.accepts_gaps() && !c.takeover_ended().refusal().empty()) return false;
+      if (at.rules >= proto::k_cluster_version_proofs)
+        head_.set_refusal(c.takeover_ended().refusal());
+      head_.clear_accepts_gaps();
       throw_away(c.takeover_ended().catalogs(), at.time_ms);
       head_.set_takes_over(false);
       head_.mutable_findings()->set_foreign(c.takeover_ended().foreign());
@@ -187,6 +197,8 @@ bool history_table::begin(const v1::HistoryCommand::Begin& c, const place& at) {
   head_.set_open_is_catalog(c.catalog_job() != 0);
   head_.set_open_bytes(at.first_stream_bytes);
   if (at.rules >= proto::k_cluster_version_breaks) extend_tenure(head_, c.opens_tenure());
+  if (at.rules >= proto::k_cluster_version_proofs)
+    head_.mutable_tenures()->rbegin()->set_cluster_id(c.cluster_id());
   return true;
 }
 
@@ -242,6 +254,8 @@ bool history_table::commit(const v1::HistoryCommand::Commit& c, const place& at)
   pack.set_bytes_shift(head_.open_bytes() - c.open_bytes());  // may wrap around
   packs_.put(pack.begin(), std::make_shared<v1::PackRow>(pack));
   head_.set_last_commit(head_.last_job());
+  if (at.rules >= proto::k_cluster_version_proofs && !head_.tenures().empty())
+    head_.mutable_tenures()->rbegin()->set_last_commit(head_.last_job());
   head_.set_open_token(0);
   return true;
 }

@@ -2,6 +2,7 @@
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/copies/backup_link.hpp"
 #include "apps/session/numbers.hpp"
+#include "proto/cluster_version.hpp"
 
 #include <fmt/format.h>
 #include <thread>
@@ -11,10 +12,11 @@ namespace {
 
 struct history_options {
   std::uint64_t wait_s = 600;
+  bool accepts_gaps = false;
   std::optional<std::uint64_t> unknown;
 };
 
-/// Adopted packs may have passed rounds of compaction whose newer records the cluster has lost.
+/// Packs that are rebuilt without a proof may have passed other rounds of compaction.
 std::string compaction_note(const global_options& global) {
   constexpr std::size_t k_names_max = 100;
   std::vector<std::string> names;
@@ -36,7 +38,23 @@ std::string compaction_note(const global_options& global) {
                      count > k_names_max ? " and more." : ".");
 }
 
+/// What the operator risks, if the takeover will rebuild packs without a proof. Otherwise empty.
+std::string takeover_warning(const history_options& options, command_session& session) {
+  const auto members = session.api().members();
+  const bool is_older =
+      members && members->cluster_version.value_or(UINT64_MAX) < proto::k_cluster_version_proofs;
+  if (!is_older && !options.accepts_gaps) return {};
+  return fmt::format(
+      "warning: {}, a takeover rebuilds missing packs without a proof that they have this "
+      "cluster's records. Some records may be the other cluster's, and deleted keys may come "
+      "back.\n{}",
+      is_older ? "below cluster version 19" : "with --accept-gaps",
+      compaction_note(session.options));
+}
+
 status tell_takeover(const boost::json::object& history, command_session& session) {
+  if (const std::string refusal = net::text_of(history, "refusal"); !refusal.empty())
+    return session.fail(refusal);
   if (const std::string foreign = net::text_of(history, "foreign"); !foreign.empty()) {
     return session.fail(fmt::format(
         "the takeover has failed: another cluster still uses the bucket, and wrote {}. To replace "
@@ -79,12 +97,14 @@ status await_takeover(std::uint64_t position, const history_options& options,
 
 status run_history_takeover(const history_options& options, command_session& session) {
   if (auto connected = session.connect(); !connected) return connected;
+  fmt::print(stderr, "{}", takeover_warning(options, session));
   const char* const question =
       "After a takeover, this cluster DELETES the packs that it no longer needs, even if a stopped "
       "cluster needs them.\nIf you want that cluster's records, run 'cairn restore --history' "
       "first.\nA takeover can also make recent removals final: run any 'cairn undo' first.";
   if (auto agreed = session.confirm(question); !agreed) return agreed;
-  const auto answer = session.api().send("POST", "/v1/log/history/takeover", "{}");
+  const auto answer = session.api().send("POST", "/v1/log/history/takeover",
+                                         options.accepts_gaps ? R"({"accept_gaps":true})" : "{}");
   if (!answer) return answer.error();
   if (!session.options.quiet)
     fmt::print(stderr, "The takeover has begun. The leader waits for other clusters to answer.\n");
@@ -132,9 +152,12 @@ void add_history_command(CLI::App& app, command_session& session) {
       ->transform(whole_number(0, 86'400))
       ->transform(in_seconds("--wait"))
       ->capture_default_str();
+  takeover->add_flag("--accept-gaps", options->accepts_gaps,
+                     "Rebuild packs without a proof; keys may be missing or come back");
   takeover->footer(
       "Use it after 'cairnd recover', or when a copy of the cluster has written to the bucket.\n"
-      "It rebuilds missing packs from newer ones. It fails if the other cluster answers.\n"
+      "It rebuilds missing packs from newer ones. It fails if the other cluster answers, or if\n"
+      "it cannot prove that all those packs have this cluster's records.\n"
       "Afterwards, 'cairn restore --history' no longer finds the other cluster's records.\n\n"
       "Example:\n  cairn history takeover\n");
   takeover->callback(session.callback(run_history_takeover, options));

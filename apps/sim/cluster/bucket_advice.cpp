@@ -30,7 +30,9 @@ std::vector<append_item> follow_advice(actors::log_store& leader, advice_taken t
     steps.push_back(item_of({.what = proto::op::patch_settings{patch}}));
   }
   v1::HistoryCommand c;
-  if (taken.takeover && text.find("'cairn history takeover'") != std::string::npos) {
+  if (taken.accepts_gaps && !head.refusal().empty()) {
+    c.mutable_takeover()->set_accepts_gaps(true);
+  } else if (taken.takeover && text.find("'cairn history takeover'") != std::string::npos) {
     c.mutable_takeover();
   } else if (taken.discard && head.findings().unknown_packs() != 0) {
     c.mutable_discard()->set_unknown_packs(head.findings().unknown_packs());

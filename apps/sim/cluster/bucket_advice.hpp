@@ -10,6 +10,7 @@ namespace cairn::sim {
 struct advice_taken {
   bool trims = false;
   bool takeover = false;
+  bool accepts_gaps = false;  ///< after a takeover was refused
   bool discard = false;
   bool ends_undo = false;
 };

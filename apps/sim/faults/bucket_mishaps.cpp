@@ -100,6 +100,7 @@ void bucket_mishaps::settle() {
   if (!drill_) return;
   counts_.add("bucket", "recoveries");
   const auto wrong = drill_->run(bucket, model_, request_faults_of(options_), cluster_.now_ns());
+  if (drill_->was_refused()) counts_.add("bucket", "refused takeovers");
   if (!wrong.empty()) cluster_.fail("after a recovery: " + wrong);
 }
 

@@ -1,13 +1,23 @@
 #include "apps/sim/faults/recovery_drill.hpp"
 
+#include "actors/state/stream_state.hpp"
 #include "apps/sim/base/scheduler.hpp"
 #include "apps/sim/cluster/direct_reads.hpp"
+#include "proto/cluster_version.hpp"
 
 namespace cairn::sim {
 namespace {
 
 constexpr std::uint64_t k_drill_fault_ms = 10'000;
 constexpr std::uint64_t k_drill_step_ms = 60'000;
+
+/// The node has trimmed the record, or has no such stream.
+bool is_trimmed_in(const actors::log_store& store, const model_record& record) {
+  return store.streams()->with_state([&record](const actors::stream_state& state, const auto&) {
+    const auto* const s = state.find(record.stream);
+    return s == nullptr || record.offset < state.floor_of(*s).offset;
+  });
+}
 
 }  // namespace
 
@@ -32,29 +42,43 @@ std::string recovery_drill::run(watched_bucket& original, const model& records,
     static_cast<void>(bucket_->objects().open()->put(name, *original.objects().find(name)));
   const record_offset end = node_.store().range().next;
   node_.abort_transactions();
-  const auto is_well = [this] {
+  const auto local_from = [this] { return node_.store().streams()->tables()->local_from; };
+  const std::uint64_t local_from_before = local_from();
+  const std::uint64_t repair_before = head_of(node_.store()).last_repair();
+  bool was_partial = false;
+  const auto is_well = [&] {
     const auto shown = node_.store().admission().uploads.get();
     const v1::HistoryRow head = head_of(node_.store());
+    // A pack whose local copy is removed meanwhile needs its proof only from then on.
+    if ((head.accepts_gaps() || !head.refusal().empty()) && !std::exchange(was_refused_, true))
+      was_partial = head.last_repair() != repair_before && local_from() == local_from_before;
     // A merge that has got wrong bytes rests for ten minutes, and a sweep until the next one.
     const bool is_calm = shown->trouble.empty() || shown->trouble.starts_with("cannot merge") ||
                          shown->trouble.starts_with("cannot remove dead records");
     return shown->writes && !shown->takes_over && is_calm && !head.may_have_holes() &&
            head.findings().missing_packs() == 0;
   };
-  const advice_taken taken{.trims = true, .takeover = true, .ends_undo = true};
+  const advice_taken taken{
+      .trims = true, .takeover = true, .accepts_gaps = true, .ends_undo = true};
   bucket_->objects().set_faults(faults);
   run_until(k_drill_fault_ms, taken, is_well);
   bucket_->objects().set_faults({});
   bucket_->objects().settle();
   if (!run_until(k_drill_step_ms, taken, is_well)) return in_vain("the takeover");
+  if (was_partial) return "a takeover was refused after it had rebuilt a pack";
   const std::string wrong = check_records(records, end);
   return wrong.empty() ? check_erasure(original) : wrong;
 }
 
 // It may have records that the lost cluster had deleted, but it must have all the others.
+// A proven takeover also keeps those that the lost cluster has compacted only after `end`.
 std::string recovery_drill::check_records(const model& records, record_offset end) const {
   const auto found = read_log(node_.store(), end);
   if (!found) return found.error().detail;
+  const actors::applied_streams& streams = *node_.store().streams();
+  const bool is_proven =
+      !was_refused_ && streams.summary().rules >= proto::k_cluster_version_proofs;
+  const std::uint64_t proven_end = is_proven ? streams.tables()->local_from : 0;
   std::size_t known = 0;
   for (const auto& [id, s] : records.streams()) {
     bool is_due = false;  // a stream has no holes
@@ -68,9 +92,18 @@ std::string recovery_drill::check_records(const model& records, record_offset en
           return fmt::format("offset {} of {} was not committed", record.offset, record.stream);
         is_due = true;
         ++known;
-      } else if ((is_due || record.offset >= s.lowest) && !s.fates.is_dead(record.offset) &&
-                 s.fates.of(record.offset).decided <= end.value()) {
+        continue;
+      }
+      const record_fate& fate = s.fates.of(record.offset);
+      if ((!is_due && record.offset < s.lowest) || fate.decided > end.value()) continue;
+      // With --accept-gaps, a gap can become a hole, whose advised trim removes live records.
+      if (was_refused_ && is_trimmed_in(node_.store(), record)) continue;
+      if (!s.fates.is_dead(record.offset))
         return fmt::format("offset {} of {} is lost", record.offset, record.stream);
+      if (record.position < proven_end && fate.dead > end.value() &&
+          !is_trimmed_in(node_.store(), record)) {
+        return fmt::format("a takeover at position {} has silently lost offset {} of {}, which {}",
+                           end.value(), record.offset, record.stream, fate.text());
       }
     }
   }

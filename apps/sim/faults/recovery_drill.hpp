@@ -18,6 +18,8 @@ public:
   /// for the first seconds. Returns what is wrong; empty: nothing. Call it once.
   [[nodiscard]] std::string run(watched_bucket& original, const model& records,
                                 const testing::bucket_faults& faults, std::uint64_t now_ns);
+  /// The takeover was refused, so the operator has repeated it with --accept-gaps.
+  [[nodiscard]] bool was_refused() const { return was_refused_; }
 
 private:
   /// False: `holds` has not become true in this time.
@@ -29,6 +31,7 @@ private:
   const std::shared_ptr<watched_bucket> bucket_;
   lone_node node_;
   std::uint64_t now_ns_ = 0;
+  bool was_refused_ = false;
 };
 
 }  // namespace cairn::sim

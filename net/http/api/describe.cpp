@@ -56,6 +56,8 @@ void append_history(std::string& out, const std::optional<history_description>& 
   member(out, "missing", history->missing);
   append_json_key(out, "foreign");
   append_or_null(out, history->foreign);
+  append_json_key(out, "refusal");
+  append_or_null(out, history->refusal);
   append_json_key(out, "trouble");
   append_or_null(out, history->trouble);
   out += '}';

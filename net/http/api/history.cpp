@@ -20,10 +20,10 @@ void submit_history(exchange& x, const v1::HistoryCommand& wanted, int http_stat
 }  // namespace
 
 void run_takeover(exchange& x, const request_head&, std::string_view body) {
-  if (!body.empty() && !parse_string_fields(body, {}))
-    return x.fail(bad_argument("body: expected none, or {}"));
+  const auto accepts_gaps = parse_flag_field(body.empty() ? "{}" : body, "accept_gaps");
+  if (!accepts_gaps) return x.fail(accepts_gaps.error());
   v1::HistoryCommand wanted;
-  wanted.mutable_takeover();
+  wanted.mutable_takeover()->set_accepts_gaps(*accepts_gaps);
   submit_history(x, wanted, 202);
 }
 

@@ -1,7 +1,7 @@
 // Rounds of compaction on a simulated disk and bucket, compared with a model.
 #include "actors/history/loss_search.hpp"
 #include "actors/history/upload_survey.hpp"
-#include "tests/unit/streams/compacting.hpp"
+#include "tests/unit/streams/forked.hpp"
 
 namespace cairn::testing::compactor_test {
 
@@ -366,66 +366,10 @@ TEST_CASE("compactor: a gap row stands in for a lost pack only once it is in the
   s.check_compacted();
 }
 
-/// Two nodes with the same past. The original goes on alone, and replaces the key "hot".
-struct forked {
-  explicit forked(std::uint64_t version = proto::k_cluster_version_max)
-      : original(std::make_shared<bucket_test::test_target>(), 0U, k_mib_bytes, version),
-        copy(std::make_shared<bucket_test::test_target>(), 0U, k_mib_bytes, version) {
-    both([](with_bucket& s) {
-      s.put({"cold"});
-      s.put({"hot"});
-    });
-  }
-
-  void both(const auto& step) {
-    step(original);
-    step(copy);
-  }
-  void part() {
-    static_cast<void>(copy.env.random_u64());
-    copy.start_keeper();
-  }
-  void take_over() {
-    original.put({"hot"});
-    original.put({"hot"});
-    original.run(30);
-    original.pass(60);
-    original.check_compacted();
-    take_bucket(copy, original, "recovered");
-  }
-  /// As if the copy had taken over while its packs were there, and had discarded the original's.
-  void take_back() {
-    const std::string name = original.target->catalogs().back();
-    REQUIRE(copy.target->bucket.open()->put(name, *original.target->bucket.find(name)).ok());
-    claim(copy);
-    take_bucket(original, copy, "c1");
-  }
-  static void take_bucket(with_bucket& taker, const with_bucket& other,
-                          const std::string& cluster) {
-    taker.history.target = taker.target = other.target;
-    for (int i = 0; i < 10'000; ++i)
-      static_cast<void>(taker.env.random_u64());
-    taker.restart();
-    taker.start_keeper(cluster);
-    taker.run(20);
-    REQUIRE(taker.head().findings().missing_packs() > 0);
-    claim(taker);
-  }
-  static void claim(with_bucket& taker) {
-    v1::HistoryCommand c;
-    c.mutable_takeover();
-    const std::string body = c.SerializeAsString();
-    taker.write({.what = proto::op::history{body}});
-    taker.run(30);
-    REQUIRE(taker.status.writes);
-  }
-
-  with_bucket original;
-  with_bucket copy;
-};
+// Most of these takeovers run below cluster version 19. For later ones, see takeover_test.cpp.
 
 TEST_CASE("compactor: a takeover cuts the other cluster's gap at the end of a rebuilt pack") {
-  forked t;
+  forked t(proto::k_cluster_version_breaks);
   t.both([](with_bucket& s) { s.run(30); });
   REQUIRE(t.copy.target->packs().size() == 1);
   keys_by_offset expected{{0, "cold"}};
@@ -450,7 +394,7 @@ TEST_CASE("compactor: a takeover cuts the other cluster's gap at the end of a re
 }
 
 TEST_CASE("compactor: a takeover takes no gap from a log that has forked within the pack") {
-  forked t;
+  forked t(proto::k_cluster_version_breaks);
   t.part();
   t.copy.put({"only here"});
   t.copy.put({"only here too"});
@@ -467,7 +411,7 @@ TEST_CASE("compactor: a takeover takes no gap from a log that has forked within 
 }
 
 TEST_CASE("compactor: a takeover takes no record that the other cluster wrote after a fork") {
-  forked t;
+  forked t(proto::k_cluster_version_breaks);
   t.both([](with_bucket& s) { s.run(30); });
   t.part();
   t.copy.put({"ours"});
@@ -485,8 +429,8 @@ TEST_CASE("compactor: a takeover takes no record that the other cluster wrote af
   CHECK(t.copy.status.trouble.find("'kept' before offset 3") != std::string::npos);
 }
 
-TEST_CASE("compactor: a takeover brings back no key that this cluster deleted after a fork") {
-  forked t;
+/// The copy's packs still have the key that the original has deleted.
+void take_back_after_deletion(forked& t) {
   t.both([](with_bucket& s) {
     s.set(&stream_settings::tombstone_ms, 0);
     s.write(append_of(std::string(5000, 'x'), "other"));  // so that no merge takes this pack
@@ -531,6 +475,18 @@ TEST_CASE("compactor: a takeover brings back no key that this cluster deleted af
   REQUIRE((t.copy.counts().record_bytes > 8000) ==
           (t.copy.ask(with_bucket::page(0, 1, "junk")).code == errc::none));
   REQUIRE(t.copy.shown().contains(1));
+}
+
+TEST_CASE("compactor: a takeover that could bring back a deleted key is refused") {
+  forked t;
+  take_back_after_deletion(t);
+  CHECK(t.original.head().refusal().find("'kept'") != std::string::npos);
+  CHECK(t.original.head().last_repair() == 0);
+}
+
+TEST_CASE("compactor: a takeover brings back no key that this cluster deleted after a fork") {
+  forked t(proto::k_cluster_version_breaks);
+  take_back_after_deletion(t);
   CHECK(t.original.ask(with_bucket::page(1)).code == errc::unavailable);
   CHECK(t.original.status.trouble.find("'kept' before offset") != std::string::npos);
   CHECK(t.original.ask(with_bucket::page(0, 1, "other")).code == errc::none);
