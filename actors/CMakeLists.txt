@@ -100,6 +100,7 @@ cairn_library(streams
     state/rules/merge_rules.cpp
     state/rules/place_rules.cpp
     state/rules/removal_rules.cpp
+    state/rules/replace_rules.cpp
     state/rules/room_rules.cpp
     state/rules/topic_rules.cpp
     state/subscriptions/subscription_backup.cpp

@@ -237,6 +237,7 @@ public:
   [[nodiscard]] virtual std::optional<record_offset> next_offset(std::string_view stream) const = 0;
 
   /// The topic whose partition 0 has this name or id; nullopt if this node does not know it. Cheap.
+  /// The id may also be the number of its kept_topic_id.
   [[nodiscard]] virtual std::optional<topic_info> topic_of(std::string_view stream) const = 0;
   [[nodiscard]] virtual std::optional<topic_info> topic_of(std::uint64_t stream_id) const = 0;
   [[nodiscard]] virtual broker_list brokers() const = 0;

@@ -3,6 +3,7 @@
 
 #include "proto/cairn/v1/break.pb.h"
 #include "storage/base/jumps.hpp"
+#include "storage/base/stream.hpp"
 
 #include <fmt/format.h>
 
@@ -20,6 +21,18 @@ namespace cairn::proto {
   if (row.last_id_before() == 0 || row.jumps_size() < 2) return false;
   const std::uint64_t old_end = row.jumps(row.jumps_size() - 2);
   return old_end == 0 || position < old_end;  // a restore writes its records after its jump
+}
+
+/// True if a restore's break removes a stream of this name from the new cluster.
+[[nodiscard]] inline bool is_removed_by_replace(std::string_view stream) {
+  return stream != k_default_stream && !stream.starts_with('_');
+}
+
+/// True if a list of streams from this position may have some that a restore's break has removed
+/// since. Restored streams then have their stored ids.
+[[nodiscard]] inline bool precedes_replace(const v1::BreaksRow& row, std::uint64_t position) {
+  return row.has_topic_ids() && row.jumps_size() >= 2 && row.jumps(0) == 0 &&
+         position < row.jumps(1);
 }
 
 /// The warning before another break or a move, which forgets the previous ids.

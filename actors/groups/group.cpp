@@ -203,7 +203,8 @@ void group::expire(const std::string& id) {
 void group::expel_for_merge(const std::string& id) {
   const auto found = members_.find(id);
   if (found == members_.end()) return;
-  expel(found->second, "a merge has changed the offsets of a topic that its group reads");
+  expel(found->second,
+        "a merge or a restore has changed the offsets of a topic that its group reads");
   rebalance("a member was expelled", id);
 }
 

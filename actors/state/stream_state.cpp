@@ -10,10 +10,12 @@
 #include "actors/state/rules/manage_rules.hpp"
 #include "actors/state/rules/merge_rules.hpp"
 #include "actors/state/rules/removal_rules.hpp"
+#include "actors/state/rules/replace_rules.hpp"
 #include "actors/state/rules/room_rules.hpp"
 #include "actors/state/rules/run_rules.hpp"
 #include "actors/state/rules/topic_rules.hpp"
 #include "actors/state/rules/upkeep_rules.hpp"
+#include "proto/topic_ids.hpp"
 
 namespace cairn::actors {
 namespace {
@@ -21,6 +23,9 @@ namespace {
 append_outcome apply_write(state_tables& state, const write_step& at) {
   namespace op = proto::op;
   const proto::command& c = at.write[0];
+  if (state.breaks.has_reserved_ids()) {
+    if (auto refused = refuse_empty_stream(state, c)) return *std::move(refused);
+  }
   if (c.is<op::append>()) {
     if (!c.acks.empty()) state.last_error_entry = at.entry.index;
     find_targets(state, at);
@@ -46,7 +51,7 @@ append_outcome apply_write(state_tables& state, const write_step& at) {
   if (const auto* call = c.as<op::access>()) {
     std::function<bool()> is_used;
     if (state.rules() >= proto::k_cluster_version_replace)
-      is_used = [&state] { return state.streams.is_used(); };
+      is_used = [&state] { return state.breaks.is_used(); };
     return state.access.apply(call->body, at.entry.timestamp_ms, at.position, is_used);
   }
   if (c.is<op::remove_topic>()) return remove_topic(state, c, at);
@@ -132,6 +137,7 @@ std::optional<append_outcome> stream_state::receipt_of(
 
 topic_info stream_state::topic_of(const stream& s) const {
   topic_info topic = tables_.streams.topic_of(s);
+  topic.kept_id = proto::kept_id_of(breaks().head().topic_ids(), s.id);
   topic.id = breaks().shown(topic.id);
   return topic;
 }

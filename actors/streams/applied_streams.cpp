@@ -10,6 +10,7 @@
 #include "actors/state/upkeep/compaction_table.hpp"
 #include "actors/state/upkeep/history_table.hpp"
 #include "actors/state/upkeep/removal_table.hpp"
+#include "proto/topic_ids.hpp"
 #include "storage/base/planted_bug.hpp"
 
 namespace cairn::actors {
@@ -303,7 +304,10 @@ std::optional<topic_info> applied_streams::topic_of(std::string_view stream) con
 
 std::optional<topic_info> applied_streams::topic_of(std::uint64_t stream_id) const {
   const std::lock_guard lock(mutex_);
-  const auto* const found = state_->find(state_->breaks().stored(stream_id));
+  const break_table& breaks = state_->breaks();
+  std::uint64_t id = breaks.stored(stream_id);
+  if (id == 0) id = proto::stored_id_of_kept(breaks.head().topic_ids(), stream_id);
+  const auto* const found = state_->find(id);
   return found == nullptr ? std::nullopt : std::optional(state_->topic_of(*found));
 }
 

@@ -190,7 +190,8 @@ public:
   [[nodiscard]] log_jumps jumps() const;
   /// See break_table.
   [[nodiscard]] std::uint64_t shown_id(std::uint64_t stored_id) const;
-  /// The topic whose partition 0 has this name or shown id. Nothing: there is no such stream.
+  /// The topic whose partition 0 has this name or shown id, or whose kept_topic_id has this number.
+  /// Nothing: there is no such stream.
   [[nodiscard]] std::optional<topic_info> topic_of(std::string_view stream) const;
   [[nodiscard]] std::optional<topic_info> topic_of(std::uint64_t stream_id) const;
   /// The stream's settings, or those that it would get if it were created now.

@@ -2,6 +2,7 @@
 
 #include "actors/state/kafka/transaction_table.hpp"
 #include "actors/state/stream_state.hpp"
+#include "proto/topic_ids.hpp"
 
 namespace cairn::actors {
 
@@ -18,11 +19,24 @@ std::vector<std::uint64_t> lowered_borders(const stream_state& state, const stab
   return pairs;
 }
 
+/// Another leader may have given the ids in a doubted tail to other topics, so those are not kept.
+std::uint64_t last_sure_id(const stream_state& state, const std::optional<stable_ends>& sure) {
+  if (!sure) return state.last_stream_id();
+  std::uint64_t last_id = 0;
+  for (const auto& [id, offset] : sure->offsets)
+    last_id = std::max(last_id, id);
+  return last_id;
+}
+
 /// Returns the position after the jump.
 std::uint64_t add_break(const stream_state& state, std::string_view mark,
-                        const std::optional<stable_ends>& sure, std::vector<append_item>& entries) {
+                        std::string_view old_cluster, const std::optional<stable_ends>& sure,
+                        std::vector<append_item>& entries) {
   constexpr std::size_t k_step_borders_max = 500'000;  // an entry must fit a frame between nodes
   v1::Break c;
+  if (state.rules() >= proto::k_cluster_version_proofs)
+    *c.mutable_topic_ids() =
+        proto::topic_ids_after(state.breaks().head(), old_cluster, last_sure_id(state, sure), mark);
   c.set_mark(std::string(mark));
   if (sure) c.set_stable(sure->position);
   const auto borders = sure ? lowered_borders(state, *sure) : std::vector<std::uint64_t>();
@@ -53,13 +67,14 @@ stable_ends stable_ends_of(const stream_state& state) {
 }
 
 std::vector<append_item> recovery_writes(const stream_state& state, std::string_view break_mark,
-                                         const std::optional<stable_ends>& sure) {
+                                         const std::optional<stable_ends>& sure,
+                                         std::string_view old_cluster) {
   constexpr std::size_t k_entry_bytes = 64 * k_kib_bytes;
   std::vector<append_item> entries;
   std::string payload;
   std::uint64_t position = state.applied().next_position.value();
   if (!break_mark.empty() && state.rules() >= proto::k_cluster_version_breaks)
-    position = add_break(state, break_mark, sure, entries);
+    position = add_break(state, break_mark, old_cluster, sure, entries);
   std::uint64_t entry_begin = position;
   const auto end_entry = [&] {
     entries.push_back({.payload = shared_bytes::from(std::string(payload)),

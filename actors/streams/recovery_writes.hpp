@@ -24,6 +24,7 @@ struct stable_ends {
 /// `break_mark` is the new cluster's id. If it is empty, or the cluster version is too low, there
 /// is no break. If a crash has left a part of these entries, the jump only gets longer.
 /// With `sure`, the lost cluster may have had other records after these ends.
+/// `old_cluster` is the lost cluster's id, from which Kafka topics keep theirs.
 ///
 /// A producer that still runs may have lost any part of its transaction, including its start, or
 /// the Init that gave it its epoch. So neither an abort nor a higher epoch keeps it from committing
@@ -32,6 +33,7 @@ struct stable_ends {
 /// Pure. They must be the next entries that `state` applies.
 [[nodiscard]] std::vector<append_item> recovery_writes(const stream_state& state,
                                                        std::string_view break_mark = {},
-                                                       const std::optional<stable_ends>& sure = {});
+                                                       const std::optional<stable_ends>& sure = {},
+                                                       std::string_view old_cluster = {});
 
 }  // namespace cairn::actors

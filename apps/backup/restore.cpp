@@ -43,6 +43,18 @@ bool awaits_records(const proto::saved_stream& s, const destination::stream& cop
   return s.bounds.lowest != s.bounds.next && copy.bounds.next < s.bounds.next;
 }
 
+/// All streams, with the partitions of each topic together. Reserved ids can be taken in any order.
+std::vector<std::uint64_t> order_by_topic(const restore_plan& plan) {
+  std::vector<std::uint64_t> order;
+  for (const auto& [first, ids] : plan.topics)
+    order.insert(order.end(), ids.begin(), ids.end());
+  const std::set<std::uint64_t> partitions(order.begin(), order.end());
+  for (const auto& [id, s] : plan.streams) {
+    if (!partitions.contains(id)) order.push_back(id);
+  }
+  return order;
+}
+
 status check_times(const restore_plan& plan, unix_ms log_ms) {
   for (const auto& [id, s] : plan.streams) {
     const unix_ms newest_ms = std::max(s.created_ms, s.last_append_ms);
@@ -240,6 +252,14 @@ status restore_source::open(copying::writer& to) const {
     around.mutable_breaks()->set_added(plan_.breaks.added());
     proto::attach(settings, around);
   }
+  if (options_.has_reserved_ids && options_.has_reserved_ids()) {
+    settings.last_stream_id = 0;
+    status sent = cluster_.write(proto::encode_page(settings));
+    if (sent) sent = to.open(order_by_topic(plan_));
+    // Any id but 0 ends the reservation, and with it the wait of clients.
+    settings.last_stream_id = std::max<std::uint64_t>(plan_.cluster.last_stream_id, 1);
+    return sent ? cluster_.write(proto::encode_page(settings)) : sent;
+  }
   for (const bool keeps_id : {true, false}) {
     settings.last_stream_id = keeps_id ? 0 : plan_.cluster.last_stream_id;
     if (auto sent = cluster_.write(proto::encode_page(settings)); !sent) return sent;
@@ -269,13 +289,14 @@ status restore_source::leave_out_existing(const destination& there) {
   std::erase_if(plan_.cluster.defaults, [this](const auto& row) {
     return options_.skip_existing || !summary_.defaults.contains(row.first);
   });
+  const bool clears = options_.clears_cluster && options_.clears_cluster();
   for (const auto& [id, copy] : there.streams) {
     const proto::saved_stream& s = plan_.streams.at(id);
     const bool is_default = s.name == k_default_stream;
     // Every cluster has this stream, so it is a conflict only if it has records.
     const bool is_free = is_default && copy.bounds.next.value() == 0 &&
                          (s.bounds.next.value() > 0 || !options_.skip_existing);
-    if (copy.is_ours || is_free) continue;
+    if (copy.is_ours || is_free || (clears && !is_default)) continue;
     const bool same = copy.created_ms == s.created_ms;
     const bool finished =
         there.has_begun &&

@@ -100,6 +100,10 @@ struct restore_options {
   /// The first check, with the name of this restore. `resumes`: it has opened streams before. An
   /// error ends the restore.
   std::function<status(const std::string& mark, bool resumes)> check_cluster{};
+  /// Asked after that check. True if `before_writing` will remove the cluster's empty streams.
+  std::function<bool()> clears_cluster{};
+  /// Asked after `before_writing`. True if the cluster has reserved the ids of the plan's streams.
+  std::function<bool()> has_reserved_ids{};
   /// Called before the first change, with the cluster's consumers that will get the records as new
   /// ones. An error ends the restore.
   std::function<status(const consumer_names&)> before_writing{};

@@ -223,7 +223,8 @@ status node_actors::continue_alone(actors::log_store& store) const {
     if (auto applied = store.streams()->apply(e, outcomes); !applied) return applied;
   }
   std::vector<append_item> first = store.streams()->with_state([&](const auto& state, const auto&) {
-    return actors::recovery_writes(state, member_.replaces ? member_.cluster_id : "", sure);
+    return actors::recovery_writes(state, member_.replaces ? member_.cluster_id : "", sure,
+                                   old->cluster_id);
   });
   if (old->version >= proto::k_cluster_version_restore)
     first.push_back(actors::id_gap_write(member_.cluster_id));

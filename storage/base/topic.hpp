@@ -3,6 +3,7 @@
 #pragma once
 
 #include "storage/base/answer_memory.hpp"
+#include "storage/base/checksum.hpp"
 #include "storage/base/consumer_queries.hpp"
 #include "storage/base/stream.hpp"
 
@@ -19,6 +20,18 @@ class TopicRow;
 
 inline constexpr std::uint32_t k_partitions_max = 10'000;
 inline constexpr char k_partition_mark = '~';
+
+/// The first half of the ids of the topics that this cluster creates.
+[[nodiscard]] inline std::uint64_t cluster_half(std::string_view cluster_id) {
+  return checksum64(as_byte_span(cluster_id));
+}
+
+/// The id that a topic has kept from a replaced cluster. See proto/topic_ids.hpp.
+struct kept_topic_id {
+  std::uint64_t holder = 0;   ///< it is valid only in the cluster with this cluster_half()
+  std::uint64_t cluster = 0;  ///< its first half
+  std::uint64_t number = 0;   ///< its second half
+};
 
 [[nodiscard]] inline std::string partition_stream(std::string_view first, std::uint32_t partition) {
   std::string name(first);
@@ -63,6 +76,15 @@ struct topic_info {
   // These two are about `stream` alone, which may also be a later partition.
   bool is_unfinished = false;                    ///< a restore or an undo is still filling it
   std::optional<record_offset> lowest_offset{};  ///< nothing: only a stream_query can tell
+
+  std::optional<kept_topic_id> kept_id{};
+
+  /// The two halves of the id that Kafka clients of this cluster see.
+  [[nodiscard]] std::pair<std::uint64_t, std::uint64_t> id_in(std::string_view cluster_id) const {
+    const std::uint64_t own = cluster_half(cluster_id);
+    if (kept_id && kept_id->holder == own) return {kept_id->cluster, kept_id->number};
+    return {own, id};
+  }
 };
 
 struct topics_reply {

@@ -1,5 +1,8 @@
 #include "actors/state/rules/break_rules.hpp"
 
+#include "actors/state/rules/replace_rules.hpp"
+#include "actors/state/streams/stream_ids.hpp"
+
 namespace cairn::actors {
 namespace {
 
@@ -16,6 +19,19 @@ void drop_group_members(group_table& groups) {
   }
 }
 
+bool clears_cluster(const state_tables& state, const v1::Break& c) {
+  return c.has_restore() && c.has_topic_ids() && state.rules() >= proto::k_cluster_version_proofs;
+}
+
+// Other streams get ids beyond a gap, because the lost cluster went on after its backup.
+void clear_cluster(state_tables& state, const v1::Break& c, const write_step& at) {
+  remove_unused_streams(state, at);
+  const std::uint64_t last_id = std::max<std::uint64_t>(c.restore().last_id(), 1);
+  const std::uint64_t seed = checksum64(as_byte_span(c.mark()));
+  state.streams.skip_ids(state.breaks.stored(after_id_gap(state.breaks.shown(last_id), seed)));
+  state.breaks.reserve_ids(last_id);
+}
+
 }  // namespace
 
 status check_jump(const state_tables& state, const proto::op::jump& step) {
@@ -26,7 +42,8 @@ status check_jump(const state_tables& state, const proto::op::jump& step) {
   if (c.mark().empty() || c.mark().size() > k_mark_bytes_max ||
       std::max(c.restore().added(), c.restore().last_id()) > k_setting_max)
     return error{errc::invalid_argument, "malformed break"};
-  if (c.has_restore() && state.streams.is_used())
+  if (c.has_restore() &&
+      (clears_cluster(state, c) ? state.breaks.is_used() : state.streams.is_used()))
     return error{
         errc::already_exists,
         "a restore can only replace a cluster if this one is new, but it has had a record, "
@@ -53,6 +70,7 @@ append_outcome apply_jump(state_tables& state, const proto::op::jump& step, cons
       state.breaks.end_border_at(*s, c.borders(i + 1));
   }
   if (c.has_restore()) state.log_cursors.rewind_all();  // the jump starts at 0
+  if (clears_cluster(state, c)) clear_cluster(state, c, at);
   ++state.revisions;
   return {};
 }

@@ -124,6 +124,7 @@ append_outcome import_cluster(state_tables& state, const proto::backup_page& pag
   }
   streams.set_streams_max(std::max(streams.streams_max(), page.streams_max));
   streams.skip_ids(page.last_stream_id);
+  if (page.last_stream_id != 0) state.breaks.release_ids();
   if (page.last_stream_id != 0 && state.rules() >= proto::k_cluster_version_safeguards) {
     const auto time_ms = static_cast<std::uint64_t>(streams.applied().timestamp_ms);
     const std::uint64_t last_shown = state.breaks.shown(streams.last_id());
@@ -176,7 +177,10 @@ append_outcome open_import(state_tables& state, const proto::saved_stream& saved
       return state.streams.too_many_streams();
     // Readers resume with the id, so keep it if this log has not used it.
     if (saved.id != 0) state.streams.skip_ids(saved.id - 1);
-    known = &create_stream(state, saved.name, {}, owner_of_copy(state, saved.name, mark));
+    const bool is_reserved =
+        state.breaks.is_reserved(saved.id) && state.breaks.head().mark().starts_with(mark);
+    known = &create_stream(state, saved.name, {}, owner_of_copy(state, saved.name, mark),
+                           is_reserved ? saved.id : 0);
   }
   if (!state.breaks.awaits_streams()) state.breaks.note_border(*known);  // 'default'
   stream_row* const s = &state.streams.edit(*known);

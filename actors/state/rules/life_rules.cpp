@@ -45,8 +45,9 @@ std::optional<append_outcome> refuse_settings(const stream_row* s,
 }
 
 stream_row& create_stream(state_tables& state, std::string_view name,
-                          const stream_settings& settings, subject_id owner) {
-  stream_row& s = state.streams.add(name, owner);
+                          const stream_settings& settings, subject_id owner,
+                          std::uint64_t reserved_id) {
+  stream_row& s = state.streams.add(name, owner, reserved_id);
   configure_stream(state, s, settings, death_kind::retention);
   return s;
 }
@@ -81,6 +82,11 @@ void remove_stream(state_tables& state, const stream_row& s, const write_step& a
   state.transactions.stream_removed(id);
   if (held_readers) state.subscriptions.released(s.name, id, at.position, at.out.changed);
   state.subscriptions.removed(s.name, id, s.next_offset, true, at.out.changed);
+  erase_stream(state, s);
+}
+
+void erase_stream(state_tables& state, const stream_row& s) {
+  const std::uint64_t id = s.id;
   for (const cursor_info& cursor : state.cursors.list(s))
     state.groups.cursor_removed(state.cursors.erase(s, cursor.name));
   state.breaks.remove(id);

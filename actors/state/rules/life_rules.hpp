@@ -11,7 +11,8 @@ namespace cairn::actors {
                                                             const stream_settings& settings);
 /// @pre the name is new, and neither the limits nor refuse_settings() object.
 stream_row& create_stream(state_tables& state, std::string_view name,
-                          const stream_settings& settings, subject_id owner);
+                          const stream_settings& settings, subject_id owner,
+                          std::uint64_t reserved_id = 0);
 /// @pre refuse_settings() does not object.
 void configure_stream(state_tables& state, const stream_row& s, const stream_settings& settings,
                       death_kind kind);
@@ -20,6 +21,9 @@ void trim_stream(state_tables& state, const stream_row& s, std::uint64_t before_
                  const write_step& at);
 /// Destroys `s`.
 void remove_stream(state_tables& state, const stream_row& s, const write_step& at);
+/// The last step of remove_stream(). On its own, it leaves no trace for readers of the log or for
+/// backups, and is only for a stream that never had a record.
+void erase_stream(state_tables& state, const stream_row& s);
 /// Ends its restore, so that it takes appends.
 void remove_import_mark(state_tables& state, const stream_row& s, death_kind kind);
 

@@ -136,7 +136,8 @@ std::string marked_removals_of(std::string_view stream, std::size_t partitions) 
   return all;
 }
 
-/// Each takes a position, from that of `at` on.
+}  // namespace
+
 void abort_all(state_tables& state, std::span<const std::string> ids, write_step at) {
   for (const std::string& id : ids) {
     v1::TransactionCommand c;
@@ -148,8 +149,6 @@ void abort_all(state_tables& state, std::span<const std::string> ids, write_step
     ++at.position;
   }
 }
-
-}  // namespace
 
 append_item encode_merge(const state_tables& state, const proto::command& request) {
   const stream_row* const first = state.streams.find(request.stream);

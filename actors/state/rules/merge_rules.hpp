@@ -12,6 +12,9 @@ namespace cairn::actors {
 /// positions for these and for its open transactions. `state` may be behind.
 [[nodiscard]] append_item encode_merge(const state_tables& state, const proto::command& request);
 
+/// Aborts these open transactions. Each takes a position, from that of `at` on.
+void abort_all(state_tables& state, std::span<const std::string> ids, write_step at);
+
 /// Can be repeated. Changes nothing if it fails. unavailable: try again.
 [[nodiscard]] append_outcome begin_merge(state_tables& state, const proto::op::merge& call,
                                          const write_step& at);

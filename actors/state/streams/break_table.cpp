@@ -55,6 +55,34 @@ void break_table::end_border_at(const stream_row& s, std::uint64_t offset) {
   if (offset < border(s)) borders_.edit_or_add(s.id) = {offset, head_.count()};
 }
 
+bool break_table::holds_names() const {
+  if (head_.reserved_from() != 1) return false;
+  const auto has_appends = [](const stream_row* s) {
+    return s->next_offset != 0 && !s->importing && !s->name.starts_with('_');
+  };
+  const stream_index& all = streams_.index();
+  for (auto id = all.first_from(head_.reserved_to() + 1); id; id = all.first_from(*id + 1)) {
+    if (has_appends(all.find(*id))) return false;
+  }
+  return !has_appends(all.find(k_default_stream));
+}
+
+bool break_table::is_used() const {
+  if (!has_reserved_ids()) return streams_.is_used();
+  for (const stream_row* const s : streams_.index().ordered()) {
+    if (proto::is_removed_by_replace(s->name)) return true;
+  }
+  return head_.reserved_from() != 1 || streams_.find(k_default_stream)->next_offset != 0;
+}
+
+void break_table::remove(std::uint64_t id) {
+  borders_.erase(id);
+  // The log has this deletion, so a resumed restore must not use the id again.
+  if (has_reserved_ids())
+    head_.set_reserved_from(
+        std::max(head_.reserved_from(), id <= head_.reserved_to() ? id + 1 : 2));
+}
+
 // The lost cluster may have shown later ids, so the lowest new one is far above the highest old.
 void break_table::change_ids(std::uint64_t added, std::uint64_t last_id) {
   const std::uint64_t last_shown = std::min(added + last_id, k_setting_max);
@@ -73,6 +101,8 @@ bool break_table::step(const v1::Break& c, std::uint64_t stable, std::uint64_t f
     head_.clear_stable();
   }
   if (begins) {
+    if (c.has_topic_ids() && streams_.rules() >= proto::k_cluster_version_proofs)
+      *head_.mutable_topic_ids() = c.topic_ids();
     head_.set_mark(c.mark());
     head_.set_count(head_.count() + 1);
     head_.add_jumps(c.has_restore() ? 0 : from);
@@ -113,6 +143,8 @@ bool break_table::restore(row_type /*type*/, std::uint64_t /*number*/, std::stri
 status break_table::finish_restore() {
   if (last_end() > streams_.applied().next_position.value())
     return error{errc::corruption, "a jump ends after the log"};
+  if (head_.reserved_to() > streams_.last_id())
+    return error{errc::corruption, "a reserved stream id is above the last one"};
   borders_.adopt_or_drop("borders", [this](std::uint64_t id, const border_row&) {
     return streams_.find(id) != nullptr;
   });

@@ -57,7 +57,30 @@ public:
     return offset < border(s) ? previous(s.id) : shown(s.id);
   }
   /// The restore of the last break has not created all its streams yet.
-  [[nodiscard]] bool awaits_streams() const { return streams_.last_id() <= head_.last_id_before(); }
+  [[nodiscard]] bool awaits_streams() const {
+    return has_reserved_ids() || streams_.last_id() <= head_.last_id_before();
+  }
+
+  /// From cluster version 19, the ids of the backup are reserved for that time.
+  [[nodiscard]] bool has_reserved_ids() const { return head_.reserved_from() != 0; }
+  /// True if the restore may still create a stream with this stored id.
+  [[nodiscard]] bool is_reserved(std::uint64_t id) const {
+    return id != 0 && head_.reserved_from() <= id && id <= head_.reserved_to() &&
+           streams_.find(id) == nullptr;
+  }
+  /// True if ids are reserved, and no client has stored a record or deleted a stream since.
+  [[nodiscard]] bool holds_names() const;
+  /// Like stream_table::is_used(), but reserved ids do not count as deleted streams.
+  [[nodiscard]] bool is_used() const;
+  /// @pre the stream_table has skipped them, and no row or run has the id of a missing stream.
+  void reserve_ids(std::uint64_t last_id) {
+    head_.set_reserved_from(1);
+    head_.set_reserved_to(last_id);
+  }
+  void release_ids() {
+    head_.clear_reserved_from();
+    head_.clear_reserved_to();
+  }
 
   /// Call it before the stream gets records that are not those of the last break's restore.
   void note_border(const stream_row& s) {
@@ -65,7 +88,7 @@ public:
   }
   /// From `offset` on, the lost cluster may have shown other records than this one does.
   void end_border_at(const stream_row& s, std::uint64_t offset);
-  void remove(std::uint64_t id) { borders_.erase(id); }
+  void remove(std::uint64_t id);
   /// Skips the positions [from, to). Returns false if that only continues the last break. No record
   /// before the position `stable` is open.
   bool step(const v1::Break& c, std::uint64_t stable, std::uint64_t from, std::uint64_t to);

@@ -115,8 +115,9 @@ void stream_table::follow(const log_control& control) {
   clock_.follow(control, applied_.timestamp_ms, rules_);
 }
 
-stream_row& stream_table::add(std::string_view name, subject_id owner) {
-  stream_row& s = index_.add(++last_id_, name);
+stream_row& stream_table::add(std::string_view name, subject_id owner, std::uint64_t reserved_id) {
+  CAIRN_CHECK(reserved_id <= last_id_, "stream id {} is not reserved", reserved_id);
+  stream_row& s = index_.add(reserved_id != 0 ? reserved_id : ++last_id_, name);
   s.created_ms = applied_.timestamp_ms;
   owners_.set(s.id, owner);
   return s;

@@ -15,8 +15,9 @@
 
 namespace cairn::actors {
 
-/// Invariant: the stream `default` exists, and no id is used twice. A pointer to a stream is valid
-/// until its erase(). Pure. Owner: one thread at a time.
+/// Invariant: the stream `default` exists, and no id is used twice, except after
+/// remove_unused_streams(). A pointer to a stream is valid until its erase(). Pure. Owner: one
+/// thread at a time.
 class stream_table final : public state_table {
 public:
   static constexpr std::uint64_t k_streams_max_default = 2'000'000;
@@ -84,8 +85,9 @@ public:
   void end_entry(record_offset expired_below, record_offset kept_from);
   void follow(const log_control& control);
 
-  /// With the next id and the usual settings. @pre the name is new.
-  stream_row& add(std::string_view name, subject_id owner);
+  /// With the usual settings, and the next id or one that break_table has reserved.
+  /// @pre the name is new.
+  stream_row& add(std::string_view name, subject_id owner, std::uint64_t reserved_id = 0);
   /// Do not keep the result beyond the entry that is being applied.
   stream_row& edit(const stream_row& s) { return index_.edit(s); }
   /// See stream_index.
@@ -117,7 +119,7 @@ public:
     topics_.spare_stream(id, from);
   }
   void set_streams_max(std::uint64_t count) { streams_max_ = count; }
-  /// No stream will get an id up to this one.
+  /// The next id will be above this one.
   void skip_ids(std::uint64_t last) { last_id_ = std::max(last_id_, last); }
   /// Counts a run of storage::k_event_stream. Returns the bytes of those before it.
   std::uint64_t add_event(std::uint64_t bytes) {

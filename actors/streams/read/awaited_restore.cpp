@@ -54,8 +54,8 @@ bool selects_restored_stream(const stream_state& state, std::string_view prefix)
 bool awaits_replacement(const stream_state& state) {
   const stream_table& streams = state.tables().streams;
   if (state.breaks().awaits_streams())
-    return !streams.is_used() || has_unfinished_restore(state, nullptr);
-  // With --keep-ids, the break does not say which streams will come.
+    return !state.breaks().is_used() || has_unfinished_restore(state, nullptr);
+  // Below cluster version 19, a break with --keep-ids does not say which streams will come.
   return state.breaks().head().mark().starts_with(proto::k_restore_mark) && !streams.is_used();
 }
 

@@ -113,6 +113,9 @@ status add_offsets(consumer_search& search, const groups_query& query, answer_cl
     if (query.streams) rows = query.streams->size();
     error slow{errc::would_block, "the group has many offsets"};
     if (search.must_be_quick() && rows * k_listed_row_bytes > k_quick_answer_bytes) return slow;
+    // A member may still be assigned a topic that the restore has removed, and will bring back.
+    if (query.streams && state.breaks().holds_names())
+      return error{errc::unavailable, "a restore has not created its streams yet"};
     if (query.streams) {
       for (const std::string& stream : *query.streams)
         wanted.push_back(state.find(stream));

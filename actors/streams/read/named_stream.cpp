@@ -80,7 +80,8 @@ status open_stream(const applied_streams& streams, wanted_stream wanted, opened_
     held = wanted.durable && s.id == 0 && state.is_held(wanted.name);
     // This node may be behind the one that the reader has used before. If not, the id is that of
     // another cluster.
-    out.id_unknown = wanted.id > breaks.shown(state.last_stream_id());
+    out.id_unknown = wanted.id > breaks.shown(state.last_stream_id()) ||
+                     breaks.is_reserved(breaks.stored(wanted.id));
     return passed;
   });
   if (!valid) return valid;

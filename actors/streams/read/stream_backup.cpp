@@ -117,7 +117,7 @@ v1::SavedCluster save_cluster_rows(const stream_state& state) {
   v1::SavedCluster saved;
   const access_table& access = state.tables().access;
   saved.set_version(state.rules());
-  saved.set_is_used(state.tables().streams.is_used());
+  saved.set_is_used(state.breaks().is_used());
   saved.set_restore_mark(access.restore_mark());
   saved.set_expelled(state.groups().expelled_count());
   saved.set_next_position(state.applied().next_position.value());

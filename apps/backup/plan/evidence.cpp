@@ -1,5 +1,6 @@
 #include "apps/backup/plan/evidence.hpp"
 
+#include "proto/breaks.hpp"
 #include "proto/merge_event.hpp"
 #include "proto/record_codec.hpp"
 
@@ -36,6 +37,14 @@ std::uint64_t evidence::decided_from(std::uint64_t id) const {
 
 status evidence::collect(target& from, const manifest& before, pacer& pace) {
   if (auto loaded = load_streams(from, before, earlier); !loaded) return loaded;
+  name_set removed;  // they never had a record, and other streams have their ids now
+  if (proto::precedes_replace(later.breaks, before.position)) {
+    std::erase_if(earlier.streams, [&removed](const auto& row) {
+      return proto::is_removed_by_replace(row.second.name) &&
+             removed.insert(row.second.name).second;
+    });
+    earlier.kafka.keep([this](std::uint64_t id) { return earlier.streams.contains(id); });
+  }
   for (const auto& [id, s] : earlier.streams) {
     stream_evidence& one = streams[id];
     one.is_listed_earlier = true;
@@ -59,6 +68,7 @@ status evidence::collect(target& from, const manifest& before, pacer& pace) {
     return pace.pass(page);
   });
   if (!read) return read;
+  if (proto::precedes_replace(later.breaks, reached)) later.caveats.maybe_empty.merge(removed);
   is_cleaned = later.source.cleaned_to > before.position;
   for (const lost_events& some : lost) {
     if (is_cleaned && some.reach(before.position, before.log_ms))

@@ -6,6 +6,7 @@
 #include "apps/backup/saved_cluster.hpp"
 #include "apps/backup/take/journal_copy.hpp"
 #include "apps/backup/take/waste.hpp"
+#include "proto/breaks.hpp"
 #include "proto/lost_records.hpp"
 #include "storage/base/topic.hpp"
 
@@ -465,6 +466,9 @@ private:
     // Read last, so that it has the latest revocations.
     auto around = read_cluster(cluster_);
     if (!around) return around.error();
+    if (proto::precedes_replace(around->breaks(), listed_from_))
+      return error{errc::unavailable,
+                   "a restore with --replace began during the backup; try again"};
     if (!made_.prefix.empty()) around->clear_rows();
     made_.has_cluster = around->has_rows();
     for (const shared_bytes& list : lists_) {

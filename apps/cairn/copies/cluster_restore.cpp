@@ -4,6 +4,7 @@
 #include "proto/access.hpp"
 #include "proto/breaks.hpp"
 #include "proto/cluster_version.hpp"
+#include "proto/topic_ids.hpp"
 #include "storage/base/checksum.hpp"
 #include "storage/base/jumps.hpp"
 #include "storage/base/text.hpp"
@@ -59,6 +60,11 @@ cluster_restore::cluster_restore(backup_link& link, const backup::cluster_access
   step_.mutable_restore()->set_added(plan.breaks.added());
   step_.mutable_restore()->set_last_id(plan.cluster.last_stream_id);
   step_.mutable_restore()->set_keeps_ids(flags.keeps_ids);
+  // A topic under another name is another topic, so its id comes from a cluster that never existed.
+  const bool renames = flags.as && *flags.as != flags.prefix;
+  *step_.mutable_topic_ids() = proto::topic_ids_after(
+      plan.breaks, renames ? "copy in " + cluster.id : plan.source.cluster_id,
+      plan.cluster.last_stream_id, cluster.id);
   if (!plan.breaks.jumps().empty()) old_end_ = std::max(old_end_, *plan.breaks.jumps().rbegin());
   if (const backup::name_set names = with_previous_ids(plan); !names.empty())
     keys_warning_ = proto::changed_keys_text(plan.breaks, some_names(names, std::ssize(names)));
@@ -68,6 +74,10 @@ void cluster_restore::take_part(backup::restore_options& options) {
   dry_run_ = options.dry_run;
   options.check_cluster = [this, skips = options.skip_existing](const auto& mark, bool resumes) {
     return check(mark, resumes, skips);
+  };
+  options.clears_cluster = [this] { return clears_; };
+  options.has_reserved_ids = [this] {
+    return clears_ || (replaces_ && found_.breaks().reserved_from() != 0);
   };
   options.before_writing = [this, earlier = options.before_writing](const auto& names) {
     if (status done = earlier ? earlier(names) : status(); !done) return done;
@@ -94,6 +104,8 @@ status cluster_restore::check(const std::string& mark, bool resumes, bool skips_
   // An older node does not tell, and a cluster in use must keep its own rules.
   const bool is_new = now->has_rows() && !now->is_used();
   has_access_ = now->restore_mark() == mark;
+  clears_ = replaces_ && !has_access_ && now->version() >= proto::k_cluster_version_proofs;
+  if (!clears_) step_.clear_topic_ids();
   if (!replaces_ && has_access_ && resumes)
     return error{errc::invalid_argument, "this restore began with --replace; add it to resume"};
   if (!replaces_) return is_new ? load_rows() : status();
@@ -164,6 +176,25 @@ void cluster_restore::warn_of_replacement() const {
                   saved_.backup, utc_text(saved_.taken_ms)));
 }
 
+// The node checks again when it applies the break, so a record that arrives meanwhile is safe.
+status cluster_restore::announce_removals() const {
+  backup::name_set names;
+  status listed = cluster_.list_streams("", [&names](const proto::backup_page& page) {
+    for (const proto::saved_stream& s : page.streams) {
+      if (proto::is_removed_by_replace(s.name) && s.bounds.next == record_offset{})
+        names.insert(s.name);
+    }
+    return status();
+  });
+  if (listed && !names.empty())
+    report_.warn(
+        fmt::format("this restore {} {} that never had a record: {}. Restart the Kafka clients "
+                    "that have used them",
+                    dry_run_ ? "would remove" : "removes", count_of(names.size(), "empty stream"),
+                    some_names(names)));
+  return listed;
+}
+
 // It comes before the access, whose mark then shows a resumed restore that the jump is complete.
 status cluster_restore::add_break() {
   // With the cluster's id, so that two restores of one backup get other ids and positions.
@@ -176,7 +207,8 @@ status cluster_restore::add_break() {
     return error{errc::invalid_argument,
                  fmt::format("this restore began {} --keep-ids; resume it in the same way",
                              flags_.keeps_ids ? "without" : "with")};
-  if (!breaks_ || has_access_ || dry_run_) return {};
+  if (!breaks_ || has_access_) return {};
+  if (status told = clears_ ? announce_removals() : status(); !told || dry_run_) return told;
 
   if (saved_.backup != 0) {  // the point may be an earlier one
     const auto newest = backup::read_manifest(*from_, saved_.backup);
@@ -185,7 +217,8 @@ status cluster_restore::add_break() {
   }
   const std::uint64_t target = jump_target(old_end_, checksum64(as_byte_span(step_.mark())));
   std::uint64_t end = found_.next_position();
-  if (is_same && !last.jumps().empty() && *last.jumps().rbegin() >= target) return {};
+  const bool lacks_ids = clears_ && last.reserved_from() == 0;  // it began before an upgrade
+  if (is_same && !lacks_ids && !last.jumps().empty() && *last.jumps().rbegin() >= target) return {};
   do {
     step_.set_positions(end < target ? jump_step(end, target) : k_jump_step_min);
     const auto sent = link_.send("POST", "/v1/restore/break", step_.SerializeAsString(),

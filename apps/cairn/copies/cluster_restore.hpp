@@ -28,6 +28,7 @@ private:
   [[nodiscard]] status check(const std::string& mark, bool resumes, bool skips_existing);
   [[nodiscard]] status load_rows();
   void warn_of_replacement() const;
+  [[nodiscard]] status announce_removals() const;
   [[nodiscard]] status add_break();
   [[nodiscard]] status add_access();
   [[nodiscard]] status add_revocations();
@@ -45,6 +46,7 @@ private:
   bool can_replace_ = false;
   bool has_access_ = false;  // an earlier attempt has added it
   bool breaks_ = false;      // this attempt or an earlier one makes a break
+  bool clears_ = false;      // this attempt's break removes the empty streams, and reserves the ids
   v1::Break step_;
   std::uint64_t old_end_ = 0;  // the highest position that the old cluster is known to have had
   v1::SavedCluster found_;     // before the first change

@@ -153,7 +153,7 @@ void run_restore(exchange& x, const request_head&, std::string_view body) {
 }
 
 std::optional<problem> check_restore_break(exchange& x, check_input&) {
-  x.body_limit_bytes = 1024;
+  x.body_limit_bytes = 64 * k_kib_bytes;  // about 30 bytes for each earlier break
   return x.who.require_owner();
 }
 

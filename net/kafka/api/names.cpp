@@ -14,10 +14,6 @@ constexpr std::int32_t k_may_manage = 1 << 5 | 1 << 6 | 1 << 7 | 1 << 11;  // cr
 constexpr std::int32_t k_may_describe = 1 << 8 | 1 << 10;                  // it, and its settings
 constexpr std::int32_t k_may_write_once = 1 << 12;
 
-std::uint64_t cluster_half_of_ids(const exchange& x) {
-  return checksum64(as_byte_span(*x.client.port.loop.config().cluster_id->get()));
-}
-
 broker_address address_of(const broker& member, std::string_view text) {
   const host_and_port parts(text);
   return {static_cast<std::int32_t>(member.number), std::string(parts.bare_host()),
@@ -116,9 +112,9 @@ std::optional<topic_info> find_topic(const exchange& x, const std::string& topic
 }
 
 std::optional<topic_info> find_topic(const exchange& x, const uuid& id) {
-  if (load_be<std::uint64_t>(id.data()) != cluster_half_of_ids(x)) return std::nullopt;
   auto found = x.node().topic_of(load_be<std::uint64_t>(id.data() + id.size() / 2));
-  if (found && !is_stream_name(found->stream)) return std::nullopt;  // a partition, or the system's
+  if (!found || id_of(x, *found) != id) return std::nullopt;
+  if (!is_stream_name(found->stream)) return std::nullopt;  // a partition, or the system's
   return found;
 }
 
@@ -128,9 +124,10 @@ bool is_unfinished(const exchange& x, const std::string& stream) {
 }
 
 uuid id_of(const exchange& x, const topic_info& topic) {
+  const auto [cluster, number] = topic.id_in(*x.client.port.loop.config().cluster_id->get());
   uuid id{};
-  store_be(id.data(), cluster_half_of_ids(x));
-  store_be(id.data() + id.size() / 2, topic.id);
+  store_be(id.data(), cluster);
+  store_be(id.data() + id.size() / 2, number);
   return id;
 }
 

@@ -10,6 +10,7 @@
 #include "apps/sim/workloads/copies/copy_limits.hpp"
 #include "apps/sim/workloads/copies/finished_copy.hpp"
 #include "proto/settings_codec.hpp"
+#include "proto/topic_ids.hpp"
 #include "storage/sim/sim_bucket.hpp"
 
 #include <fmt/format.h>
@@ -28,9 +29,11 @@ public:
     while (incidents-- > 0 && on_.failure.empty()) {
       work(40);
       const std::uint64_t kind = on_.random.below(6);
+      const auto id_before = topic_id();
       story_ += kind < 4 ? remove_and_undo(kind) : kind == 4 ? recover() : restore();
       story_ += "; ";
       check_records();
+      if (kind >= 4 && topic_id() != id_before) on_.fail("the topic has lost its id");
     }
     work(20);
     projection_.check(on_);
@@ -164,6 +167,16 @@ private:
                        name);
   }
 
+  /// The id that Kafka clients see. It must also lead back to the topic.
+  std::pair<std::uint64_t, std::uint64_t> topic_id() {
+    const auto topic = on_.node->store().streams()->topic_of("orders");
+    if (!topic) return {};
+    const auto id = topic->id_in(cluster_id_);
+    const auto found = on_.node->store().streams()->topic_of(id.second);
+    if (!found || found->id != topic->id) on_.fail("the topic is not found by its id");
+    return id;
+  }
+
   std::string recover() {
     projection_.step(on_);  // it has dealt with the last break
     auto survivor = std::make_unique<lone_node>(*on_.node, on_.random.next());
@@ -172,10 +185,13 @@ private:
     on_.node = std::move(survivor);
     on_.told = kept;
     const std::string id = std::to_string(on_.random.next());
-    for (const append_item& entry : on_.node->store().streams()->with_state(
-             [&](const auto&state, const auto&) { return actors::recovery_writes(state, id); }))
+    for (const append_item& entry :
+         on_.node->store().streams()->with_state([&](const auto&state, const auto&) {
+           return actors::recovery_writes(state, id, {}, cluster_id_);
+         }))
       on_.node->write(entry);
     on_.node->write(actors::id_gap_write(id));
+    cluster_id_ = id;
     on_.counts.add("application", "recoveries");
     return "a recovery";
   }
@@ -185,9 +201,12 @@ private:
     testing::sim_env clock;
     testing::sim_bucket bucket(clock);
     const auto target = bucket.open();
+    bool has_break = false;  // before it, the new node cannot judge the reader's id
     // The new node has no other records, so its limit need not stop the restore.
-    const backup::cluster_access cluster =
-        limits_.around(link([this] { reader_.step(on_); }), false);
+    const backup::cluster_access cluster = limits_.around(link([&] {
+                                                            if (has_break) reader_.step(on_);
+                                                          }),
+                                                          false);
     const auto taken = backup::take_backup(cluster, *target, "", true, pace_);
     const auto plan = taken ? backup::plan_restore(*target, {}, "", pace_) : taken.error();
     if (!plan) {
@@ -200,9 +219,21 @@ private:
     on_.node = std::make_unique<lone_node>(on_.random.next(), now_ms);
     on_.told = kept;
     allow_undo();
-    make_break(*plan);
+    create_topic(3);  // a client has asked for it
+    std::string mark;
+    backup::restore_options options;
+    options.check_cluster = [&mark](const std::string& name, bool) {
+      mark = name;
+      return status();
+    };
+    options.clears_cluster = [&has_break] { return !has_break; };
+    options.has_reserved_ids = [] { return true; };
+    options.before_writing = [&](const auto&) {
+      if (!std::exchange(has_break, true)) make_break(*plan, mark);
+      return status();
+    };
     insist([&] {
-      const auto done = backup::restore(cluster, *target, *plan, {}, pace_);
+      const auto done = backup::restore(cluster, *target, *plan, options, pace_);
       return done ? status() : done.error();
     });
     const std::uint64_t saved = projection_.position();
@@ -215,9 +246,12 @@ private:
     return "a restore";
   }
 
-  void make_break(const backup::restore_plan& plan) {
+  void make_break(const backup::restore_plan& plan, const std::string& mark) {
     v1::Break c;
-    c.set_mark(std::to_string(on_.random.next()));
+    const std::string old_id = std::exchange(cluster_id_, std::to_string(on_.random.next()));
+    c.set_mark(mark + ' ' + cluster_id_);
+    *c.mutable_topic_ids() =
+        proto::topic_ids_after(plan.breaks, old_id, plan.cluster.last_stream_id, cluster_id_);
     c.mutable_restore()->set_added(plan.breaks.added());
     c.mutable_restore()->set_last_id(plan.cluster.last_stream_id);
     const std::string body = c.SerializeAsString();
@@ -237,6 +271,7 @@ private:
   copy_limits limits_;
   bool is_killed_ = false;
   std::string story_;
+  std::string cluster_id_ = "first";
 };
 
 }  // namespace
