@@ -307,10 +307,11 @@ private:
       trails_[r.stream].follow(r);
   }
 
-  status list() {
+  status list(int attempt = 1) {
     lists_.clear();
     listed_.clear();
-    book_.begin_list();
+    proto::backup_page all;  // the marks of all pages, and the open ranges of the last
+    bool ids_jump = false;
     made_.taken_ms = wall_clock_ms();
     bool was_empty = false;
     const auto take = [&](proto::backup_page& page) {
@@ -323,13 +324,19 @@ private:
         listed_[s.id] = s.bounds;
         trails_.try_emplace(s.id);
       }
-      book_.listed(page);
-      page.open.clear();
+      const std::uint64_t last_id = std::exchange(all.last_stream_id, page.last_stream_id);
+      ids_jump |= last_id != 0 && page.last_stream_id >= last_id + k_break_distance_min;
+      all.marks.insert(all.marks.end(), page.marks.begin(), page.marks.end());
+      all.open = std::exchange(page.open, {});
       lists_.push_back(shared_bytes::from(proto::encode_page(page)));
       return pace_.pass({});  // its only run has no records
     };
     auto found = list_all(checks_, made_.prefix, proto::k_consumers_start, take);
     if (!found) return found.error();
+    // A restore may have used reserved ids that the list had passed. Ids jump before it adds runs.
+    if (ids_jump && attempt < k_rounds_max) return list(attempt + 1);
+    book_.begin_list();
+    book_.listed(all);
     consumers_ = *std::move(found);
     made_.partial = consumers_.limit_to(made_.prefix);
     made_.consumers = consumers_.names();

@@ -1,5 +1,6 @@
 // Backups and undos beside other work: each is exact, or says that it is not.
 #include "apps/backup/undo/undo.hpp"
+#include "proto/breaks.hpp"
 #include "proto/settings_codec.hpp"
 #include "proto/subscriptions.hpp"
 #include "tests/unit/backup/gapped_backups.hpp"
@@ -26,6 +27,33 @@ struct busy_backups : gapped_backups {
     REQUIRE(take_backup(busy, *store, "", false, pace).ok());
   }
 };
+
+TEST_CASE_FIXTURE(busy_backups, "a backup has a stream that gets a reserved id during its list") {
+  subscribe();
+  v1::Break step;
+  step.set_mark("_restore/1 new");
+  step.mutable_restore()->set_last_id(2);
+  step.mutable_topic_ids()->set_holder(1);
+  const std::string body = step.SerializeAsString();
+  old.write({.what = proto::op::jump{body, k_jump_step_min}});
+  back_up_beside([this] {
+    proto::saved_stream s;
+    s.name = "kept";
+    s.id = 2;
+    s.cursors = {{"_restore/1", {}}};
+    const auto send = [this](const proto::backup_page& page) {
+      REQUIRE(old.access().write(proto::encode_page(page)).ok());
+    };
+    send({.step = proto::restore_step::open, .streams = {s}});
+    send({.step = proto::restore_step::cluster, .last_stream_id = 2});
+    s.cursors.clear();
+    send({.step = proto::restore_step::finish, .streams = {s}});
+    writer.put("abc");
+  });
+  CHECK(plan({}).streams.contains(2));
+  writer.put("d");
+  CHECK(back_up().record_count == 4);
+}
 
 TEST_CASE_FIXTURE(busy_backups, "a backup has the cursor that a redrive moves during its list") {
   writer.put("abc");
