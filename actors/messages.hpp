@@ -325,6 +325,7 @@ struct log_report {
   std::vector<segment_info> segments;  ///< the cleaned ones first
   streams_summary streams{};
   unlisted_segments unlisted{};
+  log_jumps jumps{};  ///< the positions above are stored ones
 };
 
 /// The log takes no more writes because the disk's state is unknown; the node must exit.

@@ -11,8 +11,12 @@ namespace cairn::proto {
 
 [[nodiscard]] inline log_jumps jumps_of(const v1::BreaksRow& row) {
   log_jumps jumps;
-  for (int i = 0; i + 1 < row.jumps_size(); i += 2)
-    jumps.all.push_back({record_offset(row.jumps(i)), record_offset(row.jumps(i + 1))});
+  for (int i = 0; 2 * i + 1 < row.jumps_size(); ++i) {
+    const record_offset begin(row.jumps(2 * i));
+    jumps.add(begin, record_offset(row.jumps(2 * i + 1)),
+              i < row.stable_size() ? record_offset(row.stable(i)) : begin,
+              std::count(row.from_stable().begin(), row.from_stable().end(), i) != 0);
+  }
   return jumps;
 }
 

@@ -59,7 +59,7 @@ void fill_members(const cluster_report& cluster, const membership_report& gossip
 }
 
 void fill_log(const log_report& report, const segment_directory* segments, v1::LogState& out) {
-  out.set_lowest_offset(report.range.lowest.value());
+  out.set_lowest_offset(report.jumps.shown_limit(report.range.lowest).value());
   out.set_next_offset(report.range.next.value());
   out.set_size_bytes(report.size_bytes);
   out.set_term(report.term.value());
@@ -68,8 +68,8 @@ void fill_log(const log_report& report, const segment_directory* segments, v1::L
   out.set_dead_bytes(report.unlisted.dead_bytes);
   for (const auto& segment : report.segments) {
     auto& one = *out.add_segments();
-    one.set_base_offset(segment.base_offset.value());
-    one.set_next_offset(segment.next_offset.value());
+    one.set_base_offset(report.jumps.shown_limit(segment.base_offset).value());
+    one.set_next_offset(report.jumps.shown_limit(segment.next_offset).value());
     one.set_size_bytes(segment.size_bytes);
     one.set_sealed(segment.sealed);
     one.set_cleaned(segment.base_index == log_index{});

@@ -387,7 +387,8 @@ log_report log_state::report() const {
           .size_bytes = size_bytes,
           .term = store_->term(),
           .segments = std::move(segments),
-          .streams = store_->streams()->summary()};
+          .streams = store_->streams()->summary(),
+          .jumps = store_->streams()->jumps()};
 }
 
 // Only the dead bytes need a look at each segment. The more there are, the less often it is taken.
@@ -409,7 +410,8 @@ log_report log_state::report_totals() {
           .term = store_->term(),
           .segments = {},
           .streams = store_->streams()->summary(),
-          .unlisted = {count, std::min(dead_bytes_, bytes), cleaned.saved_bytes}};
+          .unlisted = {count, std::min(dead_bytes_, bytes), cleaned.saved_bytes},
+          .jumps = store_->streams()->jumps()};
 }
 
 std::string log_state::state_line() const {

@@ -28,6 +28,18 @@ std::uint64_t last_sure_id(const stream_state& state, const std::optional<stable
   return last_id;
 }
 
+/// How many positions are between the stable position and the start of this break's jump.
+std::uint64_t tail_positions(const stream_state& state, std::string_view mark,
+                             const std::optional<stable_ends>& sure) {
+  const log_jumps& jumps = state.breaks().jumps();
+  if (!jumps.all.empty() && state.breaks().head().mark() == mark)  // it began before a crash
+    return jumps.all.back().begin.value() - jumps.all.back().gap_begin();
+  const record_offset end = state.applied().next_position;
+  std::uint64_t stable = state.transactions().first_open_under("").value_or(end.value());
+  if (sure) stable = std::min(stable, sure->position);
+  return end.since(jumps.before(record_offset(stable)));
+}
+
 /// Returns the position after the jump.
 std::uint64_t add_break(const stream_state& state, std::string_view mark,
                         std::string_view old_cluster, const std::optional<stable_ends>& sure,
@@ -39,10 +51,14 @@ std::uint64_t add_break(const stream_state& state, std::string_view mark,
         proto::topic_ids_after(state.breaks().head(), old_cluster, last_sure_id(state, sure), mark);
   c.set_mark(std::string(mark));
   if (sure) c.set_stable(sure->position);
+  c.set_from_stable(state.rules() >= proto::k_cluster_version_proofs);
+  // The tail is shown before the jump's end, and must be far above the lost cluster's positions
+  // too. If it contains an earlier jump, it is as long as a jump itself.
+  const std::uint64_t tail = c.from_stable() ? tail_positions(state, mark, sure) : 0;
   const auto borders = sure ? lowered_borders(state, *sure) : std::vector<std::uint64_t>();
   std::span rest(borders);
   std::uint64_t position = state.applied().next_position.value();
-  for (const auto target = jump_target(position, checksum64(as_byte_span(mark), 1));
+  for (const auto target = jump_target(position + tail, checksum64(as_byte_span(mark), 1));
        position < target || !rest.empty(); position += entries.back().record_count) {
     const auto part = rest.first(std::min(rest.size(), 2 * k_step_borders_max));
     rest = rest.subspan(part.size());

@@ -117,28 +117,23 @@ result<std::uint64_t> first_position_in(const cluster_access& cluster, restored_
 
 result<located> locate(const cluster_access& cluster, const run_source& from,
                        const restore_plan& plan, const restore_options& options,
-                       std::uint64_t position, pacer& pace) {
-  located found{.was_ahead = position > plan.source.position};
-  found.revert_from = plan.source.position;
-  if (const auto jump = proto::jumps_of(plan.breaks).around(record_offset(position))) {
-    if (jump->begin == record_offset{})
-      return error{errc::invalid_argument,
-                   fmt::format("position {} is from before an earlier restore, so this backup "
-                               "cannot place it. Let the reader start again at position 0",
-                               position)};
-    found.was_ahead = true;
-    found.revert_from = jump->begin.value();
-    for (const std::uint64_t stable :
-         plan.breaks.stable()) {  // the jump's own is the last of these
-      if (stable <= jump->begin.value()) found.revert_from = stable;
-    }
-  }
-  if (found.was_ahead) {
-    const auto first = first_open_before(from, plan, found.revert_from, pace);
-    if (!first) return first.error();
-    position = found.revert_from = *first;
-  }
-  const auto saved = find_unseen(from, plan, position, pace, found.missed_deletions);
+                       shown_position position, pacer& pace) {
+  const log_jumps old_jumps = proto::jumps_of(plan.breaks);
+  const auto resume = old_jumps.resume_position(position);
+  const auto stored = resume ? old_jumps.stored(*resume) : std::nullopt;
+  if (!stored)
+    return error{errc::invalid_argument,
+                 fmt::format("position {} is from before an earlier restore, so this backup "
+                             "cannot place it. Let the reader start again at position 0",
+                             position.value())};
+  const record_offset end(plan.source.position);
+  // Even a reader before the backup's end may have read the open records, after their commit.
+  const auto seen_to = first_open_before(from, plan, std::min(*stored, end).value(), pace);
+  if (!seen_to) return seen_to.error();
+  located found{.was_ahead = *resume != position || *seen_to < stored->value()};
+  found.revert_from = old_jumps.shown_limit(found.was_ahead ? record_offset(*seen_to) : end);
+  found.follows_unknown_break = old_jumps.distance(end, *stored) >= k_break_distance_min;
+  const auto saved = find_unseen(from, plan, *seen_to, pace, found.missed_deletions);
   if (!saved) return saved.error();
   std::erase_if(found.missed_deletions,
                 [&](const std::string& name) { return !name.starts_with(options.prefix); });
@@ -146,7 +141,9 @@ result<located> locate(const cluster_access& cluster, const run_source& from,
   if (!streams) return streams.error();
   const auto first = first_position_in(cluster, *streams, pace);
   if (!first) return first.error();
-  found.position = *first;
+  const auto new_jumps = cluster.jumps();
+  if (!new_jumps) return new_jumps.error();
+  found.position = new_jumps->shown(record_offset(*first));
   found.may_repeat = !streams->begun.empty();
   return found;
 }

@@ -6,13 +6,15 @@
 namespace cairn::backup {
 
 struct located {
-  std::uint64_t position = 0;
-  bool was_ahead = false;         ///< the reader may have seen records that were not restored
-  std::uint64_t revert_from = 0;  ///< then: the old position from which it gets everything again
+  shown_position position{};
+  bool was_ahead = false;        ///< the reader may have seen records that were not restored
+  shown_position revert_from{};  ///< then: the old position from which it gets everything again
   bool may_repeat =
       false;  ///< others have written during the restore, before records that it has seen
   /// Streams that were deleted between its position and the restored point. It gets no event.
   name_set missed_deletions{};
+  /// The position is so high that it must follow a break which the backup does not know.
+  bool follows_unknown_break = false;
 };
 
 /// `position` is the reader's next one in the backup's cluster. The result is that of the first
@@ -22,6 +24,6 @@ struct located {
 /// backup's cluster.
 result<located> locate(const cluster_access& cluster, const run_source& from,
                        const restore_plan& plan, const restore_options& options,
-                       std::uint64_t position, pacer& pace);
+                       shown_position position, pacer& pace);
 
 }  // namespace cairn::backup

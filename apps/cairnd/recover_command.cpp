@@ -136,7 +136,7 @@ struct remains {
   set_values settings{};
   at_risk risks{};
   std::uint64_t rules = 0;             // see stream_state
-  record_offset sure_position{};       // from here on, the old cluster may have shown other records
+  shown_position sure_position{};      // from here on, the old cluster may have shown other records
   std::vector<std::string> rekeyed{};  // see find_rekeyed
 };
 
@@ -159,6 +159,7 @@ result<remains> read_remains(actors::log_store& store, raft::node_id self) {
   const record_offset sure = is_doubted ? found->stable_before_tail : found->stable;
   auto rekeyed = store.streams()->with_state(
       [&](const auto& state, const auto&) { return find_rekeyed(state, sure, !is_doubted); });
+  const log_jumps jumps = store.streams()->jumps();
   return remains{.members = *members,
                  .context = *context,
                  .last = {found->boot.last, store.log().last_term()},
@@ -172,7 +173,7 @@ result<remains> read_remains(actors::log_store& store, raft::node_id self) {
                  .risks = store.streams()->with_state(
                      [](const auto& state, const auto&) { return find_risks(state); }),
                  .rules = store.streams()->summary().rules,
-                 .sure_position = sure,
+                 .sure_position = jumps.shown(jumps.before(sure)),
                  .rekeyed = std::move(rekeyed)};
 }
 
@@ -310,14 +311,26 @@ bool can_replace(const remains& found) {
   return found.context.version >= proto::k_cluster_version_one_history;
 }
 
-// These records keep their positions, which new readers get too. So no node can refuse them.
 void print_doubted_places(const remains& found) {
-  if (found.sure_position >= found.next_position) return;
+  const std::uint64_t sure = found.sure_position.value();
+  if (sure >= found.next_position.value()) return;
   fmt::print(
       "- If the old cluster later elected a leader or committed a transaction, its readers may\n"
-      "  have seen other records from position {0} on. With --replace, they get an error, EXCEPT\n"
-      "  those with a saved position from {1} to {2}: revert these to position {0} yourself.\n",
-      found.sure_position.value(), found.sure_position.next().value(), found.next_position.value());
+      "  have seen other records from position {} on. With --replace, they get an error",
+      sure);
+  if (found.rules >= proto::k_cluster_version_proofs) {
+    fmt::print(
+        ":\n  revert these to position {} when they do. The records that this node has from there\n"
+        "  on get new positions.\n",
+        sure);
+    return;
+  }
+  // These records keep their positions, which new readers get too. So no node can refuse them.
+  fmt::print(
+      ", EXCEPT\n"
+      "  those with a saved position from {1} to {2}: revert these to position {0} yourself.\n"
+      "  WARNING: only from cluster version {3} do those readers get the error too.\n",
+      sure, sure + 1, found.next_position.value(), proto::k_cluster_version_proofs);
 }
 
 void print_changed_keys(const remains& found) {

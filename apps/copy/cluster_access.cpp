@@ -1,5 +1,9 @@
 #include "apps/copy/cluster_access.hpp"
 
+#include "proto/breaks.hpp"
+#include "proto/cairn/v1/cluster_backup.pb.h"
+#include "proto/saved_consumers.hpp"
+
 #include <fmt/format.h>
 #include <thread>
 #include <utility>
@@ -26,6 +30,17 @@ status read_pages(const cluster_access& cluster, Query query, std::uint64_t end,
 }
 
 }  // namespace
+
+result<log_jumps> cluster_access::jumps() const {
+  const auto bytes =
+      read({.what = saved_streams_query{.consumers = std::string(proto::k_consumers_cluster)},
+            .linearizable = true});
+  if (bytes.code() == errc::invalid_argument) return log_jumps();  // a release without breaks
+  const auto page = bytes ? proto::decode_page(*bytes) : bytes.error();
+  const auto saved = page ? proto::attached<v1::SavedCluster>(*page) : page.error();
+  if (!saved) return saved.error();
+  return proto::jumps_of(saved->breaks());
+}
 
 status cluster_access::list_streams(const std::string& prefix, const page_handler& take) const {
   return read_pages(*this, saved_streams_query{prefix, 0, "", bucket}, 0,

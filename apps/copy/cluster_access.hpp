@@ -3,6 +3,7 @@
 #pragma once
 
 #include "proto/backup_page.hpp"
+#include "storage/base/jumps.hpp"
 #include "storage/base/read.hpp"
 
 #include <atomic>
@@ -51,6 +52,8 @@ struct cluster_access {
   /// Needed if it has a `retention_bytes`. The count may be too high if `wanted_bytes` fit anyway.
   std::function<result<retention_use>(std::uint64_t wanted_bytes)> retention{};
 
+  /// All pages have stored positions. These jumps translate those that a user reads or gives.
+  [[nodiscard]] result<log_jumps> jumps() const;
   /// Passes on the pages of all streams with the prefix.
   status list_streams(const std::string& prefix, const page_handler& take) const;
   /// Passes on the pages of removals: those of the cluster, and of streams with the prefix.

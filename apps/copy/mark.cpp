@@ -30,6 +30,13 @@ copy_kind copy_mark::kind() const {
                                                                          : copy_kind::restore;
 }
 
+copy_mark copy_mark::shown(const log_jumps& jumps) const {
+  auto ids = removal();
+  if (!ids) return *this;
+  ids->position = jumps.shown(record_offset(ids->position)).value();
+  return of_removal(*ids);
+}
+
 std::string copy_mark::command(std::string_view stream) const {
   CAIRN_CHECK(!text.empty(), "stream '{}' is no unfinished copy", stream);
   if (is_merge()) return fmt::format("cairn undo {} --merge", first_partition_of(stream));

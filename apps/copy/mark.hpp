@@ -3,6 +3,7 @@
 #pragma once
 
 #include "proto/undo_mark.hpp"
+#include "storage/base/jumps.hpp"
 
 namespace cairn::copying {
 
@@ -30,6 +31,8 @@ struct copy_mark {
   [[nodiscard]] std::optional<proto::undo_mark> removal() const {
     return proto::undo_mark::parse(text);
   }
+  /// For messages only: the same mark with the position under which its removal is listed.
+  [[nodiscard]] copy_mark shown(const log_jumps& jumps) const;
   /// The command that resumes the copy into `stream`, with the flags that the mark knows.
   /// @pre it is not empty.
   [[nodiscard]] std::string command(std::string_view stream) const;

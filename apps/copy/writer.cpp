@@ -39,7 +39,10 @@ status writer::list() {
       if (id == ids_by_name_.end()) continue;
       const copy_mark mark = copy_mark::of(s);
       const bool is_ours = mark.text == from_.mark_for(id->second).text;
-      if (!is_ours && !mark.text.empty()) return mark.conflict(s.name);
+      if (!is_ours && !mark.text.empty()) {
+        const auto jumps = mark.kind() == copy_kind::undo ? cluster_.jumps() : log_jumps();
+        return jumps ? mark.shown(*jumps).conflict(s.name) : jumps.error();
+      }
       there_.streams[id->second] = {s.id, s.bounds, s.bytes, s.created_ms, is_ours};
       there_.has_begun |= is_ours;
     }

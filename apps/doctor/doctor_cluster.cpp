@@ -356,8 +356,8 @@ finding unfinished_undo(const std::string& stream, const copying::copy_mark& mar
 /// The streams that unfinished copies block.
 class unfinished_copies {
 public:
-  void add(const proto::saved_stream& s, std::vector<finding>& into) {
-    const auto mark = copying::copy_mark::of(s);
+  void add(const proto::saved_stream& s, const log_jumps& jumps, std::vector<finding>& into) {
+    const auto mark = copying::copy_mark::of(s).shown(jumps);
     const auto undo = mark.removal();
     if (undo && undos_.size() < k_stream_names_max && undos_.insert(undo->position).second) {
       into.push_back(unfinished_undo(s.name, mark));
@@ -421,8 +421,9 @@ void check_streams(cli::command_session& session, bool spares_topics, bool has_b
                    std::vector<finding>& into) {
   bool denied = false;
   const auto read = [&](const read_request& request) -> result<shared_bytes> {
-    const std::uint64_t from = std::get<saved_streams_query>(request.what).from;
-    auto page = session.api().saved_streams(from);
+    const auto& query = std::get<saved_streams_query>(request.what);
+    const std::string more = query.consumers.empty() ? "" : "&consumers=" + query.consumers;
+    auto page = session.api().saved_streams(query.from, more);
     denied = !page && session.refusal() == 403;
     if (!page) return page.error();
     return shared_bytes::from(*std::move(page));
@@ -432,20 +433,20 @@ void check_streams(cli::command_session& session, bool spares_topics, bool has_b
   dormant_topics topics;
   std::size_t deadlines = 0;  // streams with a compact_within_ms
   std::pair<std::uint64_t, std::string> shortest{UINT64_MAX, ""};
-  const auto listed =
-      backup::cluster_access{{}, read}.list_streams("", [&](proto::backup_page& page) {
-        ahead_s = static_cast<double>(page.time_ms - wall_clock_ms()) / 1000;
-        for (const auto& stream : page.streams) {
-          if (has_bucket && stream.settings.compact != 0 &&
-              stream.settings.compact_within_ms != 0) {
-            ++deadlines;
-            shortest =
-                std::min(shortest, std::pair(stream.settings.compact_within_ms, stream.name));
-          }
-          copies.add(stream, into);
-        }
-        return topics.take(page);
-      });
+  const backup::cluster_access cluster{{}, read};
+  std::optional<result<log_jumps>> jumps;  // only an unfinished undo needs them
+  const auto listed = cluster.list_streams("", [&](proto::backup_page& page) {
+    ahead_s = static_cast<double>(page.time_ms - wall_clock_ms()) / 1000;
+    for (const auto& stream : page.streams) {
+      if (has_bucket && stream.settings.compact != 0 && stream.settings.compact_within_ms != 0) {
+        ++deadlines;
+        shortest = std::min(shortest, std::pair(stream.settings.compact_within_ms, stream.name));
+      }
+      if (!jumps && copying::copy_mark::of(stream).removal()) jumps = cluster.jumps();
+      copies.add(stream, jumps && *jumps ? **jumps : log_jumps(), into);
+    }
+    return topics.take(page);
+  });
   topics.report(spares_topics, into);
   if (deadlines > 0) into.push_back(costly_compaction(shortest.second, shortest.first, deadlines));
   if (!listed) {

@@ -225,8 +225,11 @@ void actor_port::receive_appends(append_outcomes& outcomes) {
         failure.next_offset = outcome.offset;
         failure.stream_id = outcome.stream_id;
       }
-      if (outcome.code == errc::rolled_back && outcome.position != record_offset{})
-        failure.resume.position = outcome.position;
+      // After a restore, 0 means that only the backup knows where to resume.
+      if (outcome.code == errc::rolled_back &&
+          (outcome.position != record_offset{} ||
+           !backend_.actors().streams()->jumps().has_restore()))
+        failure.resume.position = shown_position(outcome.position.value());
       if (v1::Quota quota;
           outcome.code == errc::quota_exceeded && quota.ParseFromString(outcome.answer)) {
         failure.quota = quota_info{quota.prefix(), quota.bytes_max(), quota.bytes()};

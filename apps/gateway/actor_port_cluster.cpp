@@ -129,10 +129,14 @@ std::vector<segment_info> with_kept_as_dead(std::vector<segment_info> segments,
   return segments;
 }
 
-/// A jump spans several entries and segments. Clients would be refused at those positions.
+/// Replaces the stored positions with shown ones. A jump spans several entries and segments, and
+/// clients would be refused at those positions.
 net::log_description outside_of(const log_jumps& jumps, net::log_description log) {
-  const auto move_out = [&](record_offset& position) { position = jumps.before(position); };
+  const auto move_out = [&](record_offset& position) {
+    position = record_offset(jumps.shown_limit(position).value());
+  };
   log.bounds.lowest = jumps.lowest(log.bounds.lowest);
+  move_out(log.bounds.lowest);
   move_out(log.erasure.erased_to);
   for (segment_info& one : log.segments) {
     move_out(one.base_offset);

@@ -59,7 +59,7 @@ void explain_used_key(const sent_key& key, const append_outcome& outcome,
   } else if (use->stored) {
     failed.key_used = "stored";
     failed.offset = record_offset(use->offset);
-    failed.position = record_offset(use->position);
+    failed.position = record_offset(streams.jumps().shown(record_offset(use->position)).value());
     if (!key.only_stream.empty())
       failed.stream_id = id_at_first_use(key.only_stream, use->newest_stream_id, streams);
     failed.detail =

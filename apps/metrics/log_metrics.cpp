@@ -139,7 +139,7 @@ void collect_streams(const node_metric_sources& from, singles& log) {
   collect_undos(from, log);
   log.gauge("cairn_erasure_position",
             "Records that died before this position are gone from all members",
-            files->erasure.erased_to.value());
+            from.streams->jumps().shown_limit(files->erasure.erased_to).value());
   log.gauge("cairn_erasure_deadline_seconds", "The setting erase_within_ms; 0: none",
             static_cast<double>(files->erasure.within_ms) / 1e3);
   log.gauge("cairn_erasure_delay_seconds",
@@ -179,7 +179,7 @@ void collect_history(const node_metric_sources& from, singles& log) {
   log.gauge("cairn_history_bytes", "Size of the packs in the bucket", counts.bytes);
   log.gauge("cairn_history_packs", "Packs in the bucket", counts.packs);
   log.gauge("cairn_history_position", "All positions below this one are in the bucket",
-            counts.next_position.value());
+            from.streams->jumps().shown_limit(counts.next_position).value());
   log.gauge("cairn_history_cache_bytes", "Disk space of the cache for the bucket",
             counts.cache_bytes);
   log.gauge("cairn_history_delay_seconds", "How long uploads have been behind; 0: they are not",
@@ -255,7 +255,7 @@ void collect_log(const node_metric_sources& from, metric_families& to) {
   log.gauge(
       "cairn_log_first_position",
       "Records below this position have expired, except in spared topics and compacted streams",
-      from.streams->summary().applied.first_position.value());
+      from.streams->jumps().shown_limit(from.streams->summary().applied.first_position).value());
   log.gauge("cairn_log_next_position", "Position of the next record, as seen by readers",
             from.reader->end_offset().value());
   log.gauge("cairn_log_fenced", "1 after a failed write or sync; the log then rejects all writes",

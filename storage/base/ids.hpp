@@ -33,6 +33,9 @@ private:
 /// A record's offset in a stream, or its position in the log, from 0. Raft and segments know only
 /// positions.
 using record_offset = strong_u64<struct record_offset_tag>;
+/// A position in the log as clients know it. After a recovery, it can differ from the stored one:
+/// log_jumps translates between them.
+using shown_position = strong_u64<struct shown_position_tag>;
 /// Index of an entry (one frame, 0..n records) in Raft's log. The first entry has index 1; 0 means
 /// "none".
 using log_index = strong_u64<struct log_index_tag>;

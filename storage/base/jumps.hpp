@@ -33,14 +33,95 @@ inline constexpr std::uint64_t k_jump_step_max = UINT32_MAX;
   return of_entry < k_jump_step_min ? of_entry : 0;
 }
 
-/// A position is *inside* a jump if it is after its `begin`, and before its `end`. Both ends mean
-/// the same place. Invariant: the jumps rise, and do not overlap. A value.
+/// A stored position is *inside* a jump if it is after its `begin`, and before its `end`. Both ends
+/// mean the same place.
+///
+/// Clients see each jump as a *gap* of the same length, and a position within it is refused. A
+/// jump `from_stable` has its gap at the stable position, so the *tail* from there to `begin` is
+/// shown at the jump's end. For a jump from 10 to 1000, with the stable position 7:
+///
+///     stored   6 |            7    8    9 | 10 to 999 skipped | 1000
+///     shown    6 | the gap  997  998  999                     | 1000
+///
+/// Readers may continue at 7 or at 997, and are refused at 8 to 996. Each jump moves the positions
+/// that were shown before it, so a tail may contain earlier gaps.
+///
+/// Invariant: the jumps rise, and do not overlap. A value.
 struct log_jumps {
   struct jump {
     record_offset begin;  ///< the old end; 0 after a restore
     record_offset end;
+    shown_position stable{};  ///< as it was shown before this jump
+    bool from_stable = false;
+
+    [[nodiscard]] std::uint64_t length() const { return end.since(begin); }
+    [[nodiscard]] std::uint64_t gap_begin() const {
+      return from_stable ? stable.value() : begin.value();
+    }
+    [[nodiscard]] bool has_in_gap(std::uint64_t position) const {
+      return gap_begin() < position && position < gap_begin() + length();
+    }
+    /// Where a position after the gap's begin is shown after this jump.
+    [[nodiscard]] std::uint64_t moved(std::uint64_t position) const {
+      if (gap_begin() == begin.value() || position >= end.value()) return position;
+      return std::min(position + length(), end.value());
+    }
+    /// The inverse. Other positions stay.
+    [[nodiscard]] std::uint64_t moved_back(std::uint64_t position) const {
+      const bool is_in_tail = gap_begin() + length() <= position && position < end.value();
+      return is_in_tail ? position - length() : position;
+    }
   };
   std::vector<jump> all{};
+
+  /// Adds the newest jump. All three positions are stored ones.
+  void add(record_offset begin, record_offset end, record_offset stable, bool from_stable) {
+    all.push_back({begin, end, shown(std::min(stable, begin)), from_stable});
+  }
+
+  [[nodiscard]] bool has_restore() const { return !all.empty() && all[0].begin == record_offset{}; }
+
+  /// The position that clients see for a record or a command.
+  [[nodiscard]] shown_position shown(record_offset position) const {
+    std::uint64_t at = position.value();
+    for (const jump& one : all) {
+      if (at >= one.gap_begin()) at = one.moved(at);
+    }
+    return shown_position(at);
+  }
+  /// Likewise for a limit between two records, which may be inside a jump. A limit at a stable
+  /// position keeps its number: in the example above, 7 is shown as 7, and not as 997.
+  [[nodiscard]] shown_position shown_limit(record_offset position) const {
+    std::uint64_t at = before(position).value();
+    for (const jump& one : all) {
+      if (at > one.gap_begin()) at = one.moved(at);
+    }
+    return shown_position(at);
+  }
+  /// Nothing if the position is in a gap, and so must be refused.
+  [[nodiscard]] std::optional<record_offset> stored(shown_position position) const {
+    std::uint64_t at = position.value();
+    for (auto one = all.rbegin(); one != all.rend(); ++one) {
+      if (one->has_in_gap(at)) return std::nullopt;
+      at = one->moved_back(at);
+    }
+    return record_offset(at);
+  }
+  /// From where a reader must revert and read again, even if it has missed several breaks. Nothing
+  /// if its position is from before a restore: only the backup can place that.
+  [[nodiscard]] std::optional<shown_position> resume_position(shown_position position) const {
+    for (const jump& one : all) {
+      if (!one.has_in_gap(position.value())) continue;
+      if (one.begin == record_offset{}) return std::nullopt;
+      position = one.stable;
+    }
+    // It is in a gap that a later jump has moved. No cluster has shown such a position.
+    for (auto one = all.rbegin(); one != all.rend() && !stored(position); ++one)
+      position = std::min(position, one->stable);
+    return position;
+  }
+
+  // The remaining functions are about stored positions.
 
   [[nodiscard]] std::optional<jump> around(record_offset position) const {
     for (const jump& one : all) {

@@ -1,5 +1,8 @@
 // Read requests and replies. The same types are used from the gateway to storage.
 // Each query names the type of its reply.
+//
+// Positions are shown ones (see log_jumps), except in the pages of streams and of backups, and
+// where a comment calls them stored.
 #pragma once
 
 #include "storage/base/check.hpp"
@@ -117,7 +120,7 @@ struct records_query {
   bool operator==(const records_query&) const = default;
 };
 
-/// Ranges of positions [first, second) in which a prefix selects no live record, the highest first.
+/// Stored positions [first, second) in which a prefix selects no live record, the highest first.
 using quiet_ranges = std::vector<std::pair<std::uint64_t, std::uint64_t>>;
 
 /// The records of all streams with a prefix, in commit order, up to the first one in an open
@@ -130,7 +133,7 @@ struct log_query {
   bool operator==(const log_query&) const = default;
 };
 
-/// How far a search from the end of the log has come.
+/// How far a search from the end of the log has come. `searched_from` and `quiet_to` are stored.
 struct tail_reply {
   std::optional<std::uint64_t> searched_from{};  ///< it has all runs that start here or later
   /// Of the oldest record that counts. Without any, that of the oldest selected run, or the end.
@@ -172,7 +175,7 @@ struct last_query {
   // The node sets these two for the first step of a linearizable list. They fail it with
   // unavailable while an open transaction keeps its position too low.
   bool must_be_current = false;  ///< no committed record with the prefix may follow the position
-  record_offset must_reach{};    ///< the lowest position that will do
+  record_offset must_reach{};    ///< the lowest stored position that will do
   bool operator==(const last_query&) const = default;
 };
 
@@ -412,8 +415,8 @@ struct read_request {
 /// Where a reader goes on after rolled_back.
 struct resume_point {
   std::optional<record_offset> offset{};
-  std::uint64_t stream_id = 0;              ///< with `offset`
-  std::optional<record_offset> position{};  ///< not known after a restore
+  std::uint64_t stream_id = 0;               ///< with `offset`
+  std::optional<shown_position> position{};  ///< not known after a restore
 };
 
 /// The reply to a read_request: the type that its query names.

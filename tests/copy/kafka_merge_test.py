@@ -2,16 +2,19 @@
 """`cairn undo --merge` for topics and transactions, and breaks while a transaction is open."""
 
 import json
+import shutil
 import time
 
 from harness.backups import BackupCase, cursors
 from harness.case import main
+from harness.http import EventStream
 from harness.kafka.batch import Record
 from harness.kafka.brokers import ANY_PORT
 from harness.kafka.transactions import Transactor
 from harness.kafka.wire import Connection, Error
 from harness.node import address_of, recover
 from harness.streams import path
+from harness.subscriptions import Subscription
 
 
 class Topics(BackupCase):
@@ -96,6 +99,109 @@ class Topics(BackupCase):
         self.assertEqual(self.restored("--replace").get(read, 410)["resume_offset"], 1)
         found = self.cairn("restore", self.target, "--locate", open_at + 100, "-o", "json").stdout
         self.assertEqual(json.loads(found)["revert_from"], open_at)
+
+
+class LostCommit(BackupCase):
+    """Five payments are open, and other writes follow them. The cluster commits them, and is lost."""
+
+    def lose_commit(self, *args):
+        self.api = self.cluster(*ANY_PORT, *args)
+        with Connection(address_of(self.node.ports, "kafka")) as kafka:
+            kafka.wait_coordinating()
+            ada = Transactor(kafka, "ada")
+            self.assertEqual({kafka.create("payments"), ada.init()}, {Error.NONE})
+            self.api.append_many({"s": ["first"], "gone": [1]})
+            self.assertEqual({ada.write("payments", Record(b"1")) for _ in range(5)}, {Error.NONE})
+            self.old = [self.api.append("s", i, Idempotency_Key=f"k{i}")["position"] for i in range(3)]
+            self.api.call("PUT", "/v1/log/cursors/c", {"position": self.old[1], "prefix": "s"}, 200)
+            self.api.call("DELETE", path("gone"), status=204)
+            self.cairn("backup", self.target)
+            self.node.pause()
+            shutil.copytree(self.node.directory, self.dir / "survivor")
+            self.node.resume()
+            self.assertEqual(ada.commit(), Error.NONE)
+        payments = self.api.log("payments")
+        self.stable, self.saved = payments[0]["position"], payments[4]["position"] + 1
+        self.node.kill()
+        shutil.rmtree(self.node.directory)
+        shutil.move(self.dir / "survivor", self.node.directory)
+        said = recover(self.node, "--replace")
+        self.api = self.start()
+        self.assertEqual(self.api.log("payments"), [])
+        self.new = [one["position"] for one in self.api.log("s", limit=1)[1:]]
+        return said
+
+    def values(self, start):
+        return [one["value"] for one in self.api.get(f"/v1/log/records?prefix=s&{start}")["records"]]
+
+    def locate(self, position):
+        return json.loads(self.cairn("restore", self.target, "--locate", position, "-o", "json").stdout)
+
+    def test_a_reader_of_the_aborted_payments_is_refused(self):
+        said = self.lose_commit()
+        work = Subscription(self.node).create(stream="s")
+        for refused in (self.api.get(f"/v1/log/records?from={self.saved}", 410),
+                        self.api.get(f"/v1/log/last?after={self.saved}.a", 410),
+                        self.api.call("PUT", "/v1/log/cursors/c", {"position": self.saved}, 410),
+                        work.call("POST", "/seek", {"from_position": self.saved}, 410)):
+            self.assertEqual((refused["code"], refused["resume_position"]), ("rolled-back", self.stable))
+        for last, status in ((self.saved - 1, 410), (self.stable - 1, 200), (self.new[0], 200)):
+            with EventStream(self.node.http_address, "/v1/log/records", last_event_id=last) as events:
+                self.assertEqual(events.status, status)
+        self.assertEqual(self.values(f"from={self.stable}"), [0, 1, 2])
+        self.assertNotIn("EXCEPT", said)
+
+    def test_all_answers_agree_on_the_positions_of_later_records(self):
+        self.lose_commit()
+        end = self.api.get("/v1/log")["next_position"]
+        for start in (f"from={self.new[1]}", "from=cursor:c", "last=2", f"from=-{end - self.new[1]}"):
+            self.assertEqual(self.values(start), [1, 2], start)
+        self.assertEqual(self.api.get("/v1/log/last?prefix=s")["records"][0]["position"], self.new[2])
+        self.assertEqual(self.api.get(f"/v1/log/last?after={self.new[2]}.r")["records"][0]["value"], 1)
+        for value in (1, "another body"):
+            self.assertEqual(self.api.append("s", value, None, Idempotency_Key="k1").json()["position"], self.new[1])
+        at = self.new[1]
+        for position in (self.stable, self.stable + self.new[0] - self.old[0], self.new[2]):
+            self.api.call("PUT", "/v1/log/cursors/c", {"position": position, "expected": at}, 200)
+            at = self.api.get("/v1/log/cursors/c")["position"]
+            self.assertEqual(at, position)
+        work = Subscription(self.node).create(stream="s", from_position=self.new[2])
+        self.assertEqual(work.drain(), {"s": [2]})
+        work.call("POST", "/seek", {"from_position": self.new[1]})
+        self.assertEqual(work.drain(), {"s": [1, 2]})
+        for segment in self.api.get("/v1/log")["segments"]:
+            self.values(f"from={segment['next_position']}")
+        deletion = self.api.log("gone")[-1]["position"]
+        self.assertEqual([one["position"] for one in self.api.get("/v1/removals")["removals"]], [deletion])
+        self.cairn("undo", "--position", deletion)
+        self.assertEqual(self.api.values("gone"), [1])
+        self.assertGreater(self.new[0], self.old[2] + 2**35)
+
+    def test_restores_take_the_new_positions(self):
+        self.lose_commit()
+        self.target = self.dir / "second"
+        self.cairn("backup", self.target)
+        self.api = self.restored("--replace")
+        self.assertEqual(self.values(f"from={self.locate(self.new[1])['position']}"), [1, 2])
+        self.assertEqual(self.values("from=cursor:c"), [1, 2])
+        point = ("restore", self.target, "--prefix", "s", "--accept-gaps", "--before-position")
+        self.cairn(*point, self.new[2], "--as", "copy")
+        self.assertEqual(self.api.values("copy"), ["first", 0, 1])
+        self.assertIn(b"before a recovery", self.cairn(*point, self.old[2], "--as", "other", code=1).stderr)
+        self.assertEqual(self.locate(self.saved)["revert_from"], self.stable)
+
+    def test_locate_reverts_the_payments_of_a_reader_before_the_end_of_the_backup(self):
+        self.lose_commit()
+        self.api = self.restored("--replace")
+        self.assertFalse(self.locate(self.stable)["was_ahead"])
+        found = self.locate(self.old[1])
+        self.assertEqual((found["was_ahead"], found["revert_from"]), (True, self.stable))
+        self.assertEqual(self.values(f"from={found['position']}"), [0, 1, 2])
+
+    def test_below_version_19_the_records_keep_their_positions_and_it_warns(self):
+        said = self.lose_commit("--max-cluster-version", "18")
+        self.assertEqual((self.new, self.values(f"from={self.saved}")), (self.old, [0, 1, 2]))
+        self.assertRegex(said, f"revert these to position {self.stable} yourself.\n.*WARNING.* version 19")
 
 
 if __name__ == "__main__":

@@ -201,6 +201,28 @@ class Recovery(BreakCase):
             self.assertEqual(self.log_from(committed), [2])
             self.assertIn("keys in these subscriptions: of-s\n", said)
 
+    def test_a_reader_does_not_skip_a_tail_that_a_later_leader_has_replaced(self):
+        with Cluster(self.dir, 3, STEADY_LEADER) as cluster:
+            cluster.start()
+            survivor, others = cluster.wait_leader(), cluster.followers()
+            self.api = Streams(survivor)
+            self.api.append("s", "first")
+            committed = self.end()
+            for node in others:
+                node.pause()
+            self.assertGreaterEqual(self.api.append_many({"s": range(10)}, None).status, 500)
+            for node in (survivor, *others):
+                node.kill()
+            recover(survivor, "--replace")
+            self.api = Streams(survivor.start())
+            self.assertEqual(self.log_from(committed), list(range(10)))
+            # The other two could have elected a leader, and shown other records at these positions.
+            for saved in (committed + 10, committed + 1):
+                self.assert_rolled_back(self.api.get(f"/v1/log/records?from={saved}", 410), resume_position=committed)
+            tail = [one["position"] for one in self.api.log(limit=3)[1:]]
+            self.assertGreater(tail[0], committed + FAR)
+            self.assertEqual([self.log_from(position) for position in tail], [list(range(i, 10)) for i in range(10)])
+
     def test_a_standby_has_no_record_that_another_leader_could_replace(self):
         with Cluster(self.dir, 2, STEADY_LEADER) as cluster:
             cluster.start()

@@ -150,6 +150,7 @@ TEST_CASE("cluster: an application goes on after each way back") {
               {{"application", "undos"},
                {"application", "merges"},
                {"application", "recoveries"},
+               {"application", "doubted tails"},
                {"application", "restores"},
                {"application", "killed"},
                {"application", "refused"},

@@ -305,4 +305,8 @@ TEST_CASE("planted bug 104: a merge gives a cursor its last place instead of its
   must_be_found(104, "calm fault_ms=100 incidents=6");
 }
 
+TEST_CASE("planted bug 106: a recovery accepts the saved positions in a doubted tail") {
+  must_be_found(106, "calm fault_ms=100 incidents=6");
+}
+
 }  // namespace cairn::testing

@@ -71,7 +71,8 @@ std::optional<append_outcome> missed_on_consumer(const state_tables& state, std:
   const auto found = state.log_cursors.all().find(call.name());
   const bool exists = found != state.log_cursors.all().end();
   return missed_if(why_not_existence(c, "cursor", call.name(), exists),
-                   record_offset(exists ? found->second.position : 0), 0);
+                   record_offset(exists ? found->second.shown(state.breaks.jumps()).value() : 0),
+                   0);
 }
 
 }  // namespace

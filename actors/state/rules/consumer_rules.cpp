@@ -6,9 +6,20 @@ namespace cairn::actors {
 namespace {
 
 append_outcome rolled_back(const break_table& breaks, std::uint64_t position, error why) {
+  const auto resume = breaks.jumps().resume_position(shown_position(position));
   return {.code = why.code,
           .detail = std::move(why.detail),
-          .position = breaks.resume_position(record_offset(position))};
+          .position = record_offset(resume ? resume->value() : 0)};
+}
+
+std::optional<append_outcome> refuse_cursor_in_gap(const break_table& breaks,
+                                                   const v1::ConsumerCommand& c) {
+  const std::uint64_t position = c.cursor().change().position();
+  // A restore takes its positions from the pages of backups, which have stored ones.
+  if (c.cursor().restores() && !breaks.jumps().around(record_offset(position))) return std::nullopt;
+  const auto stored = breaks.stored_position(shown_position(position));
+  if (stored) return std::nullopt;
+  return rolled_back(breaks, position, stored.error());
 }
 
 }  // namespace
@@ -21,10 +32,7 @@ append_outcome apply_consumer(state_tables& state, std::string_view body, const 
   const auto has_error = [](const v1::Ack& ack) { return !ack.error().empty(); };
   if (c.has_restore() || std::ranges::any_of(c.acknowledge().acks(), has_error))
     state.last_error_entry = at.entry.index;
-  if (const status valid =
-          state.breaks.check_position(record_offset(c.cursor().change().position()));
-      !valid)
-    return rolled_back(state.breaks, c.cursor().change().position(), valid.error());
+  if (auto refused = refuse_cursor_in_gap(state.breaks, c)) return *std::move(refused);
   // A redrive and the move of its cursor succeed or fail together.
   const stream_row* const dead =
       c.has_redrive() ? state.streams.find(c.redrive().stream_id()) : nullptr;
@@ -39,9 +47,10 @@ append_outcome apply_consumer(state_tables& state, std::string_view body, const 
   auto& answer = *google::protobuf::Arena::CreateMessage<v1::ConsumerAnswer>(&memory);
   const consumer_step step{state.view, at.position,
                            static_cast<std::uint64_t>(at.entry.timestamp_ms), answer};
-  append_outcome outcome = c.has_cursor()
-                               ? state.log_cursors.apply(c, at.subject(), at.position, answer)
-                               : state.subscriptions.apply(c, at.subject(), step, at.out.changed);
+  append_outcome outcome =
+      c.has_cursor()
+          ? state.log_cursors.apply(c, at.subject(), at.position, state.breaks.jumps(), answer)
+          : state.subscriptions.apply(c, at.subject(), step, at.out.changed);
   if (dead != nullptr && outcome.code == errc::none) {
     state.journal.watch_cursor(dead->id, mark, [&] {
       state.cursors.put(*dead, mark, record_offset(answer.redrive().next_offset()), at.subject());

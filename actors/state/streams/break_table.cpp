@@ -8,30 +8,26 @@
 
 namespace cairn::actors {
 
-status break_table::check_position(record_offset position) const {
-  const auto jump = jumps_.around(position);
-  if (!jump) return {};
-  if (jump->begin == record_offset{}) {
+result<record_offset> break_table::stored_position(shown_position position) const {
+  if (const auto found = jumps_.stored(position)) return *found;
+  const auto resume = jumps_.resume_position(position);
+  if (!resume) {
     return error{errc::rolled_back,
                  fmt::format("position {0} is from the cluster that this one has replaced; 'cairn "
                              "restore TARGET --locate {0}' prints where to continue. A reader "
                              "that has read only from this cluster starts again at 0",
                              position.value())};
   }
-  return error{errc::rolled_back,
-               fmt::format("position {0} was lost in a recovery, with all records from position "
-                           "{1} on; revert their effects, and continue at position {1}",
-                           position.value(), resume_position(position).value())};
-}
-
-record_offset break_table::resume_position(record_offset position) const {
-  for (int i = 0; i < head_.stable_size(); ++i) {
-    if (position.value() < head_.jumps(2 * i + 1)) return record_offset(head_.stable(i));
-  }
-  return position;
+  return error{
+      errc::rolled_back,
+      fmt::format("position {0} was lost in a recovery, which may have changed all records "
+                  "from position {1} on; revert their effects, and continue at position {1}",
+                  position.value(), resume->value())};
 }
 
 void break_table::show(append_outcome& outcome) const {
+  if (outcome.replayed && outcome.code == errc::none)
+    outcome.position = record_offset(jumps_.shown(outcome.position).value());
   if (head_.added() == 0) return;
   outcome.stream_id = shown(outcome.stream_id);
   for (std::uint64_t& id : outcome.other_stream_ids)
@@ -99,6 +95,7 @@ bool break_table::step(const v1::Break& c, std::uint64_t stable, std::uint64_t f
   if (c.has_restore()) {
     head_.clear_jumps();
     head_.clear_stable();
+    head_.clear_from_stable();
   }
   if (begins) {
     if (c.has_topic_ids() && streams_.rules() >= proto::k_cluster_version_proofs)
@@ -107,6 +104,8 @@ bool break_table::step(const v1::Break& c, std::uint64_t stable, std::uint64_t f
     head_.set_count(head_.count() + 1);
     head_.add_jumps(c.has_restore() ? 0 : from);
     head_.add_jumps(to);
+    if (c.from_stable() && !c.has_restore() && !planted(106))
+      head_.add_from_stable(head_.stable_size());
     head_.add_stable(c.has_restore() ? 0 : stable);
   }
   *head_.mutable_jumps()->rbegin() = to;

@@ -28,10 +28,8 @@ public:
   [[nodiscard]] std::uint64_t last_end() const {
     return jumps_.all.empty() ? 0 : jumps_.all.back().end.value();
   }
-  /// rolled_back, if a client's position is inside a jump.
-  [[nodiscard]] status check_position(record_offset position) const;
-  /// From where a reader at such a position must revert and read again. 0: only a backup knows.
-  [[nodiscard]] record_offset resume_position(record_offset position) const;
+  /// Translates a client's position. rolled_back: it is in a gap.
+  [[nodiscard]] result<record_offset> stored_position(shown_position position) const;
 
   // In these, the id 0 stands for none.
   [[nodiscard]] std::uint64_t shown(std::uint64_t id) const {
@@ -47,7 +45,7 @@ public:
     const std::uint64_t id = previous_id - std::min(previous_id, head_.added_before());
     return id <= head_.last_id_before() ? id : 0;
   }
-  /// Replaces the stored ids in an outcome.
+  /// Replaces the stored ids in an outcome, and the position of a repeated receipt.
   void show(append_outcome& outcome) const;
 
   /// 0 without a previous id. It still rises while the stream is being restored.

@@ -9,7 +9,8 @@ error missing_log_cursor(std::string_view name) {
 }
 
 append_outcome log_cursor_table::apply(const v1::ConsumerCommand& c, subject_id who,
-                                       std::uint64_t position, v1::ConsumerAnswer& answer) {
+                                       std::uint64_t position, const log_jumps& jumps,
+                                       v1::ConsumerAnswer& answer) {
   const cursor* const found = cursors_.find(c.name());
   // The sender's permission was checked for the prefix that its node has seen.
   if (found != nullptr && c.cursor().has_checked_prefix() &&
@@ -33,20 +34,28 @@ append_outcome log_cursor_table::apply(const v1::ConsumerCommand& c, subject_id 
   }
   // Like restored streams, a restored cursor counts towards nobody's share.
   const subject_id owner = c.cursor().restores() ? k_no_subject : who;
-  append_outcome outcome = set(c.name(), c.cursor().change(), owner, position);
+  append_outcome outcome = set(c, owner, position, jumps);
   if (outcome.code != errc::none) return outcome;
   answer.mutable_cursor()->set_name(c.name());
-  answer.mutable_cursor()->set_position(cursors_.at(c.name()).position);
+  answer.mutable_cursor()->set_position(cursors_.at(c.name()).shown(jumps).value());
   answer.mutable_cursor()->set_prefix(cursors_.at(c.name()).prefix);
   return outcome;
 }
 
-append_outcome log_cursor_table::set(const std::string& name, const v1::LogCursorChange& to,
-                                     subject_id who, std::uint64_t position) {
+append_outcome log_cursor_table::set(const v1::ConsumerCommand& c, subject_id who,
+                                     std::uint64_t position, const log_jumps& jumps) {
+  const std::string& name = c.name();
+  const v1::LogCursorChange& to = c.cursor().change();
+  const shown_position given = c.cursor().restores()
+                                   ? jumps.shown_limit(record_offset(to.position()))
+                                   : shown_position(to.position());
+  const auto stored = jumps.stored(given);
+  CAIRN_CHECK(stored.has_value(), "a cursor moves into a gap, to position {}", given.value());
   const cursor* const found = cursors_.find(name);
   const bool exists = found != nullptr;
-  const std::uint64_t now = exists ? found->position : 0;
-  if (to.has_expected() && (!exists || to.expected() != now)) {
+  const std::uint64_t now = exists ? found->shown(jumps).value() : 0;
+  if (to.has_expected() &&
+      (!exists || jumps.stored(shown_position(to.expected())) != record_offset(found->position))) {
     return {
         .code = errc::expected_offset_missed,
         .detail = fmt::format("expected cursor '{}' at position {}, but it {}", name, to.expected(),
@@ -70,7 +79,8 @@ append_outcome log_cursor_table::set(const std::string& name, const v1::LogCurso
     shares_.add(who);
   }
   cursor& one = cursors_.edit(name);
-  one.position = to.position();
+  one.position = stored->value();
+  one.is_after_gap = given != jumps.shown_limit(*stored);
   if (to.has_prefix()) one.prefix = to.prefix();
   return {};
 }
@@ -86,6 +96,7 @@ std::string log_cursor_table::format::save(const std::string& name, const cursor
   row.set_position(one.position);
   row.set_prefix(one.prefix);
   row.set_owner(one.owner);
+  row.set_is_after_gap(one.is_after_gap);
   return row.SerializeAsString();
 }
 
@@ -94,7 +105,7 @@ bool log_cursor_table::format::load(std::uint64_t number, std::string_view body,
   v1::LogCursorRow row;
   if (!parse_row(body, row)) return false;
   name = row.name();
-  one = {number, row.position(), row.prefix(), row.owner()};
+  one = {number, row.position(), row.prefix(), row.owner(), row.is_after_gap()};
   return true;
 }
 

@@ -3,6 +3,7 @@
 
 #include "actors/state/rows/row_table.hpp"
 #include "proto/subscriptions.hpp"
+#include "storage/base/jumps.hpp"
 #include "storage/base/shared_limit.hpp"
 
 namespace cairn::actors {
@@ -13,10 +14,17 @@ namespace cairn::actors {
 class log_cursor_table final : public state_table {
 public:
   struct cursor {
-    std::uint64_t row = 0;  ///< the position of the command that created it
-    std::uint64_t position = 0;
+    std::uint64_t row = 0;       ///< the position of the command that created it
+    std::uint64_t position = 0;  ///< the stored one
     std::string prefix;
     subject_id owner = k_no_subject;
+    /// Both ends of a gap have one stored position. A client gets back the end that it has given.
+    bool is_after_gap = false;
+
+    [[nodiscard]] shown_position shown(const log_jumps& jumps) const {
+      const record_offset at(position);
+      return is_after_gap ? jumps.shown(at) : jumps.shown_limit(at);
+    }
   };
   using by_name = std::map<std::string, cursor, std::less<>>;
 
@@ -25,9 +33,11 @@ public:
 
   [[nodiscard]] const by_name& all() const { return cursors_.all(); }
 
-  /// Applies the command at `position`. Changes nothing if it fails. @pre c.has_cursor()
+  /// Applies the command at `position`. Changes nothing if it fails. A restore sends a stored
+  /// position, and clients send shown ones. @pre c.has_cursor(), and its position is in no gap.
   [[nodiscard]] append_outcome apply(const v1::ConsumerCommand& c, subject_id who,
-                                     std::uint64_t position, v1::ConsumerAnswer& answer);
+                                     std::uint64_t position, const log_jumps& jumps,
+                                     v1::ConsumerAnswer& answer);
 
   /// Moves all to position 0.
   void rewind_all();
@@ -41,8 +51,8 @@ private:
     static bool load(std::uint64_t number, std::string_view body, std::string& name, cursor& one);
   };
 
-  [[nodiscard]] append_outcome set(const std::string& name, const v1::LogCursorChange& to,
-                                   subject_id who, std::uint64_t position);
+  [[nodiscard]] append_outcome set(const v1::ConsumerCommand& c, subject_id who,
+                                   std::uint64_t position, const log_jumps& jumps);
 
   row_table<format> cursors_;
   shared_limit shares_{"cursors on the log"};

@@ -16,9 +16,9 @@ status start_at(const v1::SeekOptions& start, v1::SubscriptionRow& row, const co
   constexpr unix_ms k_clock_slack_ms = 250;  // a client's "now" may be a little ahead
   const auto now_ms = static_cast<unix_ms>(at.time_ms);
   if (auto good = proto::check_start(start); !good) return good;
-  if (auto valid = at.streams.breaks().check_position(record_offset(start.from_position())); !valid)
-    return valid;
-  if (start.from_position() > at.position) {
+  const auto from = at.streams.breaks().stored_position(shown_position(start.from_position()));
+  if (!from) return from.error();
+  if (from->value() > at.position) {
     return invalid("from_position: {} is beyond the end of the log, which is at {}",
                    start.from_position(), at.position);
   }
@@ -30,14 +30,14 @@ status start_at(const v1::SeekOptions& start, v1::SubscriptionRow& row, const co
                         start.from_time_ms() <= now_ms &&
                         selects_any(at.streams, proto::selector_of(row.settings()));
   const std::uint64_t lowest = at.streams.applied().dead_below.value();
-  row.set_position(has_past ? std::max(lowest, start.from_position()) : at.position);
+  row.set_position(has_past ? std::max(lowest, from->value()) : at.position);
   row.set_match_end(at.position);
   if (at.streams.rules() >= proto::k_cluster_version_breaks) row.set_started_at(at.position);
   row.clear_passed();
   row.clear_passed_until();
   row.set_unscanned(0);
   row.set_counted(row.position() >= at.position);
-  row.set_splits_run(!row.counted() && start.from_position() > lowest);
+  row.set_splits_run(!row.counted() && from->value() > lowest);
   row.set_from_ms(
       row.counted() ? 0 : static_cast<std::uint64_t>(std::max<unix_ms>(start.from_time_ms(), 0)));
   return {};
@@ -86,8 +86,9 @@ v1::Subscription subscription::describe(std::uint64_t log_end) const {
   about.set_salt(row_.salt());
   if (settings().has_webhook() && row_.owner() != 0) about.set_tenant(std::to_string(row_.owner()));
   about.set_created_ms(row_.created_ms());
+  const log_jumps& jumps = streams_.breaks().jumps();
   about.set_position(
-      streams_.breaks().jumps().before(record_offset(is_behind() ? position() : log_end)).value());
+      jumps.shown(jumps.before(record_offset(is_behind() ? position() : log_end))).value());
   if (is_counted()) {
     about.set_lag_records(ranges_.records() +
                           static_cast<std::uint64_t>(std::max<std::int64_t>(unscanned(), 0)));

@@ -246,28 +246,31 @@ status answer_query(consumer_search& search, const log_cursors_query& query) {
   if (search.must_be_quick() && query.with_lag)
     return error{errc::would_block, "finding a lag may be slow"};
   v1::LogCursorList& list = *search.reply().mutable_log_cursors();
+  std::vector<std::uint64_t> stored_positions;
   status found = search.with_state([&](const stream_state& state) -> status {
     const auto add = [&](const std::string& name, const log_cursor_table::cursor& known) {
       if (query.name.empty() && !is_shown(query.page, known.prefix, true)) return false;
       v1::LogCursor& cursor = *list.add_cursors();
       cursor.set_name(name);
-      cursor.set_position(known.position);
+      const log_jumps& jumps = state.breaks().jumps();
+      cursor.set_position(known.shown(jumps).value());
+      stored_positions.push_back(known.position);
       cursor.set_prefix(known.prefix);
       cursor.set_end_position(state.applied().next_position.value());
-      if (const std::uint64_t first =
-              state.breaks().jumps().lowest(state.applied().first_position).value();
-          known.position < first)
-        cursor.set_expired_before(first);
+      if (const record_offset first = jumps.lowest(state.applied().first_position);
+          known.position < first.value())
+        cursor.set_expired_before(jumps.shown_limit(first).value());
       return true;
     };
     if (fill_page(state.log_cursors().all(), query, list, add)) return {};
     return missing_or_awaited(state, missing_log_cursor(query.name), query.page.shown.get());
   });
   if (!found || !query.with_lag) return found;
+  auto position = stored_positions.begin();
   for (v1::LogCursor& cursor : *list.mutable_cursors()) {
     v1::SubscriptionSettings selection;
     selection.set_prefix(cursor.prefix());
-    const auto oldest = search.first_unread(selection, {cursor.position(), cursor.end_position()});
+    const auto oldest = search.first_unread(selection, {*position++, cursor.end_position()});
     if (!oldest) return oldest.error();
     cursor.set_lag_ms(search.age_ms(*oldest));
   }

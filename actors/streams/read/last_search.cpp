@@ -34,7 +34,9 @@ public:
     if (auto found = by_table(&last_search::scan_runs); !found) return found;
     if (auto found = choose_runs(); !found) return found;
     if (auto read = by_table(&last_search::read_runs); !read) return read;
-    return cut_records();
+    status cut = cut_records();
+    show_positions(jumps_, reply_.frames);
+    return cut;
   }
 
 private:
@@ -63,16 +65,20 @@ private:
 
   /// A list that waits comes here after every commit, so the first part needs no other thread.
   status set_position() {
-    status valid;
-    const record_offset stable = streams_.with_state([&](const stream_state& state, const auto&) {
-      out_.applied_to = state.applied().next_position;
-      if (query_.position) valid = check_position(state, *query_.position, out_);
-      return stable_position(state, query_.prefix);
-    });
-    if (!valid) return valid;
-    reply_.position = query_.position.value_or(stable);
+    record_offset stable;
+    const auto position =
+        streams_.with_state([&](const stream_state& state, const auto&) -> result<record_offset> {
+          out_.applied_to = state.applied().next_position;
+          jumps_ = state.breaks().jumps();
+          stable = stable_position(state, query_.prefix);
+          if (!query_.position) return stable;
+          return stored_position(state, shown_position(query_.position->value()), out_);
+        });
+    if (!position) return position.error();
+    position_ = *position;
+    reply_.position = query_.position.value_or(as_page_offset(jumps_.shown(stable)));
     // The node of the first page may also have seen the end of a transaction that is open here.
-    if (reply_.position > stable)
+    if (position_ > stable)
       return error{errc::offset_not_written, "its position is beyond the end of the log"};
     if (stable < query_.must_reach) return hold_back();
     if (cached_only_) return error{errc::would_block, "the read may be slow"};
@@ -83,7 +89,7 @@ private:
   status check_current() {
     v1::SubscriptionSettings selection;
     selection.set_prefix(query_.prefix);
-    log_stretch rest{reply_.position.value(), out_.applied_to.value()};
+    log_stretch rest{position_.value(), out_.applied_to.value()};
     const auto is_open = [](const stream_state& state, const storage::run& r, live_range live) {
       return state.transactions().open_ranges().contains(r.stream, live.first);
     };
@@ -190,7 +196,7 @@ private:
     const stream_view& s = one.stream;
     std::uint64_t end = s.info.stable_offset.value();
     bool is_in_gap = false;  // a gap row has runs from both sides of the position
-    if (const std::uint64_t position = reply_.position.value(); s.last_position >= position) {
+    if (const std::uint64_t position = position_.value(); s.last_position >= position) {
       const auto first_later = find_first(s, {.position = position});
       if (!first_later) return first_later.error();
       end = std::min(end, first_later->value());
@@ -353,6 +359,8 @@ private:
   const storage::log_reader& log_;
   const last_query& query_;
   last_reply& reply_ = out_.reply.emplace<last_reply>();
+  log_jumps jumps_;
+  record_offset position_;  // the stored one of the reply
   std::shared_ptr<const run_tables> tables_;
   std::vector<wanted_record> wanted_;  // by name
 };

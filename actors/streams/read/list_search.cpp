@@ -85,6 +85,8 @@ status answer_query(const read_source& source, const removals_query& query, read
   auto& reply = out.reply.emplace<removals_reply>();
   const cluster_settings settings = source.streams.settings();
   const auto matches = [&](const v1::KeptStream& s) { return s.name().starts_with(query.prefix); };
+  const log_jumps jumps = source.streams.jumps();
+  // No stored position is above its shown one, so this start misses no row.
   for (std::uint64_t below = query.below;;) {
     std::uint64_t added = 0;
     const auto rows = source.streams.with_state([&](const stream_state& state, const auto&) {
@@ -98,13 +100,15 @@ status answer_query(const read_source& source, const removals_query& query, read
           (!query.subject.empty() && row->subject() != query.subject) ||
           (!row->streams().empty() && std::ranges::none_of(row->streams(), matches)))
         continue;
-      if (reply.removals.size() >= query.limit &&
-          reply.removals.back().position != row->position()) {
+      const std::uint64_t position = jumps.shown(record_offset(row->position())).value();
+      if (position >= query.below) continue;
+      if (reply.removals.size() >= query.limit && reply.removals.back().position != position) {
         reply.next = reply.removals.back().position;
         return {};
       }
       reply.removals.push_back(describe_removal(*row, settings, added));
       reply.removals.back().is_held = is_held;
+      reply.removals.back().position = position;
     }
     if (rows.size() >= k_look_rows && source.disk == disk_use::nothing)
       return error{errc::would_block, {}};

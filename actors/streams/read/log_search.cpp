@@ -6,6 +6,7 @@
 namespace cairn::actors {
 namespace {
 
+/// Searches with stored positions, and translates them when the page is complete.
 /// Invariant: each match from the start up to `searched_to` is in a frame or in `chosen_`.
 class log_search : run_search {
 public:
@@ -22,16 +23,11 @@ public:
       is_stale_ = source_.streams.is_stale(state);
       held_ = now;
       skipped_ = state.breaks().jumps();
-      const auto* const at = std::get_if<record_offset>(&query_.page.start);
-      return at == nullptr ? status() : check_position(state, *at, out_);
+      return set_start(state);
     });
     out_.applied_to = reply_.bounds.next;
-    if (done) done = set_start();
     if (done) done = fill_page(was_ahead);
-    reply_.start = skipped_.before(reply_.start);
-    reply_.searched_to = skipped_.after(reply_.searched_to);
-    reply_.bounds.lowest = skipped_.lowest(reply_.bounds.lowest);
-    reply_.first_position = skipped_.lowest(reply_.first_position);
+    show_page();
     return done;
   }
 
@@ -47,11 +43,26 @@ private:
     bool is_outdated = false;  ///< it needs newer tables
   };
 
-  status set_start() {
+  void show_page() {
+    if (skipped_.all.empty()) return;
+    const auto* const at = std::get_if<record_offset>(&query_.page.start);
+    reply_.start = at != nullptr ? *at : as_page_offset(skipped_.shown_limit(reply_.start));
+    for (record_offset* const end : {&reply_.searched_to, &reply_.stable})
+      *end = as_page_offset(skipped_.shown(skipped_.after(*end)));
+    for (record_offset* const floor : {&reply_.bounds.lowest, &reply_.first_position})
+      *floor = as_page_offset(skipped_.shown_limit(skipped_.lowest(*floor)));
+    show_positions(skipped_, reply_.frames);
+  }
+
+  status set_start(const stream_state& state) {
     const auto [lowest, next] = reply_.bounds;
     const record_offset end = reply_.stable;
     record_offset& start = reply_.start = lowest;
-    if (const auto* at = std::get_if<record_offset>(&query_.page.start)) start = *at;
+    if (const auto* at = std::get_if<record_offset>(&query_.page.start)) {
+      const auto stored = stored_position(state, shown_position(at->value()), out_);
+      if (!stored) return stored.error();
+      start = *stored;
+    }
     if (const auto* before = std::get_if<start_before_end>(&query_.page.start))
       start = std::max(lowest, skipped_.back_from(end, before->records));
     reply_.searched_to = std::max(start, lowest);
@@ -262,8 +273,10 @@ private:
     } else {
       runs.erase(runs.begin(), runs.begin() + static_cast<std::ptrdiff_t>(count));
       labels.erase(labels.begin(), labels.begin() + static_cast<std::ptrdiff_t>(count));
-      out_.unread = std::make_shared<unread_runs>(unread_runs{
-          .read = {tables.cleaned(table_), std::move(runs)}, .labels = std::move(labels)});
+      out_.unread = std::make_shared<unread_runs>(
+          unread_runs{.read = {tables.cleaned(table_), std::move(runs)},
+                      .labels = std::move(labels),
+                      .jumps = skipped_});
     }
     return read;
   }

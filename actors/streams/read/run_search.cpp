@@ -114,11 +114,17 @@ record_offset stable_position(const stream_state& state, std::string_view prefix
   return state.breaks().jumps().after(std::max(record_offset(*open), state.dead_below()));
 }
 
-status check_position(const stream_state& state, record_offset position, read_outcome& out) {
-  status valid = state.breaks().check_position(position);
-  if (!valid && state.breaks().jumps().before(position) != record_offset{})
-    out.resume.position = state.breaks().resume_position(position);
-  return valid;
+result<record_offset> stored_position(const stream_state& state, shown_position position,
+                                      read_outcome& out) {
+  auto stored = state.breaks().stored_position(position);
+  if (!stored) out.resume.position = state.breaks().jumps().resume_position(position);
+  return stored;
+}
+
+void show_positions(const log_jumps& jumps, std::span<record_frame> frames) {
+  if (jumps.all.empty()) return;
+  for (record_frame& frame : frames)
+    frame.position = as_page_offset(jumps.shown(frame.position));
 }
 
 error stale_files() {

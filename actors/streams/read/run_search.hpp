@@ -59,9 +59,17 @@ struct run_chain {
 /// Where a committed read of the log ends for this prefix.
 [[nodiscard]] record_offset stable_position(const stream_state& state, std::string_view prefix);
 
-/// rolled_back, with `out.resume`, if a client's position is inside a jump.
-[[nodiscard]] status check_position(const stream_state& state, record_offset position,
-                                    read_outcome& out);
+/// Translates a client's position. rolled_back, with `out.resume`: it is in a gap.
+[[nodiscard]] result<record_offset> stored_position(const stream_state& state,
+                                                    shown_position position, read_outcome& out);
+
+/// Pages of the log share their type with those of streams, so they carry positions as offsets.
+[[nodiscard]] constexpr record_offset as_page_offset(shown_position position) {
+  return record_offset(position.value());
+}
+/// Replaces the stored positions of these frames. No run spans a stable position, because that is
+/// the start of an entry or of a transaction's batch.
+void show_positions(const log_jumps& jumps, std::span<record_frame> frames);
 
 /// The time at which a page starts; 0: it starts elsewhere.
 [[nodiscard]] inline std::uint64_t wanted_ms(const read_page& page) {

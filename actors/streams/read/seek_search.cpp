@@ -50,11 +50,12 @@ private:
     key_ = {s.name(), s.id};
     settings_ = s.settings();
     has_plans_ = state.rules() >= proto::k_cluster_version_undo;
-    wanted_ = {to.from() == v1::SubscriptionSettings::LATEST
-                   ? end
-                   : std::min(std::max(to.from_position(), lowest), end),
-               end, static_cast<std::uint64_t>(std::max<unix_ms>(to.from_time_ms(), 0)),
-               to.from_position() > lowest};
+    // A position in a gap needs no plan, because its command will be refused.
+    const auto stored = state.breaks().jumps().stored(shown_position(to.from_position()));
+    const std::uint64_t from = stored ? stored->value() : 0;
+    wanted_ = {
+        to.from() == v1::SubscriptionSettings::LATEST ? end : std::min(std::max(from, lowest), end),
+        end, static_cast<std::uint64_t>(std::max<unix_ms>(to.from_time_ms(), 0)), from > lowest};
     is_earliest_ = wanted_.from == lowest && wanted_.from_ms == 0;
     unscanned_ = s.is_behind() ? unscanned_of(s) : log_stretch{end};
     unscanned_.end = end;

@@ -409,9 +409,12 @@ void add_records(read_outcome& outcome, segment_records records) {
     add_frames(reply, runs, records.bytes, unread->rules);
   } else {
     CAIRN_CHECK(unread->labels.size() == runs.size(), "each run of the log needs a label");
+    const std::size_t shown_frames = reply.frames.size();
     for (std::size_t i = 0; i < count; ++i)
       add_log_frame(reply, runs[i], std::move(records.bytes[i]), unread->labels[i]);
-    if (count < runs.size()) reply.searched_to = record_offset(runs[count].position);
+    show_positions(unread->jumps, std::span(reply.frames).subspan(shown_frames));
+    if (count < runs.size())
+      reply.searched_to = as_page_offset(unread->jumps.shown(record_offset(runs[count].position)));
   }
   if (count > 0) finish_page(reply, unread->rules.needs_record, outcome);
 }

@@ -3,6 +3,7 @@
 
 #include "actors/streams/applied_streams.hpp"
 #include "actors/streams/live/liveness.hpp"
+#include "storage/base/jumps.hpp"
 #include "storage/log/log_reader.hpp"
 
 namespace cairn::actors {
@@ -50,6 +51,7 @@ struct unread_runs {
   segment_read read;
   std::vector<run_label> labels{};  ///< of each run, in a read of the log
   page_rules rules{};               ///< in a read of a stream
+  log_jumps jumps{};                ///< in a read of the log
 };
 
 struct read_outcome {

@@ -25,11 +25,13 @@ public:
       is_stale_ = source_.streams.is_stale(state);
       lowest_ = state.dead_below().value();
       out_.applied_to = state.applied().next_position;
-      reply_.first_position = state.breaks().jumps().lowest(state.applied().first_position);
-      if (!reply_.searched_from) reply_.start = stable_position(state, query_.prefix);
+      jumps_ = state.breaks().jumps();
+      reply_.first_position =
+          as_page_offset(jumps_.shown_limit(jumps_.lowest(state.applied().first_position)));
+      if (!reply_.searched_from) reply_.quiet_to = stable_position(state, query_.prefix).value();
     });
-    if (!reply_.searched_from) reply_.quiet_to = reply_.start.value();
-    end_ = reply_.searched_from.value_or(reply_.start.value());
+    end_ = reply_.searched_from.value_or(reply_.quiet_to);
+    if (!reply_.searched_from) set_start(end_);
     const status done = search();
     if (end_ <= lowest_ || reply_.records >= query_.records) reply_.is_complete = true;
     reply_.searched_from = end_;
@@ -54,6 +56,10 @@ private:
     std::uint64_t next_offset = 0;
     std::uint64_t total_bytes = 0;
   };
+
+  void set_start(std::uint64_t position) {
+    reply_.start = as_page_offset(jumps_.shown(record_offset(position)));
+  }
 
   [[nodiscard]] bool goes_on() const {
     return end_ > lowest_ && reply_.records < query_.records && !is_outdated_ &&
@@ -216,7 +222,7 @@ private:
       count = std::min<std::uint64_t>(count, offsets->size());
       first = count == 0 ? live.first : (*offsets)[offsets->size() - count];
     }
-    if (count > 0 || reply_.records == 0) reply_.start = record_offset(base + first);
+    if (count > 0 || reply_.records == 0) set_start(base + first);
     reply_.records += count;
     return {};
   }
@@ -255,6 +261,7 @@ private:
   const std::size_t tracks_max_ = search_budget(k_tracks_max);
   tail_reply& reply_ = out_.reply.emplace<tail_reply>(query_.so_far);
   std::shared_ptr<const run_tables> held_;
+  log_jumps jumps_;
   // The finished round and the files when it took the tables.
   std::uint64_t round_ = 0;
   bool is_stale_ = false;

@@ -7,6 +7,7 @@
 #include "actors/streams/read/stream_list.hpp"
 #include "apps/backup/plan/verdict.hpp"
 #include "apps/backup/plan/whole_point.hpp"
+#include "proto/breaks.hpp"
 #include "proto/lost_records.hpp"
 #include "storage/files/posix_env.hpp"
 
@@ -351,11 +352,13 @@ result<history_plan> plan_from_history(target& from, const history_choice& wante
   if (!done) return done.error();
   if (!catalog->has_cut()) cut->set_may_split(shows_transactions(made.plan));
   apply_cut(*cut, records->transactional(), made);
+  const log_jumps jumps = proto::jumps_of(made.plan.breaks);
   if (!catalog->packs().empty() && cut->before_position() < catalog->packs().rbegin()->end())
     made.passed_over.push_back(fmt::format(
         "the packs end at position {}, which may be inside a transaction or an atomic append; "
         "their records from position {} on are not restored",
-        catalog->packs().rbegin()->end(), cut->before_position()));
+        jumps.shown_limit(record_offset(catalog->packs().rbegin()->end())).value(),
+        jumps.shown_limit(record_offset(cut->before_position())).value()));
   made.plan.source.cluster_id = catalog->cluster_id();
   made.plan.read_records = [records](const page_handler& take) { return records->read(take); };
   return made;

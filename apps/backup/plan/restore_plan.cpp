@@ -2,6 +2,7 @@
 // point between two backups.
 #include "apps/backup/plan/evidence.hpp"
 #include "apps/backup/plan/rewind.hpp"
+#include "proto/breaks.hpp"
 #include "proto/cairn/v1/cluster_backup.pb.h"
 #include "proto/record_codec.hpp"
 #include "storage/base/text.hpp"
@@ -26,6 +27,24 @@ bool ends_after(const manifest& backup, const restore_point& point) {
          backup.log_ms > point.time_ms.value_or(INT64_MAX);
 }
 
+/// Translates the user's position. A recovered cluster needs a target of its own, so each backup
+/// ends after all jumps, and both numbers choose the same backups.
+result<record_offset> stored_point(const restore_plan& plan, shown_position position) {
+  const log_jumps jumps = proto::jumps_of(plan.breaks);
+  if (const auto stored = jumps.stored(position)) return *stored;
+  const auto resume = jumps.resume_position(position);
+  // Other jumps have moved no record, so a position inside means their start.
+  const auto may_have_moved = [position](const log_jumps::jump& one) {
+    return one.from_stable && position > one.stable && position.value() < one.end.value();
+  };
+  if (!resume || std::ranges::none_of(jumps.all, may_have_moved))
+    return record_offset(position.value());
+  return error{errc::rolled_back,
+               fmt::format("position {} is from before a recovery, which has changed the positions "
+                           "after {}. Use a position of the recovered cluster, or --time",
+                           position.value(), resume->value())};
+}
+
 status plan_between(target& from, const manifest& earlier, const manifest& later,
                     restore_point point, restore_plan& plan, pacer& pace) {
   const auto is_earlier = [&] {
@@ -35,7 +54,9 @@ status plan_between(target& from, const manifest& earlier, const manifest& later
     return loaded;
   result<append_start> start = append_start{};
   if (point.before_position && !is_earlier()) {
-    start = find_append_start(from, plan, *point.before_position);
+    const auto stored = stored_point(plan, shown_position(*point.before_position));
+    if (!stored) return stored.error();
+    start = find_append_start(from, plan, stored->value());
     if (!start) return start.error();
     point.before_position = std::max(start->position, earlier.position);
   }

@@ -36,7 +36,8 @@ std::vector<const taken_name*> partitions_in(const taken_names& names, const std
   return all;
 }
 
-status find_begun(const taken_names& names, const undo_choice& choice, merge_plan& to) {
+status find_begun(const cluster_access& cluster, const taken_names& names,
+                  const undo_choice& choice, merge_plan& to) {
   for (const auto& [name, first] : names) {
     if (!first.mark.is_merge() || first_partition_of(name) != name ||
         (!choice.is_prefix && name != choice.name))
@@ -46,7 +47,9 @@ status find_begun(const taken_names& names, const undo_choice& choice, merge_pla
       if (one->mark.is_merge()) item.marks.push_back(*one->mark.removal());
     }
     if (item.marks.empty() || item.marks[0].source == 0) continue;
-    if (const std::uint64_t begun = item.marks[0].position;
+    const auto jumps = choice.position ? cluster.jumps() : log_jumps();
+    if (!jumps) return jumps.error();
+    if (const std::uint64_t begun = jumps->shown(record_offset(item.marks[0].position)).value();
         choice.position.value_or(begun) != begun) {
       if (choice.is_prefix) continue;
       return error{errc::already_exists,
@@ -183,7 +186,7 @@ result<merge_plan> plan_merge(const cluster_access& cluster, const undo_choice& 
   const auto names = list_names(cluster, choice.name);
   if (!names) return names.error();
   merge_plan plan;
-  if (auto found = find_begun(*names, choice, plan); !found) return found.error();
+  if (auto found = find_begun(cluster, *names, choice, plan); !found) return found.error();
   if (choice.is_prefix || plan.items.empty()) {
     auto all = plan_undo(cluster, choice);
     if (!all && (all.code() != errc::not_found || plan.items.empty())) return all.error();

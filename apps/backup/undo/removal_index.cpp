@@ -91,7 +91,8 @@ removed_place removal_index::place_of(const proto::saved_stream& s, std::uint64_
 bool removal_index::matches(std::uint64_t number) const {
   const v1::RemovalRow& one = row(number);
   return one.kind() != v1::RemovalRow::GONE && one.time_ms() >= choice_.since_ms &&
-         one.position() == choice_.position.value_or(one.position());
+         (!choice_.position ||
+          jumps_.shown(record_offset(one.position())).value() == *choice_.position);
 }
 
 std::map<std::uint64_t, std::uint64_t> removal_index::candidates(const members& topic) const {

@@ -10,7 +10,9 @@ namespace cairn::backup {
 /// known by their numbers, which rise with time and are never 0. Pure.
 class removal_index {
 public:
-  explicit removal_index(undo_choice choice) : choice_(std::move(choice)) {}
+  /// `jumps` are the cluster's. Only a choice with a position needs them.
+  removal_index(undo_choice choice, log_jumps jumps)
+      : choice_(std::move(choice)), jumps_(std::move(jumps)) {}
 
   /// Pass the pages of removals in order. corruption.
   status add_removals(const proto::backup_page& page);
@@ -64,6 +66,7 @@ private:
   std::uint64_t take_newest(std::map<std::uint64_t, std::uint64_t>& found) const;
 
   const undo_choice choice_;
+  const log_jumps jumps_;
   std::map<std::uint64_t, v1::RemovalRow> rows_;
   std::vector<std::uint64_t> of_cluster_;  // that match
   std::map<std::string, members> topics_;

@@ -222,7 +222,25 @@ status find_rivals(const cluster_access& cluster, const removal_index& index, un
     if (!rival) return rival.error();
     if (*rival) plan.rivals[name] = {index.row(number), index.row(**rival), is_harmless};
   }
+  if (plan.rivals.empty()) return {};
+  const auto jumps = cluster.jumps();
+  if (!jumps) return jumps.error();
+  for (auto& [name, two] : plan.rivals) {
+    for (v1::RemovalRow* const row : {&two.newest, &two.earlier})
+      row->set_position(jumps->shown(record_offset(row->position())).value());
+  }
   return {};
+}
+
+/// The lost cluster may have listed another removal at a position in a gap, so that is refused.
+result<log_jumps> jumps_for(const cluster_access& cluster, const undo_choice& choice) {
+  if (!choice.position) return log_jumps();
+  auto jumps = cluster.jumps();
+  if (!jumps || jumps->stored(shown_position(*choice.position))) return jumps;
+  return error{errc::rolled_back,
+               fmt::format("position {} is from before a recovery or a restore; 'cairn undo' lists "
+                           "the removals with their current positions",
+                           *choice.position)};
 }
 
 error nothing_to_undo(const undo_choice& choice) {
@@ -334,7 +352,9 @@ std::string_view undo_source::advice_after(errc code) const {
 
 result<undo_plan> plan_undo(const cluster_access& cluster, const undo_choice& choice) {
   const std::string prefix(choice.is_prefix ? choice.name : first_partition_of(choice.name));
-  removal_index index(choice);
+  const auto jumps = jumps_for(cluster, choice);
+  if (!jumps) return jumps.error();
+  removal_index index(choice, *jumps);
   unix_ms complete_from_ms = 0;
   // In this order, a stream that is deleted meanwhile is in one of the lists.
   status done = cluster.list_streams(prefix, [&](proto::backup_page& page) {

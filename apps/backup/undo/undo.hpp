@@ -10,14 +10,14 @@ namespace cairn::backup {
 
 /// Which streams, and before which removal. Each gets its newest one that matches.
 struct undo_choice {
-  std::string name;        ///< of a stream, a topic or one partition
-  bool is_prefix = false;  ///< all streams that start with `name`
-  std::optional<std::uint64_t> position{};
+  std::string name;                         ///< of a stream, a topic or one partition
+  bool is_prefix = false;                   ///< all streams that start with `name`
+  std::optional<std::uint64_t> position{};  ///< a shown one, as the list of removals has it
   unix_ms since_ms = 0;
   bool with_later = false;  ///< a stream that still exists also gets the records appended since
 };
 
-/// Two removals of one name, either of which the user may mean.
+/// Two removals of one name, either of which the user may mean. Their positions are shown ones.
 struct rival_removals {
   v1::RemovalRow newest;  ///< the plan undoes this one
   v1::RemovalRow earlier;
@@ -44,7 +44,8 @@ struct undo_plan : kept_streams {
 };
 
 /// Changes nothing. If `caveats.doubtful` is not empty, the undo would not be exact.
-/// not_found: no removal matches, or its time has ended.
+/// not_found: no removal matches, or its time has ended. rolled_back: the position is from before
+/// a break.
 result<undo_plan> plan_undo(const cluster_access& cluster, const undo_choice& choice);
 
 /// As restore(), with the plan's prefix. The same two calls resume it after an interruption.

@@ -27,6 +27,11 @@ boost::json::object json_of_backup(const backup::manifest& m) {
           {"prefix", m.prefix}};
 }
 
+/// A position in a backup, as the clients of its cluster have seen it.
+std::uint64_t shown_in(const v1::BreaksRow& breaks, std::uint64_t position) {
+  return proto::jumps_of(breaks).shown(record_offset(position)).value();
+}
+
 /// One run of a command.
 class backup_job final : command_report {
 public:
@@ -157,6 +162,7 @@ public:
     if (auto valid = check_new_names(*plan, flags_, "--prefix"); !valid) return valid;
     if (flags_.locate) return locate(*plan, *flags_.locate);
     const backup::manifest source = plan->source;
+    const v1::BreaksRow breaks = plan->breaks;
     const bool exact = is_exact(*plan);
     const std::optional<std::uint64_t> consumers_from = plan->caveats.consumers_from;
     warn_if_unsaved(*plan);
@@ -178,7 +184,8 @@ public:
     const status reported = report(*done);
     report(done->consumers, consumers_from);
     around.advise_readers();
-    if (done->streams.empty() || !flags_.prefix.empty()) warn_if_deleted(source, created_ms);
+    if (done->streams.empty() || !flags_.prefix.empty())
+      warn_if_deleted(source, breaks, created_ms);
     if (!exact) warn("the result may be incomplete; see the warnings above");
     return reported;
   }
@@ -187,30 +194,39 @@ private:
   status locate(const backup::restore_plan& plan, std::uint64_t position) {
     const auto now = backup::read_cluster(cluster_);
     if (!now) return now.error();
-    result<backup::located> found = backup::located{position};
+    result<backup::located> found = backup::located{shown_position(position)};
     // So a script may pass the result again.
     if (const log_jumps jumps = proto::jumps_of(now->breaks());
-        !jumps.all.empty() && jumps.all[0].begin == record_offset{} &&
-        jumps.all[0].end.value() <= position && position <= now->next_position()) {
+        jumps.has_restore() && jumps.all[0].end.value() <= position &&
+        position <= now->next_position()) {
       note("that is a position of this cluster already");
     } else {
-      found = backup::locate(cluster_, backup::runs_in(*target_), plan, flags_, position, pace_);
+      found = backup::locate(cluster_, backup::runs_in(*target_), plan, flags_,
+                             shown_position(position), pace_);
     }
     if (!found) return found.error();
     if (found->was_ahead)
       warn(
-          fmt::format("the reader was ahead of the backup; first revert what it has applied from "
-                      "the old position {} on",
-                      found->revert_from));
+          fmt::format("the reader was ahead of the backup's committed records; first revert what "
+                      "it has applied from the old position {} on",
+                      found->revert_from.value()));
+    if (found->follows_unknown_break)
+      warn(fmt::format(
+          "that position follows a recovery or a restore which this backup does not know. If that "
+          "has changed any position below {}, rebuild the reader from position 0 instead",
+          found->revert_from.value()));
     if (found->may_repeat)
       warn(
           "the reader may get some records again, because clients have written during the restore");
-    warn("the reader will not see the deletion of these streams", found->missed_deletions);
+    warn(
+        "the reader will not see the deletion of these streams, so first discard what it has built "
+        "from them. If an undo or a merge has brought one back, it gets all its records again",
+        found->missed_deletions);
     bar_.clear();
-    session_.print("", fmt::format("{}\n", found->position));
-    print_json({{"position", found->position},
+    session_.print("", fmt::format("{}\n", found->position.value()));
+    print_json({{"position", found->position.value()},
                 {"was_ahead", found->was_ahead},
-                {"revert_from", found->was_ahead ? found->revert_from : position}});
+                {"revert_from", found->was_ahead ? found->revert_from.value() : position}});
     return {};
   }
 
@@ -218,7 +234,7 @@ private:
     auto plan = backup::plan_restore(*target_, flags_.point, flags_.prefix, pace_);
     if (!plan) return plan.error();
     if (auto sure = report_doubts(*plan); !sure) return sure.error();
-    if (plan->streams.empty()) warn_if_deleted(plan->source, {});
+    if (plan->streams.empty()) warn_if_deleted(plan->source, plan->breaks, {});
     if (plan->streams.empty())
       return error{
           errc::not_found,
@@ -226,7 +242,7 @@ private:
                       flags_.prefix.empty() ? "" : " that start with '" + flags_.prefix + "'",
                       flags_.point.time_ms ? " at " + utc_text(*flags_.point.time_ms) : "",
                       flags_.target)};
-    const std::uint64_t position = plan->source.position;
+    const std::uint64_t position = shown_in(plan->breaks, plan->source.position);
     if (flags_.point.before_position > position)
       warn(fmt::format("position {} is inside an append or a deletion, which is left out whole",
                        *flags_.point.before_position));
@@ -250,7 +266,7 @@ private:
                        "Restore into a cluster with another target, or none"};
     if (!is_own) warn("cannot check the cluster's own --history-target: " + is_own.error().detail);
     note(fmt::format("using {} of cluster {}, before position {}", made->catalog, source.cluster_id,
-                     source.position));
+                     shown_in(made->plan.breaks, source.position)));
     for (const std::string& why : made->passed_over)
       warn(why);
     warn("packs that are newer than the catalog are not restored", made->newer_packs);
@@ -292,7 +308,7 @@ private:
           plan.source.number));
     if (!is_exact(plan) && plan.caveats.whole_before)
       warn(fmt::format("--before-position {} is the latest earlier point with known transactions",
-                       *plan.caveats.whole_before));
+                       shown_in(plan.breaks, *plan.caveats.whole_before)));
     if (!is_exact(plan) && !flags_.accept_gaps)
       return error{
           errc::not_found,
@@ -367,7 +383,7 @@ private:
   }
 
   /// For a restore that may be meant to bring a deleted stream back.
-  void warn_if_deleted(const backup::manifest& source,
+  void warn_if_deleted(const backup::manifest& source, const v1::BreaksRow& breaks,
                        const std::map<std::string, unix_ms>& created_ms) {
     if (flags_.history || flags_.point.time_ms || flags_.point.before_position) return;
     const auto found = backup::last_deletion(*target_, source, flags_.prefix);
@@ -379,7 +395,8 @@ private:
         now == created_ms.end() || now->second >= last->time_ms)
       warn(fmt::format(
           "'{}' was deleted at {}; to get it back, add --before-position {} or --time {}",
-          last->stream, utc_text(last->time_ms), last->position, utc_text(last->time_ms - 1)));
+          last->stream, utc_text(last->time_ms), shown_in(breaks, last->position),
+          utc_text(last->time_ms - 1)));
   }
 
   void warn_of_unsaved_kinds() {

@@ -9,7 +9,15 @@
 namespace cairn::testing::removals_test {
 
 struct going_back : undoing {
-  going_back() : undoing(proto::k_cluster_version_breaks) {}
+  explicit going_back(std::uint64_t rules = proto::k_cluster_version_breaks) : undoing(rules) {}
+
+  void recover(std::string_view mark, const actors::stable_ends& sure) {
+    std::vector<proto::command> parts;
+    for (const append_item& item : actors::recovery_writes(plain, mark, sure)) {
+      for (byte_span rest = item.payload.span(); proto::next_write(rest, parts);)
+        submit(parts[0]);
+    }
+  }
 
   errc jump(const std::string& mark, bool restores = false) {
     v1::Break step;
@@ -41,13 +49,13 @@ TEST_CASE("breaks: the previous id holds up to the border, and for one break") {
   going_back s;
   s.submit(append_of("r", "s"));
   const std::uint64_t first_id = s.plain.find("s")->id;
-  const record_offset old_end = s.plain.applied().next_position;
+  const shown_position old_end(s.plain.applied().next_position.value());
   REQUIRE(s.jump("a") == errc::none);
   REQUIRE(s.jump("a") == errc::none);
   CHECK(s.loaded->breaks().jumps().all.size() == 1);
-  CHECK(s.loaded->breaks().check_position(old_end).ok());
-  CHECK(s.loaded->breaks().check_position(old_end.next()).code() == errc::rolled_back);
-  CHECK(s.loaded->breaks().resume_position(old_end.next()) == old_end);
+  CHECK(s.loaded->breaks().stored_position(old_end).ok());
+  CHECK(s.loaded->breaks().stored_position(old_end.next()).code() == errc::rolled_back);
+  CHECK((s.loaded->breaks().jumps().resume_position(old_end.next()) == old_end));
 
   const std::uint64_t second_id = s.plain.breaks().shown(first_id);
   CHECK(s.append_if(first_id, 1) == errc::none);
@@ -65,18 +73,30 @@ TEST_CASE("breaks: borders and the position to resume at end before a doubted ta
   const actors::stable_ends sure = actors::stable_ends_of(s.plain);
   s.submit(append_of("r", "s"));
   s.submit(append_of("r", "new"));
-  std::vector<proto::command> write;
-  for (const append_item& item : actors::recovery_writes(s.plain, "a", sure)) {
-    for (byte_span rest = item.payload.span(); proto::next_write(rest, write);)
-      s.submit(write[0]);
-  }
+  s.recover("a", sure);
   s.submit(append_of("r", "s"));
   const actors::break_table& breaks = s.loaded->breaks();
   CHECK(breaks.border(*s.loaded->find("s")) == 1);
   CHECK(breaks.border(*s.loaded->find("idle")) == 1);
   CHECK(breaks.border(*s.loaded->find("new")) == 0);
-  CHECK(breaks.resume_position(record_offset(100)) == record_offset(2));
+  CHECK((breaks.jumps().resume_position(shown_position(100)) == shown_position(2)));
+  CHECK(breaks.jumps().shown(record_offset(3)).value() == 3);  // version 18 moves no record
   CHECK(s.fates() == "LLLLL");
+}
+
+TEST_CASE("breaks: a tail is shown far beyond the old end, even if it contains an earlier jump") {
+  going_back s(proto::k_cluster_version_proofs);
+  s.submit(append_of("r", "s"));
+  const actors::stable_ends sure = actors::stable_ends_of(s.plain);
+  for (const std::string_view mark : {"a", "b"}) {
+    s.submit(append_of("r", "s"));
+    const std::uint64_t old_end = s.plain.applied().next_position.value();
+    s.recover(mark, sure);
+    const log_jumps& jumps = s.loaded->breaks().jumps();
+    CHECK(jumps.shown(record_offset(0)).value() == 0);
+    CHECK(jumps.shown(record_offset(1)).value() > old_end + k_break_distance_min);
+    CHECK(!jumps.stored(shown_position(old_end)).has_value());
+  }
 }
 
 TEST_CASE("breaks: a tail is doubted if a leader could be elected without it") {

@@ -177,17 +177,32 @@ private:
     return id;
   }
 
+  /// Gives the survivor records at positions and offsets where the lost cluster has shown others,
+  /// as a later leader would. Returns the ends before them.
+  actors::stable_ends write_doubted_tail() {
+    actors::stable_ends sure = on_.node->store().streams()->with_state(
+        [](const auto& state, const auto&) { return actors::stable_ends_of(state); });
+    for (std::uint64_t left = 1 + on_.random.below(8); left > 0; --left)
+      on_.append({.stream = on_.any_stream()}, 3);
+    on_.counts.add("application", "doubted tails");
+    return sure;
+  }
+
   std::string recover() {
     projection_.step(on_);  // it has dealt with the last break
     auto survivor = std::make_unique<lone_node>(*on_.node, on_.random.next());
     const site::promises kept = on_.told;
     work(30);
+    for (bool catches_up = on_.random.coin(); catches_up;)
+      catches_up = projection_.step(on_);
     on_.node = std::move(survivor);
     on_.told = kept;
+    std::optional<actors::stable_ends> sure;
+    if (on_.random.coin()) sure = write_doubted_tail();
     const std::string id = std::to_string(on_.random.next());
     for (const append_item& entry :
          on_.node->store().streams()->with_state([&](const auto&state, const auto&) {
-           return actors::recovery_writes(state, id, {}, cluster_id_);
+           return actors::recovery_writes(state, id, sure, cluster_id_);
          }))
       on_.node->write(entry);
     on_.node->write(actors::id_gap_write(id));
@@ -239,9 +254,12 @@ private:
     const std::uint64_t saved = projection_.position();
     if (saved != 0 && on_.read({log_query{"", {record_offset(saved)}}}).code != errc::rolled_back)
       on_.fail(fmt::format("the old position {} is not refused", saved));
-    const auto found = backup::locate(cluster, backup::runs_in(*target), *plan, {}, saved, pace_);
+    const auto found =
+        backup::locate(cluster, backup::runs_in(*target), *plan, {}, shown_position(saved), pace_);
     if (!found) on_.fail(found.error().detail);
-    if (found) projection_.move(found->revert_from, found->position, found->missed_deletions);
+    if (found)
+      projection_.move(found->revert_from.value(), found->position.value(),
+                       found->missed_deletions);
     on_.counts.add("application", "restores");
     return "a restore";
   }
