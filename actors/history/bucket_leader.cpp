@@ -287,6 +287,11 @@ maybe_command bucket_leader::begin_job(const history_facts& now, job_kind kind,
   c.mutable_begin()->set_last_job(now.head.last_job());
   c.mutable_begin()->set_token(job.row.token());
   if (kind == job_kind::catalog) c.mutable_begin()->set_catalog_job(job.row.job());
+  // The other writer may be a clone of this process, which numbers its jobs in the same tenure.
+  if (now.has_proofs() && tenure_.is_contested()) {
+    const std::string& newest = *tenure_.found().foreign.rbegin();
+    if (std::exchange(last_foreign_, newest) != newest) has_begun_ = false;
+  }
   c.mutable_begin()->set_opens_tenure(!has_begun_ && now.rules >= proto::k_cluster_version_breaks);
   if (now.has_proofs()) c.mutable_begin()->set_cluster_id(node_.bucket.cluster_id());
   return c;

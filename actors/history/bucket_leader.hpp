@@ -132,7 +132,8 @@ private:
 
   std::optional<own_job> job_;
   bool has_more_ = false;
-  bool has_begun_ = false;  // the log has had a job of this leader
+  bool has_begun_ = false;    // the log has had a job of this leader's current tenure
+  std::string last_foreign_;  // the foreign catalog for which it last began a new tenure
   bool asked_for_versions_ = false;
   bool swept_last_ = false;      // the last choice of a job has given the sweep its turn
   std::uint64_t tidy_from_ = 0;  // an expired pack below this position could not be rewritten

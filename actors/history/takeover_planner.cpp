@@ -2,6 +2,7 @@
 
 #include "actors/history/takeover_before_proofs.hpp"
 #include "actors/history/takeover_proof.hpp"
+#include "actors/state/kafka/transaction_table.hpp"
 #include "actors/state/upkeep/compaction_table.hpp"
 #include "proto/cluster_version.hpp"
 
@@ -37,12 +38,26 @@ struct successor_rows {
   bool times_differ = false;
 };
 
-result<successor_rows> survey_successor(live_scan scan, const v1::PackRow& missing) {
+/// True if this cluster has aborted all records of the row, so that it can hide none.
+bool is_aborted_here(const history_context& node, const storage::run& r) {
+  return node.with_state([&r](const stream_state& state) {
+    for (std::uint64_t offset = r.offset; offset < r.end_offset();) {
+      const auto span = state.transactions().aborted().next(r.stream, offset);
+      if (!span || span->first > offset) return false;
+      offset = span->end;
+    }
+    return true;
+  });
+}
+
+result<successor_rows> survey_successor(const history_context& node, const v1::PackRow& successor,
+                                        const v1::PackRow& missing) {
+  live_scan scan = node.scan_of(successor);
   successor_rows found;
   while (scan.next()) {
     for (const live_run& r : scan.runs()) {
       if ((r.is_gap() || r.removed_bytes != 0) && r.position >= missing.begin() &&
-          r.first_position() < missing.end())
+          r.first_position() < missing.end() && !is_aborted_here(node, r))
         found.streams_with_gaps.insert(r.stream);
     }
     for (const storage::run& r : scan.runs_with_dead()) {
@@ -112,7 +127,7 @@ result<rebuild_plan> takeover_planner::make_plan(const v1::PackRow& missing,
   bool times_differ = false;
   for (const pack_row& pack : successors_of(own, missing, other)) {
     if (std::min(pack->end(), missing.end()) <= expired_below) continue;
-    const auto rows = survey_successor(node_.scan_of(*pack), missing);
+    const auto rows = survey_successor(node_, *pack, missing);
     // The other cluster may have deleted it after its last catalog.
     if (rows.code() == errc::not_found) continue;
     if (!rows) return rows.error();

@@ -56,11 +56,15 @@ pack_proof prove_pack(const own_history& own, const v1::PackRow& missing, const 
   }
   const v1::PackOrigin& origin = successor.origin();
   if (std::max(missing.job(), origin.unproven_job()) > common_job) return pack_proof::unproven;
+  // Equal logs would agree on which of the two packs has replaced the other. These have forked
+  // within a tenure, as the clone of a running leader does.
+  if (successor.job() <= common_job) return pack_proof::unproven;
 
   const bool lacks_round = origin.compacted_job() > common_job &&
                            !has_begun_round(own.rounds, origin.round()) && !planted(105);
-  // A copy may have aborted it. After a recovery, this cluster has aborted it too.
-  const bool may_lack_abort = is_same_cluster && missing.origin().has_open_transaction();
+  // A copy may have aborted it. So may the old cluster, if a recovery has kept an unacknowledged
+  // commit.
+  const bool may_lack_abort = missing.origin().has_open_transaction();
   return !has_origins || lacks_round || may_lack_abort ? pack_proof::unless_gaps
                                                        : pack_proof::proven;
 }

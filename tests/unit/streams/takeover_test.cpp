@@ -18,6 +18,7 @@ TEST_CASE("takeover: a proof needs the pack's commit there, and its last round h
   v1::PackRow missing;
   missing.set_job(5);
   v1::PackRow successor;
+  successor.set_job(7);
   v1::PackOrigin& origin = *successor.mutable_origin();
   const auto is = [&](pack_proof expected) {
     return actors::prove_pack(own, missing, other, successor) == expected;
@@ -52,9 +53,13 @@ TEST_CASE("takeover: a proof needs the pack's commit there, and its last round h
   }
   SUBCASE("a transaction was open") {
     missing.mutable_origin()->set_has_open_transaction(true);
-    CHECK(is(pack_proof::proven));
+    CHECK(is(pack_proof::unless_gaps));
     own.cluster_id = "old";
     CHECK(is(pack_proof::unless_gaps));
+  }
+  SUBCASE("both have continued the same tenure") {
+    ours.set_last_job(9);
+    CHECK(is(pack_proof::unproven));
   }
   SUBCASE("only a later pack is common") {
     theirs.set_token(2);
@@ -86,6 +91,21 @@ TEST_CASE("takeover: a lost round refuses it, also without an owner, until gaps 
   CHECK(s.status.writes);
   CHECK(!s.head().accepts_gaps());
   CHECK(s.status.trouble.find("'kept' before offset 2") != std::string::npos);
+}
+
+TEST_CASE("takeover: a leader that meets its clone's catalog leaves their common tenure") {
+  forked t;
+  t.both([](with_bucket& s) { s.run(30); });
+  const int tenures = t.copy.head().tenures_size();
+  const std::uint64_t last_job = t.copy.head().last_job();
+  static_cast<void>(t.copy.env.random_u64());
+  t.original.put({"later"});
+  t.original.run(30);
+  const std::string name = t.original.target->catalogs().back();
+  REQUIRE(t.copy.target->bucket.open()->put(name, *t.original.target->bucket.find(name)).ok());
+  forked::claim(t.copy);
+  REQUIRE(t.copy.head().tenures_size() == tenures + 1);
+  CHECK(t.copy.head().tenures(tenures - 1).last_job() == last_job);
 }
 
 TEST_CASE("takeover: a round that both logs have needs no flag") {
