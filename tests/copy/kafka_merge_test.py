@@ -2,11 +2,13 @@
 """`cairn undo --merge` for topics and transactions, and breaks while a transaction is open."""
 
 import json
+import os
 import shutil
 import time
+from contextlib import suppress
 
 from harness.backups import BackupCase, cursors
-from harness.case import main
+from harness.case import long, main, wait_until
 from harness.http import EventStream
 from harness.kafka.batch import Record
 from harness.kafka.brokers import ANY_PORT
@@ -175,6 +177,38 @@ class LostCommit(BackupCase):
         self.assertEqual([one["position"] for one in self.api.get("/v1/removals")["removals"]], [deletion])
         self.cairn("undo", "--position", deletion)
         self.assertEqual(self.api.values("gone"), [1])
+        self.assertGreater(self.new[0], self.old[2] + 2**35)
+
+    def read_from_disk(self, target):
+        """Empties the page cache first. The node may fill it again at any time, so this can take several tries."""
+        counter, pages = 'cairn_log_read_disk_bytes_total{log="default"}', []
+
+        def uses_disk():
+            for file in self.node.directory.rglob("*"):
+                with suppress(FileNotFoundError, IsADirectoryError), file.open("rb") as opened:
+                    os.posix_fadvise(opened.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+            before = self.node.metric(counter)
+            pages.append(self.api.get(target))
+            return self.node.metric(counter) > before
+
+        wait_until(uses_disk, 60, "a read uses the disk")
+        return pages[-1]
+
+    @long
+    def test_reads_from_disk_show_the_new_positions_after_a_restart(self):
+        self.lose_commit()
+        positions = [*self.new, self.api.append("s", 3)["position"]]
+        self.node.stop()
+        self.api = self.start()
+        for start, first in ((self.stable, 0), (self.new[1], 1)):
+            page = self.read_from_disk(f"/v1/log/records?prefix=s&from={start}")
+            self.assertEqual([(one["value"], one["position"]) for one in page["records"]],
+                             list(enumerate(positions))[first:])
+        page = self.read_from_disk(f"/v1/log/records?prefix=s&from={self.stable}&limit=1")
+        self.assertEqual(self.values(f"from={page['next_position']}"), [1, 2, 3])
+        last = self.read_from_disk(f"/v1/log/last?after={self.new[2]}.r")["records"][0]
+        self.assertEqual((last["value"], last["position"]), (1, self.new[1]))
+        self.assertEqual(self.api.get(f"/v1/log/records?from={self.saved}", 410)["resume_position"], self.stable)
         self.assertGreater(self.new[0], self.old[2] + 2**35)
 
     def test_restores_take_the_new_positions(self):
