@@ -312,6 +312,16 @@ class Restore(BreakCase):
         self.api.get(f"/v1/log/records?from={end}", 410)
         self.assertIn("earlier restore", self.cairn("restore", self.target, "--locate", 5, code=1).stderr.decode())
 
+    def test_a_removal_from_before_the_restore_keeps_its_position(self):
+        self.api = self.cluster()
+        self.api.call("PUT", "/v1/log/cursors/c", {"position": 0}, 200)  # it takes a position
+        self.api.call("PATCH", "/v1/settings", {"retention_ms": 86_400_000}, 200)
+        self.cairn("restore", self.target, "--replace")
+        (removal,) = self.api.get("/v1/removals")["removals"]
+        self.assertTrue(0 < removal["position"] < FAR, removal)
+        said = self.cairn("undo", "--position", removal["position"], "--as", "old/", code=1).stderr.decode()
+        self.assertIn("no removal of a stream", said)  # no record has expired
+
     def test_keep_ids(self):
         self.api = self.restored("--replace", "--keep-ids")
         self.api.append("a", "new")

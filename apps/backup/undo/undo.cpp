@@ -233,12 +233,14 @@ status find_rivals(const cluster_access& cluster, const removal_index& index, un
 }
 
 /// The lost cluster may have listed another removal at a position in a gap, so that is refused.
+/// But a restore's gap begins at 0, and contains the removals that this cluster made before it.
 result<log_jumps> jumps_for(const cluster_access& cluster, const undo_choice& choice) {
   if (!choice.position) return log_jumps();
   auto jumps = cluster.jumps();
-  if (!jumps || jumps->stored(shown_position(*choice.position))) return jumps;
+  const shown_position position(*choice.position);
+  if (!jumps || jumps->stored(position) || !jumps->resume_position(position)) return jumps;
   return error{errc::rolled_back,
-               fmt::format("position {} is from before a recovery or a restore; 'cairn undo' lists "
+               fmt::format("position {} is from before a recovery; 'cairn undo' lists "
                            "the removals with their current positions",
                            *choice.position)};
 }
