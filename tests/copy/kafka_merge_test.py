@@ -103,6 +103,18 @@ class Topics(BackupCase):
         self.assertEqual(json.loads(found)["revert_from"], open_at)
 
 
+class RestoredGaps(BackupCase):
+    def test_last_counts_no_record_that_was_compacted_before_the_backup(self):
+        api = self.cluster()
+        api.call("PUT", path("table"), {"compact": True, "compact_within_ms": 1000}, 201)
+        records = [{"key": key, "value": value} for value, key in enumerate("abbbc")]
+        api.call("POST", "/v1/append", {"appends": [{"stream": "table", "records": records}]}, 201)
+        wait_until(lambda: api.values("table") == [0, 3, 4], 60, "the compaction")
+        self.cairn("backup", self.target)
+        page = self.restored().get("/v1/log/records?last=3")
+        self.assertEqual([one["value"] for one in page["records"]], [0, 3, 4])
+
+
 class LostCommit(BackupCase):
     """Five payments are open, and other writes follow them. The cluster commits them, and is lost."""
 

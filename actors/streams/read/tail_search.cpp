@@ -57,6 +57,13 @@ private:
     std::uint64_t total_bytes = 0;
   };
 
+  struct run_to_count {
+    const storage::run* run = nullptr;
+    live_range live;
+    /// True if its stream may have gaps. The row of a restored run does not show those within it.
+    bool may_have_gaps = false;
+  };
+
   void set_start(std::uint64_t position) {
     reply_.start = as_page_offset(jumps_.shown(record_offset(position)));
   }
@@ -186,14 +193,16 @@ private:
 
   /// Counts the selected ones, the last first. False: the step ends before it has passed them all.
   result<bool> count_runs(std::span<const storage::run> runs) {
-    std::vector<std::pair<const storage::run*, live_range>> selected;
+    std::vector<run_to_count> selected;
     bool has_gaps = false;
     source_.streams.with_state([&](const stream_state& state, const auto&) {
       for (const storage::run& r : runs) {
         const auto* const s = r.stream == storage::k_event_stream ? nullptr : state.find(r.stream);
         if (s == nullptr || r.position >= end_ || !prefix_selects(query_.prefix, s->name)) continue;
-        has_gaps = has_gaps || state.compaction().may_have_gaps(s->id);
-        if (const live_range live = liveness(state).of(r)) selected.emplace_back(&r, live);
+        const bool may_have_gaps = state.compaction().may_have_gaps(s->id);
+        has_gaps = has_gaps || may_have_gaps;
+        if (const live_range live = liveness(state).of(r))
+          selected.push_back({&r, live, may_have_gaps});
       }
       // The state forgets what a finished round has removed, but the tables may still have it.
       is_outdated_ = state.compaction().finished_round() != round_;
@@ -201,12 +210,14 @@ private:
     if (has_gaps && is_stale_) return stale_files();
     for (auto one = selected.rbegin(); one != selected.rend(); ++one) {
       if (!goes_on()) return false;
-      if (auto counted = count_run(*one->first, one->second); !counted) return counted.error();
+      if (auto counted = count_run(*one); !counted) return counted.error();
     }
     return !is_outdated_;
   }
 
-  status count_run(storage::run r, live_range live) {
+  status count_run(const run_to_count& one) {
+    const storage::run r = *one.run;
+    const live_range live = one.live;
     if (reply_.quiet_to >= r.end_position() + k_quiet_positions_min &&
         reply_.quiet.size() < k_quiet_ranges_max)
       reply_.quiet.emplace_back(r.end_position(), reply_.quiet_to);
@@ -216,7 +227,8 @@ private:
     const std::uint64_t base = r.position - r.offset;  // may wrap around
     std::uint64_t count = std::min(live.end - live.first, query_.records - reply_.records);
     std::uint64_t first = live.end - count;
-    if (query_.filter || r.removed_bytes != 0 || live.first < live.purged_below) {
+    const bool may_lack_records = r.removed_bytes != 0 || one.may_have_gaps;
+    if (query_.filter || may_lack_records || live.first < live.purged_below) {
       const auto offsets = offsets_in(r, live);
       if (!offsets) return offsets.error();
       count = std::min<std::uint64_t>(count, offsets->size());
