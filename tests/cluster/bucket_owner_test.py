@@ -350,6 +350,14 @@ class Proofs(BucketCase):
         self.assertEqual(Streams(copy).values("table"), ["old"] * 100)
 
 
+class Verify(BucketCase):
+    def test_it_counts_more_problems_than_the_log_has_packs(self):
+        node = self.filled_node()
+        for _ in range(5):
+            self.target.add_unknown_pack()
+        self.assertIn("Problems found: 5\n", self.verify(node, code=1))
+
+
 class MissingMount(BucketCase):
     def start_with_own_directories(self, *names):
         cluster = self.cluster("--compress-after-ms", "1s")

@@ -104,7 +104,7 @@ void add_pack_findings(const result<actors::pack_report>& packs, const std::stri
   if (!has_target && packs->packs == 0) return;
   add(severity::note,
       fmt::format("packs in the bucket: {} ({}). {}", packs->packs, bytes_text(packs->bytes),
-                  has_target ? fmt::format("Good ones: {}", packs->packs - packs->damage.size())
+                  has_target ? fmt::format("Problems found: {}", packs->damage.size())
                              : "To check them, add --history-target"));
 }
 
