@@ -44,6 +44,22 @@ class OneNode(RpcCase):
 
 
 class Seeks(OneNode):
+    def restart_with_clock(self):
+        self.clocks = Clocks(self.dir)
+        self.node.kill()
+        self.node.env = self.clocks.environment("n1")
+        self.api, self.work = Streams(self.node.start(), PATIENCE_S), Subscription(self.node)
+
+    def seek_to_now(self, work):
+        """Stops the node's clock, because a seek that arrives over 5 s late counts as one to the past."""
+        before = self.api.append("other", 0)["timestamp"]
+
+        def later_time():
+            self.clocks.write("n1", "+0s x0")
+            now = self.api.append("other", 0)["timestamp"]
+            return now > before and now
+        return work.call("POST", "/seek", {"from_time": wait_until(later_time, PATIENCE_S, "a later time")})
+
     def test_a_seek_back_keeps_all_earlier_unfinished_records(self):
         self.store("a/due", {"value": 0, "headers": FUTURE})
         self.api.append_many({f"a/{name}": [0] for name in ("retry", "delay", "dead", "leased", "done")})
@@ -110,6 +126,7 @@ class Seeks(OneNode):
         return work
 
     def test_a_seek_back_by_an_age_keeps_them_although_its_repeat_starts_later(self):
+        self.restart_with_clock()
         self.api.append_many({"a/old": [0, 1]})
         times = []
         for value in (0, 1):
@@ -121,16 +138,13 @@ class Seeks(OneNode):
             self.assertEqual((about["skipped"], work.drain()), (skipped, {"a/old": [0, 1], "a/new": new}))
             self.assertIn("a repeat", about["warning"])
         work = self.seek_back("now", times[0])
-        self.assertEqual((work.call("POST", "/seek", self.mark()[1])["skipped"], work.drain()), (4, {}))
+        self.assertEqual((self.seek_to_now(work)["skipped"], work.drain()), (4, {}))
         work = self.seek_back("later", times[0])
         self.api.append("a/new", 2)
-        self.assertEqual((work.call("POST", "/seek", self.mark()[1])["skipped"], work.drain()), (5, {}))
+        self.assertEqual((self.seek_to_now(work)["skipped"], work.drain()), (5, {}))
 
     def test_a_seek_by_an_age_keeps_them_when_it_passes_newer_records_or_all(self):
-        clocks = Clocks(self.dir)
-        self.node.kill()
-        self.node.env = clocks.environment("n1")
-        self.api = Streams(self.node.start(), PATIENCE_S)
+        self.restart_with_clock()
         self.api.append_many({"a/old": [0, 1]})
         _, first = self.mark()
         self.api.append("a/new", 0)
@@ -143,7 +157,7 @@ class Seeks(OneNode):
             busy.call("POST", "/seek", second)
             self.assertEqual(busy.drain(), {"a/old": [0, 1], "a/new": [0], "a/later": [1]})
         lag_ms = quiet.describe()["lag_ms"]
-        clocks.write("n1", "+10s")
+        self.clocks.write("n1", "+10s")
         wait_until(lambda: quiet.describe()["lag_ms"] >= lag_ms + 10_000, PATIENCE_S, "the node's new time")
         quiet.call("POST", "/seek", third)
         self.assertEqual(quiet.drain(), {"a/old": [0, 1], "a/new": [0]})
@@ -188,13 +202,14 @@ class Seeks(OneNode):
         self.assertEqual(work.drain(), {"a/old": ["z"], "a/new": [0]})
 
     def test_waiting_jobs_stay_although_nothing_is_repeated(self):
+        self.restart_with_clock()
         self.store("a", {"value": 0, "headers": FUTURE}, {"value": 1})
         self.work.create(stream="a", order="none", due_header="due")
         self.work.ack(self.work.one(), action="retry", delay_ms=NEVER_MS)
         for start in self.mark():
             self.assertIn("keeps 2 ", self.cli("subscriptions", "seek", "work", "--from", *start.values()).stdout)
         self.api.append("a", "not reached")
-        about = self.work.call("POST", "/seek", self.mark()[1])
+        about = self.seek_to_now(self.work)
         self.assertEqual((about["delayed"], about["skipped"]), (1, 2))
         self.assertIn("skipped 1 record", self.cli("subscriptions", "seek", "work", "--from", "latest").stdout)
         self.work.wait_for(delayed=0, lag_records=0, skipped=3)
