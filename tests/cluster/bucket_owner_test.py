@@ -294,6 +294,8 @@ class Proofs(BucketCase):
         self.put(original, range(100), value="old")
         self.compact(original)
         wait_moved([original], store(original, FIRST))
+        # Merged packs stay in the trash for a while. A test would take their deletion for that of the table's pack.
+        wait_until(lambda: len(self.target.packs()) == 1, PATIENCE_S, lambda: f"one pack in {self.target.names()}")
         self.stop(original.wait_idle())
         shutil.copytree(original.directory, self.dir / "copy")
         return original, self.node("copy", *ERASING)
