@@ -5,6 +5,7 @@ import itertools
 import shutil
 import subprocess
 import threading
+import time
 
 from harness.case import Case, bin_dir, long, main, wait_until
 from harness.cluster import LOG, STREAM, Cluster, Member, free_ports
@@ -45,9 +46,19 @@ def readiness(node):
         return ""
 
 
-def preview_recovery(directory):
-    return subprocess.check_output([bin_dir() / "cairnd", "recover", "--data-dir", directory, "--replace"], text=True,
-                                   stderr=subprocess.STDOUT)
+def preview_recovery(directory, *answers):
+    """Returns a preview with these answers. The command waits only 2 s for them, so a slower run may be repeated."""
+    command, said = [bin_dir() / "cairnd", "recover", "--data-dir", directory, "--replace"], ""
+
+    def has_answers():
+        nonlocal said
+        begun = time.monotonic()
+        said = subprocess.check_output(command, text=True, stderr=subprocess.STDOUT)
+        has_all = all(answer in said for answer in answers)
+        assert has_all or time.monotonic() - begun >= 2, f"expected {answers} in {said}"
+        return has_all
+    wait_until(has_answers, 60, lambda: f"{answers} in {said}")
+    return said
 
 
 def move(node):
@@ -191,16 +202,28 @@ class Copies(Case):
         standby.stop()
         return self.cluster["n1"]
 
+    def start_clone(self, voter, snapshot):
+        """It advertises the voter's address, and so waits only 1 s for it. Returns None if it has given up."""
+        clone = self.copy_of(voter, snapshot, "--advertise-host", "127.0.0.1")
+        clone.peer = voter.peer.replace("127.0.0.1", "127.0.0.2")
+        begun = time.monotonic()
+        at_once = append(clone.spawn().wait_listening(), "at once")
+        wait_until(lambda: "is retired" in readiness(clone) or append(clone, "later").status == 201, 60, clone.output)
+        if "is retired" in readiness(clone):
+            self.assertEqual(at_once.status, 503)
+            return clone
+        self.assertGreaterEqual(time.monotonic() - begun, 1, clone.output())
+        clone.kill()
+        return None
+
     def start_copies_of_an_only_voter(self, tls):
         voter = self.only_voter(tls)
         snapshot = self.snapshot(voter)
-        copies = [self.copy_of(voter, snapshot)]
+        copies = [self.copy_of(voter, snapshot).spawn().wait_listening()]
+        self.assertEqual(append(copies[0], "at once").status, 503)
         if not tls:  # this clone waits only a second, which a handshake can take on a busy machine
-            copies.append(self.copy_of(voter, snapshot, "--advertise-host", "127.0.0.1"))
-            copies[-1].peer = voter.peer.replace("127.0.0.1", "127.0.0.2")
+            copies.append(wait_until(lambda: self.start_clone(voter, snapshot), 60, "a clone finds its original"))
         for copy in copies:
-            copy.spawn().wait_listening()
-            self.assertEqual(append(copy, "at once").status, 503)
             self.wait_retired(copy)
             self.assertIn(voter.peer, readiness(copy))
         self.assertEqual(append(voter, "still here").status, 201)
@@ -245,10 +268,8 @@ class Copies(Case):
         self.settle([standby])
         standby.stop()
         for directory in (standby.directory, self.snapshot(first)):
-            said = preview_recovery(directory)
-            for node in (first, second):
-                self.assertIn(f"{node.node_id} at {node.peer} answers: it is still running", said)
-            self.assertIn("--replace would STOP it", said)
+            answers = [f"{node.node_id} at {node.peer} answers: it is still running" for node in (first, second)]
+            self.assertIn("--replace would STOP it", preview_recovery(directory, *answers))
         self.assertEqual(append(first, "still here").status, 201)
 
         first.kill()
@@ -256,15 +277,13 @@ class Copies(Case):
         stranger = self.enterContext(Member(self.dir / "stranger", "n2"))
         stranger.peer = second.peer
         stranger.start()
-        said = preview_recovery(standby.directory)
+        said = preview_recovery(standby.directory, f"n2 at {second.peer} does not answer: a node outside")
         self.assertIn(f"n1 at {first.peer} does not answer\n", said)
-        self.assertIn(f"n2 at {second.peer} does not answer: a node outside", said)
         self.assertNotIn("would STOP", said)
 
     def test_the_preview_of_a_recovery_notices_a_voter_with_tls(self):
         voter = self.only_voter(tls=True)
-        said = preview_recovery(self.cluster["n2"].directory)
-        self.assertIn(f"n1 at {voter.peer} answers", said)
+        said = preview_recovery(self.cluster["n2"].directory, f"n1 at {voter.peer} answers")
         self.assertIn("--replace would STOP it", said)
 
     def test_a_standby_never_mixes_the_records_of_an_only_voter_and_its_old_copy(self):

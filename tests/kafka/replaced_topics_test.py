@@ -109,7 +109,7 @@ class Ids(TopicCase):
         self.add("orders")
         standby = cluster.make()
         standby.args = [*standby.args, "--standby"]
-        Streams(standby.start()).append("s", 0)
+        standby.start().wait_idle()
         self.node.kill()
         self.node = standby
         self.recover("--replace")
