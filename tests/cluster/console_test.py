@@ -160,7 +160,9 @@ class Scripts(ConsoleCase):
     def test_explain_finds_nothing_wrong(self):
         self.assertRegex(self.say("explain"), rf"{self.leader.node_id} .*leader.* 20\d\d-")
         (document,) = self.documents("explain")
-        self.assertEqual([one for one in document["findings"] if one["severity"] == "bad"], [])
+        problems = [one["text"] for one in document["findings"] if one["severity"] == "bad"]
+        # The disk of a busy machine really is slow. disk_test.py tests that finding.
+        self.assertEqual([text for text in problems if not re.match(r"The disk of n\d is slow", text)], [])
         self.assertLessEqual({"leader", "election", "writes"}, {one["topic"] for one in document["findings"]})
 
     def test_commands_from_a_pipe(self):

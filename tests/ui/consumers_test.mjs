@@ -7,7 +7,8 @@ const MARKUP = `<img src=x onerror=alert(1)> ${"long".repeat(60)}`;
 const HOUR_MS = 3_600_000;
 const MAILER = "/v1/subscriptions/shop%2Fmailer";
 
-const node = await startNode("n1");
+// On a busy machine, a warning about the slow disk would take the place of those about subscriptions.
+const node = await startNode("n1", "--skip-syncs");
 async function write(method, path, body) {
   const answer = await node.ask(path, method, JSON.stringify(body));
   assert(answer.status < 300, JSON.stringify(answer));
