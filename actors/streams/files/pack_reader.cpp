@@ -109,7 +109,14 @@ void pack_reader::used(const std::shared_ptr<storage::run_file>& pack, const sta
   if (!outcome)
     failure_ = {pack->info.begin, outcome.error(), env_.monotonic_ns(), pack->info.number};
   if (bytes == 0 || !is_loaded_.insert(pack.get()).second) return;
-  // Counts the pack itself too, which may be in no list any more.
+  // A pack that only this list holds cannot be read again: it was replaced, or its job has ended.
+  std::erase_if(loaded_, [this](const auto& one) {
+    if (one.first.use_count() > 1) return false;
+    is_loaded_.erase(one.first.get());
+    loaded_bytes_ -= one.second;
+    return true;
+  });
+  // Counts the pack itself too, so that the list stays short.
   loaded_bytes_ += loaded_.emplace_back(pack, bytes + k_kib_bytes).second;
   for (; loaded_bytes_ > k_directory_memory_bytes; loaded_.pop_front()) {
     const auto& [oldest, oldest_bytes] = loaded_.front();

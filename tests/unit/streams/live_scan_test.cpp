@@ -119,6 +119,23 @@ struct modelled_streams : stored_streams {
   actors::file_set files{env, "/log", log->streams().get()};  // takes over from the store
 };
 
+/// Puts the records before `end` into one pack in a new bucket, and completes `row` for it.
+actors::history_config upload_all(modelled_streams& s, v1::PackRow& row, std::uint64_t end) {
+  row.set_job(1);
+  row.set_end(end);
+  actors::rewriter pack(row.token(), 0);
+  actors::live_scan all = s.scan_of(0, end);
+  REQUIRE(pack.add(all).ok());
+  const std::string bytes = pack.finish(row);
+  const auto target = std::make_shared<bucket_test::test_target>();
+  const result<std::unique_ptr<storage::object_store>> bucket = target->bucket.open();
+  REQUIRE((*bucket)->put(actors::name_of(row), bytes).ok());
+  actors::history_config config;
+  config.target = target;
+  config.cache_bytes = 0;
+  return config;
+}
+
 TEST_CASE("live scan: yields the live records once, while they are trimmed and rewritten") {
   for (std::uint64_t seed = 1; seed <= 12; ++seed) {
     CAPTURE(seed);
@@ -129,23 +146,30 @@ TEST_CASE("live scan: yields the live records once, while they are trimmed and r
     s.check_steps(s.scan_of(0, end), end);
 
     v1::PackRow row;
-    row.set_job(1);
     row.set_token(seed);
-    row.set_end(end);
-    actors::rewriter pack(row.token(), 0);
-    actors::live_scan all = s.scan_of(0, end);
-    REQUIRE(pack.add(all).ok());
-    const std::string bytes = pack.finish(row);
-    const auto target = std::make_shared<bucket_test::test_target>();
-    const result<std::unique_ptr<storage::object_store>> bucket = target->bucket.open();
-    REQUIRE((*bucket)->put(actors::name_of(row), bytes).ok());
-    actors::history_config config;
-    config.target = target;
-    config.cache_bytes = 0;
-    actors::pack_reader packs(s.env, config, "/cache");
+    actors::pack_reader packs(s.env, upload_all(s, row, end), "/cache");
     s.check_steps(actors::live_scan(*s.log->streams(), packs, row), end);
     s.check_steps(s.scan_of(0, end), end);
   }
+}
+
+TEST_CASE("live scan: the directory of a pack is kept only while something can read the pack") {
+  modelled_streams s(1);
+  v1::PackRow row;
+  row.set_token(1);
+  actors::pack_reader packs(s.env, upload_all(s, row, s.next_position()), "/cache");
+  const auto open_and_read = [&] {
+    std::shared_ptr<storage::run_file> pack = packs.open(row);
+    std::vector<storage::run> first;
+    packs.used(pack, pack->scan(0, 0, 1, false, first));
+    REQUIRE(first.size() == 1);
+    return pack;
+  };
+  const std::shared_ptr<storage::run_file> listed = open_and_read();
+  const std::weak_ptr<storage::run_file> of_ended_job = open_and_read();
+  open_and_read();
+  CHECK(of_ended_job.expired());
+  CHECK(listed->memory_bytes() > 0);
 }
 
 }  // namespace cairn::testing::live_scan_test
