@@ -99,8 +99,17 @@ error explain_json_fault(std::string_view text, std::size_t at, simdjson::error_
   return invalid("{} at byte {}", words_for(first), at);
 }
 
+/// Newer versions of simdjson have a separate code for integers beyond 64 bits. This is a template
+/// so that it also compiles without that code.
+template <class Code>
+bool is_big_integer([[maybe_unused]] Code code) {
+  if constexpr (requires { Code::BIGINT_ERROR; }) return code == Code::BIGINT_ERROR;
+  return false;
+}
+
 // simdjson rejects some valid JSON, so this checks again. `first` is simdjson's error.
 status check_slowly(std::string_view text, simdjson::error_code first) {
+  if (is_big_integer(first)) first = simdjson::NUMBER_ERROR;
   boost::json::parse_options options;
   options.max_depth = k_json_depth_max;
   boost::json::basic_parser<event_handler> parser(options);
