@@ -39,7 +39,7 @@ sys.dont_write_bytecode = True
 from compare import clusters
 from compare.clusters import Trouble
 from compare.rounds import cache_files, ratio, show
-from harness.case import wait_until
+from harness.case import preloading, wait_until
 from harness.node import Node
 
 PAGE = 100  # the default limit of a read
@@ -239,7 +239,7 @@ def scattered() -> None:
 def cold_delays(store: Store, streams: list[str]) -> str:
     """The duration of a read on a disk that takes 1 ms, with the client's time."""
     control, times_ms = store.node.directory.parent / "cold", []
-    store.node.env.update(LD_PRELOAD=str(options.bin.resolve() / "slow_disk.so"), CAIRN_SLOW_DISK=str(control))
+    store.node.env.update(preloading(options.bin / "slow_disk.so"), CAIRN_SLOW_DISK=str(control))
     store.restart()
     cache_files(store.node.directory)  # so that only slow_disk.so adds delays
     for size in range(1 + 4 * options.rounds):

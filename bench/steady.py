@@ -22,7 +22,7 @@ from pathlib import Path
 from statistics import median, quantiles
 
 from harness.access import auth_flags
-from harness.case import wait_until
+from harness.case import preloading, wait_until
 from harness.cluster import Cluster
 from harness.http import Http, NotSent, Unknown
 from harness.node import Node
@@ -113,7 +113,7 @@ class Rig:
 
     def _environment(self, node_id: str) -> dict[str, str]:
         self._set_volume(node_id, 0)
-        return {"LD_PRELOAD": str(self.options.bin.resolve() / "volume.so"),
+        return {**preloading(self.options.bin / "volume.so"),
                 "CAIRN_VOLUME": str((self.dir / node_id).with_suffix(".volume"))}
 
     def _cluster(self, *args: str) -> Cluster:

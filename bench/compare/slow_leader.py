@@ -12,6 +12,7 @@ import urllib.request
 from typing import Any
 
 from compare import clusters, report
+from harness.case import preloading
 
 Row = dict[str, Any]
 SLOWER = 10
@@ -52,7 +53,7 @@ def one_round(run: Any, name: str) -> dict[str, Row]:
     cluster = run.create(name, run.options.cairn_nodes)
     controls = [cluster.work / f"n{index + 1}.shim" for index in range(cluster.count)]
     for member, control in zip(cluster.members, controls, strict=True):
-        member.env = {"LD_PRELOAD": str(shim), "CAIRN_SHIM_CONTROL": str(control)}
+        member.env = {**preloading(shim), "CAIRN_SHIM_CONTROL": str(control)}
     cluster.start()
     slow = leader_of(cluster)
 

@@ -17,7 +17,7 @@ import time
 from pathlib import Path
 
 from harness import mounts
-from harness.case import REPOSITORY, bin_dir, helper_path, long
+from harness.case import REPOSITORY, bin_dir, helper_path, long, preloading
 from harness.cluster import Cluster, Member
 from harness.cluster_case import Case, main, wait_until
 from harness.faults.clocks import Clocks, together
@@ -305,15 +305,15 @@ class FirstRelease(Case):
 
     @long
     def test_a_kill_at_any_step_loses_nothing(self):
-        shim, folder = helper_path("kill_shim.so"), self.dir / "killed"
+        shim, folder = preloading(helper_path("kill_shim.so")), self.dir / "killed"
         for step in itertools.count(1):
             shutil.rmtree(folder, ignore_errors=True)
             log = self.unpack("one", folder)
             node = self.node(folder=folder, args=("--segment-bytes", "16KiB"))
-            usual, node.env = node.env, {"LD_PRELOAD": shim, "CAIRN_KILL_AT": str(step)}
+            usual, node.env = node.env, {**shim, "CAIRN_KILL_AT": str(step)}
             self.assertEqual(node.spawn().wait(60), -signal.SIGKILL)
             done = (log / "streams").exists() and not (log / "migration").exists()
-            node.env = together(usual, {"LD_PRELOAD": shim})
+            node.env = together(usual, shim)
             with self.subTest(step=step):
                 self.assert_records(node.start())
                 headers, body, then = self.recorded["retries"][0]

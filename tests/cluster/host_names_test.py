@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Members that know each other by host name. Each node has its own table of names (hosts_shim.c)."""
 
-from harness.case import helper_path
+from harness.case import helper_path, preloading
 from harness.cluster import HEAL_TIMEOUT_S, Cluster
 from harness.cluster_case import Case, main, wait_until
 from harness.node import Node
@@ -15,9 +15,9 @@ def port_of(address):
 class HostNames(Case):
     def setUp(self):
         super().setUp()
-        shim = helper_path("hosts_shim.so")
+        shim = preloading(helper_path("hosts_shim.so"))
         self.cluster = self.enterContext(Cluster(self.dir, environment=lambda node_id: {
-            "LD_PRELOAD": shim, "CAIRN_TEST_HOSTS": str(self.dir / f"{node_id}.hosts")}))
+            **shim, "CAIRN_TEST_HOSTS": str(self.dir / f"{node_id}.hosts")}))
         for node in self.cluster:
             node.args += ["--advertise-host", f"{node.node_id}.test"]
             node.join = node.join and [f"n1.test:{port_of(self.cluster['n1'].peer)}"]

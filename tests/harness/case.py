@@ -43,6 +43,13 @@ def helper_path(name):
     return str(path)
 
 
+def preloading(library):
+    """The variables that preload a library. LD_PRELOAD is split at spaces, so it gets only the file's name."""
+    path = Path(library).resolve()
+    folders = filter(None, (str(path.parent), os.environ.get("LD_LIBRARY_PATH")))
+    return {"LD_PRELOAD": path.name, "LD_LIBRARY_PATH": ":".join(folders)}
+
+
 def cache_dir():
     """Where scripts/setup keeps what it fetches."""
     caches = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache")

@@ -5,7 +5,7 @@ import statistics
 import struct
 from collections import Counter
 
-from .case import helper_path
+from .case import helper_path, preloading
 from .kafka.batch import read_varint
 from .streams import disk_bytes
 
@@ -23,7 +23,7 @@ PRODUCER_BYTES = 256 + 160  # with one receipt: see docs/internals/memory.md
 
 
 def heap_environment(file):
-    return {"LD_PRELOAD": helper_path("heap_shim.so"), "CAIRN_HEAP_FILE": str(file)}
+    return {**preloading(helper_path("heap_shim.so")), "CAIRN_HEAP_FILE": str(file)}
 
 
 def process_figures(node):

@@ -3,14 +3,14 @@
 import struct
 from pathlib import Path
 
-from .case import helper_path
+from .case import helper_path, preloading
 from .node import Node
 
 
 class Shim:
     def __init__(self, folder):
         self.control = Path(folder) / "shim"
-        self.env = {"LD_PRELOAD": helper_path("sync_shim.so"), "CAIRN_SHIM_CONTROL": str(self.control)}
+        self.env = {**preloading(helper_path("sync_shim.so")), "CAIRN_SHIM_CONTROL": str(self.control)}
 
     def say(self, words):
         """Replaces the control file atomically, so that the node never reads a part of it."""

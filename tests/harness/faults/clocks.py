@@ -6,7 +6,7 @@ import struct
 import time
 from pathlib import Path
 
-from ..case import helper_path
+from ..case import helper_path, preloading
 
 UNITS_NS = {"s": 10**9, "m": 60 * 10**9, "h": 3600 * 10**9, "d": 86400 * 10**9}
 WORDS = re.compile(r"([+-]\d+)([smhd])(?: x(\d+))?")
@@ -15,7 +15,7 @@ MARK = 0x636c6f636b  # k_mark of the shim
 
 class Clocks:
     def __init__(self, folder):
-        self.library = helper_path("clock_shim.so")
+        self.shim = preloading(helper_path("clock_shim.so"))
         self.folder = Path(folder)
 
     def file(self, node_id):
@@ -24,7 +24,7 @@ class Clocks:
     def environment(self, node_id):
         if not self.file(node_id).exists():
             self.write(node_id, "+0s")
-        return {"LD_PRELOAD": self.library, "CAIRN_CLOCK_FILE": str(self.file(node_id))}
+        return {**self.shim, "CAIRN_CLOCK_FILE": str(self.file(node_id))}
 
     def set(self, node, words):
         """Relative to the machine's clock: "+1h", "-5s", "+0s x2" (twice as fast from now on)."""
