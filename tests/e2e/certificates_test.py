@@ -111,7 +111,7 @@ class PublicCertificate(CertificateCase):
         wait_until(appends_at_the_leader, 60, first.output)
 
     def test_an_expired_one_does_not_keep_the_node_from_starting(self):
-        self.issue("ec", days=-1)
+        self.issue("ec", days=0)
         node = self.start(*self.flags)
         wait_until(lambda: "public.crt: it has expired" in node.output(), 30, node.output)
         serial = serial_of(self.issue("ec"))
@@ -119,7 +119,7 @@ class PublicCertificate(CertificateCase):
 
     def test_it_is_renewed_and_a_bad_one_is_refused(self):
         node, first = self.start(*self.flags), serial_of(self.public)
-        self.issue("ec", days=-1)
+        self.issue("ec", days=0)
         wait_until(lambda: "public.crt: it has expired" in node.output(), 30, node.output)
         self.assertEqual(self.shown(node, "http", "localhost"), first)
         serial = serial_of(self.issue("ec"))

@@ -55,7 +55,7 @@ class SecureCluster(SecureCase):
         node, other, context = self.start(), Certs(self.dir / "other"), self.certs.context
         other.run("certs", "node", "n2", "localhost")
         self.certs.issue("n2", "URI:cairn://cairn/node/n8,URI:cairn://cairn/node/n2")
-        self.certs.issue("expired", "URI:cairn://cairn/node/n2", days=-1)
+        self.certs.issue("expired", "URI:cairn://cairn/node/n2", days=0)
         self.certs.issue("elsewhere", "URI:cairn://other/node/n2")
         self.certs.issue("viewer", "DNS:viewer")
         for stranger in (None, context(), context("expired"), context(other.dir / "n2")):

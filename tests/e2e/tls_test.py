@@ -36,7 +36,7 @@ class Tls(SecureCase):
 
     def test_bad_handshakes_fail(self):
         node = self.start("--tls-client-certs", "required")
-        self.certs.issue("expired", "DNS:admin", days=-1)
+        self.certs.issue("expired", "DNS:admin", days=0)
         for name in (None, "expired", Certs(self.dir / "other").dir / "admin"):
             self.assertRaises((NotSent, Unknown), node.get, "/livez", name=name)
         self.assertEqual(Http(node.http_address).get("/livez").status, 400)
@@ -104,7 +104,7 @@ class Tls(SecureCase):
 
     def test_a_node_does_not_start_unprotected_or_with_wrong_files(self):
         self.certs.run("certs", "node", "n1", "localhost")
-        self.certs.issue("expired", "URI:cairn://cairn/node/n1", days=-1)
+        self.certs.issue("expired", "URI:cairn://cairn/node/n1", days=0)
         self.certs.issue("n2", "URI:cairn://cairn/node/n2")
 
         def tls(name, ca=self.certs):

@@ -45,7 +45,7 @@ class Certs:
             policy.write("".join(line + "\n" for line in lines))
 
     def issue(self, name, alternative_names, days=1):
-        """A certificate of this CA that `cairn certs` would not make."""
+        """A certificate of this CA that `cairn certs` would not make. With days=0, it has expired already."""
         request = openssl("req", "-new", "-newkey", "ed25519", "-noenc", "-keyout", self.dir / f"{name}.key",
                           "-subj", f"/CN={name}", "-addext", f"subjectAltName={alternative_names}")
         openssl("x509", "-req", "-CA", self.dir / "ca.crt", "-CAkey", self.dir / "ca.key", "-days", days,
