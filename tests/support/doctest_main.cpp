@@ -3,6 +3,7 @@
 
 #include <cstdlib>
 #include <doctest/doctest.h>
+#include <sys/resource.h>
 
 namespace cairn::testing {
 
@@ -19,5 +20,10 @@ std::string program_path(std::string_view name) {
 int main(int argc, char** argv) {
   // Otherwise rapidcheck draws a new seed in each run.
   ::setenv("RC_PARAMS", "seed=1", /*replace=*/0);
+  // As cairnd does. A user's default of 1,024 is too low for the tests with many connections.
+  if (rlimit files{}; ::getrlimit(RLIMIT_NOFILE, &files) == 0) {
+    files.rlim_cur = files.rlim_max;
+    ::setrlimit(RLIMIT_NOFILE, &files);
+  }
   return doctest::Context(argc, argv).run();
 }
