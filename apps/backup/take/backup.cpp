@@ -334,7 +334,11 @@ private:
     auto found = list_all(checks_, made_.prefix, proto::k_consumers_start, take);
     if (!found) return found.error();
     // A restore may have used reserved ids that the list had passed. Ids jump before it adds runs.
-    if (ids_jump && attempt < k_rounds_max) return list(attempt + 1);
+    if (ids_jump && attempt == k_rounds_max)
+      return error{errc::unavailable,
+                   "restores kept adding streams while the backup listed them; try again when "
+                   "they have finished"};
+    if (ids_jump) return list(attempt + 1);
     book_.begin_list();
     book_.listed(all);
     consumers_ = *std::move(found);

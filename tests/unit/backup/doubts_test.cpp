@@ -55,6 +55,20 @@ TEST_CASE_FIXTURE(busy_backups, "a backup has a stream that gets a reserved id d
   CHECK(back_up().record_count == 4);
 }
 
+TEST_CASE_FIXTURE(busy_backups, "a backup fails if the ids jump during each of its lists") {
+  subscribe();
+  cluster_access busy = old.access();
+  busy.read = [this, read = busy.read](const read_request& request) {
+    const proto::backup_page jump{.step = proto::restore_step::cluster, .last_stream_id = 1};
+    if (request.as<saved_streams_query>() != nullptr)
+      REQUIRE(old.access().write(proto::encode_page(jump)).ok());
+    return read(request);
+  };
+  const auto taken = take_backup(busy, *store, "", false, pace);
+  REQUIRE(taken.code() == errc::unavailable);
+  CHECK(taken.error().detail.starts_with("restores kept adding streams"));
+}
+
 TEST_CASE_FIXTURE(busy_backups, "a backup has the cursor that a redrive moves during its list") {
   writer.put("abc");
   subscribe();
