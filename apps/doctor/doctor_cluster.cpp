@@ -434,7 +434,7 @@ void check_streams(cli::command_session& session, bool spares_topics, bool has_b
   std::size_t deadlines = 0;  // streams with a compact_within_ms
   std::pair<std::uint64_t, std::string> shortest{UINT64_MAX, ""};
   const backup::cluster_access cluster{{}, read};
-  std::optional<result<log_jumps>> jumps;  // only an unfinished undo needs them
+  std::optional<log_jumps> jumps;  // only an unfinished undo needs them
   const auto listed = cluster.list_streams("", [&](proto::backup_page& page) {
     ahead_s = static_cast<double>(page.time_ms - wall_clock_ms()) / 1000;
     for (const auto& stream : page.streams) {
@@ -442,8 +442,12 @@ void check_streams(cli::command_session& session, bool spares_topics, bool has_b
         ++deadlines;
         shortest = std::min(shortest, std::pair(stream.settings.compact_within_ms, stream.name));
       }
-      if (!jumps && copying::copy_mark::of(stream).removal()) jumps = cluster.jumps();
-      copies.add(stream, jumps && *jumps ? **jumps : log_jumps(), into);
+      if (!jumps && copying::copy_mark::of(stream).removal()) {
+        const auto found = cluster.jumps();
+        if (!found) return status(found.error());  // the advice could name a wrong position
+        jumps = *found;
+      }
+      copies.add(stream, jumps.value_or(log_jumps()), into);
     }
     return topics.take(page);
   });

@@ -6,6 +6,7 @@ import os
 import signal
 import subprocess
 import time
+from http import HTTPStatus
 
 from harness.backups import BackupCase, fill
 from harness.case import bin_dir, long, main, wait_until
@@ -13,6 +14,7 @@ from harness.cluster import Cluster
 from harness.commands import ReadsStderr
 from harness.mounts import tmpfs
 from harness.node import Node, cairn, clean_environment
+from harness.relay import run_relayed
 from harness.streams import Streams, path
 from harness.uploads import DirectoryTarget, wait_moved
 
@@ -192,6 +194,13 @@ class Holds(RoomCase):
         self.api.append("later", 1)
         self.delete("later")
         wait_until(lambda: ("later", False) not in self.removals(), PATIENCE_S, "the later removal ends")
+
+    def test_the_doctor_names_no_position_if_it_cannot_read_the_jumps(self):
+        self.stall()
+        _, said = run_relayed(self.node, ["doctor"],
+                              lambda target, body: HTTPStatus.FORBIDDEN if "consumers=cluster" in target else body)
+        self.assertRegex(said, r"Cannot\s+check\s+for\s+unfinished")
+        self.assertNotIn("--position", said)
 
     def test_a_stalled_undo_is_named_and_outlasts_its_time_and_a_restart(self):
         self.stall()

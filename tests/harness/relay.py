@@ -3,6 +3,7 @@
 import socketserver
 import subprocess
 import threading
+from http import HTTPStatus
 from http.server import BaseHTTPRequestHandler
 
 from .case import bin_dir
@@ -14,7 +15,8 @@ LIMIT_S = 120
 def run_relayed(node, words, step, program=None):
     """Returns the command's exit code and all that it prints.
 
-    step(target, body) precedes each request to the node. It returns the body to send, or None to kill the command.
+    step(target, body) precedes each request to the node. It returns the body to send, None to kill the command, or
+    an HTTPStatus to answer with in the node's place.
     """
     class Relay(BaseHTTPRequestHandler):
         protocol_version = "HTTP/1.1"
@@ -23,6 +25,9 @@ def run_relayed(node, words, step, program=None):
             body = step(self.path, self.rfile.read(int(self.headers.get("Content-Length", 0))))
             if body is None:
                 process.kill()
+                return
+            if isinstance(body, HTTPStatus):
+                self.send_error(body)
                 return
             kept = {name: value for name, value in self.headers.items() if name not in ("Host", "Content-Length")}
             with node.client(LIMIT_S) as client:
