@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """After `cairnd recover --replace` and `cairn restore --replace`, a saved place means what it meant, or is refused."""
 
+import re
 import shutil
 
 from harness.backups import BackupCase, fill, wait_cleaned
@@ -296,6 +297,15 @@ class Restore(BreakCase):
         for name, border in (("a", 10), ("default", 1)):
             self.assertGreater(self.read(name, border, self.ids[name])["stream_id"], FAR)
             self.assert_rolled_back(self.read(name, border + 1, self.ids[name], 410), resume_offset=border)
+
+    def test_a_position_from_after_a_break_that_the_backup_does_not_know_is_refused(self):
+        self.api = self.restored("--replace")
+        unread = self.api.log()[5]["position"]  # the backup's end would skip 16 records
+        self.api = self.restored()
+        refused = self.cairn("restore", self.target, "--locate", unread, "--accept-gaps", code=1)
+        self.assertEqual(refused.stdout, b"")
+        advised = int(re.search(r"(?s)position\s+0.*--locate\s+(\d+)", refused.stderr.decode())[1])
+        self.assertEqual(self.log_from(self.locate(advised)[0]), [])
 
     def test_a_backup_between_two_breaks(self):
         self.api = self.restored("--replace")

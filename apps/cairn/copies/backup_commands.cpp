@@ -205,16 +205,18 @@ private:
                              shown_position(position), pace_);
     }
     if (!found) return found.error();
+    if (found->follows_unknown_break)
+      return error{errc::invalid_argument,
+                   fmt::format("the old cluster was recovered or restored after this backup, so "
+                               "the reader may have missed some of the backup's records. Rebuild "
+                               "the reader from position 0. If you know that it has all records "
+                               "before position {0}, revert its later ones, and use --locate {0}",
+                               found->revert_from.value())};
     if (found->was_ahead)
       warn(
           fmt::format("the reader was ahead of the backup's committed records; first revert what "
                       "it has applied from the old position {} on",
                       found->revert_from.value()));
-    if (found->follows_unknown_break)
-      warn(fmt::format(
-          "that position follows a recovery or a restore which this backup does not know. If that "
-          "has changed any position below {}, rebuild the reader from position 0 instead",
-          found->revert_from.value()));
     if (found->may_repeat)
       warn(
           "the reader may get some records again, because clients have written during the restore");
