@@ -12,21 +12,16 @@ namespace cairn::apps {
 namespace {
 
 constexpr std::chrono::milliseconds k_copy_check_step{100};
-/// A cloned VM may advertise its original's address, so an unchanged address is probed too. But
-/// that is nearly always a restart, which must stay quick where a node cannot reach itself.
-constexpr std::chrono::seconds k_unchanged_address_patience{1};
 
+/// Also probes an unchanged address, because a cloned VM may advertise that of its original.
 /// Returns nullopt if `end` comes before the answer.
 std::optional<net::probe_answer> probe_stored_address(const std::string& address,
                                                       node_peer_hub& hub, end_signal& end) {
   const auto promised = std::make_shared<std::promise<net::probe_answer>>();
   auto answer = promised->get_future();
   hub.probe(address, [promised](net::probe_answer got) { promised->set_value(std::move(got)); });
-  const auto deadline = std::chrono::steady_clock::now() + k_unchanged_address_patience;
   while (answer.wait_for(k_copy_check_step) != std::future_status::ready) {
     if (!end.wait_for_wake(0)) return std::nullopt;
-    if (address == hub.address() && std::chrono::steady_clock::now() >= deadline)
-      return net::probe_answer{};
   }
   return answer.get();
 }

@@ -202,27 +202,18 @@ class Copies(Case):
         standby.stop()
         return self.cluster["n1"]
 
-    def start_clone(self, voter, snapshot):
-        """It advertises the voter's address, and so waits only 1 s for it. Returns None if it has given up."""
+    def clone_of(self, voter, snapshot):
+        """A copy that advertises the voter's address."""
         clone = self.copy_of(voter, snapshot, "--advertise-host", "127.0.0.1")
         clone.peer = voter.peer.replace("127.0.0.1", "127.0.0.2")
-        begun = time.monotonic()
-        at_once = append(clone.spawn().wait_listening(), "at once")
-        wait_until(lambda: "is retired" in readiness(clone) or append(clone, "later").status == 201, 60, clone.output)
-        if "is retired" in readiness(clone):
-            self.assertEqual(at_once.status, 503)
-            return clone
-        self.assertGreaterEqual(time.monotonic() - begun, 1, clone.output())
-        clone.kill()
-        return None
+        return clone
 
     def start_copies_of_an_only_voter(self, tls):
         voter = self.only_voter(tls)
         snapshot = self.snapshot(voter)
-        copies = [self.copy_of(voter, snapshot).spawn().wait_listening()]
-        self.assertEqual(append(copies[0], "at once").status, 503)
-        if not tls:  # this clone waits only a second, which a handshake can take on a busy machine
-            copies.append(wait_until(lambda: self.start_clone(voter, snapshot), 60, "a clone finds its original"))
+        copies = [self.copy_of(voter, snapshot), self.clone_of(voter, snapshot)]
+        for copy in copies:
+            self.assertEqual(append(copy.spawn().wait_listening(), "at once").status, 503)
         for copy in copies:
             self.wait_retired(copy)
             self.assertIn(voter.peer, readiness(copy))
@@ -233,6 +224,16 @@ class Copies(Case):
 
     def test_the_copy_of_an_only_voter_finds_its_original_with_tls(self):
         self.start_copies_of_an_only_voter(True)
+
+    @long
+    def test_the_clone_of_an_only_voter_waits_for_an_original_that_stalls(self):
+        voter = self.only_voter()
+        clone = self.clone_of(voter, self.snapshot(voter))
+        voter.pause()
+        clone.spawn()
+        time.sleep(3)  # less than the 5 s of silence that count as a move
+        voter.resume()
+        self.wait_retired(clone.wait_listening())
 
     def test_an_only_voter_moves_unless_its_original_answers(self):
         voter = self.only_voter()
