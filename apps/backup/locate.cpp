@@ -2,6 +2,7 @@
 
 #include "proto/breaks.hpp"
 
+#include <algorithm>
 #include <fmt/format.h>
 
 namespace cairn::backup {
@@ -132,7 +133,12 @@ result<located> locate(const cluster_access& cluster, const run_source& from,
   if (!seen_to) return seen_to.error();
   located found{.was_ahead = *resume != position || *seen_to < stored->value()};
   found.revert_from = old_jumps.shown_limit(found.was_ahead ? record_offset(*seen_to) : end);
-  found.follows_unknown_break = old_jumps.distance(end, *stored) >= k_break_distance_min;
+  // A cluster that a known jump has replaced cannot have come this far without a jump of its own.
+  const auto is_deep_in = [at = position.value()](const log_jumps::jump& one) {
+    return one.has_in_gap(at) && at >= one.begin.value() + k_break_distance_min;
+  };
+  found.follows_unknown_break = old_jumps.distance(end, *stored) >= k_break_distance_min ||
+                                std::ranges::any_of(old_jumps.all, is_deep_in);
   const auto saved = find_unseen(from, plan, *seen_to, pace, found.missed_deletions);
   if (!saved) return saved.error();
   std::erase_if(found.missed_deletions,

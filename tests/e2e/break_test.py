@@ -307,6 +307,23 @@ class Restore(BreakCase):
         advised = int(re.search(r"(?s)position\s+0.*--locate\s+(\d+)", refused.stderr.decode())[1])
         self.assertEqual(self.log_from(self.locate(advised)[0]), [])
 
+    def test_a_position_of_another_break_is_refused_inside_a_known_gap_too(self):
+        def skipped_by_a_recovery():
+            self.node.stop()
+            recover(self.node, "--replace")
+            self.api = self.start()
+            return self.end() - 1000
+
+        def assert_refused(position):
+            self.assertIn(b"Rebuild", self.cairn("restore", self.target, "--locate", position, code=1).stderr)
+
+        known_to_the_backup = skipped_by_a_recovery()
+        self.target = self.dir / "second"
+        self.cairn("backup", self.target)
+        self.api = self.restored("--replace")
+        assert_refused(known_to_the_backup)
+        assert_refused(skipped_by_a_recovery())
+
     def test_a_backup_between_two_breaks(self):
         self.api = self.restored("--replace")
         first, end = self.id_of("a"), self.end()

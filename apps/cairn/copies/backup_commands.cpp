@@ -198,7 +198,7 @@ private:
     // So a script may pass the result again.
     if (const log_jumps jumps = proto::jumps_of(now->breaks());
         jumps.has_restore() && jumps.all[0].end.value() <= position &&
-        position <= now->next_position()) {
+        position <= now->next_position() && jumps.stored(shown_position(position))) {
       note("that is a position of this cluster already");
     } else {
       found = backup::locate(cluster_, backup::runs_in(*target_), plan, flags_,
@@ -207,9 +207,9 @@ private:
     if (!found) return found.error();
     if (found->follows_unknown_break)
       return error{errc::invalid_argument,
-                   fmt::format("the old cluster was recovered or restored after this backup, so "
-                               "the reader may have missed some of the backup's records. Rebuild "
-                               "the reader from position 0. If you know that it has all records "
+                   fmt::format("that position follows a recovery or restore that this backup does "
+                               "not know, so the reader may have missed records. Rebuild the "
+                               "reader from position 0. If you know that it has all records "
                                "before position {0}, revert its later ones, and use --locate {0}",
                                found->revert_from.value())};
     if (found->was_ahead)
