@@ -8,11 +8,24 @@ from pathlib import Path
 # An option with its description, which may continue on further lines.
 OPTION = re.compile(r"(?m)^  (?:-\w,)?(--[\w-]+).*\n(?: {20,}.*\n)*")
 COMMON_OPTION = re.compile(r"(?m)^  (-h,--help .*|-j,--json +The same as -o json)\n")
+DESCRIPTION_COLUMN = 30
+# An option up to its description, if ` [default] ` follows its type. The groups are before, in and after the brackets.
+BRACKETED_DEFAULT = re.compile(
+    r"(?m)^(  \S+ [^\s\[]\S*(?: - \S+)*) \[(.+?)\] ( (?:\(Env:|Needs:|Excludes:).*)?\s*")
 REPEATED_WORDS_MIN = 12  # a link would be no shorter than less text
 
 
 def link(command: str) -> str:
     return f"[{command.partition(' ')[2] or command}](#{command.replace(' ', '-')})"
+
+
+def in_one_layout(text: str) -> str:
+    """Debian 13's CLI11 prints `UINT [1]` for Debian 12's `UINT=1`. Both must give the same pages."""
+    def rewrite(found: re.Match[str]) -> str:
+        name = f"{found[1]}={found[2]}{found[3] or ''}"
+        fits = len(name) < DESCRIPTION_COLUMN
+        return name.ljust(DESCRIPTION_COLUMN) if fits else name + "\n" + " " * DESCRIPTION_COLUMN
+    return BRACKETED_DEFAULT.sub(rewrite, text)
 
 
 def without_repeats(text: str, command: str, shown: dict[str, str]) -> tuple[str, str]:
@@ -43,6 +56,7 @@ def section(programs: Path, shown: dict[str, str], program: str, *words: str) ->
     """The help of a command, and of all commands below it."""
     text = subprocess.check_output([program, *words, "--help"], executable=programs / program, text=True,
                                    env={"LC_ALL": "C"})
+    text = in_one_layout(text)
     # CLI11 lists these by their addresses in memory.
     text = re.sub(r"(Excludes:|Needs:)((?: --[\w-]+| [A-Z]+\b)+)",
                   lambda found: " ".join([found[1], *sorted(found[2].split())]), text)
