@@ -17,6 +17,7 @@ private_apt() {
     -o Dir::Etc::SourceList=/dev/null
     -o Dir::Etc::SourceParts="$dir/sources"
     -o Dir::State::Lists="$dir/lists"
+    -o Dir::State::status=/dev/null # or apt would choose an installed version that the suite lacks
     -o Dir::Cache="$dir/cache"
     -o Acquire::Languages=none
     -o APT::Sandbox::User=
