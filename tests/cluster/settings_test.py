@@ -3,6 +3,7 @@
 
 import json
 import os
+import shlex
 import shutil
 import subprocess
 
@@ -198,7 +199,7 @@ class Members(Case):
     def start(self, *flags):
         cluster = self.enterContext(Cluster(self.dir, len(flags), STEADY_LEADER))
         for node, its in zip(cluster, flags, strict=True):
-            node.args += its.split()
+            node.args += shlex.split(its)
         return list(cluster.start())
 
     def test_a_member_that_is_down_holds_a_value_and_its_removal_says_so(self):
@@ -223,9 +224,10 @@ class Members(Case):
         keys = {self.dir / name: os.urandom(32).hex() for name in "ab"}
         for file, key in keys.items():
             file.write_text(key)
+        folder = shlex.quote(str(self.dir))
         n1, _ = self.start(
-            f"--webhook-allow a.example,b.example --webhook-key-file {self.dir}/a --history-target {self.dir}/h",
-            f"--webhook-allow b.example,a.example --webhook-key-file {self.dir}/b --history-target {self.dir}/h/ "
+            f"--webhook-allow a.example,b.example --webhook-key-file {folder}/a --history-target {folder}/h",
+            f"--webhook-allow b.example,a.example --webhook-key-file {folder}/b --history-target {folder}/h/ "
             "--auto-create false --max-record-bytes 1024KiB --heartbeat-ms 50")
         found = findings(n1, "flags")
         self.assertCountEqual([one.split()[:2] for one in found],

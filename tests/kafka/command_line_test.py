@@ -4,6 +4,7 @@
 from harness.kafka.clients import LIMIT_S, ClientCase, results  # isort: skip
 
 import json
+import shlex
 import subprocess
 
 import kafka
@@ -149,7 +150,7 @@ class Topics(Command):
         file = self.dir / "input"
         file.write_bytes(lines_of({"k": n, "v": "x" * 200 * (n == 7)} for n in range(20)))
         said = self.run_cairn("append", "--topic", self.name, "--key-field", "k", file, code=1).stderr.decode()
-        (advice,) = [line.split() for line in said.splitlines() if line.startswith("    cairn ")]
+        (advice,) = [shlex.split(line) for line in said.splitlines() if line.startswith("    cairn ")]
         self.assertEqual(cairn(*advice[1:]).returncode, 0)
         self.assertEqual(sorted(one["value"]["k"] for one in self.read(self.name)), [*range(7), *range(8, 20)])
 
