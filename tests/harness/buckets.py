@@ -167,13 +167,13 @@ def nginx_before(minio, directory, settings):
     """nginx passes on the host's name without a port, as most configurations do."""
     program = fetched("proxies", "nginx")
 
-    def command(port):
-        paths = "".join(f"{kind}_temp_path {directory}/{kind};"
+    def command(port):  # the paths in the file are relative to -p, which may have spaces
+        paths = "".join(f"{kind}_temp_path {kind};"
                         for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
         (directory / "nginx.conf").write_text(f"""
-            daemon off; master_process off; pid {directory}/nginx.pid; events {{}}
+            daemon off; master_process off; pid nginx.pid; events {{}}
             http {{
-              access_log {directory}/access.log; {paths} {settings}
+              access_log access.log; {paths} {settings}
               server {{
                 listen 127.0.0.1:{port};
                 location / {{ proxy_pass {minio.url}; proxy_set_header Host $host; }}
