@@ -2,7 +2,7 @@
 """Subscriptions, cursors on the log and reads of the log over gRPC, with a generated client at its defaults."""
 
 from harness import rpc
-from harness.case import main, wait_until
+from harness.case import main
 from harness.receiver import Receiver
 from harness.rpc import RpcCase, api, consumers, grpc
 from harness.secure import SecureCase
@@ -243,11 +243,7 @@ class Consumers(RpcCase):
                 pages.append(self.calls.ReadLog(prefix="a/", position=pages[-1].next_position, **limits))
             found = [one for page in pages for one in page.records]
             self.assertEqual([one.position for one in found], positions)
-            most = min(limits.values(), default=7)
-            self.assertLessEqual(max(len(page.records) for page in pages), most)
-            # A page may end before a record that is not in the page cache. Reading it puts it there.
-            wait_until(lambda asked=limits, full=most: len(self.calls.ReadLog(prefix="a/", **asked).records) == full,
-                       PATIENCE_S, "a full page")
+            self.assertEqual(max(len(page.records) for page in pages), min(limits.values(), default=7))
             self.assertEqual([(one.stream, one.offset, one.record.value, one.trimmed_before, one.deleted)
                               for one in found],
                              [("a/1", 1, b"2", 0, False), ("a/1", 2, b"3", 0, False), ("a/2", 0, b"5", 0, False),
