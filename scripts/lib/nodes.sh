@@ -51,6 +51,19 @@ http_get() { # NUMBER PATH
 
 port_taken() { (exec 3<>"/dev/tcp/$host/$1") 2>/dev/null; }
 
+# Otherwise some nodes would start, and keep running after another has failed.
+check_port_ranges() {
+  local first port used=" "
+  for first in "$http_first" "$grpc_first" "$peer_first"; do
+    for port in $(seq "$first" $((first + nodes - 1))); do
+      [ "$port" -le 65535 ] || usage_error "--ports: $nodes nodes would need port $port, but the highest is 65535"
+      [[ $used != *" $port "* ]] ||
+        usage_error "--ports: $nodes nodes would need port $port twice. Choose first ports at least $nodes apart"
+      used+="$port "
+    done
+  done
+}
+
 # Prints where a running node serves Kafka clients, or nothing if it does not.
 kafka_address() { # NUMBER
   sed -nE 's/.*"kafka":"([^"]*)".*/\1/p' "$(node_dir "$1")/ports.json" 2>/dev/null || true
