@@ -52,6 +52,22 @@ result<std::uint64_t> first_open_before(const run_source& from, const restore_pl
   return position;
 }
 
+/// A cluster that a known jump has replaced cannot have come this far without a jump of its own.
+bool is_deep_in_gap(const log_jumps& jumps, shown_position position) {
+  return std::ranges::any_of(jumps.all, [at = position.value()](const log_jumps::jump& one) {
+    return one.has_in_gap(at) && at >= one.begin.value() + k_break_distance_min;
+  });
+}
+
+/// A position this far beyond the backup's `end` is taken for another cluster's. The limit is lower
+/// after a break: a second recovery or restore of the same past differs only by the random part of
+/// its jump, so its readers would seem to be merely ahead, and would skip this cluster's records.
+std::uint64_t lead_limit(const log_jumps& jumps, record_offset end) {
+  constexpr std::uint64_t k_lead_min = std::uint64_t{1} << 24U;
+  if (jumps.all.empty()) return k_break_distance_min;
+  return std::min(k_break_distance_min, k_lead_min + jumps.distance(jumps.all.back().end, end));
+}
+
 /// The streams of the cluster at one moment.
 struct restored_streams {
   first_unseen unseen;            ///< all of a stream that is not from the backup
@@ -133,12 +149,8 @@ result<located> locate(const cluster_access& cluster, const run_source& from,
   if (!seen_to) return seen_to.error();
   located found{.was_ahead = *resume != position || *seen_to < stored->value()};
   found.revert_from = old_jumps.shown_limit(found.was_ahead ? record_offset(*seen_to) : end);
-  // A cluster that a known jump has replaced cannot have come this far without a jump of its own.
-  const auto is_deep_in = [at = position.value()](const log_jumps::jump& one) {
-    return one.has_in_gap(at) && at >= one.begin.value() + k_break_distance_min;
-  };
-  found.follows_unknown_break = old_jumps.distance(end, *stored) >= k_break_distance_min ||
-                                std::ranges::any_of(old_jumps.all, is_deep_in);
+  found.follows_unknown_break = old_jumps.distance(end, *stored) >= lead_limit(old_jumps, end) ||
+                                is_deep_in_gap(old_jumps, position);
   const auto saved = find_unseen(from, plan, *seen_to, pace, found.missed_deletions);
   if (!saved) return saved.error();
   std::erase_if(found.missed_deletions,

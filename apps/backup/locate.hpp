@@ -13,7 +13,7 @@ struct located {
       false;  ///< others have written during the restore, before records that it has seen
   /// Streams that were deleted between its position and the restored point. It gets no event.
   name_set missed_deletions{};
-  /// The position is so high that it must follow a break which the backup does not know.
+  /// The position is so high that it probably follows a break which the backup does not know.
   bool follows_unknown_break = false;
 };
 

@@ -324,6 +324,16 @@ class Restore(BreakCase):
         assert_refused(known_to_the_backup)
         assert_refused(skipped_by_a_recovery())
 
+    def test_a_position_of_a_second_restore_of_the_same_backup_is_refused(self):
+        self.api = self.restored("--replace")
+        end = self.end()
+        self.target = self.dir / "second"
+        self.cairn("backup", self.target)
+        self.api = self.restored("--replace")
+        self.assertIn("ahead", self.locate(end + 1_000_000)[1])
+        of_the_sibling = end + 2**30  # the jumps of two restores differ by up to 2^34
+        self.assertIn(b"Rebuild", self.cairn("restore", self.target, "--locate", of_the_sibling, code=1).stderr)
+
     def test_a_backup_between_two_breaks(self):
         self.api = self.restored("--replace")
         first, end = self.id_of("a"), self.end()

@@ -206,12 +206,13 @@ private:
     }
     if (!found) return found.error();
     if (found->follows_unknown_break)
-      return error{errc::invalid_argument,
-                   fmt::format("that position follows a recovery or restore that this backup does "
-                               "not know, so the reader may have missed records. Rebuild the "
-                               "reader from position 0. If you know that it has all records "
-                               "before position {0}, revert its later ones, and use --locate {0}",
-                               found->revert_from.value())};
+      return error{
+          errc::invalid_argument,
+          fmt::format("that position seems to follow a recovery or restore that this backup "
+                      "does not know, so the reader may have missed records. Rebuild the "
+                      "reader from position 0. If you know that it has all records "
+                      "before position {0}, revert its later ones, and use --locate {0}",
+                      found->revert_from.value())};
     if (found->was_ahead)
       warn(
           fmt::format("the reader was ahead of the backup's committed records; first revert what "
