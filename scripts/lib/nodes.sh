@@ -56,7 +56,7 @@ check_port_ranges() {
   local first port used=" "
   for first in "$http_first" "$grpc_first" "$peer_first"; do
     for port in $(seq "$first" $((first + nodes - 1))); do
-      [ "$port" -le 65535 ] || usage_error "--ports: $nodes nodes would need port $port, but the highest is 65535"
+      ((port >= 1 && port <= 65535)) || usage_error "--ports: there is no port $port"
       [[ $used != *" $port "* ]] ||
         usage_error "--ports: $nodes nodes would need port $port twice. Choose first ports at least $nodes apart"
       used+="$port "
@@ -91,16 +91,25 @@ kafka_obstacle() {
   done
 }
 
+# Comes before the first start, so that a failure leaves no node running.
+check_free_ports() {
+  local number first port
+  for number in $(seq "$nodes"); do
+    [ -z "$(node_pid "$number")" ] || continue
+    for first in "$http_first" "$grpc_first" "$peer_first"; do
+      port=$((first + number - 1))
+      ! port_taken "$port" || die "port $port on $host is in use by another process, but node n$number needs it" \
+        "(to find the process: ss -ltnp 'sport = :$port')"
+    done
+  done
+}
+
 start_node() { # NUMBER
   local number=$1 dir begin others=() other kafka=
   dir=$(node_dir "$number")
   if [ -n "$(node_pid "$number")" ]; then
     note "n$number is already running, and keeps its program and settings until $again --down"
     return
-  fi
-  if port_taken "$(http_port "$number")"; then
-    die "port $(http_port "$number") on $host is in use by another process, but node n$number needs it" \
-      "(to find the process: ss -ltnp 'sport = :$(http_port "$number")')"
   fi
   for other in $(seq "$nodes"); do
     [ "$other" -eq "$number" ] || others+=("$(peer_address "$other")")

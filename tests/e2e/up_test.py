@@ -136,6 +136,14 @@ class Up(Case):
             self.assertEqual(ran.returncode, 2)
             self.assertIn(name, ran.stderr)
 
+    def test_no_node_starts_if_a_port_of_the_last_one_is_taken(self):
+        for port in (self.first + 2, self.first + 11, self.first + 20):
+            with socket.create_server(("127.0.0.1", port)):
+                ran = self.up()
+            self.assertEqual(ran.returncode, 1)
+            self.assertIn(f"port {port} ", ran.stderr)
+            self.assertFalse((self.dir / "up" / "n1").exists())
+
     def test_ports_that_overlap_or_do_not_exist_start_no_node(self):
         first = self.first
         for ports, cause in ((f"{first},{first + 9},{first + 2}", f"port {first + 2} twice"),
