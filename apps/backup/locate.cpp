@@ -1,5 +1,7 @@
 #include "apps/backup/locate.hpp"
 
+#include "apps/backup/restore_source.hpp"
+#include "apps/backup/saved_cluster.hpp"
 #include "proto/breaks.hpp"
 
 #include <algorithm>
@@ -62,10 +64,22 @@ bool is_deep_in_gap(const log_jumps& jumps, shown_position position) {
 /// A position this far beyond the backup's `end` is taken for another cluster's. The limit is lower
 /// after a break: a second recovery or restore of the same past differs only by the random part of
 /// its jump, so its readers would seem to be merely ahead, and would skip this cluster's records.
-std::uint64_t lead_limit(const log_jumps& jumps, record_offset end) {
+std::uint64_t lead_limit(const log_jumps& jumps, record_offset end, record_offset newest_end) {
   constexpr std::uint64_t k_lead_min = std::uint64_t{1} << 24U;
   if (jumps.all.empty()) return k_break_distance_min;
-  return std::min(k_break_distance_min, k_lead_min + jumps.distance(jumps.all.back().end, end));
+  const std::uint64_t used = jumps.distance(jumps.all.back().end, std::max(end, newest_end));
+  return std::min(k_break_distance_min, jumps.distance(end, newest_end) + k_lead_min + used);
+}
+
+/// The streams up to this stored id are from a restore with --replace of another backup or point.
+/// 0: none is known to be. A reader may use a prefix although all streams were restored.
+std::uint64_t last_id_of_other_restore(const v1::SavedCluster& now, const restore_plan& plan,
+                                       const restore_options& options) {
+  const std::string& mark = now.restore_mark();
+  if (mark.empty() || !now.breaks().mark().starts_with(mark)) return 0;
+  const bool is_it =
+      mark == restore_mark(plan.source, options).text || mark == restore_mark(plan.source, {}).text;
+  return is_it ? 0 : now.breaks().last_id_before();
 }
 
 /// The streams of the cluster at one moment.
@@ -76,7 +90,8 @@ struct restored_streams {
 };
 
 result<restored_streams> match_streams(const cluster_access& cluster, const restore_plan& plan,
-                                       const restore_options& options, const first_unseen& saved) {
+                                       const restore_options& options, const first_unseen& saved,
+                                       std::uint64_t last_other_id) {
   std::unordered_map<std::string, const proto::saved_stream*> by_name;
   for (const auto& [id, s] : plan.streams)
     by_name[options.as.value_or(options.prefix) + s.name.substr(options.prefix.size())] = &s;
@@ -94,6 +109,13 @@ result<restored_streams> match_streams(const cluster_access& cluster, const rest
       const unix_ms created_ms = named->second->created_ms;
       if (options.clamp_times ? s.created_ms > created_ms : s.created_ms != created_ms) continue;
       found.unseen[s.id] = saved.at(named->second->id);
+      // With a newer backup, a reader of lost records would seem to have missed nothing.
+      if (s.bounds.next.value() < found.unseen[s.id] ||
+          (s.id <= last_other_id && named->second->bounds.next != record_offset{}))
+        return error{errc::invalid_argument,
+                     fmt::format("stream '{}' was not restored from this backup and point. Give "
+                                 "--locate the target and flags of the restore, such as --backup",
+                                 s.name)};
       if (s.bounds.lowest.value() < found.unseen[s.id]) found.begun.insert(s.id);
       has_any = true;
     }
@@ -134,14 +156,15 @@ result<std::uint64_t> first_position_in(const cluster_access& cluster, restored_
 
 result<located> locate(const cluster_access& cluster, const run_source& from,
                        const restore_plan& plan, const restore_options& options,
-                       shown_position position, pacer& pace) {
+                       shown_position position, pacer& pace, record_offset newest_end) {
   const log_jumps old_jumps = proto::jumps_of(plan.breaks);
   const auto resume = old_jumps.resume_position(position);
   const auto stored = resume ? old_jumps.stored(*resume) : std::nullopt;
   if (!stored)
     return error{errc::invalid_argument,
-                 fmt::format("position {} is from before an earlier restore, so this backup "
-                             "cannot place it. Let the reader start again at position 0",
+                 fmt::format("position {} is from before an earlier restore, or from another "
+                             "cluster, so this backup cannot place it. Let the reader start again "
+                             "at position 0",
                              position.value())};
   const record_offset end(plan.source.position);
   // Even a reader before the backup's end may have read the open records, after their commit.
@@ -149,13 +172,17 @@ result<located> locate(const cluster_access& cluster, const run_source& from,
   if (!seen_to) return seen_to.error();
   located found{.was_ahead = *resume != position || *seen_to < stored->value()};
   found.revert_from = old_jumps.shown_limit(found.was_ahead ? record_offset(*seen_to) : end);
-  found.follows_unknown_break = old_jumps.distance(end, *stored) >= lead_limit(old_jumps, end) ||
-                                is_deep_in_gap(old_jumps, position);
+  found.follows_unknown_break =
+      old_jumps.distance(end, *stored) >= lead_limit(old_jumps, end, newest_end) ||
+      is_deep_in_gap(old_jumps, position);
   const auto saved = find_unseen(from, plan, *seen_to, pace, found.missed_deletions);
   if (!saved) return saved.error();
   std::erase_if(found.missed_deletions,
                 [&](const std::string& name) { return !name.starts_with(options.prefix); });
-  auto streams = match_streams(cluster, plan, options, *saved);
+  const auto now = read_cluster(cluster);
+  if (!now) return now.error();
+  auto streams =
+      match_streams(cluster, plan, options, *saved, last_id_of_other_restore(*now, plan, options));
   if (!streams) return streams.error();
   const auto first = first_position_in(cluster, *streams, pace);
   if (!first) return first.error();

@@ -19,11 +19,12 @@ struct located {
 
 /// `position` is the reader's next one in the backup's cluster. The result is that of the first
 /// record or event in `cluster` that it has not seen. `plan` and `options` are those of the
-/// restore. Changes nothing, and blocks. not_found: the cluster has none of the plan's streams;
-/// unavailable: their restore is not finished; invalid_argument: the position is older than the
-/// backup's cluster.
+/// restore. `newest_end` is the stored position of the target's newest backup, if that is known.
+/// Changes nothing, and blocks. not_found: the cluster has none of the plan's streams; unavailable:
+/// their restore is not finished; invalid_argument: the position is older than the backup's
+/// cluster, or the streams were restored from another plan.
 result<located> locate(const cluster_access& cluster, const run_source& from,
                        const restore_plan& plan, const restore_options& options,
-                       shown_position position, pacer& pace);
+                       shown_position position, pacer& pace, record_offset newest_end = {});
 
 }  // namespace cairn::backup

@@ -81,6 +81,12 @@ status require_gaps(const cluster_access& cluster, const restore_plan& plan) {
 
 }  // namespace
 
+copying::copy_mark restore_mark(const manifest& source, const restore_options& options) {
+  return copying::copy_mark::of_restore(fmt::format("{} {} {} {} {}", source.cluster_id,
+                                                    source.prefix, source.position, options.prefix,
+                                                    options.as.value_or(options.prefix)));
+}
+
 restore_source::restore_source(const cluster_access& cluster, restore_plan& plan, run_source runs,
                                const restore_options& options, pacer& pace)
     : cluster_(cluster),
@@ -89,9 +95,7 @@ restore_source::restore_source(const cluster_access& cluster, restore_plan& plan
       options_(options),
       pace_(pace),
       prefix_(options.as.value_or(options.prefix)),
-      mark_(copying::copy_mark::of_restore(fmt::format("{} {} {} {} {}", plan.source.cluster_id,
-                                                       plan.source.prefix, plan.source.position,
-                                                       options.prefix, prefix_))) {
+      mark_(restore_mark(plan.source, options)) {
   const auto adapt = [this](std::string& name, stream_settings& settings) {
     name.replace(0, options_.prefix.size(), prefix_);
     if (options_.no_retention) settings = {.max_record_bytes = settings.max_record_bytes};

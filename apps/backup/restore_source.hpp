@@ -6,6 +6,10 @@
 
 namespace cairn::backup {
 
+/// Names a restore by its cluster, its point and its choice of streams. Clusters store it.
+[[nodiscard]] copying::copy_mark restore_mark(const manifest& source,
+                                              const restore_options& options);
+
 /// It has the rules about new and taken names, kept stream ids, and consumers. An undo shares
 /// those, and overrides the rest. One thread.
 class restore_source : public copying::copy_source {

@@ -334,6 +334,35 @@ class Restore(BreakCase):
         of_the_sibling = end + 2**30  # the jumps of two restores differ by up to 2^34
         self.assertIn(b"Rebuild", self.cairn("restore", self.target, "--locate", of_the_sibling, code=1).stderr)
 
+    def test_locate_refuses_a_newer_backup_than_the_restored_one(self):
+        lost = self.api.append("a", "lost")["position"]
+        self.cairn("backup", self.target)
+        for replace in ([], ["--replace"]):
+            self.api = self.restored("--backup", 1, *replace)
+            if replace:
+                self.api.append("a", "new")  # so the stream is as long as in backup 2
+            refused = self.cairn("restore", self.target, "--locate", lost + 1, code=1)
+            self.assertIn(b"--backup", refused.stderr)
+        for flags in ([], ["--prefix", "a"]):
+            position, said = self.locate(lost + 1, "--backup", 1, *flags)
+            self.assertEqual(self.log_from(position)[-1], "new")
+            self.assertIn("ahead", said)
+
+    def test_locate_works_for_a_later_restore_into_a_replaced_cluster(self):
+        self.api = self.restored("--replace")
+        self.cairn("restore", self.target, "--as", "copy/")
+        self.assertEqual(self.log_from(self.locate(self.positions[5], "--as", "copy/")[0])[-16:], [*range(5, 21)])
+
+    def test_a_reader_may_be_as_far_ahead_as_the_newest_backup(self):
+        self.api = self.restored("--replace")
+        self.target = self.dir / "second"
+        self.cairn("backup", self.target)
+        self.api.append_many({"a": [0] * 1000})
+        ahead = self.end() + 2**24 - 1
+        self.cairn("backup", self.target)
+        self.api = self.restored("--backup", 1, "--replace")
+        self.assertIn("ahead", self.locate(ahead, "--backup", 1)[1])
+
     def test_a_backup_between_two_breaks(self):
         self.api = self.restored("--replace")
         first, end = self.id_of("a"), self.end()

@@ -191,6 +191,15 @@ public:
   }
 
 private:
+  /// 0 if it is unknown, which only makes --locate stricter. The newest backup may be damaged.
+  record_offset newest_end() {
+    if (flags_.history) return {};
+    const auto numbers = backup::backup_numbers(*target_);
+    if (!numbers || numbers->empty()) return {};
+    const auto newest = backup::read_manifest(*target_, numbers->back());
+    return record_offset(newest ? newest->position : 0);
+  }
+
   status locate(const backup::restore_plan& plan, std::uint64_t position) {
     const auto now = backup::read_cluster(cluster_);
     if (!now) return now.error();
@@ -202,7 +211,7 @@ private:
       note("that is a position of this cluster already");
     } else {
       found = backup::locate(cluster_, backup::runs_in(*target_), plan, flags_,
-                             shown_position(position), pace_);
+                             shown_position(position), pace_, newest_end());
     }
     if (!found) return found.error();
     if (found->follows_unknown_break)
@@ -210,8 +219,9 @@ private:
           errc::invalid_argument,
           fmt::format("that position seems to follow a recovery or restore that this backup "
                       "does not know, so the reader may have missed records. Rebuild the "
-                      "reader from position 0. If you know that it has all records "
-                      "before position {0}, revert its later ones, and use --locate {0}",
+                      "reader from position 0. If it has read everything before position {0} from "
+                      "the cluster that took this backup, revert its later records, and use "
+                      "--locate {0}",
                       found->revert_from.value())};
     if (found->was_ahead)
       warn(
