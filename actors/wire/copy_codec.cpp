@@ -55,6 +55,7 @@ envelope_parts encode_copy(const copy_answer& answer) {
   if (answer.from) head.set_from(*answer.from);
   head.set_has_successor(answer.has_successor);
   head.set_last_next(answer.last_next);
+  head.set_keeps_removals(answer.keeps_removals);
   return {peer_kind::copy_answer, peer_lane::bulk, head_bytes(head), answer.portion};
 }
 
@@ -103,7 +104,8 @@ result<copy_answer> decode_copy_answer(const shared_bytes& head, const shared_by
                      from.round(),
                      from.has_from() ? std::optional(from.from()) : std::nullopt,
                      from.has_successor(),
-                     from.last_next()};
+                     from.last_next(),
+                     from.keeps_removals()};
 }
 
 }  // namespace cairn::wire

@@ -77,6 +77,7 @@ struct copy_answer {
   std::optional<std::uint64_t> from{};  ///< where it begins; older programs do not say
   bool has_successor = false;           ///< the next portion follows unasked, with the same id
   std::uint64_t last_next = 0;  ///< in the first of several: `next` of the last, if more is left
+  bool keeps_removals = false;  ///< with `sizes`: they may include records that an undo needs
 };
 
 [[nodiscard]] envelope_parts encode_copy(const copy_request& request);

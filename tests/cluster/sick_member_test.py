@@ -89,6 +89,21 @@ class SmallDisk(Case):
         self.sick.wait_ready()
         self.assertEqual(count(self.sick, "kept"), 16)
 
+    def test_a_deletion_makes_room_for_a_node_that_has_missed_the_start_of_undo(self):
+        self.begin(6, *SMALL_SEGMENTS)
+        self.api.call("PATCH", "/v1/settings", {"undo_ms": 0}, 200)
+        write(self.api, "kept", 1)
+        self.wait_caught_up()
+        self.sick.stop()
+        write(self.api, "large", 8)
+        self.shorten_the_leaders_log(12)
+        self.api.call("PATCH", "/v1/settings", {"undo_ms": 3_600_000}, 200)
+        self.delete("large")
+        self.assertEqual(len(self.api.get("/v1/removals")["removals"]), 1)
+        self.sick.spawn().wait_listening()
+        self.wait_caught_up()
+        self.assertEqual(count(self.sick, "kept"), 16)
+
     def test_a_full_follower_learns_of_a_deletion_that_it_cannot_store(self):
         self.begin(12, *SMALL_SEGMENTS)
         write(self.api, "kept", 9)

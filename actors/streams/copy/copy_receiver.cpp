@@ -129,6 +129,7 @@ void copy_receiver::fail(const error& why) {
 }
 
 result<bool> copy_receiver::take_sizes(const wire::copy_answer& answer) {
+  store_.leader_keeps_removals = answer.keeps_removals;
   if (answer.next == request_.end) return true;
   if (answer.next <= request_.from || answer.next > request_.end)
     return error{errc::corruption, "a member has sent wrong sizes"};

@@ -95,6 +95,7 @@ void serve_portion(const store_context& store, scrubber& scrubs, const wire::cop
     served = request.sizes ? serve_sizes(scan, answer) : serve_runs(scan, answer);
     answer.next = scan.position();
     if (!served) out.unreadable = record_offset(answer.next);
+    answer.keeps_removals = request.sizes && store.streams->summary().kept_removals > 0;
     if (request.sizes && answer.next == request.end)
       answer.other_bytes += store.files.state_bytes();
   }

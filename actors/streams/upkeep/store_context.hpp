@@ -51,7 +51,8 @@ struct store_context {
   std::vector<raft::node_id> peers{};
   std::uint64_t last_request = env.random_u64();
   step_gauge appends{};
-  bool is_urgent = false;  ///< the deadline for erasure is near
+  bool is_urgent = false;              ///< the deadline for erasure is near
+  bool leader_keeps_removals = false;  ///< as of its last answer about sizes
   stream_effects out{};
   stream_store_counts counts{};
   status writable{};  ///< the first failed write; nothing is written after it

@@ -62,7 +62,10 @@ unwanted_removals undo_room::ask_for(const stream_state& state, std::uint64_t ex
 
 unwanted_removals undo_room::unwanted(bool is_blocked) {
   const streams_summary now = store_.streams->summary();
-  if (now.rules < proto::k_cluster_version_undo || now.settings.undo_ms == 0) return {};
+  // A node without room may be unable to apply the upgrade or the setting that has turned undo on.
+  // It must not ask on a guess, because an older program takes the report for a request to copy.
+  const bool is_on = now.rules >= proto::k_cluster_version_undo && now.settings.undo_ms != 0;
+  if (!is_on && !store_.leader_keeps_removals) return {};
   const disk_space space = store_.space();
   const auto [has_ordinary, has_asked_rows, freed_at] =
       store_.streams->with_state([this](const stream_state& state, const auto&) {
@@ -72,11 +75,12 @@ unwanted_removals undo_room::unwanted(bool is_blocked) {
       });
   const bool has_rows = now.kept_removals > 0 && has_ordinary;
   if (space.is_short || is_blocked) {
-    if (has_rows)
+    if (has_rows || !is_on)
       warn(space.is_short ? "this node's disk is full"
                           : "they hold up a repair or a copy on this node");
     return {log_index(UINT64_MAX)};
   }
+  if (!is_on) return {};
   const bool was_freed = std::exchange(freed_at_, freed_at) != freed_at;
   // A late answer must not end removals after the need has passed.
   const bool still_wants = asked_.space.bytes != 0 && freed_at <= asked_.space.asked_at.value() &&

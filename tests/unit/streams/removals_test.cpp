@@ -399,4 +399,25 @@ TEST_CASE("removals: damage ends them only if a removal was the way out of it") 
   }
 }
 
+TEST_CASE("removals: a member without room ends them even if it has missed the start of undo") {
+  for (const bool has_undo : {false, true}) {
+    stored_streams leader;
+    stored_streams s;
+    leader.fill(400, 400);
+    if (has_undo) {
+      v1::RemovalControl on;
+      on.set_undo_ms(k_hour_ms);
+      leader.commit(control_after(leader.log->streams()->summary().applied, on.SerializeAsString(),
+                                  {}, proto::k_cluster_version_undo));
+      leader.delete_junk();
+    }
+    REQUIRE(leader.store->save().ok());
+    s.env.set_capacity_bytes(s.env.used_bytes() + 6 * k_segment);
+    s.store->catch_up(offer_of(leader));
+    s.work(5, &leader);
+    REQUIRE(s.store->counts().unready.find("add disk space") != std::string::npos);
+    CHECK(s.log->streams()->rounds.progress().ends_through == log_index(has_undo ? UINT64_MAX : 0));
+  }
+}
+
 }  // namespace cairn::testing::removals_test
