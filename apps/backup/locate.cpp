@@ -1,5 +1,6 @@
 #include "apps/backup/locate.hpp"
 
+#include "apps/backup/plan_check.hpp"
 #include "apps/backup/restore_source.hpp"
 #include "apps/backup/saved_cluster.hpp"
 #include "proto/breaks.hpp"
@@ -71,58 +72,69 @@ std::uint64_t lead_limit(const log_jumps& jumps, record_offset end, record_offse
   return std::min(k_break_distance_min, jumps.distance(end, newest_end) + k_lead_min + used);
 }
 
-/// The streams up to this stored id are from a restore with --replace of another backup or point.
-/// 0: none is known to be. A reader may use a prefix although all streams were restored.
-std::uint64_t last_id_of_other_restore(const v1::SavedCluster& now, const restore_plan& plan,
-                                       const restore_options& options) {
+/// True if the cluster has noted that --replace restored this plan. A reader may use a prefix
+/// although all streams were restored.
+bool was_replaced_from(const v1::SavedCluster& now, const restore_plan& plan,
+                       const restore_options& options) {
+  const bool keeps_names = options.as.value_or(options.prefix) == options.prefix;
+  return now.restore_mark() == restore_mark(plan.source, options).text ||
+         (keeps_names && now.restore_mark() == restore_mark(plan.source, {}).text);
+}
+
+/// The streams up to this stored id are from the restore with --replace. 0: none is known to be.
+std::uint64_t last_replaced_id(const v1::SavedCluster& now) {
   const std::string& mark = now.restore_mark();
-  if (mark.empty() || !now.breaks().mark().starts_with(mark)) return 0;
-  const bool is_it =
-      mark == restore_mark(plan.source, options).text || mark == restore_mark(plan.source, {}).text;
-  return is_it ? 0 : now.breaks().last_id_before();
+  return !mark.empty() && now.breaks().mark().starts_with(mark) ? now.breaks().last_id_before() : 0;
+}
+
+bool is_own_position(const v1::SavedCluster& now, const log_jumps& jumps, shown_position position) {
+  return jumps.has_restore() && jumps.all[0].end.value() <= position.value() &&
+         position.value() <= now.next_position() && jumps.stored(position);
 }
 
 /// The streams of the cluster at one moment.
 struct restored_streams {
   first_unseen unseen;            ///< all of a stream that is not from the backup
   std::set<std::uint64_t> begun;  ///< those that still have records that the reader has seen
-  std::uint64_t end = 0;
+  plan_copies copies;
 };
 
+/// The streams up to the stored id `last_other_id` are known to be from another plan.
 result<restored_streams> match_streams(const cluster_access& cluster, const restore_plan& plan,
                                        const restore_options& options, const first_unseen& saved,
                                        std::uint64_t last_other_id) {
-  std::unordered_map<std::string, const proto::saved_stream*> by_name;
-  for (const auto& [id, s] : plan.streams)
-    by_name[options.as.value_or(options.prefix) + s.name.substr(options.prefix.size())] = &s;
   restored_streams found;
-  bool has_any = false;
+  auto& absent = found.copies.absent;
+  for (const auto& [id, s] : plan.streams)
+    absent[options.as.value_or(options.prefix) + s.name.substr(options.prefix.size())] = id;
   const status listed = cluster.list_streams("", [&](proto::backup_page& page) -> status {
-    if (found.end == 0) found.end = page.begin;  // a stream that is not listed has no run before
+    // A stream that is not listed has no run before that.
+    if (found.copies.end == 0) found.copies.end = page.begin;
     for (const proto::saved_stream& s : page.streams) {
       found.unseen[s.id] = 0;
-      const auto named = by_name.find(s.name);
-      if (named == by_name.end()) continue;
+      const auto named = absent.find(s.name);
+      if (named == absent.end()) continue;
       if (!mark_of(s).empty())
         return error{errc::unavailable,
                      fmt::format("stream '{}' is still being restored; finish that first", s.name)};
-      const unix_ms created_ms = named->second->created_ms;
-      if (options.clamp_times ? s.created_ms > created_ms : s.created_ms != created_ms) continue;
-      found.unseen[s.id] = saved.at(named->second->id);
+      const proto::saved_stream& planned = plan.streams.at(named->second);
+      const bool is_copy = options.clamp_times ? s.created_ms <= planned.created_ms
+                                               : s.created_ms == planned.created_ms;
+      if (!is_copy) continue;
+      absent.erase(named);
       // With a newer backup, a reader of lost records would seem to have missed nothing.
-      if (s.bounds.next.value() < found.unseen[s.id] ||
-          (s.id <= last_other_id && named->second->bounds.next != record_offset{}))
-        return error{errc::invalid_argument,
-                     fmt::format("stream '{}' was not restored from this backup and point. Give "
-                                 "--locate the target and flags of the restore, such as --backup",
-                                 s.name)};
+      if (s.bounds.next < planned.bounds.next || s.bounds.lowest < planned.bounds.lowest ||
+          (s.id <= last_other_id && planned.bounds.next != record_offset{}))
+        return not_restored_from_plan(planned.name);
+      found.copies.saved_ids[s.id] = planned.id;
+      found.unseen[s.id] = saved.at(planned.id);
       if (s.bounds.lowest.value() < found.unseen[s.id]) found.begun.insert(s.id);
-      has_any = true;
     }
     return {};
   });
   if (!listed) return listed.error();
-  if (has_any) return found;
+  if (options.skip_existing) absent.clear();  // the restore may have left out any of them
+  if (!found.copies.saved_ids.empty()) return found;
   return error{errc::not_found,
                "this cluster has no stream of that backup. Restore it first, and then use the same "
                "flags with --locate"};
@@ -133,7 +145,7 @@ result<std::uint64_t> first_position_in(const cluster_access& cluster, restored_
                                         pacer& pace) {
   std::optional<std::uint64_t> first;
   const status read =
-      cluster.read_runs("", 0, streams.end, [&](proto::backup_page& page) -> status {
+      cluster.read_runs("", 0, streams.copies.end, [&](proto::backup_page& page) -> status {
         for (const proto::saved_run& r : page.runs) {
           const auto unseen = streams.unseen.find(r.stream);
           const bool has_news =
@@ -149,7 +161,7 @@ result<std::uint64_t> first_position_in(const cluster_access& cluster, restored_
         return first ? error{errc::would_block, "found"} : pace.pass(page);
       });
   if (!first && !read) return read.error();
-  return first.value_or(streams.end);
+  return first.value_or(streams.copies.end);
 }
 
 }  // namespace
@@ -157,6 +169,11 @@ result<std::uint64_t> first_position_in(const cluster_access& cluster, restored_
 result<located> locate(const cluster_access& cluster, const run_source& from,
                        const restore_plan& plan, const restore_options& options,
                        shown_position position, pacer& pace, record_offset newest_end) {
+  const auto now = read_cluster(cluster);
+  if (!now) return now.error();
+  const log_jumps new_jumps = proto::jumps_of(now->breaks());
+  if (is_own_position(*now, new_jumps, position))
+    return located{.position = position, .is_own = true};
   const log_jumps old_jumps = proto::jumps_of(plan.breaks);
   const auto resume = old_jumps.resume_position(position);
   const auto stored = resume ? old_jumps.stored(*resume) : std::nullopt;
@@ -179,17 +196,19 @@ result<located> locate(const cluster_access& cluster, const run_source& from,
   if (!saved) return saved.error();
   std::erase_if(found.missed_deletions,
                 [&](const std::string& name) { return !name.starts_with(options.prefix); });
-  const auto now = read_cluster(cluster);
-  if (!now) return now.error();
+  const bool is_known = was_replaced_from(*now, plan, options);
   auto streams =
-      match_streams(cluster, plan, options, *saved, last_id_of_other_restore(*now, plan, options));
+      match_streams(cluster, plan, options, *saved, is_known ? 0 : last_replaced_id(*now));
   if (!streams) return streams.error();
   const auto first = first_position_in(cluster, *streams, pace);
   if (!first) return first.error();
-  const auto new_jumps = cluster.jumps();
-  if (!new_jumps) return new_jumps.error();
-  found.position = new_jumps->shown(record_offset(*first));
+  found.position = new_jumps.shown(record_offset(*first));
   found.may_repeat = !streams->begun.empty();
+  if (is_known) return found;
+  auto checked = check_plan(cluster, from, plan, options, std::move(streams->copies), pace);
+  if (!checked) return checked.error();
+  found.is_unconfirmed = checked->is_unconfirmed;
+  found.missed_deletions.merge(checked->vanished);
   return found;
 }
 

@@ -102,6 +102,31 @@ class Topics(BackupCase):
         found = self.cairn("restore", self.target, "--locate", open_at + 100, "-o", "json").stdout
         self.assertEqual(json.loads(found)["revert_from"], open_at)
 
+    def test_locate_refuses_a_backup_with_a_commit_that_was_not_restored(self):
+        ada = Transactor(self.kafka, "ada")
+        self.ok(self.kafka.create("t"), ada.init(), ada.write("t", Record(b"1")))
+        seen = self.api.append("other", 0)["position"] + 1
+        self.cairn("backup", self.target)
+        self.ok(ada.commit())
+        self.cairn("backup", self.target)
+        self.restored("--backup", 1)
+        self.assertIn(b"'t' was not restored", self.cairn("restore", self.target, "--locate", seen, code=1).stderr)
+        self.assertIn(b"ahead", self.cairn("restore", self.target, "--locate", seen, "--backup", 1).stderr)
+        self.restored()
+        self.cairn("restore", self.target, "--locate", 0, "--backup", 1, code=1)  # the reader would skip that record
+
+    def test_locate_refuses_a_backup_whose_aborted_offsets_have_new_records(self):
+        ada = Transactor(self.kafka, "ada")
+        self.ok(self.kafka.create("t"), ada.init())
+        seen = self.api.append("t", 0)["position"] + 1
+        self.cairn("backup", self.target)
+        self.ok(ada.write("t", Record(b"1")), ada.abort())
+        self.cairn("backup", self.target)
+        self.restored("--backup", 1).append("t", "new")
+        self.cairn("restore", self.target, "--locate", seen, code=1)
+        new = self.restored().append("t", "new")["position"]
+        self.assertEqual(int(self.cairn("restore", self.target, "--locate", seen).stdout), new)
+
 
 class RestoredGaps(BackupCase):
     def test_last_counts_no_record_that_was_compacted_before_the_backup(self):
@@ -113,6 +138,16 @@ class RestoredGaps(BackupCase):
         self.cairn("backup", self.target)
         page = self.restored().get("/v1/log/records?last=3")
         self.assertEqual([one["value"] for one in page["records"]], [0, 3, 4])
+
+    def test_locate_accepts_a_stream_whose_last_restored_record_was_compacted(self):
+        api = self.cluster()
+        api.call("PUT", path("table"), {"compact": True, "compact_within_ms": 1000}, 201)
+        seen = api.append("table", "old", Cairn_Key="k")["position"] + 1
+        self.cairn("backup", self.target)
+        api = self.restored()
+        new = api.append("table", "new", Cairn_Key="k")["position"]
+        wait_until(lambda: api.values("table") == ["new"], 60, "the compaction")
+        self.assertEqual(int(self.cairn("restore", self.target, "--locate", seen).stdout), new)
 
 
 class LostCommit(BackupCase):

@@ -348,6 +348,56 @@ class Restore(BreakCase):
             self.assertEqual(self.log_from(position)[-1], "new")
             self.assertIn("ahead", said)
 
+    def assert_other_backup_is_refused(self, position, stream, *flags):
+        refused = self.cairn("restore", self.target, "--locate", position, *flags, code=1)
+        self.assertIn(f"'{stream}' was not restored".encode(), refused.stderr)
+        self.assertEqual(refused.stdout, b"")
+
+    def test_locate_refuses_a_newer_backup_after_writers_have_refilled_its_offsets(self):
+        lost = self.api.append("a", "paid")["position"]
+        self.cairn("backup", self.target)
+        for flags, recovers in (([], False), (["--replace", "--keep-ids"], False), (["--replace"], True)):
+            with self.subTest(flags=flags):
+                self.api = self.restored("--backup", 1, *flags)
+                if recovers:
+                    self.node.stop()
+                    recover(self.node, "--replace")
+                    self.api = self.start()
+                self.api.append("b", "new")
+                self.api.append("a", "paid")  # only its time differs from the lost record's
+                self.assert_other_backup_is_refused(lost + 1, "a")
+                self.assert_other_backup_is_refused(lost + 1, "a", "--clamp-times")
+                position, said = self.locate(lost + 1, "--backup", 1)
+                self.assertEqual(self.log_from(position), ["new", "paid"])
+                self.assertNotIn("confirm", said)
+
+    def test_locate_tells_a_lost_stream_from_a_deleted_one(self):
+        lost = self.api.append("later", "lost")["position"]
+        self.cairn("backup", self.target)
+        self.api = self.restored("--backup", 1)
+        self.assert_other_backup_is_refused(lost + 1, "later")
+        self.api.append("later", "new")
+        self.assert_other_backup_is_refused(lost + 1, "later")
+        for flags in ([], ["--replace"]):
+            self.api = self.restored(*flags)
+            self.api.call("DELETE", path("later"), None, 204)
+            position, said = self.locate(lost + 1)
+            events = self.api.get(f"/v1/log/records?from={position}")["records"]
+            self.assertEqual([(one["stream"], one["event"]) for one in events], [("later", "deleted")])
+            self.assertEqual("cannot confirm" in said, not flags)
+
+    def test_locate_refuses_a_backup_from_after_a_trim_that_was_not_restored(self):
+        self.api.call("POST", path("a", "/trim"), {"before_offset": 8}, 200)
+        self.cairn("backup", self.target)
+        self.api = self.restored("--backup", 1)
+        self.assert_other_backup_is_refused(self.positions[4], "a")  # the reader would skip offset 2
+
+    def test_locate_with_an_older_backup_names_the_streams_that_were_deleted_since(self):
+        self.api.call("DELETE", path("a"), None, 204)
+        self.cairn("backup", self.target)
+        self.api = self.restored()
+        self.assertRegex(self.locate(self.positions[4], "--backup", 1)[1], r"will not see the deletion .*\ba\b\W*\n")
+
     def test_locate_works_for_a_later_restore_into_a_replaced_cluster(self):
         self.api = self.restored("--replace")
         self.cairn("restore", self.target, "--as", "copy/")

@@ -201,19 +201,10 @@ private:
   }
 
   status locate(const backup::restore_plan& plan, std::uint64_t position) {
-    const auto now = backup::read_cluster(cluster_);
-    if (!now) return now.error();
-    result<backup::located> found = backup::located{shown_position(position)};
-    // So a script may pass the result again.
-    if (const log_jumps jumps = proto::jumps_of(now->breaks());
-        jumps.has_restore() && jumps.all[0].end.value() <= position &&
-        position <= now->next_position() && jumps.stored(shown_position(position))) {
-      note("that is a position of this cluster already");
-    } else {
-      found = backup::locate(cluster_, backup::runs_in(*target_), plan, flags_,
-                             shown_position(position), pace_, newest_end());
-    }
+    const auto found = backup::locate(cluster_, backup::runs_in(*target_), plan, flags_,
+                                      shown_position(position), pace_, newest_end());
     if (!found) return found.error();
+    if (found->is_own) note("that is a position of this cluster already");
     if (found->follows_unknown_break)
       return error{
           errc::invalid_argument,
@@ -223,6 +214,11 @@ private:
                       "the cluster that took this backup, revert its later records, and use "
                       "--locate {0}",
                       found->revert_from.value())};
+    if (found->is_unconfirmed)
+      warn(
+          "cannot confirm that this backup and point were restored, because the cluster does not "
+          "have the newest record before that point. Use the result only if the restore had the "
+          "same flags");
     if (found->was_ahead)
       warn(
           fmt::format("the reader was ahead of the backup's committed records; first revert what "
@@ -239,6 +235,7 @@ private:
     session_.print("", fmt::format("{}\n", found->position.value()));
     print_json({{"position", found->position.value()},
                 {"was_ahead", found->was_ahead},
+                {"unconfirmed", found->is_unconfirmed},
                 {"revert_from", found->was_ahead ? found->revert_from.value() : position}});
     return {};
   }
