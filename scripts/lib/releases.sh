@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # The programs of earlier releases, for the tests of upgrades. Each is built once per user, from the git history and
-# with its own scripts. Needs common.sh.
+# with its own scripts. Needs common.sh and caf.sh.
 
 build_release() { # COMMIT -> $cairn_cache/releases/COMMIT/{cairnd,cairn}
   local commit=$1 dir=$cairn_cache/releases/$1 start=$SECONDS
@@ -13,7 +13,11 @@ build_release() { # COMMIT -> $cairn_cache/releases/COMMIT/{cairnd,cairn}
   rm -rf "$dir.work"
   mkdir -p "$dir.work"
   git -C "$repo_root" archive "$commit" | tar -x -C "$dir.work"
-  run_logged "$dir.work/log" "$dir.work/scripts/build" release cairnd cairn
+  # The tests need a release's behaviour, not its speed. So optimise less, and share this checkout's CAF, which has
+  # the same version. Warnings depend on the optimiser, and would be errors.
+  sed -i -e 's/"-O2 -g1"/"-Og -w"/' -e 's/:-Os>/:-Og>/' "$dir.work"/cmake/*.cmake
+  find_caf release
+  CAF_ROOT=$caf_root run_logged "$dir.work/log" "$dir.work/scripts/build" release cairnd cairn
   # Rename last, so that an interrupted build is never used.
   mv -T "$dir.work/build/release/bin" "$dir"
   rm -rf "$dir.work"
