@@ -51,17 +51,21 @@ http_get() { # NUMBER PATH
 
 port_taken() { (exec 3<>"/dev/tcp/$host/$1") 2>/dev/null; }
 
+require_port() { (($1 >= 1 && $1 <= 65535)) || usage_error "--ports: there is no port $1"; }
+
 # Otherwise some nodes would start, and keep running after another has failed.
 check_port_ranges() {
   local first port used=" "
   for first in "$http_first" "$grpc_first" "$peer_first"; do
     for port in $(seq "$first" $((first + nodes - 1))); do
-      ((port >= 1 && port <= 65535)) || usage_error "--ports: there is no port $port"
+      require_port "$port"
       [[ $used != *" $port "* ]] ||
         usage_error "--ports: $nodes nodes would need port $port twice. Choose first ports at least $nodes apart"
       used+="$port "
     done
   done
+  # Kafka's ports may overlap the others: see kafka_obstacle.
+  for port in "$kafka_first" "$(kafka_port "$nodes")"; do require_port "$port"; done
 }
 
 # Prints where a running node serves Kafka clients, or nothing if it does not.

@@ -147,7 +147,8 @@ class Up(Case):
     def test_ports_that_overlap_or_do_not_exist_start_no_node(self):
         first = self.first
         for ports, cause in ((f"{first},{first + 9},{first + 2}", f"port {first + 2} twice"),
-                             (f"{first},{first + 9},65534", "port 65536")):
+                             (f"{first},{first + 9},65534", "port 65536"),
+                             (f"{first},{first + 3},{first + 6},65534", "port 65536")):
             ran = self.up("--ports", ports)
             self.assertEqual(ran.returncode, 2)
             self.assertIn(cause, ran.stderr)
