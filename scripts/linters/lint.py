@@ -139,8 +139,11 @@ def check(run: Run, job: Job) -> list[str] | None:
         return None
     findings = findings_of(run, job)
     if not findings and job.marker() == marker:  # a file may have been edited while the tool ran
-        marker.parent.mkdir(parents=True, exist_ok=True)
-        marker.touch()
+        try:
+            marker.parent.mkdir(parents=True, exist_ok=True)
+            marker.touch()
+        except OSError as error:
+            print(f"lint: warning: cannot remember a clean result: {error}", file=sys.stderr)
     return findings
 
 

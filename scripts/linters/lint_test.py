@@ -119,6 +119,10 @@ class Remembered(Tree):
         self.compile("a/a.cpp", options=f"-I{self.root}")
         self.assertIn("unchanged C++ units: 1", self.lint(code=0))
 
+    def test_a_cache_that_cannot_be_written_gets_a_warning(self):
+        self.environment["CAIRN_CACHE"] = str(self.root / "far.hpp")
+        self.assertIn("cannot remember", self.lint(code=0))
+
     def test_a_mistake_in_a_header_is_found_in_every_run(self):
         self.write({"far.hpp": HALVED})
         for _ in range(2):
