@@ -46,9 +46,10 @@ class Build(unittest.TestCase):
         self.assertGreater(int(call("build_jobs").stdout), 0)
 
     def test_too_little_memory_gets_a_warning(self):
-        done = call("jobs_for", 2000, 3)
-        self.assertEqual(done.stdout, "1\n")
-        self.assertIn("has 2000 MiB", done.stderr)
+        for variables in ({}, {"CMAKE_BUILD_PARALLEL_LEVEL": "1"}):
+            done = call("jobs_for", 2000, 3, **variables)
+            self.assertEqual(done.stdout, "1\n")
+            self.assertIn("has 2000 MiB", done.stderr)
 
     def test_the_user_can_choose_the_number(self):
         self.assertEqual(call("jobs_for", 3900, 3, CMAKE_BUILD_PARALLEL_LEVEL="2").stdout, "2\n")
@@ -59,7 +60,7 @@ class Build(unittest.TestCase):
         shutil.copytree(HERE, root / "scripts/lib", dirs_exist_ok=True)
         shutil.copy(HERE.parents[1] / "CMakePresets.json", root)
         script = ('set -euo pipefail; for name in common memory configure; do . "scripts/lib/$name.sh"; done; '
-                  "find_caf() { caf_root=/none; }; build dev")
+                  "find_caf() { caf_root=/none; }; export SCRIPT_PID=$$; build dev")
         return subprocess.run(["bash", "-c", script], cwd=root, env={"PATH": os.environ["PATH"]},
                               capture_output=True, text=True, check=False)
 
@@ -85,6 +86,13 @@ class Build(unittest.TestCase):
             (root / "output").write_text(f"{output}\n")
             done = self.build(root)
             self.assertEqual((done.returncode, "lack of memory" in done.stderr), (1, killed), done.stderr)
+
+    def test_the_build_ends_with_its_script(self):
+        root = self.folder({"CMakeLists.txt": PROJECT + "add_custom_target(p ALL sh ../../step)",
+                            "step": 'kill "$SCRIPT_PID"; exec sleep 200'})
+        self.assertEqual(self.build(root).returncode, -signal.SIGTERM)
+        # ninja and its steps hold this lock as long as they live.
+        subprocess.run(["flock", "--timeout", "100", root / "build/dev", "true"], check=True)
 
     def test_the_counter_of_cmakes_checks_is_not_shown(self):
         root = self.folder({"build.weights": "1 a.o", "build.log": "[0/2] Re-checking globbed directories..."})

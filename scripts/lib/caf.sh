@@ -117,7 +117,7 @@ build_caf() { # VARIANT DIR
   tee -a "$work"/src/libcaf_{core,io}/CMakeLists.txt <"$caf_units" >/dev/null
   run_logged "$work/log" cmake -G Ninja -S "$work/src" -B "$work/build" \
     "-DCMAKE_INSTALL_PREFIX=$work/install" "${options[@]}"
-  run_logged "$work/log" cmake --build "$work/build" --parallel "$jobs"
+  run_logged "$work/log" "${until_exit[@]}" ninja -C "$work/build" -j "$jobs"
   run_logged "$work/log" cmake --install "$work/build"
   # Rename last, so that an interrupted build is never used.
   rm -rf "$dir"

@@ -64,6 +64,9 @@ lock_folder() {
   }
 }
 
+# A prefix for a long command: it gets SIGTERM when the script ends, even if only the script was killed.
+readonly until_exit=(setpriv --pdeathsig TERM)
+
 # run_logged LOG COMMAND...: writes the output to LOG, and shows its end only if the command fails.
 run_logged() {
   local log=$1

@@ -91,7 +91,7 @@ build_preset() { # PRESET [TARGET...]
   # If CMake must run again, that changes the steps, so it comes before they are weighed.
   run_logged "$dir/build.log" ninja -C "$dir" build.ninja
   weigh_steps "$dir" "$@" >"$dir/build.weights"
-  NINJA_STATUS='[%f/%t] ' ninja -C "$dir" -j "$jobs" "$@" >"$dir/build.log" 2>&1 </dev/null &
+  NINJA_STATUS='[%f/%t] ' "${until_exit[@]}" ninja -C "$dir" -j "$jobs" "$@" >"$dir/build.log" 2>&1 </dev/null &
   ninja_pid=$!
   while kill -0 "$ninja_pid" 2>/dev/null; do
     sleep 0.1

@@ -27,14 +27,15 @@ memory_mib() { # ROOT: the folder with proc and sys
 # Prints how many compilers to run at once. Needs common.sh.
 jobs_for() { # MEMORY_MIB JOBS_FOR_THE_PROCESSORS
   local fitting=$(($1 / compiler_mib))
+  if [ "$fitting" -eq 0 ]; then
+    warn "the build needs $compiler_mib MiB of memory, and this machine or container has $1 MiB. Unless it has" \
+      "swap space, the compiler may be killed. Add memory, or run scripts/package on another machine."
+    fitting=1
+  fi
   if [ -n "${CMAKE_BUILD_PARALLEL_LEVEL:-}" ]; then
     [[ $CMAKE_BUILD_PARALLEL_LEVEL =~ ^[1-9][0-9]*$ ]] ||
       die "CMAKE_BUILD_PARALLEL_LEVEL must be a number above 0, not '$CMAKE_BUILD_PARALLEL_LEVEL'"
     echo "$CMAKE_BUILD_PARALLEL_LEVEL"
-  elif [ "$fitting" -eq 0 ]; then
-    warn "the build needs $compiler_mib MiB of memory, and this machine or container has $1 MiB. Unless it has" \
-      "swap space, the compiler may be killed. Add memory, or run scripts/package on another machine."
-    echo 1
   else
     echo $((fitting < $2 ? fitting : $2))
   fi
