@@ -78,20 +78,22 @@ void quota_operator::answered(node& /*n*/, actors::client_token /*client*/,
     cluster_.fail("no quota explains the refusal: " + named.ShortDebugString());
 }
 
-// A damaged table cannot be measured.
+// A damaged table cannot be measured. A member measures again only seconds after the repair, so
+// the members must not wait for each other.
 void quota_operator::settle() {
   if (!has(opt::quota_ms)) return;
   const std::uint64_t end_ns = cluster_.now_ns() + k_measured_ns;
   cluster_.run_until("waits for measurements", [&] {
     if (!cluster_.is_at_rest()) return false;
+    bool all_agree = true;
     for (const node* const member : cluster_.members_of(*cluster_.leader())) {
       const std::string wrong = member->flipped ? "" : compare(*member);
       if (wrong.empty()) continue;
       if (cluster_.now_ns() > end_ns) member->fail(wrong);
       member->mend_tables();
-      return false;
+      all_agree = false;
     }
-    return true;
+    return all_agree;
   });
 }
 
