@@ -51,7 +51,7 @@ http_get() { # NUMBER PATH
 
 port_taken() { (exec 3<>"/dev/tcp/$host/$1") 2>/dev/null; }
 
-require_port() { (($1 >= 1 && $1 <= 65535)) || usage_error "--ports: there is no port $1"; }
+require_port() { (($1 <= 65535)) || usage_error "--ports: there is no port $1"; }
 
 # Otherwise some nodes would start, and keep running after another has failed.
 check_port_ranges() {
@@ -65,7 +65,7 @@ check_port_ranges() {
     done
   done
   # Kafka's ports may overlap the others: see kafka_obstacle.
-  for port in "$kafka_first" "$(kafka_port "$nodes")"; do require_port "$port"; done
+  require_port "$(kafka_port "$nodes")"
 }
 
 # Prints where a running node serves Kafka clients, or nothing if it does not.

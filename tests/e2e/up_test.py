@@ -148,7 +148,8 @@ class Up(Case):
         first = self.first
         for ports, cause in ((f"{first},{first + 9},{first + 2}", f"port {first + 2} twice"),
                              (f"{first},{first + 9},65534", "port 65536"),
-                             (f"{first},{first + 3},{first + 6},65534", "port 65536")):
+                             (f"{first},{first + 3},{first + 6},65534", "port 65536"),
+                             (f"0{first},{first + 3},{first + 6}", "from 1 to 65535")):
             ran = self.up("--ports", ports)
             self.assertEqual(ran.returncode, 2)
             self.assertIn(cause, ran.stderr)
