@@ -1,8 +1,8 @@
 #include "apps/backup/locate.hpp"
 
-#include "apps/backup/plan_check.hpp"
 #include "apps/backup/restore_source.hpp"
 #include "apps/backup/saved_cluster.hpp"
+#include "apps/backup/seen_records.hpp"
 #include "proto/breaks.hpp"
 
 #include <algorithm>
@@ -96,45 +96,55 @@ bool is_own_position(const v1::SavedCluster& now, const log_jumps& jumps, shown_
 struct restored_streams {
   first_unseen unseen;            ///< all of a stream that is not from the backup
   std::set<std::uint64_t> begun;  ///< those that still have records that the reader has seen
-  plan_copies copies;
+  seen_streams seen;
+  name_set strays;  ///< not in the backup, but older than it: their deletion may be lost
+  std::uint64_t end = 0;
 };
 
 /// The streams up to the stored id `last_other_id` are known to be from another plan.
 result<restored_streams> match_streams(const cluster_access& cluster, const restore_plan& plan,
                                        const restore_options& options, const first_unseen& saved,
                                        std::uint64_t last_other_id) {
+  const std::string prefix = options.as.value_or(options.prefix);
   restored_streams found;
-  auto& absent = found.copies.absent;
-  for (const auto& [id, s] : plan.streams)
-    absent[options.as.value_or(options.prefix) + s.name.substr(options.prefix.size())] = id;
+  std::unordered_map<std::string, const proto::saved_stream*> by_name;
+  for (const auto& [id, s] : plan.streams) {
+    const std::string name = prefix + s.name.substr(options.prefix.size());
+    by_name[name] = &s;
+    if (saved.at(id) != 0) found.seen[id] = {saved.at(id), name};
+  }
+  bool has_any = false;
   const status listed = cluster.list_streams("", [&](proto::backup_page& page) -> status {
-    // A stream that is not listed has no run before that.
-    if (found.copies.end == 0) found.copies.end = page.begin;
+    if (found.end == 0) found.end = page.begin;  // a stream that is not listed has no run before
     for (const proto::saved_stream& s : page.streams) {
       found.unseen[s.id] = 0;
-      const auto named = absent.find(s.name);
-      if (named == absent.end()) continue;
-      if (!mark_of(s).empty())
+      const proto::saved_stream* const planned =
+          by_name.contains(s.name) ? by_name[s.name] : nullptr;
+      if (planned != nullptr && !mark_of(s).empty())
         return error{errc::unavailable,
                      fmt::format("stream '{}' is still being restored; finish that first", s.name)};
-      const proto::saved_stream& planned = plan.streams.at(named->second);
-      const bool is_copy = options.clamp_times ? s.created_ms <= planned.created_ms
-                                               : s.created_ms == planned.created_ms;
-      if (!is_copy) continue;
-      absent.erase(named);
+      if (planned == nullptr || s.created_ms > planned->created_ms ||
+          (s.created_ms < planned->created_ms && !options.clamp_times)) {
+        if (s.name.starts_with(prefix) && s.created_ms <= plan.source.taken_ms &&
+            s.bounds.next != record_offset{})
+          found.strays.insert(s.name);
+        continue;
+      }
+      const std::uint64_t unseen = found.unseen[s.id] = saved.at(planned->id);
       // With a newer backup, a reader of lost records would seem to have missed nothing.
-      if (s.bounds.next < planned.bounds.next || s.bounds.lowest < planned.bounds.lowest ||
-          (s.id <= last_other_id && planned.bounds.next != record_offset{}))
-        return not_restored_from_plan(planned.name);
-      found.copies.saved_ids[s.id] = planned.id;
-      found.unseen[s.id] = saved.at(planned.id);
-      if (s.bounds.lowest.value() < found.unseen[s.id]) found.begun.insert(s.id);
+      if (s.bounds.next.value() < unseen ||
+          (s.id <= last_other_id && planned->bounds.next != record_offset{}))
+        return not_restored_from_plan(s.name);
+      if (unseen != 0)
+        found.seen[planned->id] = {unseen, s.name, s.id, s.bounds.lowest.value(),
+                                   s.settings.compact != 0 || planned->settings.compact != 0};
+      if (s.bounds.lowest.value() < unseen) found.begun.insert(s.id);
+      has_any = true;
     }
     return {};
   });
   if (!listed) return listed.error();
-  if (options.skip_existing) absent.clear();  // the restore may have left out any of them
-  if (!found.copies.saved_ids.empty()) return found;
+  if (has_any) return found;
   return error{errc::not_found,
                "this cluster has no stream of that backup. Restore it first, and then use the same "
                "flags with --locate"};
@@ -145,7 +155,7 @@ result<std::uint64_t> first_position_in(const cluster_access& cluster, restored_
                                         pacer& pace) {
   std::optional<std::uint64_t> first;
   const status read =
-      cluster.read_runs("", 0, streams.copies.end, [&](proto::backup_page& page) -> status {
+      cluster.read_runs("", 0, streams.end, [&](proto::backup_page& page) -> status {
         for (const proto::saved_run& r : page.runs) {
           const auto unseen = streams.unseen.find(r.stream);
           const bool has_news =
@@ -161,7 +171,7 @@ result<std::uint64_t> first_position_in(const cluster_access& cluster, restored_
         return first ? error{errc::would_block, "found"} : pace.pass(page);
       });
   if (!first && !read) return read.error();
-  return first.value_or(streams.copies.end);
+  return first.value_or(streams.end);
 }
 
 }  // namespace
@@ -205,10 +215,10 @@ result<located> locate(const cluster_access& cluster, const run_source& from,
   found.position = new_jumps.shown(record_offset(*first));
   found.may_repeat = !streams->begun.empty();
   if (is_known) return found;
-  auto checked = check_plan(cluster, from, plan, options, std::move(streams->copies), pace);
-  if (!checked) return checked.error();
-  found.is_unconfirmed = checked->is_unconfirmed;
-  found.missed_deletions.merge(checked->vanished);
+  auto unknown = compare_seen(cluster, from, plan, options, streams->seen, streams->end, pace);
+  if (!unknown) return unknown.error();
+  found.unconfirmed = *std::move(unknown);
+  found.unconfirmed.merge(streams->strays);
   return found;
 }
 

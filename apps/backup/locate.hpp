@@ -10,14 +10,14 @@ struct located {
   bool is_own = false;     ///< it was this cluster's already, so a script may pass a result again
   bool was_ahead = false;  ///< the reader may have seen records that were not restored
   shown_position revert_from{};  ///< then: the old position from which it gets everything again
-  /// Others have written during the restore, before records that the reader has seen.
+  /// Records that the reader has seen come after others that it has not.
   bool may_repeat = false;
-  /// Streams that were deleted after its position, but for which it gets no event.
+  /// Streams that were deleted between its position and the restored point. It gets no event.
   name_set missed_deletions{};
   /// The position is so high that it probably follows a break which the backup does not know.
   bool follows_unknown_break = false;
-  /// The cluster does not have the record that would show that this plan was restored.
-  bool is_unconfirmed = false;
+  /// Streams for which the result is right only if this plan is the one that was restored.
+  name_set unconfirmed{};
 };
 
 /// `position` is the reader's next one in the backup's cluster. The result is that of the first

@@ -105,7 +105,7 @@ class Topics(BackupCase):
     def test_locate_refuses_a_backup_with_a_commit_that_was_not_restored(self):
         ada = Transactor(self.kafka, "ada")
         self.ok(self.kafka.create("t"), ada.init(), ada.write("t", Record(b"1")))
-        seen = self.api.append("other", 0)["position"] + 1
+        seen = self.api.append("t", 0)["position"] + 1
         self.cairn("backup", self.target)
         self.ok(ada.commit())
         self.cairn("backup", self.target)
@@ -148,6 +148,19 @@ class RestoredGaps(BackupCase):
         new = api.append("table", "new", Cairn_Key="k")["position"]
         wait_until(lambda: api.values("table") == ["new"], 60, "the compaction")
         self.assertEqual(int(self.cairn("restore", self.target, "--locate", seen).stdout), new)
+
+    def test_locate_refuses_a_backup_that_lacks_a_restored_tombstone(self):
+        api = self.cluster()
+        api.call("PUT", path("table"), {"compact": True}, 201)
+        seen = api.append("table", 1, Cairn_Key="x")["position"] + 1
+        records = [{"key": "x", "tombstone": True}, {"key": "y", "value": 2}]
+        api.call("POST", "/v1/append", {"appends": [{"stream": "table", "records": records}]}, 201)
+        self.cairn("backup", self.target)
+        api.call("PATCH", path("table"), {"compact_within_ms": 1000, "tombstone_ms": 1000}, 200)
+        wait_until(lambda: len(api.log()) == 1, 60, "the purge")
+        self.cairn("backup", self.target, "--full")
+        self.restored("--backup", 1)
+        self.assertIn(b"not restored", self.cairn("restore", self.target, "--locate", seen, code=1).stderr)
 
 
 class LostCommit(BackupCase):

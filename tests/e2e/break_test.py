@@ -392,11 +392,29 @@ class Restore(BreakCase):
         self.api = self.restored("--backup", 1)
         self.assert_other_backup_is_refused(self.positions[4], "a")  # the reader would skip offset 2
 
-    def test_locate_with_an_older_backup_names_the_streams_that_were_deleted_since(self):
+    def test_locate_notices_a_deletion_between_the_given_backup_and_the_restored_one(self):
         self.api.call("DELETE", path("a"), None, 204)
+        end = self.end()
         self.cairn("backup", self.target)
         self.api = self.restored()
-        self.assertRegex(self.locate(self.positions[4], "--backup", 1)[1], r"will not see the deletion .*\ba\b\W*\n")
+        self.assert_other_backup_is_refused(self.positions[4], "a", "--backup", 1)
+        self.api = self.restored("--backup", 1)
+        self.assertIn(b'"unconfirmed":true', self.cairn("restore", self.target, "--locate", end, "-o", "json").stdout)
+
+    def test_locate_refuses_a_lost_stream_that_was_trimmed_to_its_end(self):
+        lost = self.api.append("queue", "lost")["position"]
+        self.api.call("POST", path("queue", "/trim"), {"before_offset": 1}, 200)
+        self.cairn("backup", self.target)
+        self.api = self.restored("--backup", 1)
+        self.assert_other_backup_is_refused(lost + 1, "queue")
+
+    def test_locate_accepts_another_backup_if_the_reader_has_seen_nothing_that_is_lost(self):
+        self.api.append_many({"a": ["lost"], "later": ["lost"]})
+        self.cairn("backup", self.target)
+        self.api = self.restored("--backup", 1)
+        position, said = self.locate(self.positions[5])
+        self.assertEqual(self.log_from(position), [*range(5, 21)])
+        self.assertNotIn("warning", said)
 
     def test_locate_works_for_a_later_restore_into_a_replaced_cluster(self):
         self.api = self.restored("--replace")

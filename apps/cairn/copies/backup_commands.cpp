@@ -214,11 +214,10 @@ private:
                       "the cluster that took this backup, revert its later records, and use "
                       "--locate {0}",
                       found->revert_from.value())};
-    if (found->is_unconfirmed)
-      warn(
-          "cannot confirm that this backup and point were restored, because the cluster does not "
-          "have the newest record before that point. Use the result only if the restore had the "
-          "same flags");
+    warn(
+        "cannot confirm that this backup and point were restored, so use the result only if the "
+        "restore had the same flags. These streams differ, perhaps through later changes",
+        found->unconfirmed);
     if (found->was_ahead)
       warn(
           fmt::format("the reader was ahead of the backup's committed records; first revert what "
@@ -226,7 +225,8 @@ private:
                       found->revert_from.value()));
     if (found->may_repeat)
       warn(
-          "the reader may get some records again, because clients have written during the restore");
+          "the reader may get some records again, because others that it has not seen come before "
+          "them. That happens if clients have written during the restore");
     warn(
         "the reader will not see the deletion of these streams, so first discard what it has built "
         "from them. If an undo or a merge has brought one back, it gets all its records again",
@@ -235,7 +235,7 @@ private:
     session_.print("", fmt::format("{}\n", found->position.value()));
     print_json({{"position", found->position.value()},
                 {"was_ahead", found->was_ahead},
-                {"unconfirmed", found->is_unconfirmed},
+                {"unconfirmed", !found->unconfirmed.empty()},
                 {"revert_from", found->was_ahead ? found->revert_from.value() : position}});
     return {};
   }
