@@ -65,6 +65,7 @@ unwanted_removals undo_room::unwanted(bool is_blocked) {
   // A node without room may be unable to apply the upgrade or the setting that has turned undo on.
   // It must not ask on a guess, because an older program takes the report for a request to copy.
   const bool is_on = now.rules >= proto::k_cluster_version_undo && now.settings.undo_ms != 0;
+  if (is_on) store_.leader_keeps_removals = false;  // or it would outlast the setting
   if (!is_on && !store_.leader_keeps_removals) return {};
   const disk_space space = store_.space();
   const auto [has_ordinary, has_asked_rows, freed_at] =

@@ -417,6 +417,13 @@ TEST_CASE("removals: a member without room ends them even if it has missed the s
     s.work(5, &leader);
     REQUIRE(s.store->counts().unready.find("add disk space") != std::string::npos);
     CHECK(s.log->streams()->rounds.progress().ends_through == log_index(has_undo ? UINT64_MAX : 0));
+    // The leader's answer does not outlast a period of undo that the member has seen itself.
+    s.write_control();
+    for (const unix_ms undo_ms : {k_hour_ms, unix_ms{0}}) {
+      s.write({.what = op::patch_settings{patch_of("undo_ms", undo_ms)}});
+      s.work(1);
+    }
+    CHECK(s.log->streams()->rounds.progress().ends_through == log_index(0));
   }
 }
 
