@@ -113,6 +113,10 @@ result<restored_streams> match_streams(const cluster_access& cluster, const rest
     by_name[name] = &s;
     if (saved.at(id) != 0) found.seen[id] = {saved.at(id), name};
   }
+  const auto is_in_scope = [&](const std::string& name) {
+    return name.starts_with(prefix) &&
+           (options.prefix + name.substr(prefix.size())).starts_with(plan.source.prefix);
+  };
   bool has_any = false;
   const status listed = cluster.list_streams("", [&](proto::backup_page& page) -> status {
     if (found.end == 0) found.end = page.begin;  // a stream that is not listed has no run before
@@ -125,7 +129,7 @@ result<restored_streams> match_streams(const cluster_access& cluster, const rest
                      fmt::format("stream '{}' is still being restored; finish that first", s.name)};
       if (planned == nullptr || s.created_ms > planned->created_ms ||
           (s.created_ms < planned->created_ms && !options.clamp_times)) {
-        if (s.name.starts_with(prefix) && s.created_ms <= plan.source.taken_ms &&
+        if (is_in_scope(s.name) && s.created_ms <= plan.source.taken_ms &&
             s.bounds.next != record_offset{})
           found.strays.insert(s.name);
         continue;

@@ -63,7 +63,7 @@ public:
   explicit seen_book(const seen_streams& seen) {
     for (const auto& [id, s] : seen) {
       seen_comparison& added = by_saved_id_.emplace(id, seen_comparison{s}).first->second;
-      if (s.copy_id != 0) by_copy_id_[s.copy_id] = &added;
+      if (s.copy_id != 0 && s.lowest < s.end) unfinished_[s.copy_id] = &added;
       if (s.copy_id == 0) unexplained_.insert(s.name);
     }
   }
@@ -76,16 +76,21 @@ public:
   void add_stored(const proto::backup_page& page) {
     if (page.cleaned_to != 0) unexplained_.clear();  // the event of a deletion may be gone
     for (const proto::compaction_mark& mark : page.marks) {
-      if (const auto found = by_copy_id_.find(mark.stream); found != by_copy_id_.end())
+      if (const auto found = unfinished_.find(mark.stream); found != unfinished_.end())
         found->second->may_be_compacted |= mark.compact_to != 0;
     }
     for (const proto::saved_run& r : page.runs) {
       if (const auto event = event_of(r); event && !event->is<proto::op::trim>())
         unexplained_.erase(std::string(event->stream));
-      if (const auto found = by_copy_id_.find(r.stream); found != by_copy_id_.end() && r.count != 0)
-        found->second->add_stored(r);
+      const auto found = unfinished_.find(r.stream);
+      if (found == unfinished_.end() || r.count == 0) continue;
+      found->second->add_stored(r);
+      if (found->second->read_to >= found->second->seen.end) unfinished_.erase(found);
     }
   }
+
+  /// True if the rest of the cluster's log cannot change the result.
+  [[nodiscard]] bool is_complete() const { return unfinished_.empty() && unexplained_.empty(); }
 
   [[nodiscard]] result<name_set> judge(const restore_options& options) const {
     if (!unexplained_.empty() && !options.skip_existing)
@@ -102,7 +107,7 @@ public:
 
 private:
   std::map<std::uint64_t, seen_comparison> by_saved_id_;
-  std::unordered_map<std::uint64_t, seen_comparison*> by_copy_id_;
+  std::unordered_map<std::uint64_t, seen_comparison*> unfinished_;  // by the id of the copy
   name_set unexplained_;  // they have no copy, and the cluster has not deleted them
 };
 
@@ -111,7 +116,7 @@ private:
 error not_restored_from_plan(std::string_view stream) {
   return {errc::invalid_argument,
           fmt::format("stream '{}' was not restored from this backup and point. Give --locate the "
-                      "target and flags of the restore, such as --backup or --prefix. If the "
+                      "flags of the restore, and with --backup the number that it printed. If the "
                       "streams come from several restores, rebuild the reader from position 0",
                       stream)};
 }
@@ -128,9 +133,9 @@ result<name_set> compare_seen(const cluster_access& cluster, const run_source& f
   if (!saved) return saved.error();
   const status stored = cluster.read_runs("", 0, end, [&](const proto::backup_page& page) {
     book.add_stored(page);
-    return pace.pass(page);
+    return book.is_complete() ? error{errc::would_block, "enough"} : pace.pass(page);
   });
-  if (!stored) return stored.error();
+  if (!stored && !book.is_complete()) return stored.error();
   return book.judge(options);
 }
 

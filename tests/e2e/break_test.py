@@ -416,6 +416,22 @@ class Restore(BreakCase):
         self.assertEqual(self.log_from(position), [*range(5, 21)])
         self.assertNotIn("warning", said)
 
+    def test_locate_does_not_read_what_was_written_after_the_restore(self):
+        self.api = self.restored()
+        fill(self.api, "later", 20)  # five pages
+        self.locate(self.positions[5])
+        pages = 'cairn_http_requests_total{method="GET",route="/v1/backup/records",status="200"}'
+        before = self.node.metric(pages)
+        self.locate(self.positions[5])
+        self.assertLess(self.node.metric(pages) - before, 5)
+
+    def test_locate_does_not_doubt_older_streams_outside_the_prefix_of_the_backup(self):
+        self.target = self.dir / "only-a"
+        self.cairn("backup", self.target, "--prefix", "a")
+        self.api.call("DELETE", path("a"), None, 204)
+        self.cairn("restore", self.target)
+        self.assertNotIn("confirm", self.locate(self.positions[5])[1])
+
     def test_locate_works_for_a_later_restore_into_a_replaced_cluster(self):
         self.api = self.restored("--replace")
         self.cairn("restore", self.target, "--as", "copy/")

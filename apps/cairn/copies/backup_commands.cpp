@@ -216,7 +216,7 @@ private:
                       found->revert_from.value())};
     warn(
         "cannot confirm that this backup and point were restored, so use the result only if the "
-        "restore had the same flags. These streams differ, perhaps through later changes",
+        "restore printed the same ones. These streams differ, perhaps through later changes",
         found->unconfirmed);
     if (found->was_ahead)
       warn(
@@ -225,8 +225,8 @@ private:
                       found->revert_from.value()));
     if (found->may_repeat)
       warn(
-          "the reader may get some records again, because others that it has not seen come before "
-          "them. That happens if clients have written during the restore");
+          "the reader may get some records again, because unseen ones lie between them, for "
+          "example from writes during the restore");
     warn(
         "the reader will not see the deletion of these streams, so first discard what it has built "
         "from them. If an undo or a merge has brought one back, it gets all its records again",
