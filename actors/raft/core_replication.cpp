@@ -268,6 +268,8 @@ void core::handle(const message& m, const heartbeat_response& body) {
     peer.enter_probe(peer.match().next());
   }
   settle_reads();
+  // The request may have been lost, or have reached a restarted node before it knew its leader.
+  continue_transfer(m.from);
 }
 
 log_index core::match_of(node_id node) const {
