@@ -182,7 +182,7 @@ result<std::uint64_t> first_position_in(const cluster_access& cluster, restored_
 
 result<located> locate(const cluster_access& cluster, const run_source& from,
                        const restore_plan& plan, const restore_options& options,
-                       shown_position position, pacer& pace, record_offset newest_end) {
+                       shown_position position, pacer& pace, const locate_hints& hints) {
   const auto now = read_cluster(cluster);
   if (!now) return now.error();
   const log_jumps new_jumps = proto::jumps_of(now->breaks());
@@ -204,7 +204,7 @@ result<located> locate(const cluster_access& cluster, const run_source& from,
   located found{.was_ahead = *resume != position || *seen_to < stored->value()};
   found.revert_from = old_jumps.shown_limit(found.was_ahead ? record_offset(*seen_to) : end);
   found.follows_unknown_break =
-      old_jumps.distance(end, *stored) >= lead_limit(old_jumps, end, newest_end) ||
+      old_jumps.distance(end, *stored) >= lead_limit(old_jumps, end, hints.newest_end) ||
       is_deep_in_gap(old_jumps, position);
   const auto saved = find_unseen(from, plan, *seen_to, pace, found.missed_deletions);
   if (!saved) return saved.error();
@@ -218,7 +218,8 @@ result<located> locate(const cluster_access& cluster, const run_source& from,
   if (!first) return first.error();
   found.position = new_jumps.shown(record_offset(*first));
   found.may_repeat = !streams->begun.empty();
-  if (is_known) return found;
+  // The cluster has noted the point, but not which streams and records came back.
+  if (is_known && !hints.may_have_gaps && !options.skip_existing) return found;
   auto unknown = compare_seen(cluster, from, plan, options, streams->seen, streams->end, pace);
   if (!unknown) return unknown.error();
   found.unconfirmed = *std::move(unknown);

@@ -20,14 +20,24 @@ struct located {
   name_set unconfirmed{};
 };
 
+struct locate_hints {
+  record_offset newest_end{};  ///< the stored position of the target's newest backup, if known
+  /// The plan may be inexact. Then it can lack records that a plan for the same point once had.
+  bool may_have_gaps = false;
+};
+
+/// What to do if the plan is not the restored one, or may not be.
+inline constexpr std::string_view k_locate_advice =
+    "Give --locate the flags of the restore. Unless they include --backup, select the point that "
+    "the restore printed, with --before-position or --catalog";
+
 /// `position` is the reader's next one in the backup's cluster. The result is that of the first
 /// record or event in `cluster` that it has not seen. `plan` and `options` are those of the
-/// restore. `newest_end` is the stored position of the target's newest backup, if that is known.
-/// Changes nothing, and blocks. not_found: the cluster has none of the plan's streams; unavailable:
-/// their restore is not finished; invalid_argument: the position is older than the backup's
-/// cluster, or the streams were restored from another plan.
+/// restore. Changes nothing, and blocks. not_found: the cluster has none of the plan's streams;
+/// unavailable: their restore is not finished; invalid_argument: the position is older than the
+/// backup's cluster, or a stream that the reader has seen was not restored from this plan.
 result<located> locate(const cluster_access& cluster, const run_source& from,
                        const restore_plan& plan, const restore_options& options,
-                       shown_position position, pacer& pace, record_offset newest_end = {});
+                       shown_position position, pacer& pace, const locate_hints& hints = {});
 
 }  // namespace cairn::backup

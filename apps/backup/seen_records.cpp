@@ -1,5 +1,6 @@
 #include "apps/backup/seen_records.hpp"
 
+#include "apps/backup/locate.hpp"
 #include "proto/record_codec.hpp"
 #include "storage/base/checksum.hpp"
 
@@ -57,10 +58,10 @@ struct seen_comparison {
   }
 };
 
-/// Takes the runs of the plan, and the pages of the cluster. Pure. `seen` must outlive it.
+/// Takes the runs of the plan, and the pages of the cluster. Pure. The arguments must outlive it.
 class seen_book {
 public:
-  explicit seen_book(const seen_streams& seen) {
+  seen_book(const seen_streams& seen, const restore_options& options) : options_(options) {
     for (const auto& [id, s] : seen) {
       seen_comparison& added = by_saved_id_.emplace(id, seen_comparison{s}).first->second;
       if (s.copy_id != 0 && s.lowest < s.end) unfinished_[s.copy_id] = &added;
@@ -74,7 +75,8 @@ public:
   }
 
   void add_stored(const proto::backup_page& page) {
-    if (page.cleaned_to != 0) unexplained_.clear();  // the event of a deletion may be gone
+    // The event of a deletion may be gone. A skipped stream must not pass for such a deletion.
+    if (page.cleaned_to != 0 && !options_.skip_existing) unexplained_.clear();
     for (const proto::compaction_mark& mark : page.marks) {
       if (const auto found = unfinished_.find(mark.stream); found != unfinished_.end())
         found->second->may_be_compacted |= mark.compact_to != 0;
@@ -92,13 +94,12 @@ public:
   /// True if the rest of the cluster's log cannot change the result.
   [[nodiscard]] bool is_complete() const { return unfinished_.empty() && unexplained_.empty(); }
 
-  [[nodiscard]] result<name_set> judge(const restore_options& options) const {
-    if (!unexplained_.empty() && !options.skip_existing)
-      return not_restored_from_plan(*unexplained_.begin());
+  [[nodiscard]] result<name_set> judge() const {
+    if (!unexplained_.empty()) return not_restored_from_plan(*unexplained_.begin());
     name_set unknown;
     for (const auto& [id, one] : by_saved_id_) {
       const likeness found =
-          one.seen.copy_id == 0 ? likeness::unknown : one.judge(options.clamp_times);
+          one.seen.copy_id == 0 ? likeness::unknown : one.judge(options_.clamp_times);
       if (found == likeness::different) return not_restored_from_plan(one.seen.name);
       if (found == likeness::unknown) unknown.insert(one.seen.name);
     }
@@ -106,6 +107,7 @@ public:
   }
 
 private:
+  const restore_options& options_;
   std::map<std::uint64_t, seen_comparison> by_saved_id_;
   std::unordered_map<std::uint64_t, seen_comparison*> unfinished_;  // by the id of the copy
   name_set unexplained_;  // they have no copy, and the cluster has not deleted them
@@ -114,18 +116,19 @@ private:
 }  // namespace
 
 error not_restored_from_plan(std::string_view stream) {
-  return {errc::invalid_argument,
-          fmt::format("stream '{}' was not restored from this backup and point. Give --locate the "
-                      "flags of the restore, and with --backup the number that it printed. If the "
-                      "streams come from several restores, rebuild the reader from position 0",
-                      stream)};
+  return {
+      errc::invalid_argument,
+      fmt::format("stream '{}' was not restored from this backup and point. {}. If the restore "
+                  "has skipped the stream, or the streams come from several restores, or the "
+                  "backups no longer show that point exactly, rebuild the reader from position 0",
+                  stream, k_locate_advice)};
 }
 
 result<name_set> compare_seen(const cluster_access& cluster, const run_source& from,
                               const restore_plan& plan, const restore_options& options,
                               const seen_streams& seen, std::uint64_t end, pacer& pace) {
   if (seen.empty()) return name_set();
-  seen_book book(seen);
+  seen_book book(seen, options);
   const status saved = read_planned(from, plan, pace, [&](const proto::saved_run& r) {
     book.add_saved(r);
     return status();
@@ -136,7 +139,7 @@ result<name_set> compare_seen(const cluster_access& cluster, const run_source& f
     return book.is_complete() ? error{errc::would_block, "enough"} : pace.pass(page);
   });
   if (!stored && !book.is_complete()) return stored.error();
-  return book.judge(options);
+  return book.judge();
 }
 
 }  // namespace cairn::backup

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Backups and restores of nodes that keep their history in a bucket, and restores from that bucket alone."""
 
+import re
 import secrets
 import subprocess
 import threading
@@ -175,6 +176,18 @@ class FromTheBucketAlone(WithHistory):
             catalog.unlink()
         self.assertIn(b"no catalog", self.cairn("restore", "--history", self.history, code=1).stderr)
         self.cairn("restore", "--history", self.history, "--backup", 1, code=2)
+
+    def test_locate_needs_the_catalog_if_a_trim_prevents_the_comparison(self):
+        api = self.tiered()
+        api.append_many({"orders": [0, 1, 2]})
+        locate = ("restore", "--history", self.history, "--locate", api.log()[2]["position"])
+        new = self.lose_node(api, 3)
+        catalog = re.search(r"using (\S+)", self.cairn("restore", "--history", self.history).stderr.decode())[1]
+        unread = new.log()[2]["position"]
+        self.assertEqual(int(self.cairn(*locate).stdout), unread)
+        new.call("POST", path("orders", "/trim"), {"before_offset": 1}, 200)
+        self.assertRegex(self.cairn(*locate, code=1).stderr.decode(), r"(?s)cannot confirm.*--catalog")
+        self.assertEqual(int(self.cairn(*locate, "--catalog", catalog).stdout), unread)
 
     @long
     def test_an_interrupted_restore_from_minio_resumes(self):

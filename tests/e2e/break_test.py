@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """After `cairnd recover --replace` and `cairn restore --replace`, a saved place means what it meant, or is refused."""
 
+import json
 import re
 import shutil
 
@@ -381,10 +382,51 @@ class Restore(BreakCase):
         for flags in ([], ["--replace"]):
             self.api = self.restored(*flags)
             self.api.call("DELETE", path("later"), None, 204)
-            position, said = self.locate(lost + 1)
+            position, said = self.locate(lost + 1, *([] if flags else ["--backup", 2]))
             events = self.api.get(f"/v1/log/records?from={position}")["records"]
             self.assertEqual([(one["stream"], one["event"]) for one in events], [("later", "deleted")])
             self.assertEqual("cannot confirm" in said, not flags)
+
+    def test_locate_does_not_guess_the_backup_if_a_trim_hides_the_difference(self):
+        lost = self.api.append("a", "lost")["position"]
+        self.cairn("backup", self.target)
+        self.api = self.cluster()
+        said = self.cairn("restore", self.target, "--backup", 1).stderr.decode()
+        printed = int(re.search(r"before position (\d+)", said)[1])
+        self.api.append("a", "new")
+        self.api.call("POST", path("a", "/trim"), {"before_offset": 11}, 200)
+        refused = self.cairn("restore", self.target, "--locate", lost + 1, code=1)  # the reader would keep "lost"
+        self.assertEqual(refused.stdout, b"")
+        self.assertRegex(refused.stderr.decode(), r"(?s)cannot confirm.*'a'.*--before-position")
+        for point in (["--backup", 1], ["--before-position", printed]):
+            found = json.loads(self.cairn("restore", self.target, "--locate", lost + 1, *point, "-o", "json").stdout)
+            self.assertEqual((found["was_ahead"], found["revert_from"]), (True, printed))
+
+    def test_locate_refuses_a_reader_that_has_seen_a_skipped_stream(self):
+        self.api = self.cluster()
+        self.api.append("b", "new")
+        self.cairn("restore", self.target, "--skip-existing")
+        self.assert_other_backup_is_refused(self.positions[2], "b", "--skip-existing")
+        position, _ = self.locate(self.positions[1], "--skip-existing")  # it has seen only a record of "a"
+        self.assertEqual(self.log_from(position)[0], "new")
+
+    def test_locate_refuses_a_point_that_has_lost_records_to_a_prune_since_the_restore(self):
+        point = ("--before-position", self.end(), "--accept-gaps")
+        self.api.call("POST", path("a", "/trim"), {"before_offset": 8}, 200)
+        self.cairn("backup", self.target, "--full")
+        self.api = self.restored("--replace", *point)
+        self.assertEqual(self.log_from(self.locate(self.positions[4], *point)[0]), [*range(4, 21)])
+        self.cairn("backup", "prune", self.target, "--keep", 1)
+        self.assert_other_backup_is_refused(self.positions[4], "a", *point)
+
+    def test_locate_names_the_deletions_that_the_reader_will_not_see(self):
+        self.api.call("DELETE", path("a"), None, 204)
+        end = self.end()
+        self.cairn("backup", self.target)
+        self.api = self.restored("--replace")
+        for position, names in ((self.positions[4], ["a"]), (end, [])):
+            found = json.loads(self.cairn("restore", self.target, "--locate", position, "-o", "json").stdout)
+            self.assertEqual(found["missed_deletions"], names)
 
     def test_locate_refuses_a_backup_from_after_a_trim_that_was_not_restored(self):
         self.api.call("POST", path("a", "/trim"), {"before_offset": 8}, 200)
@@ -399,7 +441,9 @@ class Restore(BreakCase):
         self.api = self.restored()
         self.assert_other_backup_is_refused(self.positions[4], "a", "--backup", 1)
         self.api = self.restored("--backup", 1)
-        self.assertIn(b'"unconfirmed":true', self.cairn("restore", self.target, "--locate", end, "-o", "json").stdout)
+        self.assertIn(b"cannot confirm", self.cairn("restore", self.target, "--locate", end, code=1).stderr)
+        named = self.cairn("restore", self.target, "--locate", end, "--backup", 2, "-o", "json")
+        self.assertTrue(json.loads(named.stdout)["unconfirmed"])
 
     def test_locate_refuses_a_lost_stream_that_was_trimmed_to_its_end(self):
         lost = self.api.append("queue", "lost")["position"]

@@ -200,9 +200,17 @@ private:
     return record_offset(newest ? newest->position : 0);
   }
 
+  /// True if the flags have selected this point ever since it could be restored. --time has not: a
+  /// later backup can add records from just before the previous one was taken.
+  [[nodiscard]] bool is_pinned(const backup::restore_plan& plan) const {
+    if (flags_.history) return !flags_.catalog.empty();
+    return flags_.point.backup || flags_.point.before_position || plan.source.number == 1;
+  }
+
   status locate(const backup::restore_plan& plan, std::uint64_t position) {
-    const auto found = backup::locate(cluster_, backup::runs_in(*target_), plan, flags_,
-                                      shown_position(position), pace_, newest_end());
+    const auto found =
+        backup::locate(cluster_, backup::runs_in(*target_), plan, flags_, shown_position(position),
+                       pace_, {.newest_end = newest_end(), .may_have_gaps = flags_.accept_gaps});
     if (!found) return found.error();
     if (found->is_own) note("that is a position of this cluster already");
     if (found->follows_unknown_break)
@@ -214,9 +222,14 @@ private:
                       "the cluster that took this backup, revert its later records, and use "
                       "--locate {0}",
                       found->revert_from.value())};
+    if (!found->unconfirmed.empty() && !is_pinned(plan))
+      return error{errc::invalid_argument,
+                   fmt::format("cannot confirm that this point was restored, because these streams "
+                               "differ from it: {}. {}",
+                               some_names(found->unconfirmed), backup::k_locate_advice)};
     warn(
-        "cannot confirm that this backup and point were restored, so use the result only if the "
-        "restore printed the same ones. These streams differ, perhaps through later changes",
+        "cannot confirm that this point was restored, so check that the restore printed the same "
+        "one. These streams differ from it, perhaps through later changes",
         found->unconfirmed);
     if (found->was_ahead)
       warn(
@@ -233,8 +246,11 @@ private:
         found->missed_deletions);
     bar_.clear();
     session_.print("", fmt::format("{}\n", found->position.value()));
+    const boost::json::array deleted(found->missed_deletions.begin(),
+                                     found->missed_deletions.end());
     print_json({{"position", found->position.value()},
                 {"was_ahead", found->was_ahead},
+                {"missed_deletions", deleted},
                 {"unconfirmed", !found->unconfirmed.empty()},
                 {"revert_from", found->was_ahead ? found->revert_from.value() : position}});
     return {};
