@@ -1,5 +1,6 @@
 #include "apps/backup/locate.hpp"
 
+#include "apps/backup/missed_events.hpp"
 #include "apps/backup/restore_source.hpp"
 #include "apps/backup/saved_cluster.hpp"
 #include "apps/backup/seen_records.hpp"
@@ -14,31 +15,38 @@ namespace {
 /// By stream id: the first offset that the reader has not seen.
 using first_unseen = std::unordered_map<std::uint64_t, std::uint64_t>;
 
-result<first_unseen> find_unseen(const run_source& from, const restore_plan& plan,
-                                 std::uint64_t position, pacer& pace, name_set& deleted) {
+/// What the plan's records show about a reader.
+struct reader_place {
   first_unseen unseen;
+  unix_ms seen_ms = 0;    ///< of the newest record that it has seen
+  name_set behind_purge;  ///< it may not have come as far as their last purged tombstone
+};
+
+result<reader_place> find_place(const run_source& from, const restore_plan& plan,
+                                std::uint64_t position, pacer& pace) {
+  reader_place found;
   for (const auto& [id, s] : plan.streams)
-    unseen[id] = s.bounds.next.value();
-  if (position >= plan.source.position) return unseen;
-  const run_source with_events = [&](const restore_plan& whole, const page_handler& take) {
-    return from(whole, [&](proto::backup_page& page) {
-      for (const proto::saved_run& r : page.runs) {
-        const bool is_between = r.position >= position && r.position < plan.source.position;
-        if (const auto event = is_between ? event_of(r) : std::nullopt;
-            event && !event->is<proto::op::trim>())
-          deleted.emplace(event->stream);
-      }
-      return take(page);
-    });
-  };
-  const status read = read_planned(with_events, plan, pace, [&](proto::saved_run& r) {
-    std::uint64_t& first = unseen.at(r.stream);
-    if (!r.is_gap() && r.position + r.count > position)
-      first = std::min(first, r.offset + position - std::min(position, r.position));
+    found.unseen[id] = s.bounds.next.value();
+  if (position >= plan.source.position) return found;
+  auto purged = plan.purged_offset;
+  const status read = read_planned(from, plan, pace, [&](proto::saved_run& r) {
+    if (r.is_gap()) return status();
+    const std::uint64_t seen = std::min(r.count, position - std::min(position, r.position));
+    std::uint64_t& first = found.unseen.at(r.stream);
+    if (seen < r.count) first = std::min(first, r.offset + seen);
+    if (seen == 0) return status();
+    found.seen_ms = std::max(found.seen_ms, r.time_ms);
+    if (const auto end = purged.find(r.stream);
+        end != purged.end() && r.offset + seen >= end->second)
+      purged.erase(end);
     return status();
   });
   if (!read) return read.error();
-  return unseen;
+  for (const auto& [id, offset] : purged) {
+    if (offset != 0 && position != 0 && plan.streams.contains(id))
+      found.behind_purge.insert(plan.streams.at(id).name);
+  }
+  return found;
 }
 
 /// The restore has aborted the open records, but the lost cluster may have committed them.
@@ -70,6 +78,60 @@ std::uint64_t lead_limit(const log_jumps& jumps, record_offset end, record_offse
   if (jumps.all.empty()) return k_break_distance_min;
   const std::uint64_t used = jumps.distance(jumps.all.back().end, std::max(end, newest_end));
   return std::min(k_break_distance_min, jumps.distance(end, newest_end) + k_lead_min + used);
+}
+
+/// 0 if it is unknown, which only makes lead_limit() stricter. The newest backup may be damaged.
+record_offset newest_end(target& from, const restore_plan& plan) {
+  if (plan.read_records) return {};
+  const auto numbers = backup_numbers(from);
+  if (!numbers || numbers->empty()) return {};
+  const auto newest = read_manifest(from, numbers->back());
+  return record_offset(newest ? newest->position : 0);
+}
+
+error after_unknown_break(shown_position revert_from) {
+  return {errc::invalid_argument,
+          fmt::format("that position seems to follow a recovery or restore that this backup does "
+                      "not know, so the reader may have missed records. Rebuild the reader from "
+                      "position 0. If it has read everything before position {0} from the cluster "
+                      "that took this backup, revert its later records, and use --locate {0}",
+                      revert_from.value())};
+}
+
+/// Notes in `found` what the reader misses from the stored `position` on.
+status add_missed(target& from, const restore_plan& plan, const restore_options& options,
+                  std::uint64_t position, unix_ms seen_ms, pacer& pace, located& found) {
+  auto missed = find_missed_events(from, plan, position, seen_ms, pace);
+  if (!missed) return missed.error();
+  std::erase_if(missed->deleted,
+                [&](const std::string& name) { return !name.starts_with(options.prefix); });
+  found.missed_deletions = std::move(missed->deleted);
+  found.missed_trims = std::move(missed->trimmed);
+  found.may_miss_more = !missed->is_complete;
+  return {};
+}
+
+/// Refuses what is neither proven nor accepted. `is_noted`: the cluster knows the restored point.
+status check_proven(const located& found, const name_set& strays, bool is_noted,
+                    const restore_options& options, const locate_consent& consent) {
+  const name_set& changed = found.unconfirmed.empty() ? strays : found.unconfirmed;
+  if (!changed.empty() && !is_noted && !consent.names_point)
+    return error{errc::invalid_argument,
+                 fmt::format("cannot confirm that this point was restored, because stream '{}' "
+                             "cannot be compared in full. {}",
+                             *changed.begin(), k_locate_advice)};
+  if (consent.accept_gaps) return {};
+  if (!found.unconfirmed.empty() && options.skip_existing)
+    return error{errc::invalid_argument,
+                 fmt::format("cannot confirm that the restore did not skip stream '{}'. If it "
+                             "skipped no stream that the reader has read, add --accept-gaps. "
+                             "Otherwise, rebuild the reader from position 0",
+                             *found.unconfirmed.begin())};
+  if (!found.may_miss_more) return {};
+  return error{errc::invalid_argument,
+               "the target may not show all deletions after that position, so the reader could "
+               "keep the records of deleted streams. Rebuild the reader from position 0, or add "
+               "--accept-gaps if that does not matter"};
 }
 
 /// True if the cluster has noted that --replace restored this plan. A reader may use a prefix
@@ -180,9 +242,9 @@ result<std::uint64_t> first_position_in(const cluster_access& cluster, restored_
 
 }  // namespace
 
-result<located> locate(const cluster_access& cluster, const run_source& from,
-                       const restore_plan& plan, const restore_options& options,
-                       shown_position position, pacer& pace, const locate_hints& hints) {
+result<located> locate(const cluster_access& cluster, target& from, const restore_plan& plan,
+                       const restore_options& options, shown_position position, pacer& pace,
+                       const locate_consent& consent) {
   const auto now = read_cluster(cluster);
   if (!now) return now.error();
   const log_jumps new_jumps = proto::jumps_of(now->breaks());
@@ -198,31 +260,37 @@ result<located> locate(const cluster_access& cluster, const run_source& from,
                              "at position 0",
                              position.value())};
   const record_offset end(plan.source.position);
+  const run_source runs = runs_in(from);
   // Even a reader before the backup's end may have read the open records, after their commit.
-  const auto seen_to = first_open_before(from, plan, std::min(*stored, end).value(), pace);
+  const auto seen_to = first_open_before(runs, plan, std::min(*stored, end).value(), pace);
   if (!seen_to) return seen_to.error();
   located found{.was_ahead = *resume != position || *seen_to < stored->value()};
   found.revert_from = old_jumps.shown_limit(found.was_ahead ? record_offset(*seen_to) : end);
-  found.follows_unknown_break =
-      old_jumps.distance(end, *stored) >= lead_limit(old_jumps, end, hints.newest_end) ||
-      is_deep_in_gap(old_jumps, position);
-  const auto saved = find_unseen(from, plan, *seen_to, pace, found.missed_deletions);
-  if (!saved) return saved.error();
-  std::erase_if(found.missed_deletions,
-                [&](const std::string& name) { return !name.starts_with(options.prefix); });
+  if (old_jumps.distance(end, *stored) >= lead_limit(old_jumps, end, newest_end(from, plan)) ||
+      is_deep_in_gap(old_jumps, position))
+    return after_unknown_break(found.revert_from);
+  const auto place = find_place(runs, plan, *seen_to, pace);
+  if (!place) return place.error();
+  found.missed_tombstones = place->behind_purge;
+  if (auto added = add_missed(from, plan, options, *seen_to, place->seen_ms, pace, found); !added)
+    return added.error();
   const bool is_known = was_replaced_from(*now, plan, options);
   auto streams =
-      match_streams(cluster, plan, options, *saved, is_known ? 0 : last_replaced_id(*now));
+      match_streams(cluster, plan, options, place->unseen, is_known ? 0 : last_replaced_id(*now));
   if (!streams) return streams.error();
   const auto first = first_position_in(cluster, *streams, pace);
   if (!first) return first.error();
   found.position = new_jumps.shown(record_offset(*first));
   found.may_repeat = !streams->begun.empty();
+  if (is_known && !consent.accept_gaps) streams->strays.clear();
   // The cluster has noted the point, but not which streams and records came back.
-  if (is_known && !hints.may_have_gaps && !options.skip_existing) return found;
-  auto unknown = compare_seen(cluster, from, plan, options, streams->seen, streams->end, pace);
-  if (!unknown) return unknown.error();
-  found.unconfirmed = *std::move(unknown);
+  if (!is_known || consent.accept_gaps || options.skip_existing) {
+    auto unknown = compare_seen(cluster, runs, plan, options, streams->seen, streams->end, pace);
+    if (!unknown) return unknown.error();
+    found.unconfirmed = *std::move(unknown);
+  }
+  if (auto proven = check_proven(found, streams->strays, is_known, options, consent); !proven)
+    return proven.error();
   found.unconfirmed.merge(streams->strays);
   return found;
 }

@@ -52,6 +52,8 @@ struct restore_plan : copying::copy_contents {
       UINT64_MAX;  ///< the backup's cursors are not older than this position
   /// If set, it passes on the pages with runs, and `source` has no parcels.
   std::function<status(const page_handler&)> read_records;
+  /// Before limit_plan(), it had every id that the cluster has given out. So no stream was deleted.
+  bool has_all_ids = false;
 
   [[nodiscard]] kafka_names topics_and_groups() const;
 };

@@ -1,6 +1,5 @@
 #include "apps/backup/seen_records.hpp"
 
-#include "apps/backup/locate.hpp"
 #include "proto/record_codec.hpp"
 #include "storage/base/checksum.hpp"
 
@@ -15,13 +14,11 @@ struct seen_tally {
   std::uint64_t count = 0;
   std::uint64_t digest = 0;  // of offsets and bytes
   unix_ms last_ms = 0;
-  bool has_earlier = false;  // a record is below the copy's lowest offset, and was not counted
 
   void add(const proto::saved_run& r, const seen_stream& of) {
     proto::batch_reader reader(r.bytes.span());
     for (byte_span record; reader.next(record) && r.offset + reader.position() <= of.end;) {
       const std::uint64_t offset = r.offset + reader.position() - 1;
-      has_earlier |= offset < of.lowest;
       if (offset < of.lowest) continue;
       ++count;
       digest += checksum64(record, offset);
@@ -45,7 +42,7 @@ struct seen_comparison {
     if (r.offset <= read_to) read_to = std::max(read_to, r.offset + r.count);
   }
 
-  [[nodiscard]] likeness judge(bool clamps_times) const {
+  [[nodiscard]] likeness judge(bool clamps_times, bool has_transactions) const {
     CAIRN_CHECK(seen.copy_id != 0, "stream '{}' has no copy", seen.name);
     // Neither a restore nor a removal adds a record, or makes one younger.
     if (stored.count > saved.count || stored.last_ms > saved.last_ms) return likeness::different;
@@ -54,7 +51,9 @@ struct seen_comparison {
       return may_be_compacted || read_to < seen.end ? likeness::unknown : likeness::different;
     if (stored.digest != saved.digest || (stored.last_ms != saved.last_ms && !clamps_times))
       return likeness::different;
-    return saved.has_earlier ? likeness::unknown : likeness::same;
+    // A record that matches vouches for the trimmed ones before it, but not for their commits.
+    const bool vouches = stored.count != 0 && !has_transactions;
+    return seen.lowest == 0 || vouches ? likeness::same : likeness::unknown;
   }
 };
 
@@ -94,12 +93,13 @@ public:
   /// True if the rest of the cluster's log cannot change the result.
   [[nodiscard]] bool is_complete() const { return unfinished_.empty() && unexplained_.empty(); }
 
-  [[nodiscard]] result<name_set> judge() const {
+  [[nodiscard]] result<name_set> judge(bool has_transactions) const {
     if (!unexplained_.empty()) return not_restored_from_plan(*unexplained_.begin());
     name_set unknown;
     for (const auto& [id, one] : by_saved_id_) {
-      const likeness found =
-          one.seen.copy_id == 0 ? likeness::unknown : one.judge(options_.clamp_times);
+      const likeness found = one.seen.copy_id == 0
+                                 ? likeness::unknown
+                                 : one.judge(options_.clamp_times, has_transactions);
       if (found == likeness::different) return not_restored_from_plan(one.seen.name);
       if (found == likeness::unknown) unknown.insert(one.seen.name);
     }
@@ -116,12 +116,10 @@ private:
 }  // namespace
 
 error not_restored_from_plan(std::string_view stream) {
-  return {
-      errc::invalid_argument,
-      fmt::format("stream '{}' was not restored from this backup and point. {}. If the restore "
-                  "has skipped the stream, or the streams come from several restores, or the "
-                  "backups no longer show that point exactly, rebuild the reader from position 0",
-                  stream, k_locate_advice)};
+  return {errc::invalid_argument,
+          fmt::format("stream '{}' was not restored from this backup and point. {}. If this is the "
+                      "right point, rebuild the reader from position 0",
+                      stream, k_locate_advice)};
 }
 
 result<name_set> compare_seen(const cluster_access& cluster, const run_source& from,
@@ -139,7 +137,7 @@ result<name_set> compare_seen(const cluster_access& cluster, const run_source& f
     return book.is_complete() ? error{errc::would_block, "enough"} : pace.pass(page);
   });
   if (!stored && !book.is_complete()) return stored.error();
-  return book.judge();
+  return book.judge(plan.has_transactions);
 }
 
 }  // namespace cairn::backup

@@ -18,12 +18,18 @@ struct seen_stream {
 /// By id in the plan.
 using seen_streams = std::map<std::uint64_t, seen_stream>;
 
+/// What to do if the plan is not the restored one, or may not be.
+inline constexpr std::string_view k_locate_advice =
+    "Repeat the flags of the restore, and name the point that it printed: with --catalog for a "
+    "history, with --before-position in place of --time, or else with --backup";
+
 /// The invalid_argument for a stream that differs.
 [[nodiscard]] error not_restored_from_plan(std::string_view stream);
 
 /// Reads the plan's records, and the cluster's below the position `end`. Blocks, and changes
-/// nothing. Returns the streams that cannot be compared in full, because the cluster may have
-/// removed records since the restore. invalid_argument: a stream differs; errors of both sources.
+/// nothing. Returns the streams that cannot be compared in full, because a trim, an expiry, a
+/// compaction or a deletion may have removed records. invalid_argument: a stream differs; errors of
+/// both sources.
 [[nodiscard]] result<name_set> compare_seen(const cluster_access& cluster, const run_source& from,
                                             const restore_plan& plan,
                                             const restore_options& options,

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Backups and restores of nodes that keep their history in a bucket, and restores from that bucket alone."""
 
+import json
 import re
 import secrets
 import subprocess
@@ -185,9 +186,30 @@ class FromTheBucketAlone(WithHistory):
         catalog = re.search(r"using (\S+)", self.cairn("restore", "--history", self.history).stderr.decode())[1]
         unread = new.log()[2]["position"]
         self.assertEqual(int(self.cairn(*locate).stdout), unread)
-        new.call("POST", path("orders", "/trim"), {"before_offset": 1}, 200)
+        new.call("POST", path("orders", "/trim"), {"before_offset": 2}, 200)
         self.assertRegex(self.cairn(*locate, code=1).stderr.decode(), r"(?s)cannot confirm.*--catalog")
         self.assertEqual(int(self.cairn(*locate, "--catalog", catalog).stdout), unread)
+
+    def test_locate_names_a_trim_to_a_reader_that_is_ahead_of_the_packs(self):
+        api = self.tiered()
+        api.append_many({"orders": [0, 1, 2]})
+        api.call("POST", path("orders", "/trim"), {"before_offset": 1}, 200)
+        ahead = api.append("orders", 3)["position"] + 100
+        self.lose_node(api, 3)
+        self.cairn("restore", "--history", self.history, "--replace")
+        found = self.cairn("restore", "--history", self.history, "--locate", ahead, "-o", "json")
+        self.assertEqual(json.loads(found.stdout)["missed_trims"], ["orders"])
+
+    def test_locate_refuses_if_the_cluster_has_deleted_a_stream(self):
+        api = self.tiered()
+        seen = api.append("gone", 0)["position"] + 1
+        api.call("DELETE", path("gone"), None, 204)
+        api.append_many({"orders": [0, 1, 2]})
+        new = self.lose_node(api, 3)
+        self.cairn("restore", "--history", self.history, "--replace")
+        locate = ("restore", "--history", self.history, "--locate", seen)
+        self.assertRegex(self.cairn(*locate, code=1).stderr.decode(), r"(?s)deletions.*--accept-gaps")
+        self.assertEqual(int(self.cairn(*locate, "--accept-gaps").stdout), new.log()[0]["position"])
 
     @long
     def test_an_interrupted_restore_from_minio_resumes(self):

@@ -1,11 +1,10 @@
 #!/usr/bin/env python3
 """After `cairnd recover --replace` and `cairn restore --replace`, a saved place means what it meant, or is refused."""
 
-import json
-import re
 import shutil
 
-from harness.backups import BackupCase, fill, wait_cleaned
+from harness.backups import fill, wait_cleaned
+from harness.breaks import BreakCase, RestoreCase
 from harness.case import main, wait_until
 from harness.cluster import Cluster
 from harness.http import EventStream
@@ -15,23 +14,6 @@ from harness.subscriptions import Subscription
 from harness.uploads import SMALL, DirectoryTarget, store, wait_moved
 
 FAR = 1 << 35
-
-
-class BreakCase(BackupCase):
-    def id_of(self, stream):
-        return self.api.get(path(stream, "?consistency=linearizable"))["stream_id"]
-
-    def end(self):
-        return self.api.get("/v1/log/records?from=latest&consistency=linearizable")["end_position"]
-
-    def read(self, stream, offset, stream_id, status=200):
-        return self.api.get(path(stream, f"/records?from={offset}&stream_id={stream_id}"), status)
-
-    def assert_rolled_back(self, problem, **facts):
-        self.assertEqual({name: problem.get(name) for name in ("code", *facts)}, {"code": "rolled-back", **facts})
-
-    def log_from(self, position):
-        return [one.get("value") for one in self.api.pages("/v1/log/records?limit=100", "position", position)]
 
 
 class Recovery(BreakCase):
@@ -265,21 +247,7 @@ class Recovery(BreakCase):
             self.assertLess(first.metric('cairn_log_appended_records_total{log="default"}'), 1000)
 
 
-class Restore(BreakCase):
-    def setUp(self):
-        super().setUp()
-        self.api = self.cluster()
-        for value in range(20):
-            self.api.append("ab"[value % 2], value)
-        self.api.append("default", 20)
-        self.positions = [one["position"] for one in self.api.log()]
-        self.ids = {name: self.id_of(name) for name in ("a", "default")}
-        self.cairn("backup", self.target)
-
-    def locate(self, position, *flags):
-        done = self.cairn("restore", self.target, "--locate", position, *flags)
-        return int(done.stdout), done.stderr.decode()
-
+class Restore(RestoreCase):
     def test_old_places_are_refused_or_translated(self):
         self.api = self.restored("--replace")
         self.api.append("a", "new")
@@ -298,198 +266,6 @@ class Restore(BreakCase):
         for name, border in (("a", 10), ("default", 1)):
             self.assertGreater(self.read(name, border, self.ids[name])["stream_id"], FAR)
             self.assert_rolled_back(self.read(name, border + 1, self.ids[name], 410), resume_offset=border)
-
-    def test_a_position_from_after_a_break_that_the_backup_does_not_know_is_refused(self):
-        self.api = self.restored("--replace")
-        unread = self.api.log()[5]["position"]  # the backup's end would skip 16 records
-        self.api = self.restored()
-        refused = self.cairn("restore", self.target, "--locate", unread, "--accept-gaps", code=1)
-        self.assertEqual(refused.stdout, b"")
-        advised = int(re.search(r"(?s)position\s+0.*--locate\s+(\d+)", refused.stderr.decode())[1])
-        self.assertEqual(self.log_from(self.locate(advised)[0]), [])
-
-    def test_a_position_of_another_break_is_refused_inside_a_known_gap_too(self):
-        def skipped_by_a_recovery():
-            self.node.stop()
-            recover(self.node, "--replace")
-            self.api = self.start()
-            return self.end() - 1000
-
-        def assert_refused(position):
-            self.assertIn(b"Rebuild", self.cairn("restore", self.target, "--locate", position, code=1).stderr)
-
-        known_to_the_backup = skipped_by_a_recovery()
-        self.target = self.dir / "second"
-        self.cairn("backup", self.target)
-        self.api = self.restored("--replace")
-        assert_refused(known_to_the_backup)
-        assert_refused(skipped_by_a_recovery())
-
-    def test_a_position_of_a_second_restore_of_the_same_backup_is_refused(self):
-        self.api = self.restored("--replace")
-        end = self.end()
-        self.target = self.dir / "second"
-        self.cairn("backup", self.target)
-        self.api = self.restored("--replace")
-        self.assertIn("ahead", self.locate(end + 1_000_000)[1])
-        of_the_sibling = end + 2**30  # the jumps of two restores differ by up to 2^34
-        self.assertIn(b"Rebuild", self.cairn("restore", self.target, "--locate", of_the_sibling, code=1).stderr)
-
-    def test_locate_refuses_a_newer_backup_than_the_restored_one(self):
-        lost = self.api.append("a", "lost")["position"]
-        self.cairn("backup", self.target)
-        for replace in ([], ["--replace"]):
-            self.api = self.restored("--backup", 1, *replace)
-            if replace:
-                self.api.append("a", "new")  # so the stream is as long as in backup 2
-            refused = self.cairn("restore", self.target, "--locate", lost + 1, code=1)
-            self.assertIn(b"--backup", refused.stderr)
-        for flags in ([], ["--prefix", "a"]):
-            position, said = self.locate(lost + 1, "--backup", 1, *flags)
-            self.assertEqual(self.log_from(position)[-1], "new")
-            self.assertIn("ahead", said)
-
-    def assert_other_backup_is_refused(self, position, stream, *flags):
-        refused = self.cairn("restore", self.target, "--locate", position, *flags, code=1)
-        self.assertIn(f"'{stream}' was not restored".encode(), refused.stderr)
-        self.assertEqual(refused.stdout, b"")
-
-    def test_locate_refuses_a_newer_backup_after_writers_have_refilled_its_offsets(self):
-        lost = self.api.append("a", "paid")["position"]
-        self.cairn("backup", self.target)
-        for flags, recovers in (([], False), (["--replace", "--keep-ids"], False), (["--replace"], True)):
-            with self.subTest(flags=flags):
-                self.api = self.restored("--backup", 1, *flags)
-                if recovers:
-                    self.node.stop()
-                    recover(self.node, "--replace")
-                    self.api = self.start()
-                self.api.append("b", "new")
-                self.api.append("a", "paid")  # only its time differs from the lost record's
-                self.assert_other_backup_is_refused(lost + 1, "a")
-                self.assert_other_backup_is_refused(lost + 1, "a", "--clamp-times")
-                position, said = self.locate(lost + 1, "--backup", 1)
-                self.assertEqual(self.log_from(position), ["new", "paid"])
-                self.assertNotIn("confirm", said)
-
-    def test_locate_tells_a_lost_stream_from_a_deleted_one(self):
-        lost = self.api.append("later", "lost")["position"]
-        self.cairn("backup", self.target)
-        self.api = self.restored("--backup", 1)
-        self.assert_other_backup_is_refused(lost + 1, "later")
-        self.api.append("later", "new")
-        self.assert_other_backup_is_refused(lost + 1, "later")
-        for flags in ([], ["--replace"]):
-            self.api = self.restored(*flags)
-            self.api.call("DELETE", path("later"), None, 204)
-            position, said = self.locate(lost + 1, *([] if flags else ["--backup", 2]))
-            events = self.api.get(f"/v1/log/records?from={position}")["records"]
-            self.assertEqual([(one["stream"], one["event"]) for one in events], [("later", "deleted")])
-            self.assertEqual("cannot confirm" in said, not flags)
-
-    def test_locate_does_not_guess_the_backup_if_a_trim_hides_the_difference(self):
-        lost = self.api.append("a", "lost")["position"]
-        self.cairn("backup", self.target)
-        self.api = self.cluster()
-        said = self.cairn("restore", self.target, "--backup", 1).stderr.decode()
-        printed = int(re.search(r"before position (\d+)", said)[1])
-        self.api.append("a", "new")
-        self.api.call("POST", path("a", "/trim"), {"before_offset": 11}, 200)
-        refused = self.cairn("restore", self.target, "--locate", lost + 1, code=1)  # the reader would keep "lost"
-        self.assertEqual(refused.stdout, b"")
-        self.assertRegex(refused.stderr.decode(), r"(?s)cannot confirm.*'a'.*--before-position")
-        for point in (["--backup", 1], ["--before-position", printed]):
-            found = json.loads(self.cairn("restore", self.target, "--locate", lost + 1, *point, "-o", "json").stdout)
-            self.assertEqual((found["was_ahead"], found["revert_from"]), (True, printed))
-
-    def test_locate_refuses_a_reader_that_has_seen_a_skipped_stream(self):
-        self.api = self.cluster()
-        self.api.append("b", "new")
-        self.cairn("restore", self.target, "--skip-existing")
-        self.assert_other_backup_is_refused(self.positions[2], "b", "--skip-existing")
-        position, _ = self.locate(self.positions[1], "--skip-existing")  # it has seen only a record of "a"
-        self.assertEqual(self.log_from(position)[0], "new")
-
-    def test_locate_refuses_a_point_that_has_lost_records_to_a_prune_since_the_restore(self):
-        point = ("--before-position", self.end(), "--accept-gaps")
-        self.api.call("POST", path("a", "/trim"), {"before_offset": 8}, 200)
-        self.cairn("backup", self.target, "--full")
-        self.api = self.restored("--replace", *point)
-        self.assertEqual(self.log_from(self.locate(self.positions[4], *point)[0]), [*range(4, 21)])
-        self.cairn("backup", "prune", self.target, "--keep", 1)
-        self.assert_other_backup_is_refused(self.positions[4], "a", *point)
-
-    def test_locate_names_the_deletions_that_the_reader_will_not_see(self):
-        self.api.call("DELETE", path("a"), None, 204)
-        end = self.end()
-        self.cairn("backup", self.target)
-        self.api = self.restored("--replace")
-        for position, names in ((self.positions[4], ["a"]), (end, [])):
-            found = json.loads(self.cairn("restore", self.target, "--locate", position, "-o", "json").stdout)
-            self.assertEqual(found["missed_deletions"], names)
-
-    def test_locate_refuses_a_backup_from_after_a_trim_that_was_not_restored(self):
-        self.api.call("POST", path("a", "/trim"), {"before_offset": 8}, 200)
-        self.cairn("backup", self.target)
-        self.api = self.restored("--backup", 1)
-        self.assert_other_backup_is_refused(self.positions[4], "a")  # the reader would skip offset 2
-
-    def test_locate_notices_a_deletion_between_the_given_backup_and_the_restored_one(self):
-        self.api.call("DELETE", path("a"), None, 204)
-        end = self.end()
-        self.cairn("backup", self.target)
-        self.api = self.restored()
-        self.assert_other_backup_is_refused(self.positions[4], "a", "--backup", 1)
-        self.api = self.restored("--backup", 1)
-        self.assertIn(b"cannot confirm", self.cairn("restore", self.target, "--locate", end, code=1).stderr)
-        named = self.cairn("restore", self.target, "--locate", end, "--backup", 2, "-o", "json")
-        self.assertTrue(json.loads(named.stdout)["unconfirmed"])
-
-    def test_locate_refuses_a_lost_stream_that_was_trimmed_to_its_end(self):
-        lost = self.api.append("queue", "lost")["position"]
-        self.api.call("POST", path("queue", "/trim"), {"before_offset": 1}, 200)
-        self.cairn("backup", self.target)
-        self.api = self.restored("--backup", 1)
-        self.assert_other_backup_is_refused(lost + 1, "queue")
-
-    def test_locate_accepts_another_backup_if_the_reader_has_seen_nothing_that_is_lost(self):
-        self.api.append_many({"a": ["lost"], "later": ["lost"]})
-        self.cairn("backup", self.target)
-        self.api = self.restored("--backup", 1)
-        position, said = self.locate(self.positions[5])
-        self.assertEqual(self.log_from(position), [*range(5, 21)])
-        self.assertNotIn("warning", said)
-
-    def test_locate_does_not_read_what_was_written_after_the_restore(self):
-        self.api = self.restored()
-        fill(self.api, "later", 20)  # five pages
-        self.locate(self.positions[5])
-        pages = 'cairn_http_requests_total{method="GET",route="/v1/backup/records",status="200"}'
-        before = self.node.metric(pages)
-        self.locate(self.positions[5])
-        self.assertLess(self.node.metric(pages) - before, 5)
-
-    def test_locate_does_not_doubt_older_streams_outside_the_prefix_of_the_backup(self):
-        self.target = self.dir / "only-a"
-        self.cairn("backup", self.target, "--prefix", "a")
-        self.api.call("DELETE", path("a"), None, 204)
-        self.cairn("restore", self.target)
-        self.assertNotIn("confirm", self.locate(self.positions[5])[1])
-
-    def test_locate_works_for_a_later_restore_into_a_replaced_cluster(self):
-        self.api = self.restored("--replace")
-        self.cairn("restore", self.target, "--as", "copy/")
-        self.assertEqual(self.log_from(self.locate(self.positions[5], "--as", "copy/")[0])[-16:], [*range(5, 21)])
-
-    def test_a_reader_may_be_as_far_ahead_as_the_newest_backup(self):
-        self.api = self.restored("--replace")
-        self.target = self.dir / "second"
-        self.cairn("backup", self.target)
-        self.api.append_many({"a": [0] * 1000})
-        ahead = self.end() + 2**24 - 1
-        self.cairn("backup", self.target)
-        self.api = self.restored("--backup", 1, "--replace")
-        self.assertIn("ahead", self.locate(ahead, "--backup", 1)[1])
 
     def test_a_backup_between_two_breaks(self):
         self.api = self.restored("--replace")

@@ -206,6 +206,7 @@ status limit_plan(restore_plan& plan, const std::string& prefix) {
     return error{errc::invalid_argument,
                  fmt::format("a topic is restored with all its partitions; use --prefix '{}'",
                              prefix.substr(0, mark))};
+  plan.has_all_ids = !plan.streams.empty() && plan.streams.size() == plan.cluster.last_stream_id;
   const auto is_other = [&](const std::string& name) {
     return !name.starts_with(prefix) || !name.starts_with(plan.source.prefix) ||
            name.starts_with('_');

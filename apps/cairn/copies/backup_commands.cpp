@@ -191,15 +191,6 @@ public:
   }
 
 private:
-  /// 0 if it is unknown, which only makes --locate stricter. The newest backup may be damaged.
-  record_offset newest_end() {
-    if (flags_.history) return {};
-    const auto numbers = backup::backup_numbers(*target_);
-    if (!numbers || numbers->empty()) return {};
-    const auto newest = backup::read_manifest(*target_, numbers->back());
-    return record_offset(newest ? newest->position : 0);
-  }
-
   /// True if the flags have selected this point ever since it could be restored. --time has not: a
   /// later backup can add records from just before the previous one was taken.
   [[nodiscard]] bool is_pinned(const backup::restore_plan& plan) const {
@@ -209,27 +200,13 @@ private:
 
   status locate(const backup::restore_plan& plan, std::uint64_t position) {
     const auto found =
-        backup::locate(cluster_, backup::runs_in(*target_), plan, flags_, shown_position(position),
-                       pace_, {.newest_end = newest_end(), .may_have_gaps = flags_.accept_gaps});
+        backup::locate(cluster_, *target_, plan, flags_, shown_position(position), pace_,
+                       {.names_point = is_pinned(plan), .accept_gaps = flags_.accept_gaps});
     if (!found) return found.error();
     if (found->is_own) note("that is a position of this cluster already");
-    if (found->follows_unknown_break)
-      return error{
-          errc::invalid_argument,
-          fmt::format("that position seems to follow a recovery or restore that this backup "
-                      "does not know, so the reader may have missed records. Rebuild the "
-                      "reader from position 0. If it has read everything before position {0} from "
-                      "the cluster that took this backup, revert its later records, and use "
-                      "--locate {0}",
-                      found->revert_from.value())};
-    if (!found->unconfirmed.empty() && !is_pinned(plan))
-      return error{errc::invalid_argument,
-                   fmt::format("cannot confirm that this point was restored, because these streams "
-                               "differ from it: {}. {}",
-                               some_names(found->unconfirmed), backup::k_locate_advice)};
     warn(
-        "cannot confirm that this point was restored, so check that the restore printed the same "
-        "one. These streams differ from it, perhaps through later changes",
+        "cannot confirm that these streams were restored from this point, because they cannot be "
+        "compared in full. Check that the restore printed the same point",
         found->unconfirmed);
     if (found->was_ahead)
       warn(
@@ -244,14 +221,27 @@ private:
         "the reader will not see the deletion of these streams, so first discard what it has built "
         "from them. If an undo or a merge has brought one back, it gets all its records again",
         found->missed_deletions);
+    warn(
+        "a trim or an expiry may have removed records of these streams after that position, and "
+        "the reader gets no event for that",
+        found->missed_trims);
+    warn(
+        "these streams may have purged tombstones after that position, so the reader must discard "
+        "their keys and read them again from their start",
+        found->missed_tombstones);
+    if (found->may_miss_more) warn("the reader may miss deletions that the target does not show");
     bar_.clear();
     session_.print("", fmt::format("{}\n", found->position.value()));
-    const boost::json::array deleted(found->missed_deletions.begin(),
-                                     found->missed_deletions.end());
+    const auto array_of = [](const backup::name_set& names) {
+      return boost::json::array(names.begin(), names.end());
+    };
     print_json({{"position", found->position.value()},
                 {"was_ahead", found->was_ahead},
-                {"missed_deletions", deleted},
-                {"unconfirmed", !found->unconfirmed.empty()},
+                {"may_repeat", found->may_repeat},
+                {"missed_deletions", array_of(found->missed_deletions)},
+                {"missed_trims", array_of(found->missed_trims)},
+                {"missed_tombstones", array_of(found->missed_tombstones)},
+                {"unconfirmed", !found->unconfirmed.empty() || found->may_miss_more},
                 {"revert_from", found->was_ahead ? found->revert_from.value() : position}});
     return {};
   }
@@ -338,9 +328,12 @@ private:
     if (!is_exact(plan) && !flags_.accept_gaps)
       return error{
           errc::not_found,
-          fmt::format("nothing was restored, because the streams may have been different at that "
-                      "point. Add --accept-gaps, or {}",
-                      flags_.history ? "restore a backup" : "use --backup")};
+          flags_.locate
+              ? "the target does not show that point exactly. Rebuild the reader from position 0, "
+                "or add --accept-gaps"
+              : fmt::format("nothing was restored, because the streams may have been different at "
+                            "that point. Add --accept-gaps, or {}",
+                            flags_.history ? "restore a backup" : "use --backup")};
     warn(
         "skipped streams whose restore was still running at that point, or their undo or merge (an "
         "earlier point may have them)",

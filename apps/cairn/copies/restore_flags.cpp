@@ -71,7 +71,7 @@ void add_restore_flags(CLI::App& command, backup_flags& flags) {
   command.add_flag("--no-consumers", flags.no_consumers,
                    "Do not restore subscriptions and cursors on the log");
   command.add_flag("--accept-gaps", flags.accept_gaps,
-                   "Restore a point between backups that may be inexact, or a damaged history");
+                   "Accept an inexact point, a damaged history, or a doubtful result of --locate");
   command.add_flag("--clamp-times", flags.clamp_times,
                    "Replace timestamps in the future with the time of the restore");
   command.add_flag("--force", flags.guards.force,

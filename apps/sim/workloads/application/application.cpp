@@ -254,8 +254,7 @@ private:
     const std::uint64_t saved = projection_.position();
     if (saved != 0 && on_.read({log_query{"", {record_offset(saved)}}}).code != errc::rolled_back)
       on_.fail(fmt::format("the old position {} is not refused", saved));
-    const auto found =
-        backup::locate(cluster, backup::runs_in(*target), *plan, {}, shown_position(saved), pace_);
+    const auto found = backup::locate(cluster, *target, *plan, {}, shown_position(saved), pace_);
     if (!found) on_.fail(found.error().detail);
     if (found)
       projection_.move(found->revert_from.value(), found->position.value(),
