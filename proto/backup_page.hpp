@@ -49,7 +49,7 @@ struct saved_range {
 struct compaction_mark {
   std::uint64_t stream = 0;
   std::uint64_t compact_to = 0;
-  std::uint64_t compacted_offset = 0;
+  std::uint64_t compacted_offset = 0;  ///< in a copy, at least the purge that it has inherited
   std::uint64_t purged_offset = 0;
 };
 
@@ -79,7 +79,8 @@ struct backup_page {
   std::vector<saved_run> runs{};
   /// With streams: the cluster knows transactional ids. In a parcel with runs: some may be open.
   bool has_transactions = false;
-  /// Of its streams that may have gaps, or of those that lack records in its runs.
+  /// Of its streams that may have gaps, or of those that lack records in its runs. In the step
+  /// `finish`: the `purged_offset` that the streams inherit.
   std::vector<compaction_mark> marks{};
   // Of all streams, in the last page of a list. A restore makes gaps of both.
   std::vector<saved_range> open{};

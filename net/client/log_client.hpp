@@ -124,7 +124,7 @@ struct stream_summary {
   std::uint64_t stream_id = 0;         ///< for read_from
   std::uint64_t stable_offset = 0;     ///< reads end here while a Kafka transaction is open
   std::uint64_t compacted_offset = 0;  ///< below it, no key has two records
-  std::uint64_t purged_offset = 0;     ///< below it, tombstones are gone too
+  std::uint64_t purged_offset = 0;     ///< below it, tombstones may be gone
 };
 
 struct list_call {

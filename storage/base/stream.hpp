@@ -141,7 +141,7 @@ struct stream_info {
   bool estimated = false;
   record_offset stable_offset{};     ///< the first of an open transaction, else `bounds.next`
   record_offset compacted_offset{};  ///< below it, no node has two records with one key
-  record_offset purged_offset{};     ///< below it, tombstones are gone
+  record_offset purged_offset{};     ///< below it, tombstones may be gone
   /// Its topic had Kafka's policy `compact` before compaction existed, and has not opted in.
   bool awaits_compact = false;
   /// With the setting compact: an estimate of what compaction has left. It may exceed `bytes`.

@@ -271,7 +271,8 @@ append_outcome check_finish(state_tables& state, const proto::saved_stream& save
 }
 
 append_outcome finish_import(state_tables& state, const proto::saved_stream& saved,
-                             const v1::SavedPlaces::Stream* places, const write_step& at) {
+                             const v1::SavedPlaces::Stream* places, std::uint64_t purged_offset,
+                             const write_step& at) {
   if (auto checked = check_finish(state, saved); checked.code != errc::none) return checked;
   const stream_row* const known = state.streams.find(saved.name);
   if (!known->importing) return {};
@@ -280,6 +281,7 @@ append_outcome finish_import(state_tables& state, const proto::saved_stream& sav
     return cannot_restore(saved.name, passed.error().detail, passed.code());
   if (places != nullptr && places->after_first_open() != 0)
     state.breaks.end_border_at(*s, places->after_first_open() - 1);
+  if (purged_offset != 0) state.compaction.inherit_purge(s->id, purged_offset);
   state.kept.note_undone(*s);
   remove_import_mark(state, *s, death_kind::other);
   for (const cursor_info& one : saved.cursors) {
@@ -314,13 +316,18 @@ append_outcome finish_imports(state_tables& state, const proto::backup_page& pag
   std::map<std::uint64_t, const v1::SavedPlaces::Stream*> places;
   for (const v1::SavedPlaces::Stream& one : given->places())
     places[one.id()] = &one;
+  std::map<std::uint64_t, std::uint64_t> purged;
+  if (state.rules() >= proto::k_cluster_version_proofs) {
+    for (const proto::compaction_mark& mark : page.marks)
+      purged[mark.stream] = mark.purged_offset;
+  }
   // No command could resume a merge that has finished only some partitions.
   for (const proto::saved_stream& saved : page.streams) {
     if (!state.kept.is_merge(saved.id)) continue;
     if (auto checked = check_finish(state, saved); checked.code != errc::none) return checked;
   }
   for (const proto::saved_stream& saved : page.streams) {
-    append_outcome outcome = finish_import(state, saved, places[saved.id], at);
+    append_outcome outcome = finish_import(state, saved, places[saved.id], purged[saved.id], at);
     if (outcome.code != errc::none) return outcome;
     if (page.step == proto::restore_step::finish && page.has_transactions)
       state.journal.imported(saved.id, {saved.bounds.lowest.value(), saved.bounds.next.value()});

@@ -64,6 +64,9 @@ void describe_kept(const state_tables& state, const stream_row& s, bool deletes,
   const compaction_offsets marks = state.compaction.of(s.id);
   to.set_compact_to(marks.compact_to);
   to.set_purged_offset(marks.purged_offset);
+  if (const std::uint64_t end = state.compaction.purged_tombstones_end(s.id);
+      end != marks.purged_offset && state.rules() >= proto::k_cluster_version_proofs)
+    to.set_purged_end(end);
   to.set_round(marks.round);
   const auto add_ranges = [&](const transaction_ranges& ranges) {
     for (auto one = ranges.next(s.id); one; one = ranges.next(s.id, one->end)) {

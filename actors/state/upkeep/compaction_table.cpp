@@ -1,7 +1,7 @@
 #include "actors/state/upkeep/compaction_table.hpp"
 
+#include "actors/state/upkeep/purge_offsets.hpp"
 #include "actors/state/upkeep/round_ids.hpp"
-#include "proto/record_codec.hpp"
 #include "storage/base/planted_bug.hpp"
 
 namespace cairn::actors {
@@ -126,15 +126,6 @@ void note_forgotten(v1::CompactionRow& row, std::vector<offset_span> spans) {
   }
 }
 
-void raise_purged(v1::CompactionRow& row) {
-  // Programs wait for the last record of a partition, so it stays.
-  if (row.records_end() > row.purged_offset())
-    row.set_purged_offset(std::min(row.earlier_offset(), row.records_end() - 1));
-  row.set_earlier_offset(row.compacted_offset() > row.earlier_offset() ? row.compacted_offset()
-                                                                       : 0);
-  row.set_earlier_ms(row.compacted_ms());
-}
-
 /// No record from the stream's stable offset on is older. 0: it has no open transaction.
 unix_ms open_since_ms(const transaction_table& transactions, std::string_view stream) {
   unix_ms oldest_ms = 0;
@@ -142,15 +133,6 @@ unix_ms open_since_ms(const transaction_table& transactions, std::string_view st
     if (oldest_ms == 0 || t->row.since_ms() < oldest_ms) oldest_ms = t->row.since_ms();
   }
   return oldest_ms;
-}
-
-/// The records start at `offset`. Those from before the first call count as tombstones.
-void note_tombstones(v1::CompactionRow& row, byte_span records, std::uint64_t offset) {
-  if (!row.has_tombstones_end()) row.set_tombstones_end(offset);
-  proto::batch_reader reader(records);
-  for (proto::record_view record; reader.next(record);) {
-    if (record.tombstone) row.set_tombstones_end(offset + reader.position());
-  }
 }
 
 bool is_sound(const v1::CompactionRow& row) {
@@ -174,15 +156,12 @@ compaction_offsets compaction_table::of(std::uint64_t stream_id) const {
   if (found == nullptr) return {};
   const v1::CompactionRow& row = found->row;
   return {row.latest().compact_to(), row.compacted_offset(), row.purged_offset(),
-          row.latest().round()};
+          row.latest().round(), row.inherited_purge()};
 }
 
 std::uint64_t compaction_table::purged_tombstones_end(std::uint64_t stream_id) const {
   const entry* const found = entries_.find(stream_id);
-  if (found == nullptr) return 0;
-  const v1::CompactionRow& row = found->row;
-  return std::min(row.purged_offset(),
-                  row.has_tombstones_end() ? row.tombstones_end() : UINT64_MAX);
+  return found == nullptr ? 0 : end_of_purged(found->row);
 }
 
 bool compaction_table::may_have_gaps(std::uint64_t stream_id) const {
@@ -212,7 +191,7 @@ std::optional<std::uint64_t> compaction_table::stored_bytes(std::uint64_t stream
 void compaction_table::describe(const stream_row& s, stream_info& to) const {
   const compaction_offsets offsets = of(s.id);
   to.compacted_offset = record_offset(offsets.compacted_offset);
-  to.purged_offset = record_offset(offsets.purged_offset);
+  to.purged_offset = record_offset(std::max(offsets.purged_offset, offsets.inherited_purge));
   to.live_bytes = stored_bytes(s.id);
   to.awaits_compact =
       s.settings().compact == 0 && proto::has_policy(streams_.topic_row_of(s), "compact");
@@ -538,6 +517,12 @@ void compaction_table::counted(const v1::RetentionCount& count) {
 void compaction_table::restored_gaps(std::uint64_t stream_id, std::uint64_t trailing) {
   const std::uint64_t next_offset = streams_.find(stream_id)->next_offset;
   raise_stable(entries_.edit_or_add(stream_id).row, next_offset, next_offset - trailing);
+}
+
+void compaction_table::inherit_purge(std::uint64_t stream_id, std::uint64_t offset) {
+  if (entries_.contains(stream_id) && !planted(107))
+    inherit_from_source(entries_.edit(stream_id).row, offset,
+                        streams_.find(stream_id)->next_offset);
 }
 
 void compaction_table::remove(std::uint64_t stream_id) {

@@ -13,11 +13,15 @@
 namespace cairn::actors {
 
 /// Invariant: purged_offset <= compacted_offset <= compact_to, and none ever falls.
+/// `inherited_purge` is outside this order.
 struct compaction_offsets {
   std::uint64_t compact_to = 0;  ///< below it, a record is dead if a later one there has its key
   std::uint64_t compacted_offset = 0;  ///< below it, all members and packs have removed those
   std::uint64_t purged_offset = 0;     ///< below it, tombstones are dead
   std::uint64_t round = 0;             ///< the last one that had work in this stream
+  /// In a copy: below it, tombstones of the source may be missing. It hides no record, because the
+  /// copy may have both a value and the tombstone that deletes it.
+  std::uint64_t inherited_purge = 0;
 };
 
 /// Rounds count from 1. Files have *passed* a round if they have no record that was replaced,
@@ -45,7 +49,7 @@ public:
   /// By stream id. Each value has its v1::CompactionRow in `row`.
   [[nodiscard]] const auto& all() const { return entries_.all(); }
   [[nodiscard]] compaction_offsets of(std::uint64_t stream_id) const;
-  /// No tombstone at or above this offset is purged. At most `purged_offset`.
+  /// No tombstone at or above this offset is purged, here or in the source of a copy.
   [[nodiscard]] std::uint64_t purged_tombstones_end(std::uint64_t stream_id) const;
   /// False: no file has a gap in this stream, and readers skip nothing.
   [[nodiscard]] bool may_have_gaps(std::uint64_t stream_id) const;
@@ -89,6 +93,9 @@ public:
   void counted(const v1::RetentionCount& count);
   /// A restore has stored a run with gaps. Its last `trailing` offsets have no record.
   void restored_gaps(std::uint64_t stream_id, std::uint64_t trailing);
+  /// The source of this copy had purged the tombstones below `offset`. A copy without gaps has them
+  /// all, and inherits nothing. @pre the stream exists.
+  void inherit_purge(std::uint64_t stream_id, std::uint64_t offset);
   void remove(std::uint64_t stream_id);
   /// All members must have the same. Only tests change it.
   void set_round_ranges(std::size_t count) { round_ranges_ = count; }

@@ -43,6 +43,10 @@ storage::run_floor floor_before(const v1::KeptStream& s) {
   return {s.floor_offset(), s.floor_bytes(), s.floor_ms(), s.floor_position()};
 }
 
+std::uint64_t purged_end_before(const v1::KeptStream& s) {
+  return s.has_purged_end() ? s.purged_end() : s.purged_offset();
+}
+
 stream_settings settings_before(const v1::KeptStream& s) {
   stream_settings settings;
   auto value = s.settings().begin();

@@ -13,6 +13,8 @@ namespace cairn::actors {
 
 [[nodiscard]] storage::run_floor floor_before(const v1::KeptStream& s);
 [[nodiscard]] stream_settings settings_before(const v1::KeptStream& s);
+/// As compaction_table::purged_tombstones_end(), at the removal.
+[[nodiscard]] std::uint64_t purged_end_before(const v1::KeptStream& s);
 /// The first of its uncommitted ranges that ends after `offset`.
 [[nodiscard]] std::optional<offset_span> next_uncommitted(const v1::KeptStream& s,
                                                           std::uint64_t offset);

@@ -71,6 +71,12 @@ result<last_seen> last_seen_at(const stream_state& state, const removed_place& p
   return seen;
 }
 
+/// Of a stream that exists, or is kept after its deletion.
+std::uint64_t purged_end_of(const stream_state& state, std::uint64_t id) {
+  const v1::KeptStream* const last = state.kept().deleted(id);
+  return last != nullptr ? purged_end_before(*last) : state.compaction().purged_tombstones_end(id);
+}
+
 /// Tells up to which offset records may have replaced those from before the removal, and
 /// tombstones have been purged since.
 proto::compaction_mark mark_since(const stream_state& state, const v1::RemovalRow& removal,
@@ -80,10 +86,10 @@ proto::compaction_mark mark_since(const stream_state& state, const v1::RemovalRo
       last != nullptr ? last->compact_to() : state.compaction().of(id).compact_to;
   const v1::KeptStream* const then = stream_in(removal, id);
   const bool took_all = then != nullptr && then->trimmed_to() == then->next_offset();
-  const std::uint64_t purged =
-      last != nullptr ? last->purged_offset() : state.compaction().purged_tombstones_end(id);
-  return {id, took_all ? std::min(end, then->next_offset()) : end, 0,
-          then == nullptr || purged > then->purged_offset() ? purged : 0};
+  const std::uint64_t purged = purged_end_of(state, id);
+  return {
+      id, took_all ? std::min(end, then->next_offset()) : end, 0,
+      then == nullptr || purged > std::max(then->purged_offset(), then->purged_end()) ? purged : 0};
 }
 
 /// The runs below this floor were dead before the removal. It does not rise during an undo. For a
@@ -224,12 +230,14 @@ private:
   status describe(const removed_place& place, bool with_later) {
     const std::size_t attached_bytes = attached_.size();
     std::optional<place_facts> facts;
+    std::uint64_t purged = 0;
     auto s = source_.streams.with_state([&](const stream_state& state, const auto& tables) {
       auto seen = last_seen_at(state, place, tables);
       if (seen) rewind(state, place, *seen);
       if (seen && state.rules() >= proto::k_cluster_version_breaks &&
           (with_later || seen->removal->kind() == v1::RemovalRow::DELETE))
         facts = place_facts_of(state, seen->view, place.removal);
+      purged = purged_end_of(state, place.stream);
       save_open(state, place.stream);
       page_.has_transactions = state.transactions().was_used();
       return seen;
@@ -248,6 +256,7 @@ private:
     if (facts) {
       auto places = find_places(s->view, *facts, disk_, out_);
       if (!places) return places.error();
+      places->set_purged_offset(purged);
       v1::SavedPlaces all;
       *all.add_places() = *std::move(places);
       all.AppendToString(&attached_);

@@ -105,7 +105,7 @@ v1::SavedJournal save_journal(const applied_streams& streams, proto::backup_page
       last.set_stream_id(s.id());
       last.set_next_offset(s.next_offset());
       last.set_compact_to(s.compact_to());
-      last.set_purged_offset(s.purged_offset());
+      last.set_purged_offset(purged_end_before(s));
       last.set_has_forgotten(s.round() != 0);
       *last.mutable_settings() = s.settings();
     }

@@ -106,7 +106,10 @@ v1::JournalCut cut_at(const applied_streams& streams, std::uint64_t end,
 void save_mark(const stream_state& state, std::uint64_t stream_id, proto::backup_page& to) {
   if (!state.compaction().may_have_gaps(stream_id)) return;
   const compaction_offsets now = state.compaction().of(stream_id);
-  to.marks.push_back({stream_id, now.compact_to, now.compacted_offset,
+  // Backups and exports take no harm from a purge up to the second offset. That holds for an
+  // inherited one too, which has happened before they began.
+  to.marks.push_back({stream_id, now.compact_to,
+                      std::max(now.compacted_offset, now.inherited_purge),
                       state.compaction().purged_tombstones_end(stream_id)});
 }
 

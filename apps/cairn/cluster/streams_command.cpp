@@ -100,7 +100,7 @@ status describe_stream(const streams_options& options, command_session& session)
   fmt::print("next offset     {}\n", stream->next_offset);
   if (stream->stable_offset < stream->next_offset)
     fmt::print("stable offset   {} (a transaction is open)\n", stream->stable_offset);
-  if (stream->compacted_offset > 0) {
+  if (stream->compacted_offset > 0 || stream->purged_offset > 0) {
     fmt::print("compacted to    {}\n", stream->compacted_offset);
     fmt::print("purged to       {}\n", stream->purged_offset);
   }

@@ -35,7 +35,7 @@ export interface StreamInfo {
   settings: StreamSettings;
   /** Below it, no key has two records. */
   compactedOffset?: number;
-  /** Below it, tombstones are gone too. */
+  /** Below it, tombstones may be gone. */
   purgedOffset?: number;
   /** Only while a Kafka transaction is open. Reads end here. */
   stableOffset?: number;
