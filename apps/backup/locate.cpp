@@ -101,13 +101,11 @@ error after_unknown_break(shown_position revert_from) {
 /// Notes in `found` what the reader misses from the stored `position` on.
 status add_missed(target& from, const restore_plan& plan, const restore_options& options,
                   std::uint64_t position, unix_ms seen_ms, pacer& pace, located& found) {
-  auto missed = find_missed_events(from, plan, position, seen_ms, pace);
+  const auto missed = find_missed_events(from, plan, position, seen_ms, pace);
   if (!missed) return missed.error();
-  std::erase_if(missed->deleted,
-                [&](const std::string& name) { return !name.starts_with(options.prefix); });
-  found.missed_deletions = std::move(missed->deleted);
-  found.missed_trims = std::move(missed->trimmed);
-  found.may_miss_more = !missed->is_complete;
+  found.missed_deletions = missed_by(missed->deleted, position, options.prefix);
+  found.missed_trims = missed_by(missed->trimmed, position, options.prefix);
+  found.may_miss_more = position < missed->unknown_below;
   return {};
 }
 

@@ -1,17 +1,22 @@
 #include "apps/backup/missed_events.hpp"
 
+#include "storage/base/topic.hpp"
+
 #include <algorithm>
 
 namespace cairn::backup {
 namespace {
 
-/// For a target that does not show when those records were removed.
-name_set ever_trimmed(const restore_plan& plan) {
-  name_set names;
+void raise_end(missed_events::stream_ends& ends, std::string_view name, std::uint64_t end) {
+  std::uint64_t& known = ends[std::string(name)];
+  known = std::max(known, end);
+}
+
+/// For a target that does not show which trims have happened below the position `end`.
+void add_all_trims(const restore_plan& plan, std::uint64_t end, missed_events& to) {
   for (const auto& [id, s] : plan.streams) {
-    if (s.bounds.lowest != record_offset{}) names.insert(s.name);
+    if (s.bounds.lowest != record_offset{}) raise_end(to.trimmed, s.name, end);
   }
-  return names;
 }
 
 /// Takes the backups, newest first. The references must outlive it.
@@ -52,7 +57,10 @@ public:
     return done;
   }
 
-  [[nodiscard]] missed_events found() const { return {deleted_, trimmed_, is_complete()}; }
+  [[nodiscard]] missed_events found() && {
+    found_.unknown_below = is_complete() ? 0 : unknown_.position;
+    return std::move(found_);
+  }
 
 private:
   void add(const proto::saved_run& r) {
@@ -62,11 +70,11 @@ private:
     const auto planned = plan_.streams.find(r.stream);
     const auto event = event_of(r);
     if (event && !event->is<proto::op::trim>()) {
-      deleted_.emplace(event->stream);
+      raise_end(found_.deleted, event->stream, r.position + 1);
     } else if (planned != plan_.streams.end()) {
-      const std::uint64_t unseen = r.offset + position_ - std::min(position_, r.position);
-      if (event || unseen < planned->second.bounds.lowest.value())
-        trimmed_.insert(planned->second.name);
+      const std::uint64_t lowest = planned->second.bounds.lowest.value();
+      const std::uint64_t gone = event ? 1 : std::min(r.count, lowest - std::min(lowest, r.offset));
+      if (gone != 0) raise_end(found_.trimmed, planned->second.name, r.position + gone);
     }
   }
 
@@ -74,18 +82,36 @@ private:
   const std::uint64_t position_;
   unix_ms from_ms_;
   lost_events unknown_{plan_.source.position, k_setting_max};  // no backup so far has shown them
-  name_set deleted_;
-  name_set trimmed_;
+  missed_events found_;
 };
 
 }  // namespace
 
+name_set missed_by(const missed_events::stream_ends& ends, std::uint64_t position,
+                   std::string_view prefix) {
+  name_set names;
+  if (position == 0) return names;  // the reader has built nothing
+  const std::string_view stem = stem_of_prefix(prefix);
+  for (auto one = ends.lower_bound(stem); one != ends.end() && one->first.starts_with(stem);
+       ++one) {
+    if (position < one->second && prefix_selects(prefix, one->first)) names.insert(one->first);
+  }
+  return names;
+}
+
 result<missed_events> find_missed_events(target& from, const restore_plan& plan,
                                          std::uint64_t position, unix_ms from_ms, pacer& pace) {
-  if (position == 0) return missed_events();  // the reader has built nothing
+  missed_events found;
+  const auto is_whole = [](const auto& s) { return s.second.bounds.lowest == record_offset{}; };
+  if (position == 0 || (plan.has_all_ids && std::ranges::all_of(plan.streams, is_whole)))
+    return found;
   // A history keeps no names of deleted streams. It lists the streams of a later moment than the
   // end of its records, so even a reader at that end may have missed an event.
-  if (plan.read_records) return missed_events{{}, ever_trimmed(plan), plan.has_all_ids};
+  if (plan.read_records) {
+    add_all_trims(plan, UINT64_MAX, found);
+    found.unknown_below = plan.has_all_ids ? 0 : UINT64_MAX;
+    return found;
+  }
   auto numbers = backup_numbers(from);
   if (!numbers) return numbers.error();
   std::erase_if(*numbers, [&plan](std::uint64_t number) { return number > plan.source.number; });
@@ -98,11 +124,10 @@ result<missed_events> find_missed_events(target& from, const restore_plan& plan,
     if (!read && read.code() != errc::corruption && read.code() != errc::not_found)
       return read.error();
   }
-  missed_events found = search.found();
-  found.is_complete |= plan.has_all_ids;
+  found = std::move(search).found();
+  if (plan.has_all_ids) found.unknown_below = 0;
   // A backup notes which deletions it lacks, but not which trims.
-  if (position < std::min(plan.source.cleaned_to, plan.source.position))
-    found.trimmed = ever_trimmed(plan);
+  add_all_trims(plan, std::min(plan.source.cleaned_to, plan.source.position), found);
   return found;
 }
 
