@@ -3,7 +3,7 @@
 
 usage: check_known_bugs.py [ROOT]
 
-Every bug from 1 to 106 must have a row. All files, tests and scripts that a row names must exist.
+Every bug from 1 to 107 must have a row. All files, tests and scripts that a row names must exist.
 Each bug of the product in seeds.txt must have a test.
 Prints one line per problem, and exits with 1 if there are any.
 """
@@ -13,7 +13,7 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-BUGS = 106
+BUGS = 107
 PLANTED = "sim/planted_bug_test.cpp"
 
 

@@ -1,8 +1,10 @@
 #include "apps/backup/consumer_restore.hpp"
 
+#include "apps/backup/missed_events.hpp"
+#include "proto/breaks.hpp"
 #include "storage/base/topic.hpp"
 
-#include <fmt/format.h>
+#include <fmt/ranges.h>
 
 namespace cairn::backup {
 namespace {
@@ -120,7 +122,59 @@ status restore_subscriptions(const cluster_access& cluster, const restore_plan& 
   return {};
 }
 
+/// Empty: the cursor's reader misses nothing.
+std::string warning_for(const v1::LogCursorRow& cursor, shown_position old,
+                        const missed_events& missed) {
+  const name_set deleted = missed_by(missed.deleted, cursor.position(), cursor.prefix());
+  const name_set trimmed = missed_by(missed.trimmed, cursor.position(), cursor.prefix());
+  const bool is_unknown = cursor.position() != 0 && cursor.position() < missed.unknown_below;
+  std::vector<std::string> parts;
+  if (!deleted.empty()) parts.push_back("the deletion of " + copying::some_names(deleted));
+  if (!trimmed.empty()) parts.push_back("a trim of " + copying::some_names(trimmed));
+  if (is_unknown) parts.emplace_back("deletions that the backups do not show");
+  if (parts.empty()) return {};
+  return fmt::format(
+      "the reader of cursor '{}' on the log may miss {}, because a restore repeats no events. Keep "
+      "that reader stopped. After the restore, repeat this command with --locate {} to see what it "
+      "must discard. The cursor itself will be in place{}",
+      cursor.name(), fmt::join(parts, " and "), old.value(),
+      is_unknown ? ". If that is refused, rebuild the reader from position 0" : "");
+}
+
 }  // namespace
+
+status find_cursors_to_locate(target& from, const restore_plan& plan,
+                              const std::map<std::string, v1::LogCursorRow>& cursors,
+                              copying::copy_report* report, pacer& pace,
+                              consumer_summary& summary) {
+  constexpr std::size_t k_warnings_max = 10;
+  std::uint64_t lowest = plan.source.position;
+  for (const auto& [name, cursor] : cursors) {
+    if (cursor.position() != 0) lowest = std::min(lowest, cursor.position());
+  }
+  if (lowest == plan.source.position) return {};
+  auto missed = find_missed_events(from, plan, lowest, 0, pace);
+  if (!missed && pace.stop) return missed.error();
+  if (!missed) {  // an older backup may be in cold storage, which must not prevent the restore
+    if (report != nullptr)
+      report->warn("cannot search the backups for missed events: " + missed.error().detail);
+    missed = missed_events{.unknown_below = plan.source.position};
+  }
+  const log_jumps jumps = proto::jumps_of(plan.breaks);
+  for (const auto& [name, cursor] : cursors) {
+    const shown_position old = jumps.shown(record_offset(cursor.position()));
+    const std::string warning = warning_for(cursor, old, *missed);
+    if (warning.empty()) continue;
+    summary.to_locate[name] = old;
+    if (report != nullptr && summary.to_locate.size() <= k_warnings_max) report->warn(warning);
+  }
+  if (report != nullptr && summary.to_locate.size() > k_warnings_max)
+    report->warn(
+        fmt::format("{} cursors on the log may miss events, and only {} are shown. With "
+                    "-o json, the result lists all",
+                    summary.to_locate.size(), k_warnings_max));
+  return {};
+}
 
 status choose_consumers(const cluster_access& cluster, const restore_options& options,
                         restore_plan& plan, consumer_summary& summary) {

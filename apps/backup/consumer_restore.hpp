@@ -20,6 +20,14 @@ struct filled_cluster {
 status choose_consumers(const cluster_access& cluster, const restore_options& options,
                         restore_plan& plan, consumer_summary& summary);
 
+/// A restore repeats no deletions and trims. This finds those of the plan's saved `cursors` that
+/// had not passed them all, and warns `report`, unless that is null. Reads the backups from the
+/// lowest cursor on, and blocks. unavailable: `pace` was stopped. An unreadable backup counts as
+/// unknown.
+status find_cursors_to_locate(target& from, const restore_plan& plan,
+                              const std::map<std::string, v1::LogCursorRow>& cursors,
+                              copying::copy_report* report, pacer& pace, consumer_summary& summary);
+
 /// Writes the plan's consumers, unless `dry_run`. Can be repeated. Blocks. Errors of the cluster.
 status restore_consumers(const cluster_access& cluster, const restore_plan& plan,
                          const filled_cluster& filled, bool dry_run, consumer_summary& summary);

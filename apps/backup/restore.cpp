@@ -3,6 +3,7 @@
 #include "apps/backup/consumer_restore.hpp"
 #include "apps/backup/restore_source.hpp"
 #include "apps/backup/saved_cluster.hpp"
+#include "proto/cluster_version.hpp"
 #include "proto/lost_records.hpp"
 #include "storage/base/text.hpp"
 #include "storage/base/topic.hpp"
@@ -79,6 +80,28 @@ status require_gaps(const cluster_access& cluster, const restore_plan& plan) {
   return able ? able : error{able.code(), able.error().detail + "\n  Nothing was restored."};
 }
 
+/// Below the cluster version that keeps `purged_offset`, only the operator can tell the readers.
+/// `is_undo`: the plan is from this cluster, whose nodes may then be too old to name that offset.
+status warn_of_lost_purges(const cluster_access& cluster, const restore_plan& plan, bool is_undo,
+                           copying::copy_report& report) {
+  name_set names;
+  for (const auto& [id, s] : plan.streams) {
+    if (s.purged_offset > s.bounds.lowest || (is_undo && s.settings.compact != 0))
+      names.insert(s.name);
+  }
+  if (names.empty()) return {};
+  const auto now = read_cluster(cluster);
+  if (!now) return now.error();
+  if (now->version() < proto::k_cluster_version_proofs)
+    report.warn(
+        fmt::format(
+            "below cluster version {}, these streams will not show whether tombstones were purged, "
+            "so a reader that was far behind must discard their keys and read from the start",
+            proto::k_cluster_version_proofs),
+        names);
+  return {};
+}
+
 }  // namespace
 
 copying::copy_mark restore_mark(const manifest& source, const restore_options& options) {
@@ -103,6 +126,8 @@ restore_source::restore_source(const cluster_access& cluster, restore_plan& plan
   for (auto& [id, s] : plan_.streams) {
     adapt(s.name, s.settings);
     if (options.no_retention) s.durable.expiry = {};
+    if (const auto purged = plan_.purged_offset.find(id); purged != plan_.purged_offset.end())
+      s.purged_offset = std::max(s.purged_offset, record_offset(purged->second));
   }
   for (auto& [name, settings] : plan_.cluster.defaults) {
     adapt(name, settings);
@@ -117,7 +142,8 @@ copying::source_traits restore_source::traits() const {
           .bytes_max = std::max(plan_.source.live_bytes, total_bytes(plan_.source.records))};
 }
 
-result<restore_summary> restore_source::run() {
+result<restore_summary> restore_source::run(target* backups) {
+  backups_ = backups;
   if (options_.as && options_.as->find(k_partition_mark) != std::string::npos)
     return error{errc::invalid_argument,
                  "--as: names with '~' are for the partitions of Kafka topics"};
@@ -126,11 +152,13 @@ result<restore_summary> restore_source::run() {
   status done = options_.dry_run
                     ? status()
                     : cluster_.write(proto::encode_page({proto::restore_step::cluster}));
+  saved_cursors_ = plan_.consumers.cursors;
   if (done) done = to.list();
   if (done) done = choose(to.there());
   if (done && !summary_.consumers.existing.empty()) done = refuse_early_readers(to.there());
   if (done) done = to.check();
   if (done && options_.before_writing) done = announce(to.there());
+  if (done && options_.dry_run) done = warn_readers(to.there());
   if (done) done = options_.dry_run ? add_consumers(to) : write(to);
   if (done && options_.dry_run && options_.before_finishing) done = options_.before_finishing();
   if (!done) return done.error();
@@ -160,6 +188,24 @@ std::string_view restore_source::advice_after(errc code) const {
   if (code != errc::corruption || plan_.read_records) return "The same command resumes it.";
   return "If the backup is damaged, delete them, find a good one with 'cairn backup verify "
          "--all', and use --backup. With --replace, use a new cluster.";
+}
+
+status restore_source::warn_readers(const destination& there) {
+  if (prefix_ != options_.prefix) return {};  // nobody has a place in a copy
+  copying::copy_report* const report = options_.guards.report;
+  status done = report != nullptr
+                    ? warn_of_lost_purges(cluster_, plan_, backups_ == nullptr, *report)
+                    : status();
+  // An interrupted attempt may have restored a cursor already.
+  std::erase_if(saved_cursors_, [&](const auto& one) {
+    return !plan_.consumers.cursors.contains(one.first) &&
+           !(there.has_begun && summary_.consumers.existing.cursors.contains(one.first));
+  });
+  if (!done || saved_cursors_.empty()) return done;
+  CAIRN_CHECK(backups_ != nullptr, "{} cursors on the log come without their backup",
+              saved_cursors_.size());
+  return find_cursors_to_locate(*backups_, plan_, saved_cursors_, report, pace_,
+                                summary_.consumers);
 }
 
 status restore_source::announce(const destination& there) const {
@@ -225,6 +271,9 @@ status restore_source::write(copying::writer& to) {
     to.positions().want(row.position());
   status done = open(to);
   if (done) done = refuse_early_readers(to.there());  // from here on, nodes make new ones wait
+  // This may read much, so clients must already wait. They continue by themselves at the end, so
+  // the operator needs the warnings before the copy.
+  if (done) done = warn_readers(to.there());
   if (done) done = to.fill();
   if (done) done = to.compare();
   if (done) done = add_consumers(to);  // while the marks make a repeated restore resume
@@ -412,7 +461,7 @@ result<restore_summary> restore(const cluster_access& cluster, target& from, res
   const auto objects = from.list("");
   if (!objects) return objects.error();
   if (auto whole = check_present(plan.source, *objects); !whole) return whole.error();
-  return restore_source(cluster, plan, runs_in(from), options, pace).run();
+  return restore_source(cluster, plan, runs_in(from), options, pace).run(&from);
 }
 
 }  // namespace cairn::backup

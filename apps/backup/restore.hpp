@@ -44,8 +44,9 @@ struct restore_plan : copying::copy_contents {
   saved_consumers consumers;
   range_set hidden;                         ///< open and aborted records; they become gaps
   std::vector<proto::saved_range> aborted;  ///< those of `hidden` that no later backup can commit
-  std::map<std::uint64_t, std::uint64_t> compact_to;     ///< of the streams that may have gaps
-  std::map<std::uint64_t, std::uint64_t> purged_offset;  ///< likewise
+  std::map<std::uint64_t, std::uint64_t> compact_to;  ///< of the streams that may have gaps
+  std::map<std::uint64_t, std::uint64_t>
+      purged_offset;         ///< likewise; for an undo, 0 unless it rose
   range_set open;            ///< those of `hidden` that a later backup decides
   v1::SavedJournal journal;  ///< without a head: an earlier release has taken or served the backup
   std::uint64_t listed_from =
@@ -117,6 +118,8 @@ struct consumer_summary {
   consumer_names restored;
   consumer_names rewound;  ///< those of `restored` that start at the beginning of the log
   name_set webhooks;       ///< those of `restored` that have one
+  /// Cursors on the log whose readers may miss a deletion or a trim, with their old positions.
+  std::map<std::string, shown_position> to_locate;
   // Left out:
   consumer_names existing;
   consumer_names partial;   ///< they also read streams without the prefix

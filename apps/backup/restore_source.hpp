@@ -18,8 +18,9 @@ public:
   restore_source(const cluster_access& cluster, restore_plan& plan, run_source runs,
                  const restore_options& options, pacer& pace);
 
-  /// Has a writer copy it. The errors are those of restore().
-  result<restore_summary> run();
+  /// Has a writer copy it. `backups` has the plan's events, and is null for an undo. The errors are
+  /// those of restore().
+  result<restore_summary> run(target* backups = nullptr);
 
   [[nodiscard]] copying::source_traits traits() const override;
   [[nodiscard]] const copying::copy_contents& contents() const override { return plan_; }
@@ -40,6 +41,7 @@ private:
   status leave_out_existing(const copying::destination& there);
   void leave_out_partial_topics(const copying::destination& there);
   status require_kafka(std::string_view why);
+  status warn_readers(const copying::destination& there);
   [[nodiscard]] status announce(const copying::destination& there) const;
   [[nodiscard]] status refuse_early_readers(const copying::destination& there) const;
   status open(copying::writer& to) const;
@@ -53,6 +55,8 @@ private:
   pacer& pace_;
   const std::string prefix_;  // in the cluster
   const copying::copy_mark mark_;
+  target* backups_ = nullptr;                              // of run()
+  std::map<std::string, v1::LogCursorRow> saved_cursors_;  // also those that the cluster has
   std::map<std::uint64_t, v1::SavedPlaces::Stream> borders_;
   std::uint64_t gap_offsets_ = 0;
   bool takes_kafka_ = false;  // the cluster has said so

@@ -327,6 +327,8 @@ status writer::finish() {
   for (const auto& [id, s] : contents_.streams) {
     if (auto sent = to.reserve(std::exchange(bytes_with(s.name), 0)); !sent) return sent;
     to.page.streams.emplace_back(s).id = there_.of(id).id;
+    if (const std::uint64_t purged = s.purged_offset.value(); purged != 0)
+      to.page.marks.push_back({.stream = there_.of(id).id, .purged_offset = purged});
     const auto* const places = from_.places_of(id);
     if (places == nullptr) continue;
     v1::SavedPlaces::Stream& given = *to.places.add_places();

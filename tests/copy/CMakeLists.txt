@@ -3,6 +3,7 @@
 
 cairn_script_test(guards_test.py TIMEOUT 900 COST 30 TIER ci)
 cairn_script_test(waiting_readers_test.py TIMEOUT 600)
+cairn_script_test(restored_readers_test.py TIMEOUT 600 SANITIZE)
 
 cairn_script_test(backup_test.py GROUP e2e TIMEOUT 400)
 cairn_script_test(backup_consumers_test.py GROUP e2e TIMEOUT 900)

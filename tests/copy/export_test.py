@@ -7,7 +7,7 @@ from harness.kafka.moving import COMPACT, MoveCase, odd_records
 
 from harness.case import long, main
 from harness.kafka import wire
-from harness.kafka.brokers import BrokerCluster
+from harness.kafka.brokers import Broker, BrokerCluster
 from harness.kafka.clients import LIMIT_S, wait_consumed
 from harness.kafka.transactions import Transactor
 from harness.pages import blocks, steps
@@ -231,6 +231,19 @@ class Export(MoveCase):
         self.begin({**COMPACT, "delete.retention.ms": "1"})
         self.cairn.put("t", (b"a", None), (b"d", b"4"))
         self.cairn.wait_gone("t", 3)
+        self.assertIn("deleted keys would come back", self.move_out(code=1))
+        self.kafka.delete("t")
+        self.move_out()
+        self.assertEqual(self.kafka.numbers("t"), [1, 2, 4])
+
+    def test_a_tombstone_that_was_purged_before_a_restore_refuses_too(self):
+        self.begin({**COMPACT, "delete.retention.ms": "1"})
+        self.cairn.put("t", (b"a", None), (b"d", b"4"))
+        self.cairn.wait_gone("t", 3)
+        self.command("streams", "set", "t", "--tombstone-ms", "1d")  # so the copy purges nothing
+        self.command("backup", self.dir / "backups")
+        self.node = self.enterContext(Broker(self.dir / "restored")).start()
+        self.command("restore", self.dir / "backups", "--replace")
         self.assertIn("deleted keys would come back", self.move_out(code=1))
         self.kafka.delete("t")
         self.move_out()

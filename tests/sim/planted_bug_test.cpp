@@ -309,4 +309,8 @@ TEST_CASE("planted bug 106: a recovery accepts the saved positions in a doubted 
   must_be_found(106, "calm fault_ms=100 incidents=6");
 }
 
+TEST_CASE("planted bug 107: a restored stream does not show that its tombstones were purged") {
+  must_be_found(107, k_keys_and_transactions + "backup_ms=500");
+}
+
 }  // namespace cairn::testing

@@ -135,6 +135,9 @@ result<restore_plan> rewind(target& from, const manifest& earlier, restore_plan 
   plan.caveats.may_lack_streams = may_lack_streams(known);
   if (!known.without_id.empty()) plan.caveats.doubtful[k_no_id] = known.without_id;
   rewind_streams(known);
+  // The later backup may know nothing about a stream that was deleted before it.
+  for (const auto& [id, offset] : known.earlier.purged_offset)
+    plan.purged_offset[id] = std::max(plan.purged_offset[id], offset);
   known.splits->add_doubts(plan);
   doubt_partial_import(known.undone.imported, plan);
   rewind_kafka(known);

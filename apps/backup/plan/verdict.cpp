@@ -49,6 +49,8 @@ struct proofs {
     const auto purged = known.later.purged_offset.find(id);
     if (purged == known.later.purged_offset.end() || row.bounds.lowest == row.bounds.next)
       return true;
+    // An unfinished copy is left out. It inherits its source's purge when it is finished.
+    if (!mark_of(row).empty()) return true;
     return purged->second <= row.bounds.next.value() &&
            !known.earlier.open.first_in({id, 0, purged->second, 0, 0, {}});
   }

@@ -306,8 +306,11 @@ status describe_places(const cluster_access& cluster, std::span<const removed_pl
     if (auto added = add_to_plan(*page, to); !added) return added;
     auto saved = page->runs.empty() ? v1::SavedPlaces() : proto::attached<v1::SavedPlaces>(*page);
     if (!saved) return saved.error();
-    for (v1::SavedPlaces::Stream& one : *saved->mutable_places())
+    for (v1::SavedPlaces::Stream& one : *saved->mutable_places()) {
+      if (const auto s = to.streams.find(one.id()); s != to.streams.end())
+        s->second.purged_offset = record_offset(one.purged_offset());
       to.places[one.id()].Swap(&one);
+    }
   }
   return {};
 }

@@ -6,6 +6,7 @@
 #include "storage/base/topic.hpp"
 
 #include <boost/json/serialize.hpp>
+#include <boost/json/value.hpp>
 #include <filesystem>
 #include <fmt/format.h>
 
@@ -90,8 +91,13 @@ status check_new_names(const backup::restore_plan& plan, const backup::restore_o
 
 std::string summary_json(const backup::restore_summary& done) {
   const boost::json::array names(done.streams.begin(), done.streams.end());
-  return fmt::format("{{\"records\":{},\"streams\":{}}}\n", done.records,
-                     boost::json::serialize(names));
+  boost::json::object result{{"records", done.records}, {"streams", names}};
+  if (!done.consumers.to_locate.empty()) {
+    boost::json::object& cursors = result["cursors_to_locate"].emplace_object();
+    for (const auto& [name, position] : done.consumers.to_locate)
+      cursors[name] = position.value();
+  }
+  return boost::json::serialize(result) + '\n';
 }
 
 status check_reserved(const backup::restore_summary& done) {

@@ -292,5 +292,65 @@ TEST_CASE_FIXTURE(gapped_backups, "a purge that overtakes a full backup revives 
   CHECK(restored() == "..bc.d");
 }
 
+TEST_CASE_FIXTURE(gapped_backups, "a copy inherits a purge, and shows its own as a rise") {
+  const auto purged_in = [](const gapped_node& node) {
+    return node.log->streams()->with_state([](const actors::stream_state& state, const auto&) {
+      stream_info info;
+      state.compaction().describe(*state.find("kept"), info);
+      return info.purged_offset.value();
+    });
+  };
+  create({.compact = 1, .tombstone_ms = 0});
+  writer.put("bb");
+  old.compact();
+  writer.put("aAc");
+  back_up();
+  restore_point point;
+  SUBCASE("of the newest backup") {}
+  SUBCASE("of a later one, beyond the restored end") {
+    old.write({"other", proto::op::create{}});
+    point.before_position = old.position();
+    writer.put("xXy");
+  }
+  for (int i = 0; i < 2; ++i)
+    old.compact();
+  REQUIRE(old.letters().starts_with(".b..c"));
+  REQUIRE(purged_in(old) == (point.before_position ? 7 : 4));
+  back_up();
+
+  gapped_node fresh;
+  fresh.env.advance_ms(3'600'000);
+  REQUIRE(restore(fresh.access(), *store, plan(point), {}, pace).ok());
+  CHECK(fresh.letters() == ".baAc");  // hiding the tombstone would bring its key back
+  CHECK(purged_in(fresh) == 4);
+  fresh.compact();
+  CHECK(purged_in(fresh) == 4);
+  fresh.compact();
+  CHECK(fresh.letters() == ".b..c");
+  CHECK(purged_in(fresh) == 5);
+}
+
+TEST_CASE_FIXTURE(gapped_backups, "an inherited purge casts no doubt on a point") {
+  proto::saved_stream s;
+  s.name = "kept";
+  s.id = 2;
+  s.cursors = {{"_restore/1", {}}};
+  const auto send = [this](const proto::backup_page& page) {
+    REQUIRE(old.access().write(proto::encode_page(page)).ok());
+  };
+  send({.step = proto::restore_step::open, .streams = {s}});
+  send({.step = proto::restore_step::fill,
+        .runs = {{s.id, 0, 1, 0, 0, shared_bytes::from("\x0a\x03\x0a\x01x")}}});
+  back_up();
+  send({.step = proto::restore_step::fill, .runs = {{s.id, 1, 3, 0, 0, {}, true}}});
+  s.bounds.next = record_offset(4);
+  s.cursors.clear();
+  send({.step = proto::restore_step::finish, .streams = {s}, .marks = {{s.id, 0, 0, 3}}});
+  writer.put("a");
+  const restore_plan planned = plan({.before_position = back_up().position - 1});
+  CHECK(planned.caveats.unfinished.contains("kept"));
+  CHECK(planned.caveats.doubtful.empty());
+}
+
 }  // namespace
 }  // namespace cairn::backup

@@ -41,8 +41,10 @@ public:
     const std::uint64_t first = claim_.expiring.contains(was_.name)
                                     ? std::max(lowest_, got.bounds.lowest.value())
                                     : lowest_;
-    if (std::string wrong = then.check_missing(got, first, !claim_.compacted.contains(was_.name));
-        !wrong.empty())
+    const bool needs_keys = !claim_.compacted.contains(was_.name);
+    if (std::string wrong = then.check_missing(got, first, needs_keys); !wrong.empty())
+      return wrong;
+    if (std::string wrong = needs_keys ? then.check_purged(got, first) : ""; !wrong.empty())
       return wrong;
     if (claim_.of_history) return {};
     // A gap that spans the position does not show where the stream ended.

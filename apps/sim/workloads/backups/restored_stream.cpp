@@ -1,5 +1,6 @@
 #include "apps/sim/workloads/backups/restored_stream.hpp"
 
+#include "actors/state/upkeep/compaction_table.hpp"
 #include "apps/sim/cluster/direct_reads.hpp"
 
 namespace cairn::sim {
@@ -24,6 +25,9 @@ result<restored_stream> read_restored(const actors::log_store& node, const std::
   node.streams()->with_state([&](const actors::stream_state& state, const auto&) {
     found.cursors = cursors_in(state, *state.find(name));
     found.settings = state.find(name)->settings();
+    stream_info info;
+    state.compaction().describe(*state.find(name), info);
+    found.purged_offset = info.purged_offset.value();
   });
   return found;
 }
@@ -70,6 +74,18 @@ std::string past_records::check_missing(const restored_stream& got, std::uint64_
   }
   if (lacked.empty() || !needs_keys) return {};
   return about("lacks the latest record of a key", lacked.begin()->second);
+}
+
+std::string past_records::check_purged(const restored_stream& got, std::uint64_t first) const {
+  std::set<std::string> later_keys;
+  for (std::uint64_t end = next_; end > std::max(first, got.purged_offset); --end) {
+    const record_fate& fate = all_.fates.of(end - 1);
+    if (fate.aborted || fate.decided > position_ || !fate.key) continue;
+    if (later_keys.insert(*fate.key).second && !got.records.contains(end - 1))
+      return about(fmt::format("is purged to {}, but lacks the tombstone", got.purged_offset),
+                   end - 1);
+  }
+  return {};
 }
 
 }  // namespace cairn::sim

@@ -11,6 +11,7 @@ struct restored_stream {
   std::map<std::uint64_t, model_record> records;  ///< by offset
   cursor_offsets cursors;
   stream_settings settings;
+  std::uint64_t purged_offset = 0;  ///< as clients see it
 };
 
 /// Errors of the node's reads.
@@ -33,6 +34,9 @@ public:
   /// must keep its latest value.
   [[nodiscard]] std::string check_missing(const restored_stream& got, std::uint64_t first,
                                           bool needs_keys) const;
+  /// A reader that resumes can tell from `purged_offset` that it has missed the deletion of a key.
+  /// @pre check_missing() has passed with `needs_keys`.
+  [[nodiscard]] std::string check_purged(const restored_stream& got, std::uint64_t first) const;
 
 private:
   [[nodiscard]] std::string about(std::string_view what, std::uint64_t offset) const;

@@ -281,6 +281,10 @@ std::string undo_operator::judge_stream(const attempt& a, std::uint64_t id,
     first = std::max(first, got->bounds.lowest.value());
   if (std::string wrong = then.check_missing(*got, first, !is_doubtful); !wrong.empty())
     return wrong;
+  // Only the undo of a deletion gives readers their places back.
+  const bool has_readers = one.row->kind() == v1::RemovalRow::DELETE && !is_doubtful;
+  if (std::string wrong = has_readers ? then.check_purged(*got, first) : ""; !wrong.empty())
+    return wrong;
   if (!was.is_named) return {};
   if (got->bounds.next.value() != then.next()) return fmt::format("must end at {}", then.next());
   // Of a topic's settings, the model knows only this one.
