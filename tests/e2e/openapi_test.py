@@ -7,7 +7,7 @@ from datetime import datetime
 from unittest import mock
 
 from harness import rpc  # first: it changes to the Python that has Protobuf
-from harness.case import REPOSITORY, Case, main
+from harness.case import REPOSITORY, Case, main, wait_until
 from harness.http import Http
 from harness.interfaces import NDJSON, access_facts, node_facts, optional_facts
 from harness.kafka import wire
@@ -80,7 +80,9 @@ class Answers(Case):
             with node_with_rare_streams(self.dir) as node:
                 ask_the_rest(Streams(node))
             with Node(self.dir / "new").start() as node, node.client() as http:
-                http.request("POST", "/v1/restore/break", {}, b"\x0a\x01m\x12\x00\x18\x80\x80\x80\x80\x01")
+                # A new node is ready just before its log has the cluster version, and answers 503 until then.
+                step = b"\x0a\x01m\x12\x00\x18\x80\x80\x80\x80\x01"
+                wait_until(lambda: http.request("POST", "/v1/restore/break", {}, step).status != 503, 60, node.output)
         faults.update(f"{route}: no request has succeeded; add one to harness/interfaces.py" for route in unseen)
         if faults:
             self.fail("\n" + "\n".join(sorted(faults)))
