@@ -221,6 +221,7 @@ void delivery_checker::redrive(account& a, const v1::ConsumerCommand::Redrive& c
       ++missing;
     } else if (s.fates.is_dead(letter.offset)) {
       ++gaps;
+      a.open.try_emplace(letter.stream);  // so that check_rows() looks at a row that it may get
       a.missed_some = true;
     } else if (a.open[letter.stream].emplace(letter.offset, open_record{}).second) {
       ++redriven;
