@@ -6,6 +6,7 @@
 #include "apps/sim/faults/rot.hpp"
 #include "apps/sim/faults/small_disks.hpp"
 #include "apps/sim/model/records.hpp"
+#include "proto/settings_codec.hpp"
 
 namespace cairn::sim {
 namespace {
@@ -21,6 +22,15 @@ bool may_end_early(const swarm& s) {
                                 &opt::own_bucket};
   return !has_true_time(s) ||
          std::ranges::any_of(k_causes, [&s](const option* cause) { return s[*cause] != 0; });
+}
+
+bool turns_undo_off(const proto::command& c) {
+  const auto* const sent = c.as<proto::op::patch_settings>();
+  if (sent == nullptr) return false;
+  const settings_patch patch = *proto::decode_patch(sent->body);
+  return std::ranges::any_of(patch, [](const auto& one) {
+    return k_cluster_settings.at(one.first).value == &cluster_settings::undo_ms && one.second == 0U;
+  });
 }
 
 }  // namespace
@@ -119,6 +129,7 @@ void removal_book::before_write(const proto::command& c, std::uint64_t position)
   namespace op = proto::op;
   if (const auto made = new_.find(position); made != new_.end()) note_streams(*made->second);
   lowest_.clear();
+  was_off_ |= turns_undo_off(c);  // even if a later write of this entry turns it on again
   const bool is_request = c.is<op::remove>() || c.is<op::remove_topic>() || c.is<op::trim>() ||
                           c.is<op::configure>() || c.is<op::kafka>();
   if (!is_request || was_off_ || state_.rules() < proto::k_cluster_version_undo) return;
