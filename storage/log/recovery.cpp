@@ -283,7 +283,7 @@ result<std::shared_ptr<segment>> load_active_segment(env& env, const std::string
       if (auto s = erase_frames(*handles->store, end, torn_end); !s) return s.error();
       report.torn_bytes += torn_end - end;
       report.warnings.push_back(fmt::format(
-          "{}: cut {} bytes, starting at byte {}: an unfinished write, never acknowledged",
+          "{}: cut {} bytes, starting at byte {}: an unfinished write, with no sign of a sync",
           loaded->store_path, torn_end - end, end));
     }
     // A killed process may leave complete frames that were never synced. Sync them, because they

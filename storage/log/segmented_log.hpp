@@ -68,7 +68,7 @@ struct log_config {
 struct recovery_report {
   bool clean = true;                ///< the last close was graceful
   std::uint64_t scanned_bytes = 0;  ///< read to find the end
-  /// Cut off the active segment: a write that was never acknowledged.
+  /// Cut off the active segment: a bad write, if nothing shows that it was synced.
   std::uint64_t torn_bytes = 0;
   std::uint64_t rebuilt_indexes = 0;  ///< rebuilt from their stores
   std::uint64_t removed_files = 0;    ///< left by an interrupted roll or trim
