@@ -242,8 +242,6 @@ private:
       // A topic that Kafka has created again has nothing of the import, or of an earlier export.
       if (part.in_kafka.end != 0 && last && last->stream == s.id) {
         at = *last;
-        // A restore may have brought back values that were compacted away during the last export.
-        at.clean_below = std::min(at.clean_below, s.compaction.compacted_offset);
       } else if (part.in_kafka.end != 0 && last && imported.value_or(0) < last->kafka_next) {
         return cannot_export(
             id, "its stream was deleted, and created or restored since the last export");
