@@ -69,8 +69,8 @@ private:
   proto::value_kind kind_ = proto::value_kind::json;
   read_format format_ = read_format::bytes;
   record_offset end_;  // of the committed records, as the node last reported it
-  // Set if compaction may change a page. It rises when records are gone from every node.
-  std::optional<std::uint64_t> removals_;
+  // Empty unless compaction may change a page. It changes when records are gone from every node.
+  std::string removals_;
 
   record_offset batch_start_;
   record_offset batch_end_;
@@ -127,7 +127,8 @@ void durable_reader::on_described(const stream_reply& reply) {
                                                 .durable = true}});
   end_ = std::max(stream.stable_offset, batch_start_);
   if (stream.settings.compact != 0 || stream.compacted_offset.value() != 0)
-    removals_ = stream.compacted_offset.value() + stream.purged_offset.value();
+    removals_ =
+        fmt::format(":r{}.{}", stream.compacted_offset.value(), stream.purged_offset.value());
   stream_id_ = stream.stream_id;
   info_ = stream.durable;
   if (info_.content_type.empty()) {  // its records may have any type, so each becomes an object
@@ -252,7 +253,7 @@ void durable_reader::begin_page(record_offset end) {
 std::string durable_reader::etag() const {
   // A 304 response cannot remove Stream-Up-To-Date, so the tag depends on it.
   return fmt::format(R"("{}:{}:{}{}{}")", stream_id_, batch_start_.value(), batch_end_.value(),
-                     removals_ ? fmt::format(":r{}", *removals_) : std::string(),
+                     removals_,
                      is_final()          ? ":c"
                      : batch_end_ < end_ ? ":m"
                                          : "");
@@ -266,8 +267,8 @@ std::string durable_reader::page_lines() const {
   if (!from_ || (polls && batch_start_ == batch_end_)) return lines + "Cache-Control: no-store\r\n";
   // Limit caching: "-1" may soon mean another stream, and a catch-up read must not get an outdated
   // end.
-  const bool lasts =
-      !removals_ && from_->generation == stream_id_ && (polls || batch_end_ < end_ || is_final());
+  const bool lasts = removals_.empty() && from_->generation == stream_id_ &&
+                     (polls || batch_end_ < end_ || is_final());
   return lines + fmt::format("ETag: {}\r\nCache-Control: {}, {}\r\n", etag(),
                              x_.service().config.keeper ? "private" : "public",
                              lasts ? "max-age=60, stale-while-revalidate=300" : "no-cache");
