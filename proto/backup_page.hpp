@@ -11,6 +11,8 @@ namespace cairn::proto {
 
 /// A stream that is being restored has a cursor with this prefix. Clients cannot use such a name.
 inline constexpr std::string_view k_restore_mark = "_restore/";
+/// The prefix of that cursor if the records come from Kafka.
+inline constexpr std::string_view k_import_mark = "_restore/kafka/";
 /// Pages end at about this size, or after this many runs or streams.
 inline constexpr std::size_t k_page_bytes = 4 * 1024 * 1024;
 inline constexpr std::size_t k_page_rows = 16 * 1024;

@@ -136,7 +136,7 @@ std::string warning_for(const v1::LogCursorRow& cursor, shown_position old,
   return fmt::format(
       "the reader of cursor '{}' on the log may miss {}, because a restore repeats no events. Keep "
       "that reader stopped. After the restore, repeat this command with --locate {} to see what it "
-      "must discard. The cursor itself will be in place{}",
+      "must discard. You need not move the cursor{}",
       cursor.name(), fmt::join(parts, " and "), old.value(),
       is_unknown ? ". If that is refused, rebuild the reader from position 0" : "");
 }

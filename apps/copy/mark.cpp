@@ -18,16 +18,14 @@ copy_mark copy_mark::of_restore(std::string_view choice) {
 }
 
 copy_mark copy_mark::of_import(std::string_view kafka_cluster_id) {
-  return {
-      fmt::format("{}kafka/{}", proto::k_restore_mark, proto::cursor_of_group(kafka_cluster_id))};
+  return {fmt::format("{}{}", proto::k_import_mark, proto::cursor_of_group(kafka_cluster_id))};
 }
 
 copy_kind copy_mark::kind() const {
   if (text.empty()) return copy_kind::none;
   CAIRN_CHECK(text.starts_with(proto::k_restore_mark), "'{}' is no mark", text);
   if (const auto ids = removal()) return ids->holder ? copy_kind::merge : copy_kind::undo;
-  return text.substr(proto::k_restore_mark.size()).starts_with("kafka/") ? copy_kind::import
-                                                                         : copy_kind::restore;
+  return text.starts_with(proto::k_import_mark) ? copy_kind::import : copy_kind::restore;
 }
 
 copy_mark copy_mark::shown(const log_jumps& jumps) const {

@@ -94,6 +94,8 @@ class Copies(ImportCase):
         self.kafka.create("t", 1, {**COMPACT, "delete.retention.ms": "1"})
         self.kafka.put("t", (b"a", b"0"), (b"b", b"1"), *[(b"a", b"%d" % i) for i in range(3000)])
         self.kafka.wait_gone("t", 0)
+        self.move_in()
+        self.assertEqual(Streams(self.node).get(path("t"))["purged_offset"], 0)  # unlike in an unfinished restore
         self.move_in("--finish")
         self.assert_same("t")
         self.command("backup", self.dir / "backup")

@@ -2,6 +2,7 @@
 """A reader that continues in a restored stream or log can tell that it has missed a deletion."""
 
 import json
+import os
 import re
 import time
 
@@ -79,6 +80,55 @@ class Purges(BreakCase):
         self.api.call("POST", path("table", "/trim"), {"before_offset": 3}, 200)
         self.cairn("undo", "table", "--merge")
         self.assertEqual((self.purged(), self.api.values("table")), (2, [2, 3]))
+
+    def append_large(self, *keys):
+        for key in keys:
+            self.api.append("table", os.urandom(200_000).hex(), Cairn_Key=key)
+
+    def interrupt(self, command, next_offset):
+        """Leaves the copy unfinished, with at least this many offsets."""
+        def has_them():
+            answer = self.api.call("GET", path("table", "?consistency=linearizable"))
+            return answer.status == 200 and answer.json()["next_offset"] >= next_offset
+        copier = self.spawn(*command, "--rate", "100kB")
+        wait_until(has_them, 60, "the copy has records")
+        copier.kill()
+        copier.wait()
+
+    def test_the_etag_of_an_unfinished_copy_ends_with_its_first_compaction(self):
+        def wait_compacted(to):
+            wait_until(lambda: self.api.get(path("table"))["compacted_offset"] >= to, 60, "the table is compacted")
+
+        def etag():
+            return self.api.call("GET", "/v1/stream/table?offset=-1").headers["etag"]
+        self.api = self.cluster()
+        self.api.call("PUT", path("table"), {}, 201)
+        for value in (0, 1):
+            self.api.append("table", value, Cairn_Key="gap")
+        self.api.call("PATCH", path("table"), {"compact": True, "compact_within_ms": 1000}, 200)
+        wait_compacted(2)
+        self.api.call("PATCH", path("table"), {"compact_within_ms": 0}, 200)
+        self.append_large("twice", "twice")
+        self.api.call("DELETE", path("table"), None, 204)
+        self.interrupt(["undo", "table"], 4)
+        unfinished = etag()
+        self.cairn("undo", "table")
+        self.api.call("PATCH", path("table"), {"compact_within_ms": 1000}, 200)
+        wait_compacted(4)
+        self.assertNotEqual(etag(), unfinished)
+
+    def test_an_unfinished_copy_doubts_all_its_gaps(self):
+        self.fill_table()
+        self.purge()
+        self.append_large("a", "b")
+        self.cairn("backup", self.target)
+        self.api.call("DELETE", path("table"), None, 204)
+        for command in (["undo", "table"], ["restore", self.target]):
+            self.interrupt(command, 3)
+            self.assertGreaterEqual(self.purged(), 2, command)
+            self.cairn(*command)
+            self.assertEqual(self.purged(), 2, command)
+            self.api = self.cluster()
 
     def test_an_undone_stream_that_never_had_a_tombstone_can_be_merged(self):
         self.api = self.cluster()

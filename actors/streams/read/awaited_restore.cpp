@@ -10,14 +10,20 @@ namespace {
 /// Applying waits during a search, so each one looks at no more streams than this.
 constexpr std::size_t k_restore_search_streams = 4096;
 
+/// Empty: the stream is missing or finished.
+std::string_view mark_of(const stream_state& state, const stream_row* s) {
+  if (s == nullptr || !s->importing) return {};
+  const auto mark = state.all_cursors().lower_bound({s->id, std::string(proto::k_restore_mark)});
+  if (mark == state.all_cursors().end() || mark->first.first != s->id) return {};
+  return mark->first.second;
+}
+
 /// The mark of a restore ends in a checksum, as in "_restore/00f3a9c4d1e07b52". The marks of undos,
 /// merges and imports have a word there.
 bool is_filled_by_restore(const stream_state& state, const stream_row* s) {
-  if (s == nullptr || !s->importing) return false;
-  const auto mark = state.all_cursors().lower_bound({s->id, std::string(proto::k_restore_mark)});
-  return mark != state.all_cursors().end() && mark->first.first == s->id &&
-         mark->first.second.find_first_not_of("0123456789abcdef", proto::k_restore_mark.size()) ==
-             std::string::npos;
+  const std::string_view mark = mark_of(state, s);
+  return !mark.empty() && mark.find_first_not_of("0123456789abcdef",
+                                                 proto::k_restore_mark.size()) == std::string::npos;
 }
 
 /// Marks are cursors, which are sorted by stream id. A restore creates all its streams except
@@ -71,6 +77,11 @@ error awaited_consumer(const error& missing) {
 status check_cursors_restored(const stream_state& state, std::string_view stream) {
   if (!awaits_replacement(state) && !is_filled_by_restore(state, state.find(stream))) return {};
   return error{errc::unavailable, fmt::format("stream '{}' is being restored", stream)};
+}
+
+bool awaits_purged_offset(const stream_state& state, const stream_row& s) {
+  const std::string_view mark = mark_of(state, &s);
+  return !mark.empty() && !mark.starts_with(proto::k_import_mark);
 }
 
 status check_new_consumer(const stream_state& state, const v1::ConsumerCommand& c) {

@@ -17,6 +17,10 @@ namespace cairn::actors {
 /// unavailable: a restore may still set the cursors of this stream, which need not exist yet.
 [[nodiscard]] status check_cursors_restored(const stream_state& state, std::string_view stream);
 
+/// True while a restore, an undo or a merge fills the stream. Only their last step says which
+/// tombstones the source had purged, so until then any gap may stand for one.
+[[nodiscard]] bool awaits_purged_offset(const stream_state& state, const stream_row& s);
+
 /// unavailable: the command would create a subscription or a cursor on the log that selects a
 /// stream of an unfinished restore.
 [[nodiscard]] status check_new_consumer(const stream_state& state, const v1::ConsumerCommand& c);

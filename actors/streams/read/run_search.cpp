@@ -3,6 +3,7 @@
 #include "actors/state/kafka/transaction_table.hpp"
 #include "actors/state/upkeep/compaction_table.hpp"
 #include "actors/state/upkeep/history_table.hpp"
+#include "actors/streams/read/awaited_restore.hpp"
 #include "proto/record_walk.hpp"
 
 namespace cairn::actors {
@@ -105,6 +106,8 @@ stream_view view_of(const stream_state& state, const stream_state::stream& s,
   view.info.stable_offset = record_offset(state.stable_offset(s));
   state.describe_compaction(s, view.info);
   view.may_have_gaps = state.compaction().may_have_gaps(s.id);
+  if (view.may_have_gaps && awaits_purged_offset(state, s))
+    view.info.purged_offset = record_offset(s.next_offset);
   return view;
 }
 

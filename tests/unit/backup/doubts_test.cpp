@@ -37,16 +37,8 @@ TEST_CASE_FIXTURE(busy_backups, "a backup has a stream that gets a reserved id d
   const std::string body = step.SerializeAsString();
   old.write({.what = proto::op::jump{body, k_jump_step_min}});
   back_up_beside([this] {
-    proto::saved_stream s;
-    s.name = "kept";
-    s.id = 2;
-    s.cursors = {{"_restore/1", {}}};
-    const auto send = [this](const proto::backup_page& page) {
-      REQUIRE(old.access().write(proto::encode_page(page)).ok());
-    };
-    send({.step = proto::restore_step::open, .streams = {s}});
+    const proto::saved_stream s = open_import();
     send({.step = proto::restore_step::cluster, .last_stream_id = 2});
-    s.cursors.clear();
     send({.step = proto::restore_step::finish, .streams = {s}});
     writer.put("abc");
   });

@@ -83,6 +83,19 @@ struct gapped_backups {
   void create(const stream_settings& settings) {
     old.write({"kept", proto::op::create{testing::naming(settings)}});
   }
+  void send(const proto::backup_page& page) {
+    REQUIRE(old.access().write(proto::encode_page(page)).ok());
+  }
+  /// Begins to restore "kept" in the source. Returns the stream as the step `finish` takes it.
+  proto::saved_stream open_import() {
+    proto::saved_stream s;
+    s.name = "kept";
+    s.id = 2;
+    s.cursors = {{"_restore/1", {}}};
+    send({.step = proto::restore_step::open, .streams = {s}});
+    s.cursors.clear();
+    return s;
+  }
   taken_backup back_up(bool full = false) {
     auto made = take_backup(old.access(), *store, "", full, pace);
     REQUIRE_MESSAGE(made.ok(), made.error().detail);

@@ -330,21 +330,38 @@ TEST_CASE_FIXTURE(gapped_backups, "a copy inherits a purge, and shows its own as
   CHECK(purged_in(fresh) == 5);
 }
 
+// A copy's `purged_offset` can arrive where its source's was, so a reader depends on this time.
+TEST_CASE_FIXTURE(gapped_backups, "a tombstone that a restore brings back gets its whole time") {
+  create({.compact = 1, .tombstone_ms = 60'000});
+  writer.put("aAbc");
+  back_up();
+  old.compact();
+  old.env.advance_ms(60'000);
+  old.compact();
+  REQUIRE(old.letters() == "..bc");
+  back_up();
+
+  gapped_node fresh;
+  fresh.env.advance_ms(3'600'000);
+  REQUIRE(restore(fresh.access(), *store, plan({}), {}, pace).ok());
+  REQUIRE(fresh.letters() == "aAbc");
+  fresh.compact();
+  fresh.env.advance_ms(55'000);
+  testing::letter_writer{[&fresh](const proto::command& c) { fresh.write(c); }}.put("d");
+  fresh.compact();
+  CHECK(fresh.letters() == ".Abcd");
+  fresh.env.advance_ms(5'000);
+  fresh.compact();
+  CHECK(fresh.letters() == "..bcd");
+}
+
 TEST_CASE_FIXTURE(gapped_backups, "an inherited purge casts no doubt on a point") {
-  proto::saved_stream s;
-  s.name = "kept";
-  s.id = 2;
-  s.cursors = {{"_restore/1", {}}};
-  const auto send = [this](const proto::backup_page& page) {
-    REQUIRE(old.access().write(proto::encode_page(page)).ok());
-  };
-  send({.step = proto::restore_step::open, .streams = {s}});
+  proto::saved_stream s = open_import();
   send({.step = proto::restore_step::fill,
         .runs = {{s.id, 0, 1, 0, 0, shared_bytes::from("\x0a\x03\x0a\x01x")}}});
   back_up();
   send({.step = proto::restore_step::fill, .runs = {{s.id, 1, 3, 0, 0, {}, true}}});
   s.bounds.next = record_offset(4);
-  s.cursors.clear();
   send({.step = proto::restore_step::finish, .streams = {s}, .marks = {{s.id, 0, 0, 3}}});
   writer.put("a");
   const restore_plan planned = plan({.before_position = back_up().position - 1});
