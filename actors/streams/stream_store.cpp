@@ -263,6 +263,7 @@ copy_receiver* stream_store::running_copy() {
 }
 
 void stream_store::drive_copy() {
+  catch_up_.end_if_overtaken();
   if (copy_receiver* const copy = running_copy(); copy != nullptr && store_.writable) copy->drive();
 }
 

@@ -7,6 +7,8 @@
 namespace cairn::actors {
 namespace {
 
+const error k_overtaken{errc::unavailable, "this node has caught up and no longer needs the copy"};
+
 /// Checks all blocks of a state file, but loads only its last entry, its cluster version and its
 /// round of compaction. Nothing else of the result may be used.
 result<std::unique_ptr<stream_state>> read_state_head(const stream_files& disk,
@@ -75,6 +77,10 @@ void catch_up_copy::drop_copied(std::uint64_t position) {
   run_files kept = copied_;
   if (std::erase_if(kept, [position](const auto& file) { return file->info.end > position; }) > 0)
     files_.apply({.copied = std::move(kept)});
+}
+
+void catch_up_copy::end_if_overtaken() {
+  if (is_running() && wanted_.index < store_.applied().entry.index) fail(k_overtaken);
 }
 
 void catch_up_copy::drop_overtaken() {
@@ -196,13 +202,12 @@ status catch_up_copy::take(const wire::copy_answer& answer) {
 // copy.
 status catch_up_copy::finish() {
   CAIRN_CHECK(!writer_ && !state_writer_, "a file of the copy is unfinished");
-  error overtaken{errc::unavailable, "this node has caught up and no longer needs the copy"};
   const stream_files& disk = files_.disk();
   auto state = read_state_head(disk, state_);
   if (!state) return state.error();
   const applied_point at = (*state)->applied();
   if (at.next_position != wanted_.end || at.entry.index != state_.index) return k_bad_portion;
-  if (at.entry.index < store_.applied().entry.index) return overtaken;
+  if (at.entry.index < store_.applied().entry.index) return k_overtaken;
   const auto old =
       files_.tables().slice(replaces_all_ ? 0 : files_.cleaned_count(), files_.tables().size());
   file_edit edit{old, copied_, state_, true, at, run_files{}};
@@ -227,7 +232,7 @@ status catch_up_copy::finish() {
     // Even a write that has failed may have replaced the manifest.
     const status undone = disk.write_manifest(files_.content());
     if (!undone) return in_doubt(undone);
-    return state ? overtaken : state.error();
+    return state ? k_overtaken : state.error();
   }
   files_.apply(edit);
   state_ = {};

@@ -19,6 +19,9 @@ public:
   void stop() override;
   /// Tells the node if a copy is done. @pre the files are committed.
   void report();
+  /// Fails the copy if the log has brought later entries, as it can after a change of leader. No
+  /// table is cleaned during a copy, so a useless one must not wait for a silent member.
+  void end_if_overtaken();
   /// Removes the copied files that end after `position`.
   void drop_copied(std::uint64_t position = 0);
   /// Removes them all if the log has brought their records meanwhile.

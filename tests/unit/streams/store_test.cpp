@@ -358,6 +358,21 @@ TEST_CASE("store: a member that copies again and again does not stop the cleaner
   }
 }
 
+TEST_CASE("store: a copy that the log has overtaken does not stop the cleaner") {
+  stored_streams leader;
+  leader.fill(20, 1);
+  REQUIRE(leader.store->save().ok());
+  stored_streams s;
+  s.store->catch_up(offer_of(leader));
+  s.work(1);  // the leader never answers
+  s.fill(20, 1);
+  s.fill(1500, 1500);
+  s.delete_junk();
+  s.work(5);
+  CHECK(s.log->log().first_index() > log_index(1));
+  CHECK(s.store->counts().unready.empty());
+}
+
 TEST_CASE("store: a copy fits if the live records do, even with room for less than a table") {
   stored_streams leader;
   stored_streams s;
