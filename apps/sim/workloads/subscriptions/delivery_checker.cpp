@@ -176,13 +176,15 @@ void delivery_checker::seek(account& a, const v1::ConsumerCommand& c) {
   start(a, c.seek());
   const actors::subscription& s = *subscriptions().find(a.key);
   if (!c.has_plan() || s.position() >= position_) return;
-  // A node that cannot read the bucket counts too few, and takes a seek forward for one back.
+  // A node that cannot read the bucket or its own files counts too few, and takes a seek forward
+  // for one back.
   const bool was_counted = std::ranges::none_of(before.open, [this](const auto& stream) {
     return !stream.second.empty() &&
            model_.find(stream.first)->records[stream.second.begin()->first].position <
                state_.history().end();
   });
-  const bool keeps_all = c.plan().goes_back() && c.plan().unreached() == 0 && was_counted;
+  const bool keeps_all = c.plan().goes_back() && c.plan().unreached() == 0 && was_counted &&
+                         !doubtful_.contains(c.SerializeAsString());
   for (const auto& [id, records] : before.open) {
     auto& open = a.open[id];
     for (const auto& [offset, record] : records) {

@@ -26,6 +26,8 @@ public:
   void saw_outcome(const append_outcome& outcome);
   /// A worker has got a lease.
   void saw_lease(const leased_records& got);
+  /// A node with damaged files has planned this seek, and has warned of it.
+  void saw_doubtful_seek(const v1::ConsumerCommand& c) { doubtful_.insert(c.SerializeAsString()); }
 
   /// As of the last entry.
   [[nodiscard]] const actors::subscription_table& subscriptions() const {
@@ -115,6 +117,7 @@ private:
   std::map<std::uint64_t, std::uint64_t> taken_;  // records of each stream that the accounts know
   std::map<std::uint64_t, granted_lease> undelivered_;  // by lease
   std::set<std::pair<log_index, std::string>> answers_;
+  std::set<std::string> doubtful_;  // serialized commands
   // The write that is being applied.
   const proto::command* write_ = nullptr;
   std::uint64_t position_ = 0;

@@ -118,7 +118,10 @@ void subscription_operator::seek(const subscription_key& key) {
     n.consumers->read(request, [this, &n](const actors::read_outcome& got) {
       if (got.code == errc::internal) return cluster_.fail("a seek fails: " + got.detail);
       if (got.code != errc::none || workers_.phase != work_phase::wild) return;
-      n.consumers->send(got.as<consumers_reply>().consumers->seek(), [](const append_outcome&) {});
+      const v1::ConsumerReply& reply = *got.as<consumers_reply>().consumers;
+      if (n.has_damaged_files() && !reply.warning().empty())
+        checker_.saw_doubtful_seek(reply.seek());
+      n.consumers->send(reply.seek(), [](const append_outcome&) {});
     });
   });
 }
