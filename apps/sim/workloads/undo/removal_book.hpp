@@ -47,6 +47,8 @@ public:
   [[nodiscard]] std::uint64_t kept_from(const removal& of, std::uint64_t id) const;
   /// How long a removal lasts now.
   [[nodiscard]] std::uint64_t window_ms() const;
+  /// The cluster version in which the last entry was applied.
+  [[nodiscard]] std::uint64_t rules() const { return state_.rules(); }
   [[nodiscard]] unix_ms log_ms() const { return state_.applied().timestamp_ms; }
 
 private:

@@ -168,6 +168,7 @@ undo_operator::attempt undo_operator::choose(bool or_ended) {
                                             : one.row->streams(0).id()};
   const std::string& name = one.streams.at(a.id).name;
   if (first_partition_of(name) != name || random_.coin()) a.options.as = "copy";
+  a.has_places = book_.rules() >= proto::k_cluster_version_breaks;
   a.options.no_retention = random_.one_in(3);
   return a;
 }
@@ -281,8 +282,10 @@ std::string undo_operator::judge_stream(const attempt& a, std::uint64_t id,
     first = std::max(first, got->bounds.lowest.value());
   if (std::string wrong = then.check_missing(*got, first, !is_doubtful); !wrong.empty())
     return wrong;
-  // Only the undo of a deletion gives readers their places back.
-  const bool has_readers = one.row->kind() == v1::RemovalRow::DELETE && !is_doubtful;
+  // Only the undo of a deletion gives readers their places back. The copy goes to a node of the
+  // newest version, so the command does not warn that the source is too old for that.
+  const bool has_readers =
+      one.row->kind() == v1::RemovalRow::DELETE && a.has_places && !is_doubtful;
   if (std::string wrong = has_readers ? then.check_purged(*got, first) : ""; !wrong.empty())
     return wrong;
   if (!was.is_named) return {};

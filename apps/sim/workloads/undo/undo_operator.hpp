@@ -43,7 +43,8 @@ private:
   using page_source = std::function<result<shared_bytes>(const read_request&)>;
   struct attempt {
     const removal_book::removal& removal;
-    std::uint64_t id = 0;  // of the stream that is asked for
+    std::uint64_t id = 0;     // of the stream that is asked for
+    bool has_places = false;  // when it began, the cluster's version could name those of readers
     backup::restore_options options{};
     backup::undo_plan plan{};
     backup::restore_summary summary{};
