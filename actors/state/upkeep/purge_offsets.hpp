@@ -35,14 +35,14 @@ inline void inherit_from_source(v1::CompactionRow& row, std::uint64_t offset,
 
 /// Purges up to the earlier `compacted_offset`, and lets the present one wait for the next purge.
 inline void raise_purged(v1::CompactionRow& row) {
-  const bool is_first = row.purged_offset() == 0;
+  // Backups and exports notice a purge only by a rise. A copy that has inherited 5 may still have a
+  // tombstone at 4. So its first purge shows at least 6, and waits until it is compacted that far.
+  const bool is_first_in_copy = row.purged_offset() == 0 && row.inherited_purge() != 0;
+  const bool must_wait = is_first_in_copy && row.compacted_offset() <= row.inherited_purge();
   // Programs wait for the last record of a partition, so it stays.
-  if (row.records_end() > row.purged_offset())
+  if (!must_wait && row.records_end() > row.purged_offset())
     row.set_purged_offset(std::min(row.earlier_offset(), row.records_end() - 1));
-  // Readers and backups notice a purge only by a rise. A copy that has inherited 5 may still have a
-  // tombstone at 4, so it shows at least 6 once it has purged that itself.
-  if (is_first && row.purged_offset() != 0 && row.inherited_purge() != 0 &&
-      row.inherited_purge() < row.compacted_offset())
+  if (is_first_in_copy && row.purged_offset() != 0)
     row.set_inherited_purge(row.inherited_purge() + 1);
   row.set_earlier_offset(row.compacted_offset() > row.earlier_offset() ? row.compacted_offset()
                                                                        : 0);

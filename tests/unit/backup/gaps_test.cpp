@@ -330,6 +330,29 @@ TEST_CASE_FIXTURE(gapped_backups, "a copy inherits a purge, and shows its own as
   CHECK(purged_in(fresh) == 5);
 }
 
+TEST_CASE_FIXTURE(gapped_backups, "a copy delays a purge that a backup could not notice") {
+  proto::saved_stream s = open_import();
+  gapped_backups source;
+  source.create({.compact = 1});
+  source.writer.put("aAb");
+  const auto records = source.old.read(0).as<records_reply>().frames.at(0).payload;
+  send({.step = proto::restore_step::fill,
+        .runs = {{s.id, 0, 3, 0, 0, records}, {s.id, 3, 1, 0, 0, {}, true}}});
+  s.bounds.next = record_offset(4);
+  s.settings = {.compact = 1, .tombstone_ms = 0};
+  send({.step = proto::restore_step::finish, .streams = {s}, .marks = {{s.id, 0, 0, 4}}});
+  for (int i = 0; i < 2; ++i)
+    old.compact();
+  CHECK(old.letters() == ".Ab.");  // its purged offset is at the end, and could not rise
+
+  writer.put("c");
+  for (int i = 0; i < 2; ++i)
+    old.compact();
+  CHECK(old.letters() == "..b.c");
+  back_up();
+  CHECK(plan({}).purged_offset.at(s.id) == 5);
+}
+
 // A copy's `purged_offset` can arrive where its source's was, so a reader depends on this time.
 TEST_CASE_FIXTURE(gapped_backups, "a tombstone that a restore brings back gets its whole time") {
   create({.compact = 1, .tombstone_ms = 60'000});
