@@ -81,6 +81,13 @@ class Purges(BreakCase):
         self.cairn("undo", "table", "--merge")
         self.assertEqual((self.purged(), self.api.values("table")), (2, [2, 3]))
 
+    def test_it_survives_in_the_copy_of_a_trimmed_stream(self):
+        self.fill_table()
+        self.purge()
+        self.api.call("POST", path("table", "/trim"), {"before_offset": 3}, 200)
+        self.cairn("undo", "table", "--as", "copy")
+        self.assertEqual((self.api.get(path("copy"))["purged_offset"], self.api.values("copy")), (2, [2]))
+
     def append_large(self, *keys):
         for key in keys:
             self.api.append("table", os.urandom(200_000).hex(), Cairn_Key=key)

@@ -230,14 +230,15 @@ private:
   status describe(const removed_place& place, bool with_later) {
     const std::size_t attached_bytes = attached_.size();
     std::optional<place_facts> facts;
-    std::uint64_t purged = 0;
+    std::optional<std::uint64_t> purged;
     auto s = source_.streams.with_state([&](const stream_state& state, const auto& tables) {
       auto seen = last_seen_at(state, place, tables);
       if (seen) rewind(state, place, *seen);
-      if (seen && state.rules() >= proto::k_cluster_version_breaks &&
-          (with_later || seen->removal->kind() == v1::RemovalRow::DELETE))
-        facts = place_facts_of(state, seen->view, place.removal);
-      purged = purged_end_of(state, place.stream);
+      if (seen && state.rules() >= proto::k_cluster_version_breaks) {
+        purged = purged_end_of(state, place.stream);
+        if (with_later || seen->removal->kind() == v1::RemovalRow::DELETE)
+          facts = place_facts_of(state, seen->view, place.removal);
+      }
       save_open(state, place.stream);
       page_.has_transactions = state.transactions().was_used();
       return seen;
@@ -253,10 +254,11 @@ private:
       saved.cursors.clear();  // they are of a later time
       if (auto cut = with_later ? status() : cut_at_removal(*s); !cut) return cut;
     }
-    if (facts) {
-      auto places = find_places(s->view, *facts, disk_, out_);
+    if (purged) {
+      auto places = facts ? find_places(s->view, *facts, disk_, out_) : v1::SavedPlaces::Stream();
       if (!places) return places.error();
-      places->set_purged_offset(purged);
+      places->set_id(place.stream);
+      places->set_purged_offset(*purged);
       v1::SavedPlaces all;
       *all.add_places() = *std::move(places);
       all.AppendToString(&attached_);

@@ -282,10 +282,8 @@ std::string undo_operator::judge_stream(const attempt& a, std::uint64_t id,
     first = std::max(first, got->bounds.lowest.value());
   if (std::string wrong = then.check_missing(*got, first, !is_doubtful); !wrong.empty())
     return wrong;
-  // Only the undo of a deletion gives readers their places back. The copy goes to a node of the
-  // newest version, so the command does not warn that the source is too old for that.
-  const bool has_readers =
-      one.row->kind() == v1::RemovalRow::DELETE && a.has_places && !is_doubtful;
+  // The copy goes to a node of the newest version, so only the source's version matters.
+  const bool has_readers = a.has_places && !is_doubtful;
   if (std::string wrong = has_readers ? then.check_purged(*got, first) : ""; !wrong.empty())
     return wrong;
   if (!was.is_named) return {};
