@@ -81,18 +81,20 @@ status require_gaps(const cluster_access& cluster, const restore_plan& plan) {
 }
 
 /// Below the cluster version that keeps `purged_offset`, only the operator can tell the readers.
-/// `is_undo`: the plan is from this cluster, whose nodes may then be too old to name that offset.
-status warn_of_lost_purges(const cluster_access& cluster, const restore_plan& plan, bool is_undo,
+status warn_of_lost_purges(const cluster_access& cluster, const restore_plan& plan,
                            copying::copy_report& report) {
   name_set names;
   for (const auto& [id, s] : plan.streams) {
-    if (s.purged_offset > s.bounds.lowest || (is_undo && s.settings.compact != 0))
+    const auto compacted = plan.compact_to.find(id);  // --no-retention has dropped the setting
+    const bool may_be_purged =
+        s.settings.compact != 0 || (compacted != plan.compact_to.end() && compacted->second != 0);
+    if (s.purged_offset > s.bounds.lowest || (!plan.knows_purges && may_be_purged))
       names.insert(s.name);
   }
   if (names.empty()) return {};
   const auto now = read_cluster(cluster);
   if (!now) return now.error();
-  if (now->version() < proto::k_cluster_version_proofs)
+  if (!plan.knows_purges || now->version() < proto::k_cluster_version_proofs)
     report.warn(
         fmt::format(
             "below cluster version {}, these streams will not show whether tombstones were purged, "
@@ -191,11 +193,9 @@ std::string_view restore_source::advice_after(errc code) const {
 }
 
 status restore_source::warn_readers(const destination& there) {
-  if (prefix_ != options_.prefix) return {};  // nobody has a place in a copy
   copying::copy_report* const report = options_.guards.report;
-  status done = report != nullptr
-                    ? warn_of_lost_purges(cluster_, plan_, backups_ == nullptr, *report)
-                    : status();
+  status done = report != nullptr ? warn_of_lost_purges(cluster_, plan_, *report) : status();
+  if (prefix_ != options_.prefix) return done;  // no cursor on the log has a place in a copy
   // An interrupted attempt may have restored a cursor already.
   std::erase_if(saved_cursors_, [&](const auto& one) {
     return !plan_.consumers.cursors.contains(one.first) &&

@@ -55,6 +55,8 @@ struct restore_plan : copying::copy_contents {
   std::function<status(const page_handler&)> read_records;
   /// Before limit_plan(), it had every id that the cluster has given out. So no stream was deleted.
   bool has_all_ids = false;
+  /// False: it is from a cluster that was too old to tell which tombstones it had purged.
+  bool knows_purges = true;
 
   [[nodiscard]] kafka_names topics_and_groups() const;
 };

@@ -81,8 +81,11 @@ result<merged_topic> merged_topic::describe(const cluster_access& cluster, const
   CAIRN_CHECK(!marks.empty() && marks[0].source != 0, "'{}' has no first partition", name);
   merged_topic topic(cluster);
   topic.name_ = name;
+  const auto knows_purges = tells_purges(cluster);
+  if (!knows_purges) return knows_purges.error();
   if (auto read = topic.read_sides(marks); !read) return read.error();
   restore_plan& plan = topic.plan_;
+  plan.knows_purges = *knows_purges;
   for (std::uint32_t i = 0; i < marks.size(); ++i)
     topic.add_partition(i, marks[i]);
   topic.add_groups();

@@ -2,7 +2,9 @@
 
 #include "apps/backup/plan/verdict.hpp"
 #include "apps/backup/plan/whole_point.hpp"
+#include "apps/backup/saved_cluster.hpp"
 #include "apps/backup/undo/removal_index.hpp"
+#include "proto/cluster_version.hpp"
 
 #include <fmt/format.h>
 
@@ -297,6 +299,12 @@ status read_removed(const cluster_access& cluster, const kept_streams& plan,
 
 }  // namespace
 
+result<bool> tells_purges(const cluster_access& cluster) {
+  const auto now = read_cluster(cluster);
+  if (!now) return now.error();
+  return now->version() >= proto::k_cluster_version_proofs;
+}
+
 status describe_places(const cluster_access& cluster, std::span<const removed_place> places,
                        bool with_later, kept_streams& to) {
   while (!places.empty()) {
@@ -359,6 +367,8 @@ result<undo_plan> plan_undo(const cluster_access& cluster, const undo_choice& ch
   const std::string prefix(choice.is_prefix ? choice.name : first_partition_of(choice.name));
   const auto jumps = jumps_for(cluster, choice);
   if (!jumps) return jumps.error();
+  const auto knows_purges = tells_purges(cluster);
+  if (!knows_purges) return knows_purges.error();
   removal_index index(choice, *jumps);
   unix_ms complete_from_ms = 0;
   // In this order, a stream that is deleted meanwhile is in one of the lists.
@@ -384,6 +394,7 @@ result<undo_plan> plan_undo(const cluster_access& cluster, const undo_choice& ch
     again = *passed;
   }
   plan.complete_from_ms = complete_from_ms;
+  plan.knows_purges = *knows_purges;
   if (done) done = note_removals(index, all, plan);
   if (done && !choice.position) done = find_rivals(cluster, index, plan);
   if (done && plan.has_transactions && !choice.with_later)

@@ -54,6 +54,8 @@ result<restore_summary> undo(const cluster_access& cluster, undo_plan plan, rest
                              pacer& pace);
 
 // Their steps, for a merge.
+/// The value for `knows_purges`. Ask before describe_places(), because the version can rise.
+[[nodiscard]] result<bool> tells_purges(const cluster_access& cluster);
 /// Adds the streams at these places to the plan.
 status describe_places(const cluster_access& cluster, std::span<const removed_place> places,
                        bool with_later, kept_streams& to);

@@ -197,6 +197,31 @@ TEST_CASE_FIXTURE(gapped_backups, "an undo names a stream whose records were all
   CHECK((alone.error().detail.find("--with-later") != std::string::npos) == had_records);
 }
 
+TEST_CASE_FIXTURE(gapped_backups, "an undo warns of lost purges also if the version rises since") {
+  struct lines : copying::copy_report {
+    void print(const std::string& line) override { all += line; }
+    std::string all;
+  };
+  for (const std::uint64_t version : {17U, 18U, 19U}) {
+    CAPTURE(version);
+    gapped_node node(version);
+    node.write({.what = proto::op::patch_settings{
+                    proto::encode_patch({{setting_number("undo_ms").value(), 3'600'000}})}});
+    node.write({"kept", proto::op::create{testing::naming({.compact = 1})}});
+    testing::letter_writer{[&node](const proto::command& c) { node.write(c); }}.put("aAb");
+    node.compact();
+    node.write({"kept", proto::op::trim{3}});
+    const auto made = plan_undo(node.access(), {"kept"});
+    REQUIRE_MESSAGE(made.ok(), made.error().detail);
+    node.write_control();
+    lines report;
+    restore_options options{.prefix = {}, .as = "copy", .no_retention = true};
+    options.guards.report = &report;
+    REQUIRE(undo(node.access(), *made, options, pace).ok());
+    CHECK((report.all.find("tombstones were purged") != std::string::npos) == (version < 19));
+  }
+}
+
 TEST_CASE_FIXTURE(gapped_backups, "an undo resumes after its source's retention has moved on") {
   const std::string undo_for_an_hour =
       proto::encode_patch({{setting_number("undo_ms").value(), 3'600'000}});

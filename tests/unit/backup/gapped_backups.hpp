@@ -11,7 +11,8 @@
 namespace cairn::backup {
 
 struct gapped_node : testing::stored_streams {
-  gapped_node() : stored_streams(actors::history_config{}) {}
+  gapped_node() : gapped_node(proto::k_cluster_version_max) {}
+  explicit gapped_node(std::uint64_t version) : stored_streams(actors::history_config{}, version) {}
 
   /// Runs a round with all that it can remove.
   void compact() {
