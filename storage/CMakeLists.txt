@@ -43,6 +43,7 @@ cairn_library(storage
     runs/run.cpp
     runs/run_file.cpp
     runs/table_mending.cpp
+    segment/correction.cpp
     segment/frame.cpp
     segment/index_entry.cpp
     segment/index_search.cpp

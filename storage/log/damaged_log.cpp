@@ -8,6 +8,7 @@
 #include "storage/log/log_shared.hpp"
 #include "storage/log/log_start.hpp"
 #include "storage/log/recovery.hpp"
+#include "storage/segment/correction.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -106,19 +107,6 @@ std::shared_ptr<log_shared> share(env& env, const std::string& directory,
   }
   shared->set_segments(std::move(list));
   return shared;
-}
-
-template <class IsGood>
-bool correct_one_byte(mutable_byte_span header, IsGood is_good) {
-  for (std::byte& byte : header) {
-    const std::byte found = byte;
-    for (unsigned flipped = 1; flipped <= 0xff; ++flipped) {
-      byte = found ^ static_cast<std::byte>(flipped);
-      if (is_good()) return true;
-    }
-    byte = found;
-  }
-  return false;
 }
 
 }  // namespace

@@ -4,6 +4,7 @@
 #include "storage/base/planted_bug.hpp"
 #include "storage/files/paths.hpp"
 #include "storage/log/spare_segments.hpp"
+#include "storage/segment/correction.hpp"
 
 #include <algorithm>
 #include <array>
@@ -237,6 +238,54 @@ result<std::optional<store_extent>> load_closed_extent(file& store, const store_
   return extent;
 }
 
+status cut_torn_write(file& store, const segment& part, const store_scan& scan,
+                      const tail_evidence& tail, recovery_report& report) {
+  const std::uint64_t end = scan.extent.end_bytes;
+  std::uint64_t torn_end = tail.frames_end_bytes;
+  if (scan.stopped_at_data && !part.header.recycled) {
+    torn_end = std::max(torn_end, std::min(end + k_frame_header_bytes, scan.file_bytes));
+  }
+  if (torn_end <= end) return {};
+  if (auto s = erase_frames(store, end, torn_end); !s) return s;
+  report.torn_bytes += torn_end - end;
+  report.warnings.push_back(fmt::format(
+      "{}: cut {} bytes, starting at byte {}: an unfinished write, with no sign of a sync",
+      part.store_path, torn_end - end, end));
+  return {};
+}
+
+/// Scans the active segment after a crash, and leaves nothing but good frames in it. The caller
+/// must sync. `marked_bytes`: the mark says that the file was synced that far.
+result<store_scan> recover_frames(file& store, const segment& part, std::uint64_t marked_bytes,
+                                  recovery_report& report) {
+  for (;;) {  // each correction lets the scan pass one more frame
+    auto scan = scan_store(store, part.header);
+    if (!scan) return scan;
+    report.scanned_bytes += scan->file_bytes;
+    if (auto s = all_known(part.store_path, *scan); !s) return s.error();
+    const std::uint64_t end = scan->extent.end_bytes;
+    const auto tail = search_tail(store, part.header, end, scan->file_bytes);
+    if (!tail) return tail.error();
+    const std::uint64_t durable = std::max(tail->durable_bytes, marked_bytes);
+    if (durable > end && !planted(45)) {
+      return damage(part.store_path, end,
+                    fmt::format("the file had been synced up to byte {}", durable));
+    }
+    // A power cut may have taken the mark, so this write may have been acknowledged.
+    const auto found = find_correction(store, part.header.identity, *scan);
+    if (!found) return found.error();
+    if (!*found) {
+      if (auto s = cut_torn_write(store, part, *scan, *tail, report); !s) return s.error();
+      return scan;
+    }
+    const byte_span value(&(*found)->value, 1);
+    if (auto s = store.pwrite({&value, 1}, (*found)->position); !s) return s.error();
+    report.warnings.push_back(
+        fmt::format("{}: corrected byte {} of the last write. Check the disk (dmesg, smartctl)",
+                    part.store_path, (*found)->position));
+  }
+}
+
 }  // namespace
 
 result<std::shared_ptr<segment>> load_active_segment(env& env, const std::string& directory,
@@ -262,30 +311,9 @@ result<std::shared_ptr<segment>> load_active_segment(env& env, const std::string
   }
   if (!extent) {
     report.clean = false;
-    auto scan = scan_store(*handles->store, header);
+    auto scan =
+        recover_frames(*handles->store, *loaded, mark_is_ours ? mark->position_bytes : 0, report);
     if (!scan) return scan.error();
-    report.scanned_bytes += scan->file_bytes;
-    if (auto s = all_known(loaded->store_path, *scan); !s) return s.error();
-    const std::uint64_t end = scan->extent.end_bytes;
-    auto tail = search_tail(*handles->store, header, end, scan->file_bytes);
-    if (!tail) return tail.error();
-    const std::uint64_t durable =
-        std::max(tail->durable_bytes, mark_is_ours ? mark->position_bytes : 0);
-    if (durable > end && !planted(45)) {
-      return damage(loaded->store_path, end,
-                    fmt::format("the file had been synced up to byte {}", durable));
-    }
-    std::uint64_t torn_end = tail->frames_end_bytes;
-    if (scan->stopped_at_data && !header.recycled) {
-      torn_end = std::max(torn_end, std::min(end + k_frame_header_bytes, scan->file_bytes));
-    }
-    if (torn_end > end) {
-      if (auto s = erase_frames(*handles->store, end, torn_end); !s) return s.error();
-      report.torn_bytes += torn_end - end;
-      report.warnings.push_back(fmt::format(
-          "{}: cut {} bytes, starting at byte {}: an unfinished write, with no sign of a sync",
-          loaded->store_path, torn_end - end, end));
-    }
     // A killed process may leave complete frames that were never synced. Sync them, because they
     // count as durable from now on.
     if (auto s = handles->store->sync_data(); !s) return s.error();

@@ -7,6 +7,7 @@
 #include "storage/log/durable_mark.hpp"
 #include "storage/log/log_start.hpp"
 #include "storage/log/recovery.hpp"
+#include "storage/segment/correction.hpp"
 #include "storage/segment/scan.hpp"
 
 #include <algorithm>
@@ -180,6 +181,12 @@ private:
     }
     if (durable > end) {
       damage(name, end, fmt::format("bad frame: everything below {} had been synced", durable));
+      return {};
+    }
+    const auto wrong = find_correction(store, header.identity, scan);
+    if (!wrong) return wrong.error();
+    if (*wrong) {
+      note(name, (*wrong)->position, "a wrong byte in the last write; the next start corrects it");
     } else if (tail->frames_end_bytes > end || (scan.stopped_at_data && !header.recycled)) {
       note(name, end, "an unfinished write; the next start removes it");
     }

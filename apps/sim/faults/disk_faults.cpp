@@ -68,9 +68,6 @@ void disk_faults::flip_bit() {
       in_store ? storage::k_store_header_bytes + storage::k_frame_header_bytes : 16);
   if (end == 0) return;
   const std::uint64_t position = random_.below(end);
-  // After a power cut, damage to the last write can look like a torn write. See
-  // docs/internals/adr/0003-the-log-on-disk.md.
-  if (in_store && position >= storage::k_store_header_bytes && !n.durable.confirms_first()) return;
   n.disk.flip_bit(path, position, static_cast<unsigned>(random_.below(8)));
   n.flipped = true;
   n.note("a bit flips: byte", position);

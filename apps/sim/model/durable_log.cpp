@@ -10,7 +10,6 @@ namespace cairn::sim {
 
 void durable_log::reload() {
   entries_.clear();
-  confirms_first_ = false;
   path_.clear();
   follow();
 }
@@ -43,7 +42,6 @@ bool durable_log::read_frame() {
   if (count != buffer_.size() || !storage::payload_matches(*header, buffer_)) return false;
   entries_.push_back({header->index, header->term, header->base_offset, header->record_count,
                       header->kind, header->payload_checksum, header->timestamp_ms});
-  confirms_first_ |= header->durable_bytes > storage::k_store_header_bytes;
   position_bytes_ += header->stride_bytes();
   next_index_ = header->index.next();
   next_offset_ = header->next_offset();

@@ -43,8 +43,6 @@ public:
   [[nodiscard]] const entry_facts* find(log_index index) const;
   /// 0: no entry.
   [[nodiscard]] log_index last() const;
-  /// True if a later write shows that the first entry was synced.
-  [[nodiscard]] bool confirms_first() const { return confirms_first_; }
 
   /// The read position, for error messages.
   [[nodiscard]] std::string position_text() const;
@@ -56,7 +54,6 @@ private:
   const testing::sim_env& disk_;
   std::string directory_;
   std::deque<entry_facts> entries_;
-  bool confirms_first_ = false;
   std::string path_;  // of the segment that is being read; empty: none yet
   std::uint64_t identity_ = 0;
   std::uint64_t position_bytes_ = 0;

@@ -166,6 +166,36 @@ TEST_CASE("damage: a flipped bit in a frame is named, it never shortens the log"
   }
 }
 
+TEST_CASE("damage: a flipped bit in the last write is corrected if a power cut took the mark") {
+  written_log log(false);
+  log.env.erase_file("/log/durable.mark");
+  const auto path = store_path(log.bases.back());
+  CHECK(flip_each(log, path, 64, log.active_end) ==
+        std::map<outcome, int>{{outcome::identical, static_cast<int>(log.active_end - 64)}});
+}
+
+TEST_CASE("damage: the corrections of the last write are reported, and outlast a power cut") {
+  sim_env env(1);
+  log_harness h(env, small_config(), 1);
+  REQUIRE(h.open());
+  REQUIRE(h.append_one("12345678"));
+  REQUIRE(h.append_one("abcdefgh"));
+  REQUIRE(h.acknowledge());
+  h.abandon();
+  env.crash(crash_keep::none);
+  env.flip_bit(store_path(1), 64 + 64, 0);  // the first payload
+  for (const unsigned bit : {1U, 6U})
+    env.flip_bit(store_path(1), 64 + 72 + 9, bit);  // the size in the second header
+  for (const std::size_t warnings : {2U, 0U}) {
+    REQUIRE(h.open());
+    CHECK(h.report().warnings.size() == warnings);
+    CHECK(h.log().next_index().value() == 3);
+    h.check_everything();
+    h.abandon();
+    env.crash(crash_keep::none);
+  }
+}
+
 TEST_CASE("damage: a flipped bit behind the last frame changes nothing") {
   const written_log log(false);
   const auto path = store_path(log.bases.back());

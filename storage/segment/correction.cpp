@@ -1,0 +1,38 @@
+#include "storage/segment/correction.hpp"
+
+#include <vector>
+
+namespace cairn::storage {
+
+result<std::optional<correction>> find_correction(file& store, std::uint64_t identity,
+                                                  const store_scan& scan) {
+  const std::optional<correction> none;
+  const std::uint64_t position = scan.extent.end_bytes;
+  const std::uint64_t payload_position = position + k_frame_header_bytes;
+  if (!scan.stopped_at_data || payload_position > scan.file_bytes) return none;
+  frame_header_bytes head{};
+  if (auto count = store.pread(head, position); !count) return count.error();
+  std::optional<frame_header> frame;
+  const auto is_next_frame = [&] {
+    frame = decode_frame_header(head, identity);
+    return frame && continues(scan.extent, *frame);
+  };
+  std::optional<correction> found;
+  if (!is_next_frame()) {
+    const auto at = correct_one_byte(head, is_next_frame);
+    if (!at) return none;
+    found = correction{position + *at, head.at(*at)};
+  }
+  if (payload_position + frame->payload_bytes > scan.file_bytes ||
+      (!found && frame->payload_bytes > k_corrected_payload_bytes_max))
+    return none;
+
+  std::vector<std::byte> payload(frame->payload_bytes);
+  if (auto count = store.pread(payload, payload_position); !count) return count.error();
+  const auto is_whole = [&] { return payload_matches(*frame, payload); };
+  if (is_whole()) return found;
+  const auto at = found ? std::nullopt : correct_one_byte(payload, is_whole, true);
+  return at ? std::optional(correction{payload_position + *at, payload[*at]}) : none;
+}
+
+}  // namespace cairn::storage

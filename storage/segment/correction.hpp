@@ -1,0 +1,45 @@
+#pragma once
+// Finds a single wrong byte by trying other values until a checksum matches. This needs no second
+// copy. A false match is as unlikely as guessing 64 bits in a few hundred thousand tries.
+
+#include "storage/base/bytes.hpp"
+#include "storage/base/result.hpp"
+#include "storage/base/units.hpp"
+#include "storage/files/env.hpp"
+#include "storage/segment/scan.hpp"
+
+#include <cstdint>
+#include <optional>
+
+namespace cairn::storage {
+
+/// The search in a payload takes time in proportion to the square of its size.
+inline constexpr std::uint64_t k_corrected_payload_bytes_max = 16 * k_kib_bytes;
+
+/// Changes one byte so that `is_good()` holds, and returns its place. If there is no such change,
+/// `bytes` stay as they were. `one_bit`: tries only the 8 values that differ by a bit, not all 255.
+template <class IsGood>
+std::optional<std::size_t> correct_one_byte(mutable_byte_span bytes, IsGood is_good,
+                                            bool one_bit = false) {
+  for (std::size_t at = 0; at < bytes.size(); ++at) {
+    const std::byte found = bytes[at];
+    for (unsigned flipped = 1; flipped <= 0xff; flipped += one_bit ? flipped : 1) {
+      bytes[at] = found ^ static_cast<std::byte>(flipped);
+      if (is_good()) return at;
+    }
+    bytes[at] = found;
+  }
+  return std::nullopt;
+}
+
+struct correction {
+  std::uint64_t position = 0;  ///< in the store file
+  std::byte value{};
+};
+
+/// The byte that makes a good frame of the one at which `scan` stopped: one byte of its header, or
+/// one bit of a small payload. Only reads. io_error.
+[[nodiscard]] result<std::optional<correction>> find_correction(file& store, std::uint64_t identity,
+                                                                const store_scan& scan);
+
+}  // namespace cairn::storage
