@@ -85,7 +85,7 @@ status warn_of_lost_purges(const cluster_access& cluster, const restore_plan& pl
                            copying::copy_report& report) {
   name_set names;
   for (const auto& [id, s] : plan.streams) {
-    const auto compacted = plan.compact_to.find(id);  // --no-retention has dropped the setting
+    const auto compacted = plan.compact_to.find(id);  // the setting may be gone
     const bool may_be_purged =
         s.settings.compact != 0 || (compacted != plan.compact_to.end() && compacted->second != 0);
     if (s.purged_offset > s.bounds.lowest || (!plan.knows_purges && may_be_purged))
@@ -97,8 +97,9 @@ status warn_of_lost_purges(const cluster_access& cluster, const restore_plan& pl
   if (!plan.knows_purges || now->version() < proto::k_cluster_version_proofs)
     report.warn(
         fmt::format(
-            "below cluster version {}, these streams will not show whether tombstones were purged, "
-            "so a reader that was far behind must discard their keys and read from the start",
+            "this copy began below cluster version {}, so these streams will not show whether "
+            "tombstones were purged. A reader that was far behind must discard their keys and read "
+            "from the start",
             proto::k_cluster_version_proofs),
         names);
   return {};

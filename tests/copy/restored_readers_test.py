@@ -168,6 +168,16 @@ class Purges(BreakCase):
         self.api.call("DELETE", path("table"), None, 204)
         self.assertRegex(self.cairn("undo", "table").stderr.decode(), r"(?s)version 19.*tombstones.*'table'")
 
+    def test_a_merge_warns_too_if_compaction_was_turned_off(self):
+        self.fill_table("--max-cluster-version", "18")
+        self.api.call("PATCH", path("table"), {"compact": True, "compact_within_ms": 1000}, 200)
+        wait_until(lambda: self.api.get(path("table"))["compacted_offset"] == 3, 60, "the table is compacted")
+        self.api.call("PATCH", path("table"), {"compact": False}, 200)
+        self.api.call("DELETE", path("table"), None, 204)
+        time.sleep(0.002)  # a merge refuses a stream that is as old as the deletion
+        self.api.append("table", 3)
+        self.assertRegex(self.cairn("undo", "table", "--merge").stderr.decode(), r"(?s)version 19.*tombstones.*'table'")
+
 
 class CursorsOnTheLog(BreakCase):
     def setUp(self):

@@ -148,6 +148,8 @@ void merged_topic::add_partition(std::uint32_t number, const proto::undo_mark& m
   const kept_streams& first = mark.source != 0 ? old_ : holders_;
   proto::saved_stream& s = plan_.streams[id] = first.streams.at(id);
   s.name = partition_stream(name_, number);
+  if (const std::uint64_t end = std::max(old_.compact_to[id], holders_.compact_to[holder_id]))
+    plan_.compact_to[id] = end;  // tells that it was compacted, even if the setting is gone
   add_places(first.streams.at(id), first, {id});
   for (const auto& [name, offset] : cursors_[id]) {
     if (mark.source != 0 && offset < s.bounds.next.value()) warnings_.rewound.insert(name);
