@@ -280,9 +280,9 @@ result<store_scan> recover_frames(file& store, const segment& part, std::uint64_
     }
     const byte_span value(&(*found)->value, 1);
     if (auto s = store.pwrite({&value, 1}, (*found)->position); !s) return s.error();
-    report.warnings.push_back(
-        fmt::format("{}: corrected byte {} of the last write. Check the disk (dmesg, smartctl)",
-                    part.store_path, (*found)->position));
+    report.warnings.push_back(fmt::format(
+        "{}: corrected damage to the last write, at byte {}. Check the disk (dmesg, smartctl)",
+        part.store_path, (*found)->position));
   }
 }
 

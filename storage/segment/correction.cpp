@@ -31,7 +31,7 @@ result<std::optional<correction>> find_correction(file& store, std::uint64_t ide
   if (auto count = store.pread(payload, payload_position); !count) return count.error();
   const auto is_whole = [&] { return payload_matches(*frame, payload); };
   if (is_whole()) return found;
-  const auto at = found ? std::nullopt : correct_one_byte(payload, is_whole, true);
+  const auto at = found ? std::nullopt : correct_one_byte(payload, is_whole, wrong_part::bit);
   return at ? std::optional(correction{payload_position + *at, payload[*at]}) : none;
 }
 

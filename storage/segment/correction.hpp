@@ -16,14 +16,20 @@ namespace cairn::storage {
 /// The search in a payload takes time in proportion to the square of its size.
 inline constexpr std::uint64_t k_corrected_payload_bytes_max = 16 * k_kib_bytes;
 
+/// How much of a byte may be wrong. All 255 other values take 32 times as long as its 8 bits.
+enum class wrong_part : std::uint8_t { bit, byte };
+
 /// Changes one byte so that `is_good()` holds, and returns its place. If there is no such change,
-/// `bytes` stay as they were. `one_bit`: tries only the 8 values that differ by a bit, not all 255.
+/// `bytes` stay as they were.
 template <class IsGood>
 std::optional<std::size_t> correct_one_byte(mutable_byte_span bytes, IsGood is_good,
-                                            bool one_bit = false) {
+                                            wrong_part part = wrong_part::byte) {
+  const auto next = [part](unsigned mask) {
+    return part == wrong_part::bit ? mask << 1 : mask + 1;
+  };
   for (std::size_t at = 0; at < bytes.size(); ++at) {
     const std::byte found = bytes[at];
-    for (unsigned flipped = 1; flipped <= 0xff; flipped += one_bit ? flipped : 1) {
+    for (unsigned flipped = 1; flipped <= 0xff; flipped = next(flipped)) {
       bytes[at] = found ^ static_cast<std::byte>(flipped);
       if (is_good()) return at;
     }

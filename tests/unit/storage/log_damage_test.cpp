@@ -2,6 +2,7 @@
 // nothing that was acknowledged is ever silently missing.
 #include "storage/base/units.hpp"
 #include "storage/log/verify.hpp"
+#include "storage/segment/correction.hpp"
 #include "storage/segment/store_header.hpp"
 #include "tests/support/mentions.hpp"
 #include "tests/support/published_log.hpp"
@@ -193,6 +194,28 @@ TEST_CASE("damage: the corrections of the last write are reported, and outlast a
     h.check_everything();
     h.abandon();
     env.crash(crash_keep::none);
+  }
+}
+
+TEST_CASE("damage: only a small last write is corrected, and the offline check says which") {
+  for (const std::uint64_t more : {0U, 1U}) {
+    CAPTURE(more);
+    sim_env env(1);
+    log_harness h(env, small_config(), 1);
+    REQUIRE(h.open());
+    REQUIRE(h.append_one(std::string(storage::k_corrected_payload_bytes_max + more, 'x')));
+    REQUIRE(h.acknowledge());
+    h.abandon();
+    env.crash(crash_keep::none);
+    env.flip_bit(store_path(1), 64 + 64 + 100, 3);
+    const auto found = storage::verify_log(env, log_harness::k_directory, {});
+    REQUIRE(found.ok());
+    CHECK(found->findings.at(0).what.ends_with(more == 0 ? "corrects it" : "removes it"));
+    storage::recovery_report report;
+    const auto opened = open_published(env, log_harness::k_directory, small_config(), report);
+    REQUIRE(opened.ok());
+    CHECK((*opened)->next_index().value() == 2 - more);
+    CHECK(report.warnings.size() == 1);
   }
 }
 
