@@ -140,7 +140,8 @@ status compactor::advance(dead_search& search) {
   CAIRN_CHECK(search.round() > files_.content().round, "round {} was passed", search.round());
   if (recall_)
     store_.tell(stream_event::kind::cleaned, "made up for the missed compaction without a copy");
-  files_.apply({.round = search.round()});
+  // The search has skipped streams that are deleted by now, so an earlier state must not trust it.
+  files_.apply({.whole_at = store_.applied().entry.index, .round = search.round()});
   search_.reset();
   recall_.reset();
   return files_.commit();

@@ -7,6 +7,15 @@
 #include "storage/files/paths.hpp"
 
 namespace cairn::actors {
+namespace {
+
+/// True if the files have passed this round of compaction, and the state knows of every deletion
+/// that made it skip a stream. After a restart, the state can be older than the files.
+bool has_passed(const manifest& files, std::uint64_t round, const applied_point& at) {
+  return files.round >= round && at.entry.index >= files.whole_at;
+}
+
+}  // namespace
 
 // A cluster may restart more often than its deadline, and must still notice that it misses it.
 void eraser::resume() {
@@ -53,7 +62,7 @@ void eraser::look() {
   }
   // New files may still get replaced records, and compaction skips a stream that is then deleted.
   // So the search takes all files that exist when compaction has passed.
-  if (round_ && files_.content().round < round_->compaction) {
+  if (round_ && !has_passed(files_.content(), round_->compaction, at)) {
     round_->removals.reset();
     round_->last_number = UINT64_MAX;
     round_->searched_to = 0;
@@ -91,7 +100,7 @@ result<pace> eraser::step() {
 result<eraser::progress> eraser::advance(round& now) {
   if (now.at.position == record_offset{}) return progress::done;
   if (!files_.content().copied.empty()) return progress::waits;
-  if (files_.content().round < now.compaction) return progress::waits;
+  if (!has_passed(files_.content(), now.compaction, store_.applied())) return progress::waits;
   // Also those since the round began: a deleted stream may have missed its compaction.
   if (!now.removals) now.removals = store_.applied().entry.index;
   if (waits_for_removals(now)) return progress::waits;
@@ -223,7 +232,8 @@ std::string eraser::activity(bool bucket_lags, bool copying) const {
     return "is copying records from another member";
   if (!failure_.empty()) return "cannot erase: " + failure_;
   if (!round_) return bucket_lags ? "waits for the leader to erase in the bucket" : k_erasure_rests;
-  if (files_.content().round < round_->compaction) return "waits for its compaction";
+  if (!has_passed(files_.content(), round_->compaction, store_.applied()))
+    return "waits for its compaction";
   if (waits_for_removals(*round_)) return "keeps removed records for 'cairn undo'";
   if (round_->trim_asked_ns && store_.now_ns() - *round_->trim_asked_ns > k_patience_ns)
     return "has not removed the oldest files of its log";

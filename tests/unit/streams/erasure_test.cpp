@@ -1,4 +1,6 @@
 // Erasure with a deadline: the rounds of one node, and what members make of each other's reports.
+#include "actors/state/stream_state.hpp"
+#include "tests/support/keyed_writes.hpp"
 #include "tests/unit/streams/stored_streams.hpp"
 
 namespace cairn::testing {
@@ -254,6 +256,40 @@ TEST_CASE("erasure: a refused append goes too if the copied files already lacked
   s.write(refused);
   delete_secret(s);
   REQUIRE(has_secret(s));
+  s.work(k_deadline_s);
+  CHECK(is_erased(s));
+  CHECK_FALSE(has_secret(s));
+}
+
+TEST_CASE("erasure: after a restart, it waits for the deletion that compaction has relied on") {
+  stored_streams s(actors::history_config{});
+  s.write({"secret", proto::op::create{naming({.compact = 1})}});
+  proto::batch_encoder batch;
+  for (const std::string_view value : {std::string_view(k_secret), std::string_view("new")})
+    batch.append(proto::new_record{as_byte_span(value), as_byte_span("key"), {}, {}, {}});
+  const proto::encoded_records records = batch.finish();
+  s.write({"secret", proto::op::append{records.payload.span(), records.record_count}});
+  const auto begin = s.log->streams()->with_state([&s](const auto& state, const auto&) {
+    return state.compaction().begin_command({s.env.now_ms(), s.env.now_ms()}, true);
+  });
+  s.write({.what = proto::op::compaction{begin.value()}});
+  s.seal();  // so that the deletion is not in a segment that erasure must move
+  REQUIRE(s.store->save().ok());
+  const log_index replaced_at = s.log->streams()->summary().applied.entry.index;
+  delete_secret(s);
+  for (int i = 0; i < 20 && s.log->streams()->files_round() == 0; ++i)
+    s.work(1);
+  REQUIRE(s.log->streams()->files_round() == 1);
+
+  s.env.crash(crash_keep::none);
+  s.history = k_with_deadline;
+  REQUIRE(s.open(replaced_at).ok());
+  REQUIRE(s.log->streams()->summary().applied.entry.index == replaced_at);
+  s.work(k_deadline_s);
+  REQUIRE(has_secret(s));
+  CHECK_FALSE(is_erased(s));
+
+  REQUIRE(s.open().ok());
   s.work(k_deadline_s);
   CHECK(is_erased(s));
   CHECK_FALSE(has_secret(s));

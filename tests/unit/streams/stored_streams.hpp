@@ -35,7 +35,8 @@ struct stored_streams {
             .payload = actors::encode_control({begin, env.now_ms(), rules})});
   }
 
-  status open() {
+  /// `committed`: the last entry that is known to be so, as after a power cut. By default all are.
+  status open(std::optional<log_index> committed = {}) {
     store.reset();
     log.reset();
     storage::recovery_report report;
@@ -45,7 +46,8 @@ struct stored_streams {
         *actors::log_store::open(env, {"default", "/log", sizes, retention, history},
                                  std::make_shared<actors::admission_control>(actors::log_limits{}),
                                  std::make_shared<actors::log_observer>(), report));
-    REQUIRE(log->publisher().publish(raft::prior(log->log().next_index())).ok());
+    REQUIRE(
+        log->publisher().publish(committed.value_or(raft::prior(log->log().next_index()))).ok());
     auto boot = log->load_streams(k_hour_ns);
     if (!boot) return boot.error();
     store = std::move(boot->store);
