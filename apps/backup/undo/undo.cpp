@@ -418,7 +418,18 @@ result<restore_summary> undo(const cluster_access& cluster, undo_plan plan, rest
   if (!options.as && first_partition_of(plan.prefix) != plan.prefix)
     return error{errc::already_exists,
                  fmt::format("'{}' is one partition; give its copy a name with --as", plan.prefix)};
-  return undo_source(cluster, plan, runs_in(cluster, plan), options, pace).run();
+  // A source that still exists may purge tombstones after the plan, and before they are copied.
+  const run_source runs = [&](const restore_plan&, const page_handler& take) {
+    return read_removed(cluster, plan, [&](proto::backup_page& page) {
+      for (const proto::compaction_mark& mark : page.marks) {
+        if (const auto s = plan.streams.find(mark.stream); s != plan.streams.end())
+          s->second.purged_offset =
+              std::max(s->second.purged_offset, record_offset(mark.purged_offset));
+      }
+      return take(page);
+    });
+  };
+  return undo_source(cluster, plan, runs, options, pace).run();
 }
 
 }  // namespace cairn::backup

@@ -222,6 +222,22 @@ TEST_CASE_FIXTURE(gapped_backups, "an undo warns of lost purges also if the vers
   }
 }
 
+TEST_CASE_FIXTURE(gapped_backups, "an undo inherits a purge that follows its plan") {
+  old.write({.what = proto::op::patch_settings{
+                 proto::encode_patch({{setting_number("undo_ms").value(), 3'600'000}})}});
+  create({.compact = 1, .tombstone_ms = 0});
+  writer.put("aAb");
+  old.write({"kept", proto::op::trim{1}});
+  const auto made = plan_undo(old.access(), {"kept"});
+  REQUIRE_MESSAGE(made.ok(), made.error().detail);
+  for (int i = 0; i < 2; ++i)
+    old.compact();
+  REQUIRE(undo(old.access(), *made, {.prefix = {}, .as = "copy"}, pace).ok());
+  CHECK(old.log->streams()->with_state([](const actors::stream_state& state, const auto&) {
+    return state.compaction().purged_tombstones_end(state.find("copy")->id);
+  }) == 2);
+}
+
 TEST_CASE_FIXTURE(gapped_backups, "an undo resumes after its source's retention has moved on") {
   const std::string undo_for_an_hour =
       proto::encode_patch({{setting_number("undo_ms").value(), 3'600'000}});
