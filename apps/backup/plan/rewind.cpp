@@ -42,9 +42,10 @@ void rewind_streams(evidence& known) {
   stream_judge judge(known);
   for (auto& [id, s] : rows) {
     const verdict found = judge.judge(s);
-    CAIRN_CHECK(found.reason.empty() != (found.is == verdict::finding::doubtful),
-                "the verdict on stream {} and its reason differ", id);
-    if (found.is == verdict::finding::doubtful) plan.caveats.doubtful[found.reason].insert(s.name);
+    CAIRN_CHECK(found.reasons.empty() != (found.is == verdict::finding::doubtful),
+                "the verdict on stream {} and its reasons differ", id);
+    for (const std::string_view reason : found.reasons)
+      plan.caveats.doubtful[reason].insert(s.name);
     if (found.may_be_empty) plan.caveats.maybe_empty.insert(s.name);
     if (!found.is_restored) continue;
     if (found.bounds.next < s.bounds.next) {

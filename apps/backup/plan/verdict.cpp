@@ -170,10 +170,9 @@ verdict stream_judge::by_records(const proto::saved_stream& s) {
   if (existed) restored_.insert(s.name);
   last_is_restored_ = existed;
   for (const auto& [holds, reason] : k_proofs) {
-    if (std::invoke(holds, stream)) continue;
-    found.reason = reason;
-    return found;
+    if (!std::invoke(holds, stream)) found.reasons.push_back(reason);
   }
+  if (!found.reasons.empty()) return found;
   found.is = existed ? verdict::finding::exact : verdict::finding::absent;
   found.may_be_empty = !existed && is_name_free;
   return found;
@@ -184,13 +183,13 @@ verdict stream_judge::judge(const proto::saved_stream& s) {
   if (found.is == verdict::finding::absent && is_created_later(known_, s)) return found;
   if (found.is != verdict::finding::doubtful && known_.of(s.id).restored_at == known_.reached) {
     found.is = verdict::finding::doubtful;
-    found.reason = k_undated;
+    found.reasons = {k_undated};
   }
   // With a mark, it is left out as unfinished.
   if (found.is == verdict::finding::exact && known_.of(s.id).is_restored_later &&
       mark_of(s).empty()) {
     found.is = verdict::finding::doubtful;
-    found.reason = k_half_copied;
+    found.reasons = {k_half_copied};
   }
   return found;
 }

@@ -10,9 +10,9 @@ struct verdict {
   enum class finding : std::uint8_t { doubtful, exact, absent };
 
   finding is = finding::doubtful;
-  std::string_view reason{};  ///< of a doubt; for restore_plan::doubtful
-  bool is_restored = false;   ///< true if exact, false if absent, either if doubtful
-  bool may_be_empty = false;  ///< it is absent, but may have existed without records
+  std::vector<std::string_view> reasons{};  ///< of a doubt; for restore_plan::doubtful
+  bool is_restored = false;                 ///< true if exact, false if absent, either if doubtful
+  bool may_be_empty = false;                ///< it is absent, but may have existed without records
   // If it is restored.
   log_range bounds{};
   unix_ms created_ms = 0;

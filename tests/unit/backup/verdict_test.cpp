@@ -28,7 +28,9 @@ struct judged_stream {
   [[nodiscard]] bool is_doubted_for(std::string_view words) const {
     const verdict found = stream_judge(known).judge(row);
     return found.is == verdict::finding::doubtful &&
-           found.reason.find(words) != std::string_view::npos;
+           std::ranges::any_of(found.reasons, [words](std::string_view reason) {
+             return reason.find(words) != std::string_view::npos;
+           });
   }
 
   evidence known{restore_plan(), restore_point{.before_position = 100}};
@@ -42,6 +44,14 @@ TEST_CASE_FIXTURE(judged_stream, "verdict: a backup of a prefix lacks a stream t
   CHECK(is_doubted_for("--prefix"));
   seen().is_unlisted = false;
   CHECK(is_exact());
+}
+
+TEST_CASE_FIXTURE(judged_stream, "verdict: one doubt does not hide another") {
+  row.bounds.next = record_offset(3);
+  known.later.compact_to[row.id] = 7;
+  known.later.purged_offset[row.id] = 6;
+  CHECK(is_doubted_for("compaction"));
+  CHECK(is_doubted_for("deleted keys may come back"));
 }
 
 TEST_CASE_FIXTURE(judged_stream, "verdict: the last records before the point may be missing") {
