@@ -31,10 +31,9 @@ void node_lifecycle::started(const storage::recovery_report& recovery, std::uint
       .field("torn_bytes", recovery.torn_bytes)
       .field("rebuilt_indexes", recovery.rebuilt_indexes)
       .field("removed_files", recovery.removed_files)
-      .say(
-          "{} started and recovered from an unclean shutdown. All acknowledged records are intact; "
-          "no action is needed.",
-          node_id_);
+      .say("{} started and recovered from an unclean shutdown. {}", node_id_,
+           recovery.warnings.empty() ? "All acknowledged records are intact; no action is needed."
+                                     : "The warnings above say what it has changed.");
 }
 
 void node_lifecycle::joined(const std::string& cluster_id, std::uint64_t number) {

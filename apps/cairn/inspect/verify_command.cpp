@@ -167,9 +167,12 @@ void add_verify_command(CLI::App& app, command_session& session) {
       "Also download and check the uploaded objects (packs) in this bucket or directory");
   add_output_option(*command, session, "text", "text, or json (one object per log)");
   command->footer(
-      "Checks every header, checksum and index entry. 'note': the next start repairs this without\n"
-      "loss. 'damage': stored bytes are missing or changed. A running node's files may show notes\n"
-      "at the end. In a one-node cluster, 'cairnd accept-loss' says which records are lost.\n\n"
+      "Checks every header, checksum and index entry. 'note': the next start repairs this, or "
+      "removes\n"
+      "a last write that shows no sign of a sync. 'damage': stored bytes are missing or changed.\n"
+      "A running node's files may show notes at the end. In a one-node cluster, 'cairnd "
+      "accept-loss'\n"
+      "says which records are lost.\n\n"
       "Exit codes: 0 clean; 1 damage; 2 no log found, or wrong usage.\n\n"
       "Example:\n"
       "  cairn verify /var/lib/cairn\n");

@@ -79,6 +79,7 @@ TEST_CASE("node lifecycle: the event for a start after a kill says what recovery
   CHECK(testing::mentions(page.events[0].text, {"rebuilt an index"}));
   CHECK(page.events[1].kind == actors::event_kind::node);
   CHECK(page.events[1].severity == actors::event_severity::warning);
+  CHECK_FALSE(testing::mentions(page.events[1].text, {"intact"}));  // it cannot know, after a cut
   const std::map fields(page.events[1].fields.begin(), page.events[1].fields.end());
   CHECK(fields.at("scanned_bytes") == "4096");
   CHECK(fields.at("torn_bytes") == "17");
