@@ -247,12 +247,18 @@ result<log_jumps> jumps_for(const cluster_access& cluster, const undo_choice& ch
                            *choice.position)};
 }
 
-error nothing_to_undo(const undo_choice& choice) {
+/// `unfinished`: a stream of that name that is still being copied, if there is one.
+error nothing_to_undo(const undo_choice& choice, const std::string& unfinished) {
   return {errc::not_found,
-          fmt::format("no removal of {}'{}'{} can be undone: there was none, or it is too late. "
-                      "'cairn undo' lists those within undo_ms; older ones need a backup",
-                      choice.is_prefix ? "a stream that starts with " : "", choice.name,
-                      choice.position ? fmt::format(" at position {}", *choice.position) : "")};
+          fmt::format(
+              "no removal of {}'{}'{} can be undone: there was none, or it is too late. "
+              "'cairn undo' lists those within undo_ms; older ones need a backup{}",
+              choice.is_prefix ? "a stream that starts with " : "", choice.name,
+              choice.position ? fmt::format(" at position {}", *choice.position) : "",
+              unfinished.empty()
+                  ? ""
+                  : fmt::format(". '{}' is an unfinished copy; if its source is gone, delete it",
+                                unfinished))};
 }
 
 error purged_meanwhile(const std::string& stream) {
@@ -371,10 +377,13 @@ result<undo_plan> plan_undo(const cluster_access& cluster, const undo_choice& ch
   if (!knows_purges) return knows_purges.error();
   removal_index index(choice, *jumps);
   unix_ms complete_from_ms = 0;
+  std::string unfinished;
   // In this order, a stream that is deleted meanwhile is in one of the lists.
   status done = cluster.list_streams(prefix, [&](proto::backup_page& page) {
-    for (const proto::saved_stream& s : page.streams)
+    for (const proto::saved_stream& s : page.streams) {
       index.add_existing(s);
+      if ((choice.is_prefix || s.name == prefix) && !mark_of(s).empty()) unfinished = s.name;
+    }
     return status();
   });
   if (done)
@@ -402,7 +411,7 @@ result<undo_plan> plan_undo(const cluster_access& cluster, const undo_choice& ch
   if (!done) return done.error();
   if (plan.streams.empty() && plan.caveats.doubtful.contains(k_replaced_since))
     return error{errc::not_found, fmt::format("'{}': {}", choice.name, k_replaced_since)};
-  if (plan.streams.empty()) return nothing_to_undo(choice);
+  if (plan.streams.empty()) return nothing_to_undo(choice, unfinished);
   name_set alone;
   plan.topics = join_partitions(plan.streams, plan.kafka, alone);
   for (const auto& [id, s] : plan.streams) {

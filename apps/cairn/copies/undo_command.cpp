@@ -349,8 +349,8 @@ void add_undo_command(CLI::App& app, command_session& session) {
   add_output_option(command, session, "table");
   command.footer(
       "Removed records are kept for the cluster setting undo_ms. The same command resumes an\n"
-      "interrupted undo. Its records are kept until it finishes. To give up, delete its streams;\n"
-      "a merge cannot be given up.\n"
+      "interrupted undo. Its records are kept until it finishes, unless erasure is due.\n"
+      "To give up, delete its streams; a merge cannot be given up.\n"
       "An undo needs 'admin', and 'read', 'append' and 'manage' on all streams.\n\n"
       "Examples:\n"
       "  cairn undo\n"

@@ -222,6 +222,13 @@ TEST_CASE_FIXTURE(gapped_backups, "an undo warns of lost purges also if the vers
   }
 }
 
+TEST_CASE_FIXTURE(gapped_backups, "an undo without a source names the unfinished copy") {
+  open_import();
+  const auto made = plan_undo(old.access(), {"kept"});
+  REQUIRE(made.code() == errc::not_found);
+  CHECK(made.error().detail.find("'kept' is an unfinished copy") != std::string::npos);
+}
+
 TEST_CASE_FIXTURE(gapped_backups, "an undo inherits a purge that follows its plan") {
   old.write({.what = proto::op::patch_settings{
                  proto::encode_patch({{setting_number("undo_ms").value(), 3'600'000}})}});
