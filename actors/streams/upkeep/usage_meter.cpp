@@ -30,10 +30,12 @@ bool has_tombstones_near_quota(const stream_state& state, const stream_row& s) {
 
 usage_meter::facts usage_meter::look() const {
   return store_.streams->with_state([this](const stream_state& state, const auto& tables) {
-    // A copy can tell a node that lags to let go of records that it has yet to apply.
+    // A copy can tell a node that lags to let go of records that it has yet to apply. And after
+    // a power cut, the files can have passed a round that the state does not know yet.
     return facts{{state.tables().deaths.uncounted(),
                   std::min(tables->local_from, state.applied().next_position.value()),
-                  store_.streams->files_round(), state.quotas().near_mark()},
+                  std::min(store_.streams->files_round(), state.compaction().round()),
+                  state.quotas().near_mark()},
                  store_.files.changes().tables,
                  state.applied(),
                  state.last_stream_id(),

@@ -1,5 +1,6 @@
 // The sums of quotas, and what the usage_meter finds.
 #include "proto/cairn/v1/quota.pb.h"
+#include "tests/support/keyed_writes.hpp"
 #include "tests/unit/streams/checked_state.hpp"
 #include "tests/unit/streams/stored_streams.hpp"
 
@@ -112,6 +113,38 @@ TEST_CASE("usage: what a lagging node applies below its local start is not count
   s.env.advance_ms(60'000);
   meter.step();
   CHECK(s.ask({usage_query{}}).as<usage_reply>().all.bytes == 500);
+}
+
+TEST_CASE("usage: a round that the files passed before a power cut counts once it is applied") {
+  measured_streams s;
+  s.write({"kept", proto::op::create{naming({.compact = 1})}});
+  s.limit("kept");
+  letter_writer{[&s](const proto::command& c) { s.write(c); }}.put("aaaaaaaa");
+  s.seal();
+  REQUIRE(s.store->save().ok());
+  const std::uint64_t all_bytes =
+      s.log->streams()->with_state([](const actors::stream_state& state, const auto&) {
+        return state.find("kept")->total_bytes;
+      });
+  const auto begin = s.log->streams()->with_state([&s](const auto& state, const auto&) {
+    return state.compaction().begin_command({s.env.now_ms(), s.env.now_ms()}, true);
+  });
+  const proto::command c{.what = proto::op::compaction{begin.value()}};
+  const raft::entry round = entry_of_write({&c, 1}, s.log->log().next_index(),
+                                           s.log->log().next_offset(), s.env.now_ms());
+  s.commit(round);
+  for (int i = 0; i < 20 && s.log->streams()->files_round() == 0; ++i)
+    s.work(1);
+
+  s.env.crash(crash_keep::none);
+  REQUIRE(s.open(raft::prior(round.index)).ok());
+  REQUIRE(s.log->streams()->files_round() > s.log->streams()->summary().round);
+  s.work(5);
+  std::vector<append_outcome> outcomes;
+  REQUIRE(s.log->publisher().publish(round.index).ok());
+  REQUIRE(s.log->streams()->apply(round, outcomes).ok());
+  s.work(5);
+  CHECK(s.counted().value() < all_bytes / 2);
 }
 
 TEST_CASE("usage: a figure from a damaged table is corrected once that is mended in place") {
