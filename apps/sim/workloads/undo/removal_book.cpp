@@ -156,13 +156,16 @@ const removal_book::removal* removal_book::oldest() const {
   return found == all_.end() ? nullptr : &found->second;
 }
 
-// A row of the cluster's retention does not stop the work of the streams' own settings.
+// A row of the cluster's retention does not stop the work of the streams' own settings. That
+// includes turning compaction off, which ends the records that had expired before the row.
 std::uint64_t removal_book::kept_from(const removal& of, std::uint64_t id) const {
   const stream_before& was = of.streams.at(id);
   if (was.is_named) return was.lowest;
   const model::stream& s = *model_.find(id);
   const bool has_expired = state_.find(id) == nullptr && state_.kept().deleted(id) == nullptr;
-  return of.row->streams().empty() && !has_expired ? std::max(was.lowest, s.own_lowest) : s.lowest;
+  if (!of.row->streams().empty() || has_expired) return s.lowest;
+  const std::uint64_t once_spared = std::min(s.lowest, s.offset_at(of.row->first_position()));
+  return std::max({was.lowest, s.own_lowest, once_spared});
 }
 
 }  // namespace cairn::sim
