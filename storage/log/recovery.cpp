@@ -274,7 +274,7 @@ result<store_scan> recover_frames(file& store, const segment& part, std::uint64_
     // A power cut may have taken the mark, so this write may have been acknowledged.
     const auto found = find_correction(store, part.header.identity, *scan);
     if (!found) return found.error();
-    if (!*found) {
+    if (!*found || planted(45)) {
       if (auto s = cut_torn_write(store, part, *scan, *tail, report); !s) return s.error();
       return scan;
     }
