@@ -251,6 +251,7 @@ class Worker:
         ack, results = await self._handle(held)
         try:
             if held.lost or not await self._commit(held, ack, results):
+                await asyncio.sleep(_TICK_S)  # the answer can come before _watch_loop has seen the delay
                 cause = (f": the event loop was blocked for {held.blocked_s:.1f} s, so it could not be renewed. Move "
                          "blocking calls out of the handler, to asyncio.to_thread() or a process, or raise lease_ms")
                 warn("the lease on %s from offset %d had ended%s", lease.stream, lease.records[0].offset,
