@@ -3,6 +3,7 @@
 #include "storage/files/file_window.hpp"
 #include "storage/files/paths.hpp"
 #include "storage/files/whole_file.hpp"
+#include "storage/segment/correction.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
@@ -47,6 +48,35 @@ raft::entry entry_of(const storage::frame_header& frame, byte_span payload) {
   e.timestamp_ms = frame.timestamp_ms;
   e.payload = shared_bytes(nullptr, payload);
   return e;
+}
+
+/// Visits the good frames that continue `end`, up to entry `stop`. `wrong` mends the first one.
+status visit_frames(storage::file_window& window, std::uint64_t identity, log_index stop,
+                    const std::optional<storage::correction>& wrong, storage::store_extent& end,
+                    const old_log::visitor& visit) {
+  std::vector<std::byte> mended;
+  const auto bytes_at = [&](std::uint64_t position, std::size_t count) -> result<byte_span> {
+    auto bytes = window.at(position, count);
+    if (!bytes || !wrong || wrong->position < position ||
+        wrong->position >= position + bytes->size())
+      return bytes;
+    mended.assign(bytes->begin(), bytes->end());
+    mended[wrong->position - position] = wrong->value;
+    return byte_span(mended);
+  };
+  while (end.next_index < stop) {
+    const auto head = bytes_at(end.end_bytes, storage::k_frame_header_bytes);
+    if (!head) return head.error();
+    const auto frame = storage::decode_frame_header(*head, identity);
+    if (!frame || !storage::continues(end, *frame)) break;
+    const auto payload =
+        bytes_at(end.end_bytes + storage::k_frame_header_bytes, frame->payload_bytes);
+    if (!payload) return payload.error();
+    if (!storage::payload_matches(*frame, *payload)) break;
+    if (auto done = visit(entry_of(*frame, *payload)); !done) return done;
+    end.add(*frame);
+  }
+  return {};
 }
 
 }  // namespace
@@ -185,26 +215,27 @@ status old_log::read_segment(std::size_t i, storage::store_extent& end,
   if (!size) return size.error();
   storage::file_window window(**file, *size);
   end.end_bytes = storage::k_store_header_bytes;
-  while (next == nullptr || end.next_index < next->base_index) {
-    const auto head = window.at(end.end_bytes, storage::k_frame_header_bytes);
-    if (!head) return head.error();
-    const auto frame = storage::decode_frame_header(*head, header.identity);
-    if (!frame || !storage::continues(end, *frame)) break;
-    const auto payload =
-        window.at(end.end_bytes + storage::k_frame_header_bytes, frame->payload_bytes);
-    if (!payload) return payload.error();
-    if (!storage::payload_matches(*frame, *payload)) break;
-    if (auto done = visit(entry_of(*frame, *payload)); !done) return done;
-    end.add(*frame);
-  }
-
-  if (next != nullptr) {
-    if (end.next_index == next->base_index && end.next_offset == next->base_offset) return {};
-  } else {
+  const log_index stop = next == nullptr ? log_index(UINT64_MAX) : next->base_index;
+  for (std::optional<storage::correction> wrong;;) {  // each one lets it pass another frame
+    if (auto done = visit_frames(window, header.identity, stop, wrong, end, visit); !done)
+      return done;
+    if (next != nullptr) {
+      if (end.next_index == next->base_index && end.next_offset == next->base_offset) return {};
+      break;
+    }
     const auto tail = storage::search_tail(**file, header, end.end_bytes, *size);
     if (!tail) return tail.error();
     const std::uint64_t marked = mark_.identity == header.identity ? mark_.durable_bytes : 0;
-    if (std::max(tail->durable_bytes, marked) <= end.end_bytes) return {};
+    if (std::max(tail->durable_bytes, marked) > end.end_bytes) break;
+    // A power cut may have taken the mark, so this write may have been acknowledged.
+    storage::store_scan scan;
+    scan.extent = end;
+    scan.file_bytes = *size;
+    scan.stopped_at_data = true;
+    const auto found = storage::find_correction(**file, header.identity, scan);
+    if (!found) return found.error();
+    if (!*found) return {};
+    wrong = *found;
   }
   return error{errc::corruption,
                fmt::format("{}: the data at byte {}, from offset {}, is damaged or missing", path,

@@ -25,7 +25,7 @@ public:
   [[nodiscard]] static result<old_log> open(storage::env& env, const std::string& directory);
 
   /// Checks and visits the entries after start(). Stops before a write that a crash has cut short,
-  /// as the first release would.
+  /// as the first release would, unless storage::find_correction() makes it whole.
   [[nodiscard]] status read(const visitor& visit) const;
 
   [[nodiscard]] const storage::log_start& start() const { return start_; }

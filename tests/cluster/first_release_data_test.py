@@ -227,6 +227,18 @@ class FirstRelease(Case):
             self.assertEqual(verified.returncode, 0, verified.stdout)
             self.assertNotIn(b"first release", verified.stdout)
 
+    def test_a_flipped_bit_in_the_last_write_loses_nothing_if_a_power_cut_took_the_mark(self):
+        for name, at in (("header", -40), ("payload", 500)):
+            with self.subTest(name):
+                folder = self.dir / name
+                log = self.unpack("one", folder)
+                (log / "durable.mark").unlink()
+                active = max(log.glob("*.store"))
+                flip(active, active.read_bytes().rindex(b"x" * 900) + at)  # the value of the last record
+                node = self.node(folder=folder).start()
+                self.assert_records(node)
+                node.stop()
+
     def test_three_nodes_with_different_logs_meet_on_new_addresses(self):
         # n1 gets a copy from n2, or entries from n3.
         for second, last in (("n2", "n3"), ("n3", "n2")):
