@@ -16,7 +16,7 @@ namespace cairn::storage {
 /// One problem, described in a sentence that names the file and position.
 struct verify_finding {
   enum class severity : std::uint8_t {
-    note,    ///< repaired at the next start without loss: a stale index, a torn write, unused space
+    note,    ///< handled by the next start: a stale index, a torn write, unused space
     damage,  ///< bytes that were stored are gone or changed
   };
   severity level = severity::damage;
