@@ -51,8 +51,8 @@ status remove_tree(const std::string& path) {
 }
 
 /// Visits the translation of each entry.
-status read_translated(const old_log& old, const std::function<bool()>& goes_on,
-                       const old_log::visitor& visit) {
+result<old_log::notes> read_translated(const old_log& old, const std::function<bool()>& goes_on,
+                                       const old_log::visitor& visit) {
   constexpr std::uint64_t k_look_bytes = k_mib_bytes;
   std::uint64_t bytes = 0;
   return old.read([&](const raft::entry& e) -> status {
@@ -71,13 +71,16 @@ status survey(const old_log& old, const std::function<bool()>& goes_on,
               storage::verify_report& report) {
   report.segments = old.segment_count();
   report.lowest_offset = report.next_offset = old.start().first_offset;
-  return read_translated(old, goes_on, [&report](const raft::entry& e) {
+  const auto notes = read_translated(old, goes_on, [&report](const raft::entry& e) {
     ++report.frames;
     report.records += e.record_count;
     report.bytes += storage::frame_stride_bytes(e.payload.size());
     report.next_offset = e.next_offset();
     return status();
   });
+  if (!notes) return notes.error();
+  report.findings.insert(report.findings.end(), notes->begin(), notes->end());
+  return {};
 }
 
 // Asking first keeps a hopeless attempt from filling the disk for other programs.
@@ -134,12 +137,12 @@ status write_entries(storage::segmented_log& log, const old_log& old,
     }
     return {};
   };
-  status read = read_translated(old, goes_on, [&](const raft::entry& e) {
+  const auto read = read_translated(old, goes_on, [&](const raft::entry& e) {
     batch.push_back(actors::frame_of(e));
     batch_bytes += e.size_bytes();
     return batch_bytes >= k_batch_bytes ? flush() : status();
   });
-  if (!read) return read;
+  if (!read) return read.error();
   if (auto flushed = flush(); !flushed) return flushed;
   return log.sync();
 }
@@ -178,6 +181,9 @@ status stage(storage::env& env, const std::string& directory, const storage::log
   storage::verify_report found;
   if (auto read = survey(*old, goes_on, found); !read) return read;
   if (auto room = check_room(env, directory, found); !room) return room;
+  for (const storage::verify_finding& note : found.findings)
+    log_warning(log_component::storage)
+        .say("{}, at byte {}: {}", note.file, note.position_bytes, note.what);
   log_info(log_component::storage)
       .field("bytes", found.bytes)
       .say("copying {} records, from offset {}, to the stream '{}'", found.records,

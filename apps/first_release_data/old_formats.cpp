@@ -115,6 +115,7 @@ std::optional<storage::store_header> parse_store_header(byte_span header) {
   found.identity = load_le<std::uint64_t>(header.data() + 16);
   found.base_offset = record_offset(load_le<std::uint64_t>(header.data() + 24));
   found.base_index = log_index(load_le<std::uint64_t>(header.data() + 32));
+  found.recycled = (load_le<std::uint16_t>(header.data() + 14) & 1) != 0;
   return found;
 }
 

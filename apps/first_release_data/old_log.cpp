@@ -50,18 +50,18 @@ raft::entry entry_of(const storage::frame_header& frame, byte_span payload) {
   return e;
 }
 
-/// Visits the good frames that continue `end`, up to entry `stop`. `wrong` mends the first one.
+/// Visits the good frames that continue `end`, up to entry `stop`. Applies the correction, if any.
 status visit_frames(storage::file_window& window, std::uint64_t identity, log_index stop,
-                    const std::optional<storage::correction>& wrong, storage::store_extent& end,
+                    const std::optional<storage::correction>& corrected, storage::store_extent& end,
                     const old_log::visitor& visit) {
   std::vector<std::byte> mended;
   const auto bytes_at = [&](std::uint64_t position, std::size_t count) -> result<byte_span> {
     auto bytes = window.at(position, count);
-    if (!bytes || !wrong || wrong->position < position ||
-        wrong->position >= position + bytes->size())
+    if (!bytes || !corrected || corrected->position < position ||
+        corrected->position >= position + bytes->size())
       return bytes;
     mended.assign(bytes->begin(), bytes->end());
-    mended[wrong->position - position] = wrong->value;
+    mended[corrected->position - position] = corrected->value;
     return byte_span(mended);
   };
   while (end.next_index < stop) {
@@ -190,7 +190,8 @@ status old_log::load_segments() {
   return {};
 }
 
-status old_log::read(const visitor& visit) const {
+result<old_log::notes> old_log::read(const visitor& visit) const {
+  notes found;
   storage::store_extent end;
   end.frames = 1;  // so that the first entry is compared with the start
   end.next_offset = start_.first_offset;
@@ -198,14 +199,15 @@ status old_log::read(const visitor& visit) const {
   end.last_term = start_.term;
   end.last_timestamp_ms = start_.last_timestamp_ms;
   for (std::size_t i = 0; i < segments_.size(); ++i) {
-    if (auto done = read_segment(i, end, visit); !done) return done;
+    if (auto done = read_segment(i, end, visit, found); !done) return done.error();
   }
   if (end.last_term > term_) return damaged(k_hard_state_name);
-  return {};
+  return found;
 }
 
-status old_log::read_segment(std::size_t i, storage::store_extent& end,
-                             const visitor& visit) const {
+status old_log::read_segment(std::size_t i, storage::store_extent& end, const visitor& visit,
+                             notes& found) const {
+  using severity = storage::verify_finding::severity;
   const auto& [path, header] = segments_[i];
   const storage::store_header* const next =
       i + 1 < segments_.size() ? &segments_[i + 1].header : nullptr;
@@ -216,26 +218,34 @@ status old_log::read_segment(std::size_t i, storage::store_extent& end,
   storage::file_window window(**file, *size);
   end.end_bytes = storage::k_store_header_bytes;
   const log_index stop = next == nullptr ? log_index(UINT64_MAX) : next->base_index;
-  for (std::optional<storage::correction> wrong;;) {  // each one lets it pass another frame
-    if (auto done = visit_frames(window, header.identity, stop, wrong, end, visit); !done)
+  for (std::optional<storage::correction> corrected;;) {  // each one lets it pass another frame
+    if (auto done = visit_frames(window, header.identity, stop, corrected, end, visit); !done)
       return done;
     if (next != nullptr) {
       if (end.next_index == next->base_index && end.next_offset == next->base_offset) return {};
       break;
     }
-    const auto tail = storage::search_tail(**file, header, end.end_bytes, *size);
-    if (!tail) return tail.error();
-    const std::uint64_t marked = mark_.identity == header.identity ? mark_.durable_bytes : 0;
-    if (std::max(tail->durable_bytes, marked) > end.end_bytes) break;
-    // A power cut may have taken the mark, so this write may have been acknowledged.
+    const auto head = window.at(end.end_bytes, storage::k_frame_header_bytes);
+    if (!head) return head.error();
     storage::store_scan scan;
     scan.extent = end;
     scan.file_bytes = *size;
-    scan.stopped_at_data = true;
-    const auto found = storage::find_correction(**file, header.identity, scan);
-    if (!found) return found.error();
-    if (!*found) return {};
-    wrong = *found;
+    scan.stopped_at_data = std::ranges::any_of(*head, [](std::byte b) { return b != std::byte{}; });
+    const std::uint64_t marked = mark_.identity == header.identity ? mark_.durable_bytes : 0;
+    const auto tail = storage::judge_tail(**file, header, scan, marked);
+    if (!tail) return tail.error();
+    if (tail->durable_bytes > end.end_bytes) break;
+    corrected = tail->corrected;
+    if (!corrected) {
+      if (tail->torn_bytes != 0)
+        found.push_back(
+            {severity::note, path, end.end_bytes,
+             "an unfinished write, with no sign of a sync; the migration leaves it out"});
+      return {};
+    }
+    found.push_back({severity::note, path, corrected->position,
+                     "a wrong byte in the last write; the migration corrects it. Check the disk "
+                     "(dmesg, smartctl)"});
   }
   return error{errc::corruption,
                fmt::format("{}: the data at byte {}, from offset {}, is damaged or missing", path,

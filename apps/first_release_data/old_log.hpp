@@ -4,6 +4,7 @@
 #include "actors/raft/types.hpp"
 #include "apps/first_release_data/old_formats.hpp"
 #include "storage/log/log_start.hpp"
+#include "storage/log/verify.hpp"
 #include "storage/segment/scan.hpp"
 
 #include <functional>
@@ -21,12 +22,13 @@ class old_log {
 public:
   /// Its errors are passed on. The entry's payload is valid only during the call.
   using visitor = std::function<status(const raft::entry&)>;
+  using notes = std::vector<storage::verify_finding>;
 
   [[nodiscard]] static result<old_log> open(storage::env& env, const std::string& directory);
 
-  /// Checks and visits the entries after start(). Stops before a write that a crash has cut short,
-  /// as the first release would, unless storage::find_correction() makes it whole.
-  [[nodiscard]] status read(const visitor& visit) const;
+  /// Checks and visits the entries after start(). Treats the last write as storage::judge_tail()
+  /// says. Returns a note for each correction, and for a write that it leaves out.
+  [[nodiscard]] result<notes> read(const visitor& visit) const;
 
   [[nodiscard]] const storage::log_start& start() const { return start_; }
   /// The configuration in force at start(). Empty if the log was never trimmed.
@@ -49,8 +51,8 @@ private:
   [[nodiscard]] status load_small_files();
   [[nodiscard]] status load_trimmed_part();
   [[nodiscard]] status load_segments();
-  [[nodiscard]] status read_segment(std::size_t i, storage::store_extent& end,
-                                    const visitor& visit) const;
+  [[nodiscard]] status read_segment(std::size_t i, storage::store_extent& end, const visitor& visit,
+                                    notes& found) const;
   /// Empty if the file is missing.
   [[nodiscard]] result<shared_bytes> content_of(std::string_view name) const;
   [[nodiscard]] error damaged(std::string_view name) const;

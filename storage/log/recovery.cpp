@@ -238,19 +238,14 @@ result<std::optional<store_extent>> load_closed_extent(file& store, const store_
   return extent;
 }
 
-status cut_torn_write(file& store, const segment& part, const store_scan& scan,
-                      const tail_evidence& tail, recovery_report& report) {
-  const std::uint64_t end = scan.extent.end_bytes;
-  std::uint64_t torn_end = tail.frames_end_bytes;
-  if (scan.stopped_at_data && !part.header.recycled) {
-    torn_end = std::max(torn_end, std::min(end + k_frame_header_bytes, scan.file_bytes));
-  }
-  if (torn_end <= end) return {};
-  if (auto s = erase_frames(store, end, torn_end); !s) return s;
-  report.torn_bytes += torn_end - end;
+status cut_torn_write(file& store, const segment& part, std::uint64_t end, std::uint64_t torn_bytes,
+                      recovery_report& report) {
+  if (torn_bytes == 0) return {};
+  if (auto s = erase_frames(store, end, end + torn_bytes); !s) return s;
+  report.torn_bytes += torn_bytes;
   report.warnings.push_back(fmt::format(
       "{}: cut {} bytes, starting at byte {}: an unfinished write, with no sign of a sync",
-      part.store_path, torn_end - end, end));
+      part.store_path, torn_bytes, end));
   return {};
 }
 
@@ -264,25 +259,22 @@ result<store_scan> recover_frames(file& store, const segment& part, std::uint64_
     report.scanned_bytes += scan->file_bytes;
     if (auto s = all_known(part.store_path, *scan); !s) return s.error();
     const std::uint64_t end = scan->extent.end_bytes;
-    const auto tail = search_tail(store, part.header, end, scan->file_bytes);
+    const auto tail = judge_tail(store, part.header, *scan, marked_bytes);
     if (!tail) return tail.error();
-    const std::uint64_t durable = std::max(tail->durable_bytes, marked_bytes);
-    if (durable > end && !planted(45)) {
+    if (tail->durable_bytes > end && !planted(45)) {
       return damage(part.store_path, end,
-                    fmt::format("the file had been synced up to byte {}", durable));
+                    fmt::format("the file had been synced up to byte {}", tail->durable_bytes));
     }
-    // A power cut may have taken the mark, so this write may have been acknowledged.
-    const auto found = find_correction(store, part.header.identity, *scan);
-    if (!found) return found.error();
-    if (!*found || planted(45)) {
-      if (auto s = cut_torn_write(store, part, *scan, *tail, report); !s) return s.error();
+    const std::optional<correction>& found = tail->corrected;
+    if (!found || planted(45)) {
+      if (auto s = cut_torn_write(store, part, end, tail->torn_bytes, report); !s) return s.error();
       return scan;
     }
-    const byte_span value(&(*found)->value, 1);
-    if (auto s = store.pwrite({&value, 1}, (*found)->position); !s) return s.error();
+    const byte_span value(&found->value, 1);
+    if (auto s = store.pwrite({&value, 1}, found->position); !s) return s.error();
     report.warnings.push_back(fmt::format(
         "{}: corrected damage to the last write, at byte {}. Check the disk (dmesg, smartctl)",
-        part.store_path, (*found)->position));
+        part.store_path, found->position));
   }
 }
 

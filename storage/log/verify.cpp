@@ -173,21 +173,16 @@ private:
   status check_tail(const std::string& name, file& store, const store_header& header,
                     const store_scan& scan) {
     const std::uint64_t end = scan.extent.end_bytes;
-    auto tail = search_tail(store, header, end, scan.file_bytes);
+    const bool is_marked = mark_ && mark_->identity == header.identity;
+    const auto tail = judge_tail(store, header, scan, is_marked ? mark_->position_bytes : 0);
     if (!tail) return tail.error();
-    std::uint64_t durable = tail->durable_bytes;
-    if (mark_ && mark_->identity == header.identity) {
-      durable = std::max(durable, mark_->position_bytes);
-    }
-    if (durable > end) {
-      damage(name, end, fmt::format("bad frame: everything below {} had been synced", durable));
-      return {};
-    }
-    const auto wrong = find_correction(store, header.identity, scan);
-    if (!wrong) return wrong.error();
-    if (*wrong) {
-      note(name, (*wrong)->position, "a wrong byte in the last write; the next start corrects it");
-    } else if (tail->frames_end_bytes > end || (scan.stopped_at_data && !header.recycled)) {
+    if (tail->durable_bytes > end) {
+      damage(name, end,
+             fmt::format("bad frame: everything below {} had been synced", tail->durable_bytes));
+    } else if (tail->corrected) {
+      note(name, tail->corrected->position,
+           "a wrong byte in the last write; the next start corrects it");
+    } else if (tail->torn_bytes != 0) {
       note(name, end, "an unfinished write; the next start removes it");
     }
     return {};

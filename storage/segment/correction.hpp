@@ -43,9 +43,20 @@ struct correction {
   std::byte value{};
 };
 
-/// The byte that makes a good frame of the one at which `scan` stopped: one byte of its header, or
-/// one bit of a small payload. Only reads. io_error.
-[[nodiscard]] result<std::optional<correction>> find_correction(file& store, std::uint64_t identity,
-                                                                const store_scan& scan);
+/// What follows the good frames of the last segment. The first field that applies decides.
+struct tail_verdict {
+  /// The file was synced this far. If the good frames end earlier, it is damaged.
+  std::uint64_t durable_bytes = 0;
+  /// Makes the next frame good: one byte of its header, or one bit of a small payload. A power cut
+  /// may have taken the mark, so that frame may have been acknowledged.
+  std::optional<correction> corrected{};
+  /// The size of what looks like an unfinished write.
+  std::uint64_t torn_bytes = 0;
+};
+
+/// Judges what follows `scan`. `marked_bytes`: the mark says that the file was synced that far.
+/// Only reads. io_error.
+[[nodiscard]] result<tail_verdict> judge_tail(file& store, const store_header& header,
+                                              const store_scan& scan, std::uint64_t marked_bytes);
 
 }  // namespace cairn::storage

@@ -235,9 +235,25 @@ class FirstRelease(Case):
                 (log / "durable.mark").unlink()
                 active = max(log.glob("*.store"))
                 flip(active, active.read_bytes().rindex(b"x" * 900) + at)  # the value of the last record
+                self.assertIn(b"a wrong byte in the last write", cairn("verify", folder / "n1").stdout)
                 node = self.node(folder=folder).start()
                 self.assert_records(node)
+                self.assertIn("a wrong byte in the last write", node.output())
+                self.assertNotIn("unfinished", node.output(), "the file was reused, and has older frames")
                 node.stop()
+
+    def test_a_last_write_that_is_left_out_is_named(self):
+        log = self.unpack("one")
+        (log / "durable.mark").unlink()
+        active = max(log.glob("*.store"))
+        value_at = active.read_bytes().rindex(b"x" * 900)
+        for at in (100, 500):
+            flip(active, value_at + at)
+        self.assertIn(b"an unfinished write", cairn("verify", self.dir / "n1").stdout)
+        node = self.node().start()
+        self.recorded["records"].pop()
+        self.assert_records(node)
+        self.assertIn("an unfinished write", node.output())
 
     def test_three_nodes_with_different_logs_meet_on_new_addresses(self):
         # n1 gets a copy from n2, or entries from n3.
