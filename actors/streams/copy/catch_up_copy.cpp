@@ -92,7 +92,9 @@ void catch_up_copy::give_up() {
   room_.stop();
   drop_copied();
   offered_ = {};
-  if (!why_behind().empty()) files_.apply({.forgets_whole_at = true});
+  // What its own log has, it will still apply.
+  if (files_.content().whole_at > std::max(store_.applied().entry.index, store_.config.last_entry))
+    files_.apply({.forgets_whole_at = true});
 }
 
 std::string catch_up_copy::why_behind() const {
