@@ -34,20 +34,40 @@ applied_streams::applied_streams(std::uint64_t checkpoint_bytes, const member_fl
       own_flags_(own),
       state_(std::make_unique<stream_state>()),
       last_(std::make_unique<applied_entry>()) {
-  start_table({});
+  start_checkpoint({});
 }
 
 applied_streams::~applied_streams() = default;
 
-void applied_streams::start_table(run_tables tables) {
-  unsaved_ = {.begin = state_->applied().next_position.value()};
+void applied_streams::start_checkpoint(run_tables tables) {
+  unsaved_.clear();
+  unsaved_bytes_ = 0;
   unsaved_commands_ = 0;
   unsaved_streams_ = {};
   live_at_deaths_ = state_->deaths();
   checkpoint_due_ = false;
   unsaved_dead_ = 0;
-  tables.recent.push_back(std::make_shared<storage::memory_run_table>(unsaved_.begin));
+  start_table(std::move(tables), state_->applied().next_position.value());
+}
+
+void applied_streams::start_table(run_tables tables, std::uint64_t begin) {
+  tables.recent.push_back(std::make_shared<storage::memory_run_table>(begin));
+  unsaved_.push_back({tables.recent.back(), {.begin = begin}});
   tables_ = std::make_shared<run_tables>(std::move(tables));
+}
+
+// Every checkpoint is a little late. The extra quarter spares it a second, tiny table.
+void applied_streams::add_to_table(const raft::entry& e) {
+  if (unsaved_.back().info.log_bytes >= checkpoint_bytes_ + checkpoint_bytes_ / 4) {
+    unsaved_.back().info.end = e.base_offset.value();
+    start_table(*tables_, e.base_offset.value());
+  }
+  tables_->recent.back()->add(last_->runs);
+  for (const storage::run& r : last_->runs)
+    unsaved_streams_.add(stream_filter::of(r.stream));
+  unsaved_.back().info.log_bytes += e.size_bytes();
+  unsaved_.back().info.void_bytes += last_->void_bytes;
+  unsaved_bytes_ += e.size_bytes();
 }
 
 status applied_streams::apply(const raft::entry& e, std::vector<append_outcome>& outcomes) {
@@ -68,7 +88,7 @@ status applied_streams::apply(const raft::entry& e, std::vector<append_outcome>&
                            state_->history().head().round(),
                        std::memory_order_relaxed);
   outcomes.swap(last_->outcomes);
-  tables_->recent.back()->add(last_->runs);
+  add_to_table(e);
   for (const append_outcome& outcome : outcomes)
     replays_ += outcome.replayed && outcome.count > 0;
   for (const std::size_t name : last_->changed)
@@ -79,15 +99,11 @@ status applied_streams::apply(const raft::entry& e, std::vector<append_outcome>&
     deaths_.emplace_back(e.index, one);
   for (; deaths_.size() > k_deaths_max; deaths_.pop_front())
     deaths_after_ = deaths_.front().first;
-  for (const storage::run& r : last_->runs)
-    unsaved_streams_.add(stream_filter::of(r.stream));
 
   applied_bytes_ += e.size_bytes();
-  unsaved_.log_bytes += e.size_bytes();
-  unsaved_.void_bytes += last_->void_bytes;
   if (last_->may_expire) live_at_deaths_.reset();
   unsaved_commands_ += std::max(outcomes.size(), last_->runs.size());
-  if (unsaved_.log_bytes >= checkpoint_bytes_ || unsaved_commands_ >= k_checkpoint_commands ||
+  if (unsaved_bytes_ >= checkpoint_bytes_ || unsaved_commands_ >= k_checkpoint_commands ||
       state_->applied().first_position > before.first_position ||
       state_->applied().expired_below > before.expired_below ||
       state_->applied().kept_below > before.kept_below)
@@ -264,7 +280,7 @@ streams_summary applied_streams::summary() const {
           .had_subscriptions = state_->subscriptions().was_used(),
           .settings = settings_.values,
           .round = state_->compaction().round(),
-          .unsaved_bytes = unsaved_.log_bytes,
+          .unsaved_bytes = unsaved_bytes_,
           .kept_removals = state_->kept().listed_count(),
           .applied_bytes = applied_bytes_};
 }
@@ -395,12 +411,11 @@ checkpoint applied_streams::take_checkpoint(bool complete, const std::function<v
     lock.lock();
     commands = unsaved_commands_ - before;
   }
-  unsaved_.end = state_->applied().next_position.value();
+  unsaved_.back().info.end = state_->applied().next_position.value();
   checkpoint taken{state_->applied(), state_->take_changes(false),
-                   complete,          tables_->recent.back(),
-                   unsaved_,          live_at_deaths_,
-                   unsaved_streams_};
-  start_table(*tables_);
+                   complete,          unsaved_,
+                   live_at_deaths_,   unsaved_streams_};
+  start_checkpoint(*tables_);
   lock.unlock();
   for (; !slices.empty(); slices.pop_back())
     taken.rows.add_older(std::move(slices.back()));
@@ -413,7 +428,8 @@ void applied_streams::set_files(table_files files) {
   const std::lock_guard lock(mutex_);
   old = tables_;
   auto recent = tables_->recent;
-  if (recent.back()->begin == end) recent = {recent.back()};
+  while (recent.size() > 1 && recent[1]->begin <= end)
+    recent.erase(recent.begin());
   tables_ = std::make_shared<run_tables>(
       run_tables{std::move(files), std::move(recent), old->local_from, old->history});
 }
@@ -451,7 +467,7 @@ bool applied_streams::replace(std::unique_ptr<stream_state> state, table_files f
   deaths_.clear();
   deaths_after_ = state_->applied().entry.index;
   changes_from_ = state_->applied().next_position;
-  start_table({std::move(files), {}, tables_->local_from, tables_->history});
+  start_checkpoint({std::move(files), {}, tables_->local_from, tables_->history});
   return true;
 }
 

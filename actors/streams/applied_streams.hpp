@@ -49,7 +49,8 @@ struct first_run {
 /// This node's run tables, by position and without gaps. Readers go through a table_view.
 struct run_tables {
   table_files files;
-  /// The last one takes new runs. An earlier one is being written to a file.
+  /// The last one takes new runs. Each becomes exactly one file, so a search may rely on its
+  /// bounds.
   std::vector<std::shared_ptr<storage::memory_run_table>> recent;
   /// The tables may lack live runs below this position. `history` has them.
   std::uint64_t local_from = 0;
@@ -97,14 +98,21 @@ struct cap_count {
   std::uint64_t applied_bytes = 0;
 };
 
+/// A run table that is still to be written to a file.
+struct unsaved_table {
+  std::shared_ptr<const storage::memory_run_table> table;
+  storage::run_file_info info;  ///< its positions and log bytes
+};
+
 /// Everything that has changed since the previous checkpoint.
 struct checkpoint {
   applied_point at;
   state_rows rows;
   bool complete = false;  ///< it has all rows
-  std::shared_ptr<const storage::memory_run_table> table;
-  storage::run_file_info info;  ///< its positions and log bytes
-  /// If set, all runs of the table are live while streams_summary::deaths has this value.
+  /// At least one. A late checkpoint has several, because the cleaner moves whole tables, and the
+  /// reserve of a full disk has room for only about one segment.
+  std::vector<unsaved_table> tables;
+  /// If set, all runs of the tables are live while streams_summary::deaths has this value.
   std::optional<std::uint64_t> live_at_deaths;
   stream_filter streams;  ///< of its runs
 };
@@ -244,8 +252,8 @@ public:
 
   [[nodiscard]] bool checkpoint_due() const { return checkpoint_due_; }
   [[nodiscard]] record_offset released_early() const { return released_; }
-  /// Starts a new run table. The old one serves readers until set_files() replaces it. Entries may
-  /// be applied meanwhile; the checkpoint includes them. `between` is for tests: it is called
+  /// Starts a new run table. The old ones serve readers until set_files() replaces them. Entries
+  /// may be applied meanwhile; the checkpoint includes them. `between` is for tests: it is called
   /// between slices, without the lock.
   [[nodiscard]] checkpoint take_checkpoint(bool complete,
                                            const std::function<void()>& between = {});
@@ -269,7 +277,9 @@ public:
 private:
   [[nodiscard]] std::tuple<const group_table&, const history_table&, const identity_table&>
   single_tables() const;
-  void start_table(run_tables tables);
+  void start_checkpoint(run_tables tables);
+  void start_table(run_tables tables, std::uint64_t begin);
+  void add_to_table(const raft::entry& e);
   void renew_settings();
   void tell_access() const;
 
@@ -303,7 +313,8 @@ private:
   gone_watch gone_;
   applied_point saved_;
   log_index whole_at_;
-  storage::run_file_info unsaved_;
+  std::vector<unsaved_table> unsaved_;  // never empty; the last one has no end yet
+  std::uint64_t unsaved_bytes_ = 0;
   stream_filter unsaved_streams_;
   std::uint64_t unsaved_commands_ = 0;
   std::optional<std::uint64_t> live_at_deaths_;  // see checkpoint

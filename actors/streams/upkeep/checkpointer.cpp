@@ -49,25 +49,44 @@ status checkpointer::save(bool complete) {
 status checkpointer::write() {
   if (!unwritten_) return {};
   const checkpoint& taken = *unwritten_;
-  CAIRN_CHECK(taken.info.begin == files_.saved().next_position.value(), "a checkpoint is missing");
-  state_file_info state{files_.new_number(), 0, taken.at.entry.index};
+  CAIRN_CHECK(taken.tables.front().info.begin == files_.saved().next_position.value(),
+              "a checkpoint is missing");
+  // The scrubber rebuilds a table from the state files with lower numbers. So the state file gets
+  // the number of its last table.
+  for (unsaved_table& one : unwritten_->tables)
+    one.info.number = files_.new_number();
+  state_file_info state{taken.tables.back().info.number, 0, taken.at.entry.index};
   if (auto written = files_.disk().write_state(state, taken.rows); !written) return written;
 
-  storage::run_file_info info = taken.info;
-  info.number = state.number;
-  storage::block_writer runs(store_.env, files_.disk().path(info.name()));
-  if (auto written = storage::write_run_file(runs, taken.table->runs(), info); !written) {
+  auto tables = write_tables(taken);
+  if (!tables) {
     files_.discard(state);
-    return written;
+    return tables.error();
   }
   file_edit edit{.state = state, .replaces_states = taken.complete, .saved = taken.at};
-  if (info.log_bytes != 0) edit.added = {files_.disk().open(info)};
+  edit.added = *std::move(tables);
   files_.apply(edit);
   if (taken.complete) states_hold.work_is_done();
   if (!edit.added.empty()) meter_.assume_live(taken);
   unwritten_.reset();
   ++store_.counts.checkpoints;
   return {};
+}
+
+// Leaves no file if it fails.
+result<run_files> checkpointer::write_tables(const checkpoint& taken) {
+  const stream_files& disk = files_.disk();
+  run_files written;
+  for (auto [table, info] : taken.tables) {
+    storage::block_writer to(store_.env, disk.path(info.name()));
+    if (auto done = storage::write_run_file(to, table->runs(), info); !done) {
+      for (const auto& file : written)
+        static_cast<void>(disk.remove(file->path));  // or else the next start does
+      return done.error();
+    }
+    if (info.log_bytes != 0) written.push_back(disk.open(info));
+  }
+  return written;
 }
 
 void checkpointer::start_over(bool rewrites) {

@@ -1,4 +1,4 @@
-// Writes checkpoints: the changed rows of the state, and a table of the new runs.
+// Writes checkpoints: the changed rows of the state, and tables of the new runs.
 //
 // Invariant: a checkpoint that was taken is written before the next, because only it has its rows.
 #pragma once
@@ -29,6 +29,7 @@ private:
   [[nodiscard]] bool holds_unused_segment() const;
   [[nodiscard]] bool holds_old_runs() const;
   [[nodiscard]] status write();
+  [[nodiscard]] result<run_files> write_tables(const checkpoint& taken);
 
   store_context& store_;
   file_set& files_ = store_.files;

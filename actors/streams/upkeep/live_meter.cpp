@@ -206,13 +206,18 @@ rewrite_choice live_meter::find_healed() {
 }
 
 void live_meter::assume_live(const checkpoint& taken) {
-  const storage::run_file& table = *files_.tables().back();
-  CAIRN_CHECK(table.live_bytes == table.info.run_bytes, "{} has dead records", table.path);
-  if (taken.live_at_deaths != store_.streams->summary().deaths ||
-      table.begin < files_.content().local_from)
-    return;
-  tables_.edit(tables_.size() - 1) = facts_of_table(
-      table, {.unspared = {table.info.run_bytes, taken.table->size()}, .streams = taken.streams});
+  if (taken.live_at_deaths != store_.streams->summary().deaths) return;
+  const std::size_t first = tables_.size() - taken.tables.size();
+  for (std::size_t i = 0; i < taken.tables.size(); ++i) {
+    const storage::run_file& table = *files_.tables()[first + i];
+    CAIRN_CHECK(table.begin == taken.tables[i].info.begin, "{} is of another checkpoint",
+                table.path);
+    CAIRN_CHECK(table.live_bytes == table.info.run_bytes, "{} has dead records", table.path);
+    if (table.begin < files_.content().local_from) continue;
+    tables_.edit(first + i) =
+        facts_of_table(table, {.unspared = {table.info.run_bytes, taken.tables[i].table->size()},
+                               .streams = taken.streams});
+  }
 }
 
 bool live_meter::is_current(std::size_t table) const {

@@ -23,7 +23,7 @@ public:
   [[nodiscard]] status measure(storage::run_file& table, std::uint64_t read_bytes = 0);
   /// A damaged table whose live records are all intact, so that it can be rewritten.
   [[nodiscard]] rewrite_choice find_healed();
-  /// Spares the last table, which is that of this checkpoint, a scan if all its runs are live.
+  /// Spares the last tables, which are those of this checkpoint, a scan if all its runs are live.
   void assume_live(const checkpoint& taken);
   void forget(const storage::run_file& table);
   /// As of follow(). For erasure: if retention may take runs, it trusts no expiry_point.

@@ -154,6 +154,20 @@ TEST_CASE("compactor: a full disk is named, and a little room is enough") {
   CHECK(s.env.used_bytes() < full_bytes / 2);
 }
 
+TEST_CASE("compactor: a search that begins before a late checkpoint covers all its tables") {
+  on_disk s(k_plain);
+  s.saves_in_time = false;
+  s.put_some(300, 10);
+  s.env.advance_ms(1000);
+  s.lead();
+  s.env.set_capacity_bytes(s.env.used_bytes());
+  s.pass(3, false);
+  REQUIRE(s.log->streams()->tables()->files.empty());
+  s.env.set_capacity_bytes(std::nullopt);
+  s.pass(12);
+  s.check_compacted();
+}
+
 TEST_CASE("compactor: a silent member is named, and delays the purge but no round") {
   on_disk s(k_plain);
   s.set(&stream_settings::tombstone_ms, 0);

@@ -101,7 +101,7 @@ TEST_CASE("slices: a checkpoint includes the entries that are applied while it i
     const actors::checkpoint taken = s.shared.take_checkpoint(complete, work);
     CHECK(pauses > before);
     CHECK(taken.at.entry == s.plain.applied().entry);
-    CHECK(taken.info.end == s.plain.applied().next_position.value());
+    CHECK(taken.tables.back().info.end == s.plain.applied().next_position.value());
     rows = joined_rows(taken.rows) + (complete ? "" : rows);
     s.check_rows(rows);
   }

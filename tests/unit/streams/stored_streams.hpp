@@ -69,7 +69,7 @@ struct stored_streams {
     REQUIRE(log->publisher().publish(e.index).ok());
     std::vector<append_outcome> outcomes;
     REQUIRE(log->streams()->apply(e, outcomes).ok());
-    if (log->streams()->checkpoint_due()) REQUIRE(store->save().ok());
+    if (saves_in_time && log->streams()->checkpoint_due()) REQUIRE(store->save().ok());
   }
 
   /// Ends the active segment of the log.
@@ -148,6 +148,7 @@ struct stored_streams {
   std::unique_ptr<actors::stream_store> store;
   std::string kept;
   bool copied = false;
+  bool saves_in_time = true;  ///< false: as if the thread for upkeep were busy
 };
 
 inline actors::copy_wanted offer_of(stored_streams& leader) {
