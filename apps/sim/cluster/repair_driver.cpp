@@ -49,6 +49,8 @@ void repair_driver::drive() {
   }
   for (const record_offset position : out.lost)
     node_.streams->clean_past(position);
+  // The damaged segment may have been released while it was active. The LogActor tries that again.
+  if (!out.lost.empty()) node_.disk_job([this] { node_.driver->trim({}); });
   for (const auto& [to, request] : out.requests)
     node_.owner.send(node_, to, wire::encode_repair(request));
 }
