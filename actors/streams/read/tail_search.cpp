@@ -176,8 +176,9 @@ private:
     stream_view s = view_of(source_.streams, t.id);
     runs_.clear();
     if (s.id == 0) return {};
+    // A run that is newer than this step may be in a table that held_ lacks.
+    if (t.position < end_) s.tables = held_;
     // So the search starts in the table of this run, however long the stream is.
-    s.tables = held_;
     s.last_position = t.position;
     s.info.bounds.next = record_offset(t.next_offset);
     s.total_bytes = t.total_bytes;

@@ -220,6 +220,25 @@ TEST_CASE("prefix: a jump finds what a scan finds, on the disk and in the bucket
   }
 }
 
+TEST_CASE("prefix: the last records are found if a new table gets an append during the search") {
+  for (int moment = 0; moment < 12; ++moment) {
+    CAPTURE(moment);
+    crowded_log node;
+    for (int i = 0; i < 3; ++i)
+      node.write(append_of("\x0a\x03\x0a\x01x", "s/0"));
+    node.crowd(20);
+    int calls = 0;
+    const actors::budget_override interrupts([&] {
+      if (calls++ == moment) {
+        REQUIRE(node.store->save().ok());
+        node.write(append_of("\x0a\x03\x0a\x01y", "s/0"));
+      }
+      return UINT64_MAX;
+    });
+    CHECK(node.tail({"s/", 3}).records == 3);
+  }
+}
+
 TEST_CASE("prefix: a jump that runs out of work resumes after the last run that it gave") {
   crowded_log node;
   positions expected;
