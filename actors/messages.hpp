@@ -187,6 +187,7 @@ struct watch_raft {
 struct raft_changed {
   raft::leadership lead;
   std::shared_ptr<const raft::configuration> members;  ///< in effect; never null
+  log_index last_entry{};  ///< of this node's log at the change, committed or not
 };
 
 /// Change the group, see raft::change_membership. Answered once the change is committed, or with

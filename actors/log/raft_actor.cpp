@@ -381,7 +381,8 @@ caf::result<request_answer> raft_state::transfer(const request_transfer& wanted)
 }
 
 raft_changed raft_state::changed() const {
-  return {.lead = leadership_, .members = members_};
+  return {
+      .lead = leadership_, .members = members_, .last_entry = replica_.core().log().last_index()};
 }
 
 // --- shutdown ------------------------------------------------------------------------------------

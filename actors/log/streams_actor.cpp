@@ -27,7 +27,7 @@ caf::behavior streams_actor_state::make_behavior() {
         store_->set_members(config_.self, others, standbys_of(*changed.members));
         std::erase(others, config_.self);
         leader_ = changed.lead.leader;
-        if (leader_ == config_.self && others.empty()) store_->continue_alone();
+        if (leader_ == config_.self && others.empty()) store_->continue_alone(changed.last_entry);
         store_->set_peers(std::move(others));
         drive();
       },

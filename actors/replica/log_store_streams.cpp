@@ -36,8 +36,7 @@ result<stream_boot> log_store::load_streams(std::uint64_t scrub_interval_ns) {
   boot.store = std::make_unique<stream_store>(
       env_,
       stream_store_config{config_.directory, config_.log.segment_bytes, scrub_interval_ns,
-                          config_.history, config_.retention.segment_ms,
-                          raft::prior(log_->next_index())},
+                          config_.history, config_.retention.segment_ms},
       streams_, reader_);
   if (auto loaded = load_checkpoint(*boot.store); !loaded) return loaded.error();
 

@@ -57,8 +57,9 @@ public:
   /// The disk is too full for the leader's entries. Drops the records that the leader knows to be
   /// dead. Call it before each work() while that lasts.
   void make_room(raft::node_id leader) { room_.want(leader); }
-  /// This node leads a group of one, so it will never get what it lacks: see `cairnd recover`.
-  void continue_alone() { catch_up_.give_up(); }
+  /// This node leads a group of one, so no other node will send it more. Its log ends at
+  /// `last_entry`. See `cairnd recover`.
+  void continue_alone(log_index last_entry) { catch_up_.give_up(last_entry); }
   [[nodiscard]] log_index applied() const { return store_.applied().entry.index; }
   /// See manifest::whole_at.
   [[nodiscard]] log_index whole_at() const { return files_.content().whole_at; }

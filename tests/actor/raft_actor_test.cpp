@@ -37,6 +37,21 @@ TEST_CASE("raft actor: appends that wait in the mailbox become one entry") {
   CHECK(trio[1].log->entries.size() == before + 1);
 }
 
+TEST_CASE("raft actor: a watcher learns where the log ends now, not where it did at the start") {
+  log_index told;
+  raft_trio trio(1);
+  const auto client = trio.make_client();
+  trio.append(*client, 1, 1);
+  trio.run();
+  REQUIRE(client->answers.size() == 1);
+  const caf::actor watcher = trio.keep(trio.system.spawn([&told]() -> caf::behavior {
+    return {[&told](const actors::raft_changed& changed) { told = changed.last_entry; }};
+  }));
+  caf::anon_send(trio[1].raft, actors::watch_raft{watcher});
+  trio.run();
+  CHECK(told == client->answers[1].index);
+}
+
 TEST_CASE("raft actor: a follower's append goes to the leader and comes back with its offset") {
   raft_trio trio(3);
   const auto leader = trio.elect();

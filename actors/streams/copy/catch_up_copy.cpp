@@ -87,13 +87,13 @@ void catch_up_copy::drop_overtaken() {
   if (!is_running() && copied_end() <= store_.applied().next_position.value()) drop_copied();
 }
 
-void catch_up_copy::give_up() {
+void catch_up_copy::give_up(log_index last_entry) {
   stop();
   room_.stop();
   drop_copied();
   offered_ = {};
   // What its own log has, it will still apply.
-  if (files_.content().whole_at > std::max(store_.applied().entry.index, store_.config.last_entry))
+  if (files_.content().whole_at > std::max(store_.applied().entry.index, last_entry))
     files_.apply({.forgets_whole_at = true});
 }
 

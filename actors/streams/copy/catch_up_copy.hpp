@@ -26,8 +26,8 @@ public:
   void drop_copied(std::uint64_t position = 0);
   /// Removes them all if the log has brought their records meanwhile.
   void drop_overtaken();
-  /// This node will never get what it lacks.
-  void give_up();
+  /// This node's log ends at `last_entry`, and no other node will send it more.
+  void give_up(log_index last_entry);
   [[nodiscard]] bool is_needed() const { return store_.applied().entry.index < offered_; }
   /// True if the last copy has not fitted on the disk.
   [[nodiscard]] bool lacks_room() const { return is_needed() && lacks_room_; }

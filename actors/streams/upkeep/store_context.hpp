@@ -19,7 +19,6 @@ struct stream_store_config {
   std::uint64_t scrub_interval_ns = 0;  ///< all files are read once in this time; 0: never
   history_config history{};
   std::uint64_t segment_ms = 0;  ///< see retention_config
-  log_index last_entry{};        ///< of the log when the node started, committed or not
 };
 
 struct stream_event {

@@ -285,7 +285,8 @@ TEST_CASE("erasure: after a restart, it waits for the deletion that compaction h
   s.history = k_with_deadline;
   REQUIRE(s.open(replaced_at).ok());
   REQUIRE(s.log->streams()->summary().applied.entry.index == replaced_at);
-  s.store->continue_alone();  // it is elected before it commits the rest of its log
+  // It is elected before it commits the rest of its log.
+  s.store->continue_alone(raft::prior(s.log->log().next_index()));
   s.work(k_deadline_s);
   REQUIRE(has_secret(s));
   CHECK_FALSE(is_erased(s));

@@ -500,7 +500,11 @@ TEST_CASE("store: a copy of a checkpoint has holes where the sender has trimmed 
   CHECK(holes_of(leader).empty());
   CHECK(holes_of(s) == std::map<std::string, std::uint64_t>{{"kept", 5}});
   CHECK_FALSE(s.store->counts().unready.empty());
-  s.store->continue_alone();
+  // Its log has received the trim since the start, so it only has to apply it.
+  s.store->continue_alone(leader.store->applied());
+  s.work(1);
+  CHECK_FALSE(s.store->counts().unready.empty());
+  s.store->continue_alone(s.store->applied());
   s.work(1);
   REQUIRE(s.open().ok());
   CHECK(s.store->counts().unready.empty());
