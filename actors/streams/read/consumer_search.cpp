@@ -2,6 +2,7 @@
 
 #include "actors/state/kafka/transaction_table.hpp"
 #include "actors/state/streams/selected_streams.hpp"
+#include "actors/state/upkeep/compaction_table.hpp"
 #include "actors/streams/read/prefix_scan.hpp"
 
 namespace cairn::actors {
@@ -112,13 +113,16 @@ result<std::uint64_t> consumer_search::scan(const v1::SubscriptionSettings& sele
     });
     where.end = std::min(where.end, open.value_or(where.end));
   }
-  const auto held = streams_.tables();
+  std::shared_ptr<const run_tables> held;
+  const std::uint64_t round = streams_.with_state([&](const stream_state& state, const auto& now) {
+    held = now;
+    return state.compaction().finished_round();
+  });
   const table_view tables(*held);
   const auto start = skip_packs(selection, tables, where);
   if (!start) return start.error();
   std::uint64_t next = *start;
   const std::size_t first_table = tables.number_of(next);
-  const std::uint64_t begun_at = std::min(where.begun_at, where.from);
   std::size_t fetched_to = first_table + 1;
   prefix_scan rows(streams_, tables,
                    {.prefix = selection.prefix(),
@@ -146,27 +150,44 @@ result<std::uint64_t> consumer_search::scan(const v1::SubscriptionSettings& sele
     if (read.code() == errc::unavailable && next > where.from) break;
     if (!read) return read.error();
     const std::uint64_t from = std::exchange(next, rows.position());
-    const bool stopped = with_state([&](const stream_state& state) {
-      for (const storage::run& r : rows.runs()) {
-        scanned_ms_ = r.time_ms;
-        const stream_state::stream* const s = state.find(r.stream);
-        if (s == nullptr || !proto::selects(selection, s->name)) continue;
-        live_range live = liveness(state).of(r);
-        if (!live && !(where.with_gaps && live.needs_row() && r.first_position() >= begun_at))
-          continue;
-        rows.count_match();
-        const std::uint64_t passed = passed_end_in(state, where, r.stream);
-        if (passed >= r.end_offset()) continue;
-        live.first = std::max({live.first, passed, r.offset + from - std::min(from, r.position)});
-        if (visit(state, r, live)) continue;
-        next = std::max(from, r.position);
-        return true;
-      }
+    std::optional<std::uint64_t> stop;
+    const bool tables_are_old = with_state([&](const stream_state& state) {
+      // The state forgets the aborts of a finished round, but `held` may still have their runs.
+      // A scan with gaps wants those anyway, and a new gap row may repeat what it has visited.
+      if (!where.with_gaps && state.compaction().finished_round() != round) return true;
+      stop = visit_runs(state, selection, where, rows, from, visit);
       return false;
     });
-    if (stopped) break;
+    if (tables_are_old) {
+      log_stretch rest = where;
+      rest.from = from;
+      const auto reached = scan(selection, rest, runs_max - seen, visit);
+      return reached.code() == errc::unavailable && from > where.from ? from : reached;
+    }
+    if (stop) return std::min(*stop, where.end);
   }
   return std::min(next, where.end);
+}
+
+std::optional<std::uint64_t> consumer_search::visit_runs(const stream_state& state,
+                                                         const v1::SubscriptionSettings& selection,
+                                                         const log_stretch& where,
+                                                         prefix_scan& rows, std::uint64_t from,
+                                                         const visitor& visit) {
+  const std::uint64_t begun_at = std::min(where.begun_at, where.from);
+  for (const storage::run& r : rows.runs()) {
+    scanned_ms_ = r.time_ms;
+    const stream_state::stream* const s = state.find(r.stream);
+    if (s == nullptr || !proto::selects(selection, s->name)) continue;
+    live_range live = liveness(state).of(r);
+    if (!live && !(where.with_gaps && live.needs_row() && r.first_position() >= begun_at)) continue;
+    rows.count_match();
+    const std::uint64_t passed = passed_end_in(state, where, r.stream);
+    if (passed >= r.end_offset()) continue;
+    live.first = std::max({live.first, passed, r.offset + from - std::min(from, r.position)});
+    if (!visit(state, r, live)) return std::max(from, r.position);
+  }
+  return std::nullopt;
 }
 
 result<std::uint64_t> consumer_search::look_up(std::string_view stream, log_stretch& where,

@@ -11,6 +11,8 @@
 
 namespace cairn::actors {
 
+class prefix_scan;
+
 /// The positions [from, end), which must be applied.
 struct log_stretch {
   std::uint64_t from = 0;
@@ -94,6 +96,12 @@ private:
   /// they have no selected record.
   result<std::uint64_t> skip_packs(const v1::SubscriptionSettings& selection,
                                    const table_view& tables, const log_stretch& where);
+  /// Visits the selected runs of the step that began at `from`. Returns the position at which the
+  /// visitor has stopped, if it has.
+  std::optional<std::uint64_t> visit_runs(const stream_state& state,
+                                          const v1::SubscriptionSettings& selection,
+                                          const log_stretch& where, prefix_scan& rows,
+                                          std::uint64_t from, const visitor& visit);
   /// As find_first(), but it passes gap rows and aborted runs, and adds their offsets to `passed`.
   result<record_offset> find_record(stream_view& s, storage::run_floor& from,
                                     std::uint64_t& passed);

@@ -1,5 +1,6 @@
 // What each kind of read shows of a stream with gaps and open transactions.
 #include "actors/reads/read_scheduler.hpp"
+#include "actors/streams/read/consumer_search.hpp"
 #include "tests/unit/streams/modelled_stream.hpp"
 
 namespace cairn::testing::gap_reads_test {
@@ -181,6 +182,62 @@ TEST_CASE("gap reads: files that have missed a round do not show what the state 
   CHECK(s.ask({query_from(0)}).code == errc::unavailable);
   CHECK(s.ask({log_query{"s"}}).code == errc::unavailable);
   CHECK(s.ask({last_query{"s"}}).code == errc::unavailable);
+}
+
+TEST_CASE("gap reads: a consumer's scan finds no aborted record if a round finishes meanwhile") {
+  modelled_stream s;
+  s.append("a", true);
+  s.end(false);
+  s.append("b");
+  s.begin_round();
+  bool has_finished = false;
+  const actors::budget_override interrupts([&] {
+    if (!std::exchange(has_finished, true)) s.finish_round();
+    return UINT64_MAX;
+  });
+  v1::SubscriptionSettings selection;
+  selection.set_prefix("s");
+  offsets found;
+  const auto take = [&](const auto&, const auto&, actors::live_range live) {
+    found.push_back(live.first);
+    return true;
+  };
+  read_outcome out;
+  actors::log_stretch all{0, s.log->log().next_offset().value()};
+  const auto next = actors::consumer_search(*s.log->streams(), actors::disk_use::records, out, 0)
+                        .scan(selection, all, 100, take);
+  REQUIRE(has_finished);
+  REQUIRE(next.ok());
+  CHECK(*next == all.end);
+  CHECK(found == offsets{1});
+}
+
+TEST_CASE("gap reads: a count with gaps has each offset once, whenever a round finishes") {
+  for (int moment = 0; moment < 6; ++moment) {
+    CAPTURE(moment);
+    modelled_stream s;
+    for (int i = 0; i < 40; ++i)
+      s.append("a");
+    s.begin_round();
+    int calls = 0;
+    const actors::budget_override interrupts([&] {
+      if (calls++ == moment) s.finish_round();
+      return UINT64_MAX;
+    });
+    v1::SubscriptionSettings selection;
+    selection.set_prefix("s");
+    std::uint64_t counted = 0;
+    const auto count = [&](const auto&, const auto&, actors::live_range live) {
+      counted += live.end - live.first;
+      return true;
+    };
+    read_outcome out;
+    actors::log_stretch all{.end = s.log->log().next_offset().value(), .with_gaps = true};
+    REQUIRE(actors::consumer_search(*s.log->streams(), actors::disk_use::records, out, 0)
+                .scan(selection, all, 1000, count)
+                .ok());
+    CHECK(counted == 40);
+  }
 }
 
 }  // namespace cairn::testing::gap_reads_test
