@@ -176,7 +176,7 @@ private:
     stream_view s = view_of(source_.streams, t.id);
     runs_.clear();
     if (s.id == 0) return {};
-    // A run that is newer than this step may be in a table that held_ lacks.
+    // held_ is complete only below end_. A later run may be in a newer table.
     if (t.position < end_) s.tables = held_;
     // So the search starts in the table of this run, however long the stream is.
     s.last_position = t.position;

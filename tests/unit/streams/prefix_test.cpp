@@ -221,6 +221,7 @@ TEST_CASE("prefix: a jump finds what a scan finds, on the disk and in the bucket
 }
 
 TEST_CASE("prefix: the last records are found if a new table gets an append during the search") {
+  int interrupted = 0;
   for (int moment = 0; moment < 12; ++moment) {
     CAPTURE(moment);
     crowded_log node;
@@ -232,11 +233,13 @@ TEST_CASE("prefix: the last records are found if a new table gets an append duri
       if (calls++ == moment) {
         REQUIRE(node.store->save().ok());
         node.write(append_of("\x0a\x03\x0a\x01y", "s/0"));
+        ++interrupted;
       }
       return UINT64_MAX;
     });
     CHECK(node.tail({"s/", 3}).records == 3);
   }
+  CHECK(interrupted > 4);  // the first four moments come before the search takes its tables
 }
 
 TEST_CASE("prefix: a jump that runs out of work resumes after the last run that it gave") {
