@@ -46,7 +46,6 @@ void applied_streams::start_checkpoint(run_tables tables) {
   unsaved_streams_ = {};
   live_at_deaths_ = state_->deaths();
   checkpoint_due_ = false;
-  unsaved_dead_ = 0;
   start_table(std::move(tables), state_->applied().next_position.value());
 }
 
@@ -365,7 +364,7 @@ std::vector<segment_info> applied_streams::all_segments(
   for (segment_info segment : of_log) {
     const std::uint64_t begin = segment.base_offset.value();
     const std::uint64_t end = segment.next_offset.value();
-    const std::uint64_t unsaved = end - std::clamp(now->recent.back()->begin, begin, end);
+    const std::uint64_t unsaved = end - std::clamp(now->recent.front()->begin, begin, end);
     double dead = unsaved_dead_ * static_cast<double>(unsaved);  // positions
     for (auto i = now->find(begin); i < now->files.size() && now->files[i]->begin < end; ++i) {
       const storage::run_file& file = *now->files[i];
@@ -428,8 +427,10 @@ void applied_streams::set_files(table_files files) {
   const std::lock_guard lock(mutex_);
   old = tables_;
   auto recent = tables_->recent;
-  while (recent.size() > 1 && recent[1]->begin <= end)
+  while (recent.size() > 1 && recent[1]->begin <= end) {
     recent.erase(recent.begin());
+    unsaved_dead_ = 0;
+  }
   tables_ = std::make_shared<run_tables>(
       run_tables{std::move(files), std::move(recent), old->local_from, old->history});
 }
@@ -467,6 +468,7 @@ bool applied_streams::replace(std::unique_ptr<stream_state> state, table_files f
   deaths_.clear();
   deaths_after_ = state_->applied().entry.index;
   changes_from_ = state_->applied().next_position;
+  unsaved_dead_ = 0;
   start_checkpoint({std::move(files), {}, tables_->local_from, tables_->history});
   return true;
 }

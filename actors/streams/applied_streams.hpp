@@ -47,6 +47,7 @@ struct first_run {
 };
 
 /// This node's run tables, by position and without gaps. Readers go through a table_view.
+/// A copy lacks the tables that are started later, so it may miss later runs.
 struct run_tables {
   table_files files;
   /// The last one takes new runs. Each becomes exactly one file, so a search may rely on its
@@ -260,7 +261,7 @@ public:
   void set_files(table_files files);
   /// `packs` cover the positions below `local_from`.
   void set_history(std::shared_ptr<const pack_list> packs, std::uint64_t local_from);
-  /// For all_segments(): the share of the newest table that is dead, from 0 to 1.
+  /// For all_segments(): the share of the unsaved tables that is dead, from 0 to 1.
   void set_unsaved_dead(double share) { unsaved_dead_ = share; }
   /// Does nothing if the cap that it was measured for has changed meanwhile.
   void set_over_cap_below(record_offset position, std::uint64_t cap_bytes,

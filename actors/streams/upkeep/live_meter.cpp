@@ -255,10 +255,13 @@ disk_usage live_meter::used() const {
   return all;
 }
 
-// Only for reports: these runs cannot be cleaned before their checkpoint.
+// Only for reports and undo_room: these runs cannot be cleaned before their checkpoint.
 void live_meter::measure_unsaved(const streams_summary& now) {
-  if (unsaved_.holds(now)) return;
-  const std::uint64_t begin = store_.streams->tables()->recent.back()->begin;
+  const applied_point& saved = files_.saved();
+  const bool is_partly_saved =
+      unsaved_from_ < saved.next_position.value() && unsaved_.applied > saved.entry.index;
+  if (unsaved_.holds(now) && !is_partly_saved) return;
+  const std::uint64_t begin = store_.streams->tables()->recent.front()->begin;
   live_scan scan = store_.scan(begin, now.applied.next_position.value());
   if (!scan.finish()) return;
   unsaved_from_ = begin;
