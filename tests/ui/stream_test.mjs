@@ -47,6 +47,7 @@ const steps = {
     const tokyo = new Date(Date.parse(timestamp) + 9 * 36e5).toISOString().slice(0, -1).replace("T", " ");
     for (const [text, offset] of [
       ["5,000", 5000],
+      ["5200", 5200], // the first record after the loaded page, far below those in view
       ["-100", 11903],
       ["yesterday 9:00", 0],
       [tokyo, 12000],

@@ -34,6 +34,8 @@ export class Records {
   private isBehind = false;
   /** It reads on up to here before it passes over records again, or large ones could keep it from the end. */
   private newestEnd = 0;
+  /** The record to show comes just after the rows. It is loaded even if the reader is far above. */
+  private lacksShown = false;
   /** Nodes of earlier releases lack `last`. */
   private hasLast = true;
   /** Of a prefix, as of the latest page. */
@@ -92,6 +94,7 @@ export class Records {
     const { from, to } = this.view.peek();
     this.unfollow();
     if (place < from || place > to) this.jump(Math.max(this.source.lowest, Math.min(place, this.end)));
+    this.lacksShown = place >= this.view.peek().to;
   }
 
   follow() {
@@ -108,6 +111,7 @@ export class Records {
     this.reads.abort();
     this.reads = new AbortController();
     this.near = { top: true, bottom: true };
+    this.lacksShown = false;
     this.stopped.value = false;
     this.problem.value = undefined;
     this.backwards = new Backwards(searchOf(this.text), !this.source.stream);
@@ -179,13 +183,14 @@ export class Records {
   private async loadLater() {
     const { to } = this.view.peek();
     const following = this.following.peek();
-    if (!following && (!this.near.bottom || this.stopped.peek())) return 50;
+    if (!following && (!(this.near.bottom || this.lacksShown) || this.stopped.peek())) return 50;
     if (this.wantsNewest) return this.loadNewest();
     const page = await this.read({ from: to }, this.pageRecords, 1000);
     this.isBehind = to >= this.newestEnd && page.next < page.end && page.rows.length > 0;
     if (page.next >= page.end) this.skipped.value = false;
     const now = this.view.peek();
     if (now.to !== to || page.next <= to) return 100;
+    this.lacksShown = false;
     if (following) for (const row of page.rows) row.arrived = Date.now();
     let rows = [...now.rows, ...page.rows];
     for (const { stream, position, before_offset: kept = Infinity } of page.removals)
