@@ -281,7 +281,9 @@ class Failover(SecureCase):
         async def write_all():
             async with cairn.AsyncClient(servers, token=token, retry_for=LIMIT_S) as client:
                 await asyncio.gather(*(self.write(client, number) for number in range(64)))
-        writers, shared = Background(asyncio.run, write_all()), 0
+        writers = Background(asyncio.run, write_all())
+        shared = 'cairn_http_requests_total{method="POST",route="/v1/bulk",status="200"}'
+        wait_until(lambda: any(node.metric(shared) for node in cluster), LIMIT_S, "a shared request")
 
         def wait_for_progress():
             wanted = len(self.acknowledged) + 200
@@ -290,7 +292,6 @@ class Failover(SecureCase):
         for _ in range(kills):
             wait_for_progress()
             leader = cluster.wait_leader()
-            shared += leader.metric('cairn_http_requests_total{method="POST",route="/v1/bulk",status="200"}') or 0
             leader.kill()
             cluster.wait_leader(but=leader)
             cluster.restart(leader)
@@ -304,7 +305,7 @@ class Failover(SecureCase):
                          self.acknowledged)
         self.assertRaises(cairn.NotFound, admin.stream, "secret")
         self.assertLessEqual({cairn.ConditionFailed, cairn.Forbidden, cairn.QuotaExceeded}, self.refusals)
-        self.assertTrue(shared and self.cancelled)
+        self.assertTrue(self.cancelled)
         self.note(f"{len(self.acknowledged)} acknowledged, {len(self.cancelled)} cancelled")
 
     def test_64_tasks_get_their_own_results_through_2_kills(self):

@@ -45,7 +45,7 @@ class Failover(Case):
             self.assertEqual(line, "progress\n")
 
         wait_for_progress()
-        self.assertGreater(sum(map(bulk_requests, cluster)), 0)
+        wait_until(lambda: any(map(bulk_requests, cluster)), 60, "a request to /v1/bulk")
         for _ in range(kills):
             leader = cluster.wait_leader()
             leader.kill()

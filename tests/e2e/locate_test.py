@@ -285,7 +285,8 @@ class Locate(RestoreCase):
         self.assertNotIn("warning", said)
 
     def test_locate_does_not_read_what_was_written_after_the_restore(self):
-        self.api = self.restored()
+        self.api = self.cluster("--http-threads", "1")  # /metrics is current only for the thread that serves it
+        self.cairn("restore", self.target)
         fill(self.api, "later", 20)  # five pages
         self.locate(self.positions[5])
         pages = 'cairn_http_requests_total{method="GET",route="/v1/backup/records",status="200"}'

@@ -336,6 +336,8 @@ def node_facts(directory):
                 client.request("POST", "/", JSON, json.dumps({"record": {"value": "YWFh" * 1000}}).encode())
             # The first sample is taken before the election, and the next a second later.
             wait_until(lambda: b'"leader":"n1"' in client.get("/v1/samples").body, 60, "a sample with a leader")
+            # The clients are listed once a second. Early releases have no such list.
+            wait_until(lambda: client.get("/v1/node").json().get("clients") != [], 60, "a listed client")
             for request in REQUESTS:
                 yield from request_facts(client, path_words, *request)
             yield from (("file ports.json", name) for name in node.ports)
