@@ -157,10 +157,16 @@ std::optional<std::uint64_t> cleaner::end_or_seal(record_offset position) {
 void cleaner::clean_past(record_offset position) {
   const std::uint64_t applied = store_.applied().next_position.value();
   damaged_to_ = std::max(damaged_to_, std::min(end_or_seal(position).value_or(applied), applied));
+  // An entry without records has the position of the next record, which may join its segment.
+  if (position.value() >= applied) awaited_ = std::max(position, awaited_.value_or(position));
 }
 
 void cleaner::release_log(bool hurries) {
   CAIRN_CHECK(files_.is_committed(), "the manifest on the disk may still need these entries");
+  if (awaited_ && *awaited_ < store_.applied().next_position) {
+    clean_past(*awaited_);
+    awaited_.reset();
+  }
   if (damaged_to_ > 0) {
     // Sealing can fail, and the damaged segment can grow until it is sealed.
     const record_offset last(damaged_to_ - 1);

@@ -36,7 +36,8 @@ public:
   /// Ends an attempt of a job that rewrites. Makes room if that was lacking, and tells of a failure
   /// that differs from the `last` one. Fails only with io_error.
   [[nodiscard]] status settle(std::string_view attempted, const status& outcome, std::string& last);
-  /// Moves the records out of the log, up to the end of the segment with this position.
+  /// Moves the records out of the log, up to the end of the segment with this position. If no
+  /// record has that position yet, this continues once one has.
   void clean_past(record_offset position);
   [[nodiscard]] bool needs_checkpoint() const {
     return files_.saved().next_position.value() < damaged_to_;
@@ -60,6 +61,7 @@ private:
   std::uint64_t damaged_to_ = 0;    // see table_layout
   std::uint64_t compacted_to_ = 0;  // the log may hold rewritten tables below this position
   std::uint64_t compacted_ns_ = 0;
+  std::optional<record_offset> awaited_;  // given to clean_past() before it had a record
   trim_log released_;
   bool release_waits_ = false;
 };

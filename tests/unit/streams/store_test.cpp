@@ -323,6 +323,19 @@ TEST_CASE("store: a damaged active segment that the others have cleaned leaves a
   }
 }
 
+TEST_CASE("store: a damaged segment leaves the log even if it had no record when that was found") {
+  stored_streams s;
+  stored_streams peer;
+  s.store->set_peers({raft::node_id(2)});
+  s.store->clean_past({});
+  for (stored_streams* each : {&s, &peer})
+    each->fill(10, 1);
+  REQUIRE(s.log->log().active_base_index() == log_index(1));
+  s.work(60, &peer);
+  CHECK_FALSE(s.env.exists(k_first_store));
+  CHECK(s.has(s.kept));
+}
+
 std::map<std::string, std::uint64_t> holes_of(const stored_streams& s) {
   return *actors::find_holes(*s.log->streams(), s.log->log().start().next_offset);
 }
