@@ -86,6 +86,15 @@ void rot::rot_record() {
 }
 
 void rot::settle() {
+  // A node whose disk was full when it found the damage mends the table at its next attempt.
+  const auto will_mend = [](const node& n) {
+    return n.up() && n.rotten_tables && !n.rotten_records && !n.flipped && !n.is_removed &&
+           !n.capacity_bytes && n.streams->counts().damaged_files > 0;
+  };
+  if (std::ranges::any_of(cluster_.nodes, will_mend)) {
+    cluster_.run_until("waits until no table is damaged",
+                       [&] { return std::ranges::none_of(cluster_.nodes, will_mend); });
+  }
   node& n = cluster_.nodes[0];
   if (!n.rotten_records) return;
   cluster_.run_until("waits until no record is damaged",
