@@ -158,6 +158,7 @@ cairn_library(replica
     requests/overload_guard.cpp
     requests/request_rules.cpp
     subscriptions/answer_watch.cpp
+    subscriptions/backlog_count.cpp
     subscriptions/dispatcher.cpp
     subscriptions/gap_survey.cpp
     subscriptions/lease_reader.cpp

@@ -46,28 +46,18 @@ void task_runner::count_next() {
   uncounted_.erase(next);
   scanning_ = true;
   counting_.insert(last_counted_ = of.id);
-  count({of}, {}, false);
+  count(std::make_shared<backlog_count>(of));
 }
 
-void task_runner::count(const backlog_query& page, v1::ConsumerCommand::Counted so_far,
-                        bool has_first) {
-  log_.read({page}, [this, of = page.of, so_far, has_first](const read_outcome& got) mutable {
+void task_runner::count(const std::shared_ptr<backlog_count>& backlog) {
+  log_.read({backlog->next_page()}, [this, backlog](const read_outcome& got) {
+    const std::uint64_t id = backlog->next_page().of.id;
     if (got.code == errc::none) {
-      const v1::ConsumerReply::Backlog& found = got.as<consumers_reply>().consumers->backlog();
-      so_far.set_correction(so_far.correction() + static_cast<std::int64_t>(found.records()) -
-                            found.believed());
-      so_far.set_seeks(std::max(so_far.seeks(), found.seeks()));
-      if (!has_first)
-        so_far.set_first_position(found.has_first_position() ? found.first_position()
-                                                             : found.next());
-      if (found.next() < found.end())
-        return count({of, found.next(), found.end()}, so_far,
-                     has_first || found.has_first_position());
-      v1::ConsumerCommand c = proto::command_for(of);
-      *c.mutable_counted() = so_far;
-      log_.send(c, [this, id = of.id](const append_outcome&) { counting_.erase(id); });
+      backlog->take(got.as<consumers_reply>().consumers->backlog());
+      if (!backlog->is_complete()) return count(backlog);
+      log_.send(backlog->command(), [this, id](const append_outcome&) { counting_.erase(id); });
     } else {
-      counting_.erase(of.id);
+      counting_.erase(id);
     }
     scanning_ = false;
     count_next();

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "actors/state/subscriptions/subscription_tasks.hpp"
+#include "actors/subscriptions/backlog_count.hpp"
 #include "actors/subscriptions/log_access.hpp"
 #include "actors/subscriptions/retention_runner.hpp"
 
@@ -23,7 +24,7 @@ private:
   /// The leader looks too rarely to end each delay on time.
   void set_alarm(const subscription_key& of, std::uint64_t at_ms, std::uint64_t now_ms);
   void count_next();
-  void count(const backlog_query& page, v1::ConsumerCommand::Counted so_far, bool has_first);
+  void count(const std::shared_ptr<backlog_count>& backlog);
 
   log_access& log_;
   retention_runner retention_{log_};

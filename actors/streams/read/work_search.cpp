@@ -12,6 +12,8 @@ using found_work = v1::ConsumerReply::Work;
 
 /// An advance names no more streams, so that applying it is quick.
 constexpr int k_advance_streams_max = 2048;
+/// A page of a backlog names no more streams, so that a gateway thread can add it up quickly.
+constexpr int k_backlog_streams_max = 16'384;
 /// Runs that one read scans on a gateway thread, and on a thread that may block.
 constexpr std::size_t k_quick_scan_runs = 8 * k_look_rows;
 constexpr std::size_t k_slow_scan_runs = 256 * k_look_rows;
@@ -174,10 +176,18 @@ status answer_query(consumer_search& search, const backlog_query& query) {
   if (!found) return found;
   backlog.set_end(where.end);
   where.with_gaps = where.from_ms == 0;
+  boost::unordered_flat_map<std::uint64_t, v1::ConsumerReply::Backlog::Offsets*> by_stream;
+  const auto streams_max = static_cast<int>(search_budget(k_backlog_streams_max));
   const auto count = [&](const stream_state&, const storage::run& r, live_range live) {
+    v1::ConsumerReply::Backlog::Offsets*& known = by_stream[r.stream];
+    if (known == nullptr) {
+      if (backlog.streams_size() == streams_max) return false;
+      known = backlog.add_streams();
+      known->set_stream_id(r.stream);
+      known->set_first(live.first);
+    }
+    known->set_end(std::max(known->end(), std::min(live.end, stream_end)));
     if (!backlog.has_first_position()) backlog.set_first_position(r.first_position());
-    const std::uint64_t end = std::min(live.end, stream_end);
-    backlog.set_records(backlog.records() + end - std::min(end, live.first));
     return true;
   };
   const auto next = search.scan(settings, where, search_budget(k_slow_scan_runs), count);

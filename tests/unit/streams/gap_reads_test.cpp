@@ -1,7 +1,9 @@
 // What each kind of read shows of a stream with gaps and open transactions.
 #include "actors/reads/read_scheduler.hpp"
 #include "actors/streams/read/consumer_search.hpp"
+#include "actors/subscriptions/backlog_count.hpp"
 #include "tests/unit/streams/modelled_stream.hpp"
+#include "tests/unit/streams/subscribed_state.hpp"
 
 namespace cairn::testing::gap_reads_test {
 
@@ -182,6 +184,46 @@ TEST_CASE("gap reads: files that have missed a round do not show what the state 
   CHECK(s.ask({query_from(0)}).code == errc::unavailable);
   CHECK(s.ask({log_query{"s"}}).code == errc::unavailable);
   CHECK(s.ask({last_query{"s"}}).code == errc::unavailable);
+}
+
+/// Has the subscription "sub" to the prefix "s".
+struct subscribed_stream : modelled_stream {
+  void subscribe() { command(creation_of("sub", to_prefix_s())); }
+  void command(const v1::ConsumerCommand& c) {
+    write({.what = proto::op::consumer{c.SerializeAsString()}});
+  }
+  [[nodiscard]] v1::ConsumerReply reply_to(const read_request& request) const {
+    const read_outcome got = ask(request);
+    REQUIRE_MESSAGE(got.code == errc::none, got.detail);
+    return *got.as<consumers_reply>().consumers;
+  }
+};
+
+TEST_CASE("gap reads: a backlog has each offset once if compaction runs between its pages") {
+  bool have_overlapped = false;
+  for (int moment = 0; moment < 6; ++moment) {
+    CAPTURE(moment);
+    subscribed_stream s;
+    for (int i = 0; i < 40; ++i)
+      s.append("a");
+    s.subscribe();
+    s.begin_round();
+    actors::backlog_count count({"sub"});
+    std::uint64_t in_pages = 0;
+    for (int page = 0; !count.is_complete(); ++page) {
+      if (page == moment) s.finish_round();
+      const actors::budget_override short_pages([] { return std::uint64_t{7}; });
+      const v1::ConsumerReply found = s.reply_to({count.next_page()});
+      for (const auto& some : found.backlog().streams())
+        in_pages += some.end() - some.first();
+      count.take(found.backlog());
+    }
+    have_overlapped |= in_pages > 40;
+    s.command(count.command());
+    CHECK(s.reply_to({subscriptions_query{"sub"}}).subscriptions().subscriptions(0).lag_records() ==
+          40);
+  }
+  CHECK(have_overlapped);
 }
 
 TEST_CASE("gap reads: a consumer's scan finds no aborted record if a round finishes meanwhile") {

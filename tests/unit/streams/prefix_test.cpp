@@ -1,6 +1,7 @@
 // A reader of a rare prefix jumps, and gets what a scan would have found.
 #include "actors/streams/live/live_scan.hpp"
 #include "actors/streams/read/prefix_scan.hpp"
+#include "actors/subscriptions/backlog_count.hpp"
 #include "proto/record_filter.hpp"
 #include "tests/unit/streams/append_model.hpp"
 #include "tests/unit/streams/subscribed_state.hpp"
@@ -314,14 +315,13 @@ struct paged_log : crowded_log {
   }
 
   [[nodiscard]] std::uint64_t backlog() const {
-    std::uint64_t records = 0;
-    for (backlog_query query{{"idle"}};;) {
-      const v1::ConsumerReply::Backlog got = reply_to(query).consumers->backlog();
-      records += got.records();
-      if (got.next() == got.end()) return records;
-      REQUIRE(got.next() > query.from);
-      query = {query.of, got.next(), got.end()};
+    actors::backlog_count count({"idle"});
+    while (!count.is_complete()) {
+      const std::uint64_t from = count.next_page().from;
+      count.take(reply_to(count.next_page()).consumers->backlog());
+      REQUIRE(count.next_page().from > from);
     }
+    return count.records();
   }
 
   /// The offsets from the first to the last that a new subscription gets, for each stream.
