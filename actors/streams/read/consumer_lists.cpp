@@ -169,6 +169,13 @@ status find_lag(consumer_search& search, v1::Subscription& about) {
   about.set_lag_ms(
       std::max(search.age_ms(*oldest), search.age_ms(oldest_record{.time_ms = unseen_ms})));
   if (!*oldest) return {};
+  // A refusal would fail the whole list, and would clear the alerts that depend on the lag.
+  if ((*oldest)->may_be_removed) {
+    about.set_warning(
+        fmt::format("The lag may be too high, because this node's files may still have records "
+                    "that a compaction has removed. Ask another node.{}{}",
+                    about.warning().empty() ? "" : " ", about.warning()));
+  }
   search.with_state([&](const stream_state& state) {
     const auto* const s = state.find((*oldest)->stream);
     if (s == nullptr) return;

@@ -55,6 +55,12 @@ std::uint64_t passed_end_in(const stream_state& state, const log_stretch& where,
   return s == nullptr ? 0 : s->passed_end(id);
 }
 
+/// True if tables of `files_round` may still hold runs of the stream whose abort `state` has
+/// forgotten. The node has missed a round, or one has finished since the read took its tables.
+bool may_show_removed(const stream_state& state, std::uint64_t files_round, std::uint64_t id) {
+  return files_round < state.compaction().finished_round() && state.compaction().may_have_gaps(id);
+}
+
 /// A time that the stream's first record from `from` on is not older than, without the bucket. A
 /// lag that is too low would hide that retention is near.
 std::uint64_t earliest_ms(const stream_view& s, const storage::run_floor& from) {
@@ -255,6 +261,7 @@ result<record_offset> consumer_search::find_record(stream_view& s, storage::run_
 result<std::optional<oldest_record>> consumer_search::first_live(std::uint64_t stream,
                                                                  std::uint64_t from,
                                                                  std::uint64_t end) {
+  const std::uint64_t files_round = streams_.files_round();
   stream_view view = view_of(streams_, stream);
   std::optional<oldest_record> found;
   if (view.id == 0) return found;
@@ -267,16 +274,21 @@ result<std::optional<oldest_record>> consumer_search::first_live(std::uint64_t s
     found = {stream, floor.offset, earliest_ms(view, floor), true, gap};
   if (pack) return found;
   if (!first) return first.error();
-  if (!runs_.empty() && first->value() < end)
-    found = {stream, first->value(), runs_[0].time_ms, false, gap};
+  if (runs_.empty() || first->value() >= end) return found;
+  const bool may_be_removed = view.may_have_gaps && with_state([&](const stream_state& state) {
+                                return may_show_removed(state, files_round, stream);
+                              });
+  found = {stream, first->value(), runs_[0].time_ms, false, gap, may_be_removed};
   return found;
 }
 
 result<std::optional<oldest_record>> consumer_search::first_selected(
     const v1::SubscriptionSettings& selection, log_stretch where) {
   std::optional<oldest_record> found;
-  const auto take_first = [&](const stream_state&, const storage::run& r, live_range live) {
-    found = {r.stream, live.first, r.time_ms};
+  const std::uint64_t files_round = streams_.files_round();
+  const auto take_first = [&](const stream_state& state, const storage::run& r, live_range live) {
+    found = {r.stream, live.first, r.time_ms,
+             false,    0,          may_show_removed(state, files_round, r.stream)};
     return false;
   };
   result<std::uint64_t> next = where.end;

@@ -39,6 +39,7 @@ struct oldest_record {
   std::uint64_t time_ms = 0;
   bool is_estimate = false;
   std::uint64_t gap_before = 0;  ///< offsets that the search has passed above the floor
+  bool may_be_removed = false;   ///< the files have missed a round, so it may be an aborted one
 };
 
 /// Owner: one read. Errors as in stream_reader::read().

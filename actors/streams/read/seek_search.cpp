@@ -130,7 +130,8 @@ private:
         const auto misplaced = r.is_redriven ? search_.first_live(id, *cut, end)
                                              : search_.first_live(id, r.next, std::min(end, *cut));
         if (misplaced.code() == errc::would_block) return misplaced.error();
-        passes_only_kept_ = misplaced && !misplaced->has_value();
+        // In doubt, the records stay.
+        passes_only_kept_ = misplaced && (!*misplaced || (*misplaced)->may_be_removed);
       }
     }
     return {};

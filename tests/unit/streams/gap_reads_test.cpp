@@ -192,12 +192,68 @@ struct subscribed_stream : modelled_stream {
   void command(const v1::ConsumerCommand& c) {
     write({.what = proto::op::consumer{c.SerializeAsString()}});
   }
+  void advance() {
+    v1::ConsumerCommand c = proto::command_for({"sub"});
+    *c.mutable_advance() = reply_to({work_query{{"sub"}}}).work().advance();
+    command(c);
+  }
+  void miss_round() {
+    begin_round();
+    write({.what = proto::op::compaction{actors::compaction_table::finish_command(1)}});
+  }
   [[nodiscard]] v1::ConsumerReply reply_to(const read_request& request) const {
     const read_outcome got = ask(request);
     REQUIRE_MESSAGE(got.code == errc::none, got.detail);
     return *got.as<consumers_reply>().consumers;
   }
 };
+
+TEST_CASE("gap reads: files that have missed a round say that a lag may be too high") {
+  subscribed_stream s;
+  s.append("a", true);
+  s.end(false);
+  s.append("b");
+  s.subscribe();
+  v1::SubscriptionSettings one;
+  one.set_stream("s");
+  s.command(creation_of("one", one));
+  const auto described = [&s] { return s.reply_to({subscriptions_query{}}).subscriptions(); };
+  const v1::SubscriptionList exact = described();
+  REQUIRE(exact.subscriptions_size() == 2);
+  for (const v1::Subscription& about : exact.subscriptions()) {
+    CHECK(about.oldest().offset() == 1);
+    CHECK(about.warning().empty());
+  }
+  s.miss_round();
+  const v1::SubscriptionList doubted = described();
+  REQUIRE(doubted.subscriptions_size() == 2);
+  for (const v1::Subscription& about : doubted.subscriptions())
+    CHECK(about.warning().starts_with("The lag may be too high"));
+}
+
+TEST_CASE("gap reads: files that have missed a round do not turn a repeated seek forward") {
+  subscribed_stream s;
+  s.append("a");
+  auto to = std::make_shared<v1::SeekOptions>();
+  to->set_from_position(s.log->log().next_offset().value());
+  s.append("b", true);
+  s.end(false);
+  v1::ConsumerCommand back = proto::command_for({"sub"});
+  back.mutable_seek()->set_from_position(s.log->log().next_offset().value());
+  s.append("cd");
+  s.subscribe();
+  s.advance();
+  // A seek back has kept offset 0 and the aborted offset 1. The next starts between the two.
+  back.mutable_plan()->set_goes_back(true);
+  v1::SeekPlan::Cut& cut = *back.mutable_plan()->add_cuts();
+  cut.set_stream_id(actors::view_of(*s.log->streams(), "s").id);
+  cut.set_offset(2);
+  s.command(back);
+  s.advance();
+  CHECK(s.reply_to({seek_query{{"sub"}, to}}).seek().plan().goes_back());
+  s.miss_round();
+  CHECK(s.reply_to({seek_query{{"sub"}, to}}).seek().plan().goes_back());
+}
 
 TEST_CASE("gap reads: a backlog has each offset once if compaction runs between its pages") {
   bool have_overlapped = false;
