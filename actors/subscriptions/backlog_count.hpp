@@ -23,7 +23,7 @@ public:
   void take(const v1::ConsumerReply::Backlog& found);
   [[nodiscard]] bool is_complete() const { return is_complete_; }
 
-  /// With the removed records between them.
+  /// The offsets counted so far, including those of removed records.
   [[nodiscard]] std::uint64_t records() const { return records_; }
   /// The command that tells the subscription. @pre is_complete()
   [[nodiscard]] v1::ConsumerCommand command() const;

@@ -157,7 +157,7 @@ std::optional<std::uint64_t> cleaner::end_or_seal(record_offset position) {
 void cleaner::clean_past(record_offset position) {
   const std::uint64_t applied = store_.applied().next_position.value();
   damaged_to_ = std::max(damaged_to_, std::min(end_or_seal(position).value_or(applied), applied));
-  // An entry without records has the position of the next record, which may join its segment.
+  // An entry without records has the next record's position. That record may join the same segment.
   if (position.value() >= applied) awaited_ = std::max(position, awaited_.value_or(position));
 }
 
