@@ -34,6 +34,18 @@ struct proofs {
   const std::uint64_t first = std::max(has.from, has.trimmed_to);
   const std::uint64_t next = std::max(has.to, has.trimmed_to);
 
+  /// At the later backup, the stream had lost none of these offsets to a trim or to retention.
+  [[nodiscard]] bool is_untrimmed() const {
+    return survivor != nullptr && survivor->bounds.lowest.value() <= first;
+  }
+
+  /// The journal shows that no round of compaction has passed over records before the deletion.
+  [[nodiscard]] bool was_deleted_whole() const {
+    const auto last = known.undone.removals.find(id);
+    return survivor == nullptr && last != known.undone.removals.end() &&
+           !last->second.has_forgotten();
+  }
+
   [[nodiscard]] bool were_records_copied() const {
     return !seen.is_unlisted || known.later.source.prefix.empty();
   }
@@ -44,13 +56,16 @@ struct proofs {
     return has_latest_values(known.undone.open, id, has.trimmed_to, next, mark->second);
   }
 
-  /// No value of the earlier backup has a tombstone that neither backup has as committed.
+  /// No value has a tombstone that neither backup has as committed.
   [[nodiscard]] bool has_tombstones() const {
     const auto purged = known.later.purged_offset.find(id);
-    if (purged == known.later.purged_offset.end() || row.bounds.lowest == row.bounds.next)
-      return true;
+    if (purged == known.later.purged_offset.end()) return true;
     // An unfinished copy is left out. It inherits its source's purge when it is finished.
     if (!mark_of(row).empty()) return true;
+    // Compaction removes a value before its tombstone is purged, but it passes over trimmed and
+    // expired values. The later backup may have those.
+    if (!seen.is_listed_earlier || row.bounds.lowest == row.bounds.next)
+      return std::min(purged->second, next) <= first || is_untrimmed() || was_deleted_whole();
     return purged->second <= row.bounds.next.value() &&
            !known.earlier.open.first_in({id, 0, purged->second, 0, 0, {}});
   }
@@ -72,8 +87,7 @@ struct proofs {
   [[nodiscard]] bool has_start() const { return !known.is_cleaned || has.from <= has.trimmed_to; }
 
   [[nodiscard]] bool knows_trims() const {
-    return created_ms > known.lost_until_ms ||
-           (survivor != nullptr && survivor->bounds.lowest.value() <= first);
+    return created_ms > known.lost_until_ms || is_untrimmed();
   }
 };
 

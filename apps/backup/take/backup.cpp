@@ -455,7 +455,7 @@ private:
     const std::uint64_t next = std::max(listed.next.value(), has.to);
     return has.deleted || lowest == next ||
            (has.from <= lowest && has.to == next && !overtaken_.contains(id) &&
-            !book_.lacks_keys(id, listed));
+            !book_.lacks_keys(id, listed) && !book_.is_purged_since_list(id));
   }
 
   status note_kafka(const proto::backup_page& page) {

@@ -21,12 +21,15 @@ void gap_book::inherit(const proto::backup_page& page) {
 void gap_book::begin_list() {
   was_open_ = std::exchange(open_, {});
   marks_.clear();
+  listed_compacted_.clear();
 }
 
 // With consumers, several pages end the list. The last one counts.
 void gap_book::listed(const proto::backup_page& page) {
   open_ = page.open;
   std::ranges::sort(open_, {}, start_of_range);
+  for (const proto::compaction_mark& mark : page.marks)
+    listed_compacted_[mark.stream] = mark.compacted_offset;
   marks_.insert(marks_.end(), page.marks.begin(), page.marks.end());
 }
 
@@ -115,6 +118,16 @@ bool gap_book::lacks_keys(std::uint64_t stream, log_range listed) const {
   const auto open = std::ranges::lower_bound(open_, stream, {}, &proto::saved_range::stream);
   return seen->second.compact_to >
          (open != open_.end() && open->stream == stream ? open->first : listed.next.value());
+}
+
+bool gap_book::is_purged_since_list(std::uint64_t stream) const {
+  const auto seen = highest_.find(stream);
+  const auto clean = clean_to_.find(stream);
+  if (seen == highest_.end() || clean == clean_to_.end()) return false;
+  const auto listed = listed_compacted_.find(stream);
+  // lacks_deletions() handles a purge above `clean`.
+  return std::min(seen->second.purged_offset, clean->second) >
+         (listed == listed_compacted_.end() ? 0 : listed->second);
 }
 
 bool gap_book::has_open_below(std::uint64_t position) const {

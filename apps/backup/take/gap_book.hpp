@@ -48,6 +48,9 @@ public:
   [[nodiscard]] const std::vector<proto::compaction_mark>& listed_marks() const { return marks_; }
   /// True if a record that is missing was replaced by one that the list does not have as committed.
   [[nodiscard]] bool lacks_keys(std::uint64_t stream, log_range listed) const;
+  /// True if a tombstone is missing that was compacted after the list. Its value may have been
+  /// trimmed in between, and so not have been removed. A new list would leave that value out.
+  [[nodiscard]] bool is_purged_since_list(std::uint64_t stream) const;
   [[nodiscard]] bool has_open_below(std::uint64_t position) const;
   /// Adds to the last page of the list what a restore needs.
   void complete(proto::backup_page& page) const;
@@ -62,6 +65,7 @@ private:
   range_set aborted_;                                        // parcels have their records
   std::vector<proto::compaction_mark> marks_;                // of the list, and of decided()
   std::map<std::uint64_t, proto::compaction_mark> highest_;  // that a page has shown
+  std::unordered_map<std::uint64_t, std::uint64_t> listed_compacted_;  // as of the latest list
   // The first offset that decided() has taken as aborted. It may be a purged tombstone instead.
   std::unordered_map<std::uint64_t, std::uint64_t> hidden_from_;
   // A tombstone below this offset had no older value when the chain began to copy the stream.

@@ -104,6 +104,70 @@ TEST_CASE_FIXTURE(gapped_backups, "no restore silently undoes a purged tombstone
   CHECK(plan({.before_position = back_up().position - 1}).caveats.doubtful.empty());
 }
 
+/// The key "a" has a value and a tombstone. Both stay on the disk.
+struct trimmed_key : gapped_backups {
+  trimmed_key() { create({.compact = 1, .tombstone_ms = 0}); }
+
+  void put_and_delete() {
+    writer.put("aA");
+    writer.put("b");
+  }
+  /// Compaction passes over the trimmed value, but the purge hides its tombstone.
+  void trim_and_purge() {
+    old.write({"kept", proto::op::trim{2}});
+    for (int i = 0; i < 2; ++i)
+      old.compact();
+  }
+};
+
+TEST_CASE_FIXTURE(trimmed_key, "a point before a trim is in doubt if tombstones were purged") {
+  SUBCASE("before the first backup") {}
+  SUBCASE("after a backup of the empty stream") {
+    back_up();
+  }
+  put_and_delete();
+  const restore_point point{.before_position = old.position()};
+  trim_and_purge();
+  const std::uint64_t end = back_up().position;
+  CHECK(restored(point) == "a.b");  // as with --accept-gaps
+  const auto doubts = plan(point).caveats.doubtful;
+  REQUIRE(doubts.size() == 1);
+  CHECK(doubts.begin()->first.starts_with("deleted keys may come back"));
+  CHECK(plan({.before_position = end - 1}).caveats.doubtful.empty());
+}
+
+TEST_CASE_FIXTURE(trimmed_key, "a purge casts no doubt on a point if nothing was trimmed") {
+  put_and_delete();
+  const restore_point point{.before_position = old.position()};
+  for (int i = 0; i < 2; ++i)
+    old.compact();
+  SUBCASE("the stream still exists") {}
+  SUBCASE("it was deleted") {
+    old.write({"kept", proto::op::remove{}});
+  }
+  back_up();
+  CHECK(plan(point).caveats.doubtful.empty());
+  CHECK(restored(point) == "..b");
+}
+
+TEST_CASE_FIXTURE(trimmed_key, "a point before a trim is in doubt also after a deletion") {
+  put_and_delete();
+  const restore_point point{.before_position = old.position()};
+  trim_and_purge();
+  old.write({"kept", proto::op::remove{}});
+  back_up();
+  CHECK(std::ranges::any_of(plan(point).caveats.doubtful, [](const auto& doubt) {
+    return doubt.first.starts_with("deleted keys may come back");
+  }));
+}
+
+TEST_CASE_FIXTURE(trimmed_key, "a trim and a purge during a backup revive no key") {
+  put_and_delete();
+  old.before_runs = [this] { trim_and_purge(); };
+  back_up();
+  CHECK(plan({}).streams.rbegin()->second.bounds.lowest.value() == 2);
+}
+
 TEST_CASE_FIXTURE(gapped_backups, "a restore aborts what was open, and later backups decide it") {
   create({});
   writer.put("a");
