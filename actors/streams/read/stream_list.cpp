@@ -30,11 +30,24 @@ std::uint64_t packed_open_version(const stream_state& state) {
   return version;
 }
 
+/// Leaves out what rises with retention, so that the list rarely changes. But compaction skips
+/// expired values, which must not come back once their tombstones are purged.
+storage::run_floor listed_floor(const stream_state& state, const stream_state::stream& s) {
+  if (state.compaction().purged_tombstones_end(s.id) != 0) {
+    storage::run_floor now = state.floor_of(s);
+    // Beyond the last record, it would only keep the list of an idle log changing.
+    now.position = std::min(now.position, s.last_position + 1);
+    now.time_ms = std::min(now.time_ms, static_cast<std::uint64_t>(s.last_append_ms) + 1);
+    return now;
+  }
+  storage::run_floor floor = s.limited ? s.limited->floor : storage::run_floor{};
+  floor.position = state.topics().spared_from(s.id).value_or(0);
+  return floor;
+}
+
 void add_to_list(const stream_state& state, const stream_state::stream& s, stream_list_part& to,
                  v1::SavedKafka& kafka) {
-  storage::run_floor floor = s.limited ? s.limited->floor : storage::run_floor{};
-  // That of any other stream rises with the cluster's retention.
-  floor.position = state.topics().spared_from(s.id).value_or(0);
+  const storage::run_floor floor = listed_floor(state, s);
   to.floors.push_back(floor);
   proto::saved_stream& row = to.page.streams.emplace_back();
   row.id = s.id;

@@ -8,7 +8,7 @@
 #include "apps/backup/plan/history_plan.hpp"
 #include "proto/lost_records.hpp"
 #include "tests/support/keyed_writes.hpp"
-#include "tests/unit/streams/tiered_streams.hpp"
+#include "tests/unit/streams/modelled_stream.hpp"
 
 namespace cairn::backup::history_test {
 
@@ -482,6 +482,33 @@ TEST_CASE("the list of streams in the description of the format stays readable")
   CHECK((floors.at(0) == storage::run_floor{3, 4, 5, 6}));
   for (std::size_t size = 0; size < list.size(); ++size)
     CHECK(actors::decode_stream_list(list.substr(0, size), take).code() == errc::corruption);
+}
+
+TEST_CASE("a restore from the bucket has no expired value whose tombstone was purged") {
+  constexpr std::uint64_t k_retention_ms = 600'000;
+  testing::gap_reads_test::modelled_stream s;
+  s.write({.stream = "s", .what = op::configure{{k_retention_ms, 0}}});
+  s.append("a");
+  s.fill(100, 2);  // so that the value's pack stays
+  s.run(20);
+  s.env.advance_ms(k_retention_ms);
+  s.append("Ab");
+  s.fill(100, 2);
+  s.run(20);
+  for (int i = 0; i < 2; ++i) {
+    s.begin_round();
+    s.finish_round(true);
+  }
+  s.run();
+  REQUIRE(s.info().purged_offset.value() == 2);
+
+  std::atomic<bool> stop = false;
+  pacer pace{stop};
+  const auto made = plan_from_history(*s.target->bucket.open(), {.prefix = "s"}, pace);
+  REQUIRE_MESSAGE(made.ok(), made.error().detail);
+  REQUIRE(made->plan.streams.size() == 1);
+  CHECK(made->plan.streams.begin()->second.bounds.lowest.value() == 1);
+  CHECK(made->plan.streams.begin()->second.bounds.next.value() == 3);
 }
 
 }  // namespace cairn::backup::history_test
