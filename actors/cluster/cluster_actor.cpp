@@ -28,6 +28,8 @@ cluster_state::cluster_state(caf::event_based_actor* self, cluster_actor_config 
       requests_(*config_.hub),
       members_(std::make_shared<raft::configuration>()) {
   if (!config_.view) config_.view = std::make_shared<cluster_view>();
+  // The node may be ready before this actor first runs, and requests need the cluster's version.
+  publish();
 }
 
 caf::behavior cluster_state::make_behavior() {
@@ -37,7 +39,6 @@ caf::behavior cluster_state::make_behavior() {
   hub.route(peer_kind::answer, {}, me);
   hub.watch(me);
   leaderless_since_ns_ = std::max<std::uint64_t>(now_ns(), 1);
-  publish();
   self_->send(config_.raft, watch_raft{me});
   keep_ticking();
   return {

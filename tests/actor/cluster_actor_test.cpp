@@ -5,6 +5,11 @@
 namespace cairn::testing {
 namespace {
 
+TEST_CASE("cluster: a node knows its cluster's version before the actor first runs") {
+  cluster_world w;
+  CHECK(w.seen_by("n1")->version == w.versions.known);
+}
+
 TEST_CASE("join: a node that finds a member is let in, and votes once it has caught up") {
   cluster_world w;
   w.absent.insert(2);
