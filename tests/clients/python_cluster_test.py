@@ -119,15 +119,15 @@ class Failover(Case):
         gone.wait_metric('cairn_node_retired{cause="removed"}', 1)
         self.assertEqual(writer.append("s", 1).offset, 1)
         self.assertEqual((values(reader.read("s")), values(following)), ([0, 1], [1]))
+        wait_until(lambda: 1 in worked, LIMIT_S, cluster.said)
+        stop.set()
+        working.result()  # its warnings go to the logger that is checked below
         with cairn.Client([gone.http, first.http]) as client:
             self.assertEqual(values(client.read("s", stale=True)), [0, 1])
             self.assertEqual(client.stream("s", stale=True).next_offset, 2)
         with cairn.Client(gone.http) as client, self.assertLogs("cairn") as logs:
             self.assertEqual([client.stream("s", stale=True).next_offset for _ in range(2)], [1, 1])
         self.assertEqual(["retired" in line for line in logs.output], [True])
-        wait_until(lambda: 1 in worked, LIMIT_S, cluster.said)
-        stop.set()
-        working.result()
 
     def test_a_standby_serves_reads_and_stale_ones_without_the_first_site(self):
         east = self.enterContext(Member(self.dir / "east", "east")).start()
