@@ -164,6 +164,11 @@ status note_removals(const removal_index& index, std::span<const removed_place> 
     plan.source.position = std::min(plan.source.position, row.position());
     plan.source.live_bytes += s.bytes;
     plan.of_cluster |= row.streams().empty();
+    if (row.streams().empty()) {
+      plan.exposed.insert(s.id);  // such a removal does not stop the stream's own retention
+      // The page's mark may be later than the stream's start, but this purge is not.
+      if (plan.knows_purges) plan.purged_offset[s.id] = s.purged_offset.value();
+    }
     plan.caveats.has_inexact_cursors |= row.lacks_cursors();
     if (row.kind() == v1::RemovalRow::DELETE) deleted.insert(s.id);
     if (row.kind() != v1::RemovalRow::DELETE) plan.places.erase(s.id);
@@ -267,6 +272,30 @@ error purged_meanwhile(const std::string& stream) {
                                        stream)};
 }
 
+/// False: the page must be read again. It is a stream's first, and may have values whose tombstones
+/// were purged while it was read. `purged` has the known purges by stream id, and gets the new one.
+result<bool> check_marks(const kept_streams& plan, std::span<const removed_place> places,
+                         std::span<const proto::compaction_mark> marks,
+                         std::map<std::uint64_t, std::uint64_t>& purged) {
+  bool is_usable = true;
+  for (std::size_t i = 0; i < marks.size(); ++i) {
+    const proto::saved_stream& s = plan.streams.at(places[i].stream);
+    if (marks[i].purged_offset > std::max(places[i].offset, purged.at(s.id))) {
+      if (places[i].offset > s.bounds.lowest.value() || plan.exposed.contains(s.id))
+        return purged_meanwhile(s.name);
+      purged[s.id] = marks[i].purged_offset;
+      is_usable = false;
+    }
+    if (may_lack_keys(plan, s, marks[i].compact_to) &&
+        !may_lack_keys(plan, s, plan.compact_to.at(s.id)))
+      return error{errc::not_found,
+                   fmt::format("the source of '{}' was compacted meanwhile, so keys may be "
+                               "missing; start again with --with-later",
+                               s.name)};
+  }
+  return is_usable;
+}
+
 status read_removed(const cluster_access& cluster, const kept_streams& plan,
                     const page_handler& take) {
   std::vector<removed_place> all;
@@ -275,21 +304,13 @@ status read_removed(const cluster_access& cluster, const kept_streams& plan,
       all.push_back({plan.numbers.at(id), id, 0, s.bounds.lowest.value(), s.bounds.next.value()});
   }
   std::ranges::stable_sort(all, {}, &removed_place::removal);  // the oldest ends first
+  auto purged = plan.purged_offset;
   for (std::span places(all); !places.empty();) {
     auto page = read_places(cluster, places, false);
     if (!page) return page.error();
-    for (std::size_t i = 0; i < page->marks.size(); ++i) {
-      const proto::saved_stream& s = plan.streams.at(places[i].stream);
-      if (places[i].offset > s.bounds.lowest.value() &&
-          page->marks[i].purged_offset > std::max(places[i].offset, plan.purged_offset.at(s.id)))
-        return purged_meanwhile(s.name);
-      if (may_lack_keys(plan, s, page->marks[i].compact_to) &&
-          !may_lack_keys(plan, s, plan.compact_to.at(s.id)))
-        return error{errc::not_found,
-                     fmt::format("the source of '{}' was compacted meanwhile, so keys may be "
-                                 "missing; start again with --with-later",
-                                 s.name)};
-    }
+    const auto is_usable = check_marks(plan, places, page->marks, purged);
+    if (!is_usable) return is_usable.error();
+    if (!*is_usable) continue;
     places = places.subspan(page->marks.size() - 1);
     removed_place& last = places.front();
     const std::uint64_t first = last.offset;
@@ -346,14 +367,18 @@ copying::source_traits undo_source::traits() const {
 // node has named the start in a gap. If the copy has 0 to 9 and the plan now starts at 20, reading
 // must continue at 10, and the result starts at 0.
 //
-// If a tombstone at 15 was purged meanwhile, the copy may have the value that it deleted.
+// If a tombstone at 15 was purged meanwhile, the copy may have the value that it deleted. So may
+// the expired records from 10 to 14, even if the copy is still empty.
 status undo_source::read(copying::writer& to) {
   for (auto& [id, s] : kept_.streams) {
     const auto [first, copied] = to.there().of(id).bounds;
-    if (to.there().of(id).is_ours) s.bounds.lowest = std::min(s.bounds.lowest, copied);
-    if (std::min(s.bounds.lowest, first) < copied && copied < s.bounds.next &&
-        kept_.purged_offset[id] > copied.value())
-      return purged_meanwhile(s.name);
+    const record_offset planned = s.bounds.lowest;
+    if (to.there().of(id).is_ours) s.bounds.lowest = std::min(planned, copied);
+    const bool has_begun = std::min(s.bounds.lowest, first) < copied;
+    const bool reads_expired = s.bounds.lowest < planned && kept_.exposed.contains(id);
+    if (copied >= s.bounds.next || !(has_begun || reads_expired)) continue;
+    if (kept_.purged_offset[id] > copied.value()) return purged_meanwhile(s.name);
+    kept_.exposed.insert(id);
   }
   status done = restore_source::read(to);
   for (auto& [id, s] : kept_.streams) {

@@ -30,6 +30,9 @@ struct kept_streams : restore_plan {
   /// Each stream has a mark of its own, because the next attempt may find other removals.
   std::map<std::uint64_t, proto::undo_mark> marks;
   std::map<std::uint64_t, v1::SavedPlaces::Stream> places;  ///< of their readers, where known
+  /// Streams whose undo must fail if a tombstone is purged after the plan. Their copy has values
+  /// already, or their values may expire, and compaction does not remove expired ones.
+  std::set<std::uint64_t> exposed;
 };
 
 struct undo_plan : kept_streams {

@@ -245,6 +245,114 @@ TEST_CASE_FIXTURE(gapped_backups, "an undo inherits a purge that follows its pla
   }) == 2);
 }
 
+/// The key "a" has a value and, later, a tombstone. An undo then copies both, or neither.
+struct undone_key : gapped_backups {
+  static constexpr std::uint64_t k_retention_ms = 600'000;
+
+  undone_key() {
+    set("undo_ms", 3'600'000);
+    create({.retention_ms = k_retention_ms, .compact = 1, .tombstone_ms = 0});
+    writer.put("ab");
+    old.write(
+        testing::append_of(std::string(5000, 'x'), "other"));  // so that the value's file stays
+    old.seal();
+    old.compact();
+    old.env.advance_ms(k_retention_ms / 2);
+    writer.put("Ac");
+  }
+  void set(std::string_view name, std::uint64_t value) {
+    old.write({.what = proto::op::patch_settings{
+                   proto::encode_patch({{setting_number(name).value(), value}})}});
+  }
+  void expire_value() {
+    old.env.advance_ms(k_retention_ms / 2 + 1000);
+    old.write_control();
+  }
+  void purge() {
+    for (int i = 0; i < 2; ++i)
+      old.compact();
+  }
+  undo_plan planned() { return *plan_undo(old.access(), {"kept"}); }
+  result<restore_summary> run(const cluster_access& cluster, undo_plan made) {
+    return undo(cluster, std::move(made), {.prefix = {}, .as = "copy", .no_retention = true}, pace);
+  }
+  /// Leaves an unfinished copy of the offsets below `end`.
+  void interrupt_at(std::uint64_t end) {
+    undo_plan made = planned();
+    if (end != 0) made.streams.at(2).bounds.next = record_offset(end);
+    const auto last = end == 0 ? proto::restore_step::fill : proto::restore_step::finish;
+    cluster_access cut_off = old.access();
+    cut_off.write = [last, write = cut_off.write](std::string_view bytes) -> status {
+      if (proto::decode_page({nullptr, as_byte_span(bytes)})->step == last)
+        return error{errc::unavailable, "cut off"};
+      return write(bytes);
+    };
+    REQUIRE(run(cut_off, std::move(made)).code() == errc::unavailable);
+  }
+  void check_refused(undo_plan made) {
+    const auto done = run(old.access(), std::move(made));
+    REQUIRE(done.code() == errc::not_found);
+    CHECK(done.error().detail.find("deleted keys could come back") != std::string::npos);
+  }
+};
+
+TEST_CASE_FIXTURE(undone_key, "an undo stops if a value expires and its tombstone is purged") {
+  set("retention_ms", 3'600'000);
+  SUBCASE("after the plan") {
+    undo_plan made = planned();
+    expire_value();
+    purge();
+    check_refused(std::move(made));
+  }
+  SUBCASE("during the plan") {
+    cluster_access slow = old.access();
+    slow.read = [this, read = slow.read](const read_request& request) -> result<shared_bytes> {
+      const auto* const asked = request.as<removed_query>();
+      if (asked == nullptr || asked->places.empty()) return read(request);
+      proto::backup_page page = *proto::decode_page(*read(request));
+      expire_value();
+      purge();
+      page.marks = proto::decode_page(*read(request))->marks;
+      return shared_bytes::from(proto::encode_page(page));
+    };
+    check_refused(*plan_undo(slow, {"kept"}));
+  }
+  SUBCASE("after an attempt that has only opened the copy") {
+    interrupt_at(0);
+    expire_value();
+    purge();
+    check_refused(planned());
+  }
+}
+
+TEST_CASE_FIXTURE(undone_key, "a resumed undo stops if a purge follows its plan") {
+  old.write({"kept", proto::op::trim{4}});
+  interrupt_at(2);
+  undo_plan made = planned();
+  purge();
+  check_refused(std::move(made));
+}
+
+TEST_CASE_FIXTURE(undone_key, "an undo reads its first page again if a purge has overtaken it") {
+  old.write({"kept", proto::op::trim{4}});
+  undo_plan made = planned();
+  bool is_first = true;
+  cluster_access slow = old.access();
+  // The first page has the value from before the two rounds, and the rest from after them.
+  slow.read = [&, read = slow.read](const read_request& request) -> result<shared_bytes> {
+    if (request.as<removed_query>() == nullptr || !std::exchange(is_first, false))
+      return read(request);
+    const proto::backup_page before = *proto::decode_page(*read(request));
+    purge();
+    proto::backup_page after = *proto::decode_page(*read(request));
+    after.runs.at(0) = before.runs.at(0);
+    return shared_bytes::from(proto::encode_page(after));
+  };
+  const auto done = run(slow, std::move(made));
+  REQUIRE_MESSAGE(done.ok(), done.error().detail);
+  CHECK(done->records == 2);
+}
+
 TEST_CASE_FIXTURE(gapped_backups, "an undo resumes after its source's retention has moved on") {
   const std::string undo_for_an_hour =
       proto::encode_patch({{setting_number("undo_ms").value(), 3'600'000}});

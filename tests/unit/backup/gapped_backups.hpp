@@ -64,7 +64,7 @@ struct gapped_node : testing::stored_streams {
       if (!has_journal && list != nullptr && list->consumers == proto::k_consumers_journal)
         return error{errc::invalid_argument, "as an earlier release"};
       const auto got = actors::stream_reader(log->streams(), log->reader()).read(request, false);
-      REQUIRE(got.code == errc::none);
+      REQUIRE_MESSAGE(got.code == errc::none, got.detail);
       return got.as<backup_reply>().page;
     };
     return {
