@@ -291,6 +291,19 @@ bool shows_transactions(const restore_plan& plan) {
          std::ranges::any_of(plan.compact_to, [](const auto& mark) { return mark.second == 0; });
 }
 
+/// Compaction skips an expired value, but purges its tombstone. Earlier releases left retention out
+/// of the list's floors. Only a tenure's cluster id, from cluster version 19, rules those out.
+name_set find_reviving(const v1::Catalog& catalog, const restore_plan& plan) {
+  name_set names;
+  if (!catalog.tenures().empty() && !catalog.tenures().rbegin()->cluster_id().empty()) return names;
+  for (const auto& [id, purged] : plan.purged_offset) {
+    const auto s = plan.streams.find(id);
+    if (s != plan.streams.end() && s->second.bounds.lowest.value() < purged)
+      names.insert(s->second.name);
+  }
+  return names;
+}
+
 /// Hides the transactions that the packs have only in part. @pre the streams have their bounds.
 void apply_cut(const v1::JournalCut& cut, const std::set<std::uint64_t>& transactional,
                history_plan& to) {
@@ -352,6 +365,7 @@ result<history_plan> plan_from_history(target& from, const history_choice& wante
   if (!done) return done.error();
   if (!catalog->has_cut()) cut->set_may_split(shows_transactions(made.plan));
   apply_cut(*cut, records->transactional(), made);
+  made.reviving = find_reviving(*catalog, made.plan);
   const log_jumps jumps = proto::jumps_of(made.plan.breaks);
   if (!catalog->packs().empty() && cut->before_position() < catalog->packs().rbegin()->end())
     made.passed_over.push_back(fmt::format(

@@ -484,31 +484,50 @@ TEST_CASE("the list of streams in the description of the format stays readable")
     CHECK(actors::decode_stream_list(list.substr(0, size), take).code() == errc::corruption);
 }
 
-TEST_CASE("a restore from the bucket has no expired value whose tombstone was purged") {
-  constexpr std::uint64_t k_retention_ms = 600'000;
-  testing::gap_reads_test::modelled_stream s;
-  s.write({.stream = "s", .what = op::configure{{k_retention_ms, 0}}});
-  s.append("a");
-  s.fill(100, 2);  // so that the value's pack stays
-  s.run(20);
-  s.env.advance_ms(k_retention_ms);
-  s.append("Ab");
-  s.fill(100, 2);
-  s.run(20);
-  for (int i = 0; i < 2; ++i) {
-    s.begin_round();
-    s.finish_round(true);
+/// The key "a" has an expired value in a pack, and a purged tombstone.
+struct expired_key : testing::gap_reads_test::modelled_stream {
+  void expire_and_purge() {
+    constexpr std::uint64_t k_retention_ms = 600'000;
+    write({.stream = "s", .what = op::configure{{k_retention_ms, 0}}});
+    append("a");
+    fill(100, 2);  // so that the value's pack stays
+    run(20);
+    env.advance_ms(k_retention_ms);
+    append("Ab");
+    fill(100, 2);
+    run(20);
+    for (int i = 0; i < 2; ++i) {
+      begin_round();
+      finish_round(true);
+    }
+    run();
+    REQUIRE(info().purged_offset.value() == 2);
   }
-  s.run();
-  REQUIRE(s.info().purged_offset.value() == 2);
 
+  std::unique_ptr<backup::target> objects = target->bucket.open();
   std::atomic<bool> stop = false;
   pacer pace{stop};
-  const auto made = plan_from_history(*s.target->bucket.open(), {.prefix = "s"}, pace);
+};
+
+TEST_CASE_FIXTURE(expired_key, "a restore from the bucket has no value of a purged tombstone") {
+  expire_and_purge();
+  const auto made = plan_from_history(*objects, {.prefix = "s"}, pace);
   REQUIRE_MESSAGE(made.ok(), made.error().detail);
   REQUIRE(made->plan.streams.size() == 1);
   CHECK(made->plan.streams.begin()->second.bounds.lowest.value() == 1);
   CHECK(made->plan.streams.begin()->second.bounds.next.value() == 3);
+  CHECK(made->reviving.empty());
+}
+
+TEST_CASE_FIXTURE(expired_key, "the catalog of an earlier release may revive deleted keys") {
+  expire_and_purge();
+  v1::Catalog earlier =
+      *actors::read_catalog(*objects, plan_from_history(*objects, {}, pace)->catalog);
+  for (v1::Tenure& tenure : *earlier.mutable_tenures())
+    tenure.clear_cluster_id();
+  const std::string name = actors::catalog_name(1000, actors::k_pack_token_bit);
+  REQUIRE(objects->put(name, actors::encode_catalog(earlier)).ok());
+  CHECK(plan_from_history(*objects, {}, pace)->reviving == name_set{"s"});
 }
 
 }  // namespace cairn::backup::history_test
