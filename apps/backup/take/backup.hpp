@@ -2,9 +2,7 @@
 #pragma once
 
 #include "apps/backup/kafka.hpp"
-#include "proto/command.hpp"
-
-#include <unordered_map>
+#include "apps/backup/take/stream_trail.hpp"
 
 namespace cairn::backup {
 
@@ -12,23 +10,6 @@ namespace cairn::backup {
 [[nodiscard]] inline bool is_of_bucket(const error& why) {
   return why.detail.find(k_bucket_read_failed) != std::string::npos;
 }
-
-/// The deletion or trim that the run records, if any. The result points into the run.
-[[nodiscard]] std::optional<proto::command> event_of(const proto::saved_run& r);
-
-/// The state of a stream, derived from the runs seen so far.
-struct stream_trail {
-  /// [from, to) is the newest range of offsets that all have a record or a stored gap.
-  std::uint64_t from = 0;
-  std::uint64_t to = 0;
-  std::uint64_t trimmed_to = 0;
-  unix_ms last_ms = 0;  ///< 0: no records were seen
-  bool deleted = false;
-  bool has_gaps = false;  ///< a node no longer tells that once the stream is deleted
-
-  void follow(const proto::saved_run& r);
-};
-using stream_trails = std::unordered_map<std::uint64_t, stream_trail>;
 
 /// invalid_argument unless `newest` is empty, or of this cluster and prefix.
 status check_owner(const manifest& newest, const std::string& cluster_id,

@@ -1,0 +1,29 @@
+// Follows a stream through the runs of a backup. Pure.
+#pragma once
+
+#include "proto/backup_page.hpp"
+#include "proto/command.hpp"
+
+#include <optional>
+#include <unordered_map>
+
+namespace cairn::backup {
+
+/// The deletion or trim that the run records, if any. The result points into the run.
+[[nodiscard]] std::optional<proto::command> event_of(const proto::saved_run& r);
+
+/// The state of a stream, derived from the runs seen so far.
+struct stream_trail {
+  /// [from, to) is the newest range of offsets that all have a record or a stored gap.
+  std::uint64_t from = 0;
+  std::uint64_t to = 0;
+  std::uint64_t trimmed_to = 0;
+  unix_ms last_ms = 0;  ///< 0: no records were seen
+  bool deleted = false;
+  bool has_gaps = false;  ///< a node no longer tells that once the stream is deleted
+
+  void follow(const proto::saved_run& r);
+};
+using stream_trails = std::unordered_map<std::uint64_t, stream_trail>;
+
+}  // namespace cairn::backup
