@@ -104,6 +104,7 @@ private:
         // Without the bucket, the cluster may name a lower offset than it did then.
         trails_[s.id] = {s.bounds.lowest.value(), s.bounds.next.value(),
                          use_ == history_use::all ? 0 : s.bounds.lowest.value()};
+        if (use_ != history_use::all) last_ends_[s.id] = s.bounds.next;
       }
       // It also does where a gap has grown backwards, over records that had expired.
       for (const proto::compaction_mark& mark : page.marks) {
@@ -142,18 +143,34 @@ private:
   void start_over() {
     for (auto& [id, trail] : trails_)
       trail = {};
+    last_ends_.clear();
     made_.records.clear();
     made_.cleaned_to = 0;
     skipped_.reset();
     lacks_deletions_ = is_incremental_ = false;
   }
 
+  // Without the bucket, the list may include expired values. Compaction has skipped those, so the
+  // backup must have each tombstone that follows them.
+  status check_estimate(const proto::compaction_mark& mark) {
+    if (use_ == history_use::all ||
+        mark.purged_offset <=
+            std::max(listed_.at(mark.stream).lowest, last_ends_[mark.stream]).value())
+      return {};
+    const name_set names = topics_where([&mark](std::uint64_t id) { return id == mark.stream; });
+    return error{errc::unavailable,
+                 fmt::format("compaction of '{}' has purged tombstones since the last backup, so "
+                             "deleted keys could come back; try again when the bucket works",
+                             *names.begin())};
+  }
+
   // A chain that has missed a purge starts again, which also frees its replaced records. A full
   // backup would only miss the next one, so it goes on, and reread() mends that stream.
   status check_marks(std::span<const proto::compaction_mark> marks) {
     for (const proto::compaction_mark& mark : marks) {
-      if (!listed_.contains(mark.stream) || !book_.lacks_deletions(mark, trails_[mark.stream].to))
-        continue;
+      if (!listed_.contains(mark.stream)) continue;
+      if (auto safe = check_estimate(mark); !safe) return safe;
+      if (!book_.lacks_deletions(mark, trails_[mark.stream].to)) continue;
       lacks_deletions_ = is_incremental_;
       if (lacks_deletions_) return error{errc::unavailable, "tombstones were purged"};
       overtaken_[mark.stream] = std::max(overtaken_[mark.stream], mark.compacted_offset);
@@ -526,7 +543,8 @@ private:
   bool was_overtaken_ = false;
   journal_copy journal_;
   saved_consumers consumers_;
-  std::uint64_t last_position_ = 0;  // of the previous backup
+  std::uint64_t last_position_ = 0;                             // of the previous backup
+  std::unordered_map<std::uint64_t, record_offset> last_ends_;  // of its streams
   stream_trails trails_;
   std::vector<shared_bytes> lists_;  // encoded, which takes a fifth of the memory
   std::unordered_map<std::uint64_t, log_range> listed_;

@@ -530,4 +530,33 @@ TEST_CASE_FIXTURE(expired_key, "the catalog of an earlier release may revive del
   CHECK(plan_from_history(*objects, {}, pace)->reviving == name_set{"s"});
 }
 
+TEST_CASE_FIXTURE(expired_key, "a backup needs the bucket once new tombstones are purged") {
+  testing::sim_env backup_env{2};
+  testing::sim_bucket backup_bucket{backup_env};
+  const auto backups = backup_bucket.open();
+  int failures = 0;
+  const auto page_of = [&](const read_request& request) -> result<shared_bytes> {
+    if (failures > 0 && failures-- > 0)
+      return error{errc::unavailable, std::string(k_bucket_read_failed)};
+    const actors::read_outcome got = ask(request);
+    if (got.code != errc::none) return error{got.code, got.detail};
+    return got.as<backup_reply>().page;
+  };
+  const auto back_up = [&] { return take_backup({"c1", page_of}, *backups, "s", false, pace); };
+  REQUIRE(back_up().ok());
+  expire_and_purge();
+  restart();
+  work(1);
+  failures = 1;
+  const auto refused = back_up();
+  REQUIRE_FALSE(refused.ok());
+  CHECK(refused.error().detail.find("'s' has purged tombstones") != std::string::npos);
+
+  REQUIRE(back_up().ok());
+  const auto plan = plan_restore(*backups, {}, "", pace);
+  CHECK(plan->streams.begin()->second.bounds.lowest.value() == 1);
+  failures = 1;
+  CHECK(back_up().ok());
+}
+
 }  // namespace cairn::backup::history_test
