@@ -18,6 +18,8 @@ using storage::run;
 
 constexpr std::string_view k_replaced_by_lost =
     "a transaction may lack records, because newer ones that the bucket lacks have replaced them";
+constexpr std::string_view k_may_revive =
+    "this catalog is too old to show which records had expired, so deleted keys may come back";
 
 /// The end of an object, in memory.
 class object_tail final : public storage::byte_source {
@@ -293,15 +295,13 @@ bool shows_transactions(const restore_plan& plan) {
 
 /// Compaction skips an expired value, but purges its tombstone. Earlier releases left retention out
 /// of the list's floors. Only a tenure's cluster id, from cluster version 19, rules those out.
-name_set find_reviving(const v1::Catalog& catalog, const restore_plan& plan) {
-  name_set names;
-  if (!catalog.tenures().empty() && !catalog.tenures().rbegin()->cluster_id().empty()) return names;
+void doubt_purged_streams(const v1::Catalog& catalog, restore_plan& plan) {
+  if (!catalog.tenures().empty() && !catalog.tenures().rbegin()->cluster_id().empty()) return;
   for (const auto& [id, purged] : plan.purged_offset) {
     const auto s = plan.streams.find(id);
     if (s != plan.streams.end() && s->second.bounds.lowest.value() < purged)
-      names.insert(s->second.name);
+      plan.caveats.doubtful[k_may_revive].insert(s->second.name);
   }
-  return names;
 }
 
 /// Hides the transactions that the packs have only in part. @pre the streams have their bounds.
@@ -365,7 +365,7 @@ result<history_plan> plan_from_history(target& from, const history_choice& wante
   if (!done) return done.error();
   if (!catalog->has_cut()) cut->set_may_split(shows_transactions(made.plan));
   apply_cut(*cut, records->transactional(), made);
-  made.reviving = find_reviving(*catalog, made.plan);
+  doubt_purged_streams(*catalog, made.plan);
   const log_jumps jumps = proto::jumps_of(made.plan.breaks);
   if (!catalog->packs().empty() && cut->before_position() < catalog->packs().rbegin()->end())
     made.passed_over.push_back(fmt::format(

@@ -21,7 +21,6 @@ struct history_plan {
   name_set empty;                        ///< streams without a live record in the packs
   name_set shortened;                    ///< they start after records that the cluster has removed
   name_set compacted;                    ///< they may lack keys that a lost write has replaced
-  name_set reviving;                     ///< they may have values whose tombstones were purged
   name_set reopened;                     ///< closed streams whose last records are missing
   bool has_blind_end =
       false;  ///< nothing shows which appends or transactions the packs' end splits

@@ -305,10 +305,6 @@ private:
          made->shortened);
     warn("these compacted streams may lack keys whose latest record had not reached the bucket",
          made->compacted);
-    warn(
-        "this catalog may not show which records had expired; if some had, deleted keys of "
-        "these streams may come back",
-        made->reviving);
     warn("these closed streams lack their last records, and come back open", made->reopened);
     expected_bytes_ = 2 * source.live_bytes;
     return std::move(made->plan);

@@ -516,7 +516,7 @@ TEST_CASE_FIXTURE(expired_key, "a restore from the bucket has no value of a purg
   REQUIRE(made->plan.streams.size() == 1);
   CHECK(made->plan.streams.begin()->second.bounds.lowest.value() == 1);
   CHECK(made->plan.streams.begin()->second.bounds.next.value() == 3);
-  CHECK(made->reviving.empty());
+  CHECK(made->plan.caveats.doubtful.empty());
 }
 
 TEST_CASE_FIXTURE(expired_key, "the catalog of an earlier release may revive deleted keys") {
@@ -527,7 +527,10 @@ TEST_CASE_FIXTURE(expired_key, "the catalog of an earlier release may revive del
     tenure.clear_cluster_id();
   const std::string name = actors::catalog_name(1000, actors::k_pack_token_bit);
   REQUIRE(objects->put(name, actors::encode_catalog(earlier)).ok());
-  CHECK(plan_from_history(*objects, {}, pace)->reviving == name_set{"s"});
+  const auto doubtful = plan_from_history(*objects, {}, pace)->plan.caveats.doubtful;
+  REQUIRE(doubtful.size() == 1);
+  CHECK(doubtful.begin()->first.ends_with("deleted keys may come back"));
+  CHECK(doubtful.begin()->second == name_set{"s"});
 }
 
 TEST_CASE_FIXTURE(expired_key, "a backup needs the bucket once new tombstones are purged") {
