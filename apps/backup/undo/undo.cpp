@@ -138,9 +138,10 @@ result<bool> pass_over_empty(const cluster_access& cluster, const undo_plan& pla
   return found;
 }
 
-/// Leaves out the topics that had no records, and notes the removals of the others.
+/// Leaves out the topics that had no records, and notes the removals of the others. `earlier` has
+/// the same places from a read before the plan's; it is empty if the plan `knows_purges`.
 status note_removals(const removal_index& index, std::span<const removed_place> places,
-                     undo_plan& plan) {
+                     const kept_streams& earlier, undo_plan& plan) {
   const name_set filled = filled_topics(plan);
   plan.source.position = UINT64_MAX;
   std::set<std::uint64_t> deleted;
@@ -166,8 +167,10 @@ status note_removals(const removal_index& index, std::span<const removed_place> 
     plan.of_cluster |= row.streams().empty();
     if (row.streams().empty()) {
       plan.exposed.insert(s.id);  // such a removal does not stop the stream's own retention
-      // The page's mark may be later than the stream's start, but this purge is not.
-      if (plan.knows_purges) plan.purged_offset[s.id] = s.purged_offset.value();
+      // The page's mark may be later than the stream's start, but these purges are not.
+      const auto known = earlier.purged_offset.find(s.id);
+      plan.purged_offset[s.id] =
+          known == earlier.purged_offset.end() ? s.purged_offset.value() : known->second;
     }
     plan.caveats.has_inexact_cursors |= row.lacks_cursors();
     if (row.kind() == v1::RemovalRow::DELETE) deleted.insert(s.id);
@@ -417,11 +420,14 @@ result<undo_plan> plan_undo(const cluster_access& cluster, const undo_choice& ch
       return index.add_removals(page);
     });
   undo_plan plan;
+  kept_streams earlier;
   std::vector<removed_place> all;
   for (bool again = true; done && again;) {
     plan = undo_plan();
+    earlier = kept_streams();
     all = index.choose(plan);
-    done = describe_places(cluster, all, choice.with_later, plan);
+    if (!*knows_purges) done = describe_places(cluster, all, choice.with_later, earlier);
+    if (done) done = describe_places(cluster, all, choice.with_later, plan);
     const auto passed =
         done ? pass_over_empty(cluster, plan, all, choice.with_later, index) : done.error();
     if (!passed) return passed.error();
@@ -429,7 +435,7 @@ result<undo_plan> plan_undo(const cluster_access& cluster, const undo_choice& ch
   }
   plan.complete_from_ms = complete_from_ms;
   plan.knows_purges = *knows_purges;
-  if (done) done = note_removals(index, all, plan);
+  if (done) done = note_removals(index, all, earlier, plan);
   if (done && !choice.position) done = find_rivals(cluster, index, plan);
   if (done && plan.has_transactions && !choice.with_later)
     done = hide_later_commits(cluster, all, plan);

@@ -249,7 +249,8 @@ TEST_CASE_FIXTURE(gapped_backups, "an undo inherits a purge that follows its pla
 struct undone_key : gapped_backups {
   static constexpr std::uint64_t k_retention_ms = 600'000;
 
-  undone_key() {
+  undone_key() : undone_key(proto::k_cluster_version_max) {}
+  explicit undone_key(std::uint64_t version) : gapped_backups(version) {
     set("undo_ms", 3'600'000);
     create({.retention_ms = k_retention_ms, .compact = 1, .tombstone_ms = 0});
     writer.put("ab");
@@ -273,6 +274,20 @@ struct undone_key : gapped_backups {
       old.compact();
   }
   undo_plan planned() { return *plan_undo(old.access(), {"kept"}); }
+  /// During the given read of the stream, the value expires and its tombstone is purged.
+  undo_plan planned_across_purge(int slow_read) {
+    cluster_access slow = old.access();
+    slow.read = [&, read = slow.read](const read_request& request) -> result<shared_bytes> {
+      const auto* const asked = request.as<removed_query>();
+      if (asked == nullptr || asked->places.empty() || --slow_read != 0) return read(request);
+      proto::backup_page page = *proto::decode_page(*read(request));
+      expire_value();
+      purge();
+      page.marks = proto::decode_page(*read(request))->marks;
+      return shared_bytes::from(proto::encode_page(page));
+    };
+    return *plan_undo(slow, {"kept"});
+  }
   result<restore_summary> run(const cluster_access& cluster, undo_plan made) {
     return undo(cluster, std::move(made), {.prefix = {}, .as = "copy", .no_retention = true}, pace);
   }
@@ -305,23 +320,26 @@ TEST_CASE_FIXTURE(undone_key, "an undo stops if a value expires and its tombston
     check_refused(std::move(made));
   }
   SUBCASE("during the plan") {
-    cluster_access slow = old.access();
-    slow.read = [this, read = slow.read](const read_request& request) -> result<shared_bytes> {
-      const auto* const asked = request.as<removed_query>();
-      if (asked == nullptr || asked->places.empty()) return read(request);
-      proto::backup_page page = *proto::decode_page(*read(request));
-      expire_value();
-      purge();
-      page.marks = proto::decode_page(*read(request))->marks;
-      return shared_bytes::from(proto::encode_page(page));
-    };
-    check_refused(*plan_undo(slow, {"kept"}));
+    check_refused(planned_across_purge(1));
   }
   SUBCASE("after an attempt that has only opened the copy") {
     interrupt_at(0);
     expire_value();
     purge();
     check_refused(planned());
+  }
+}
+
+TEST_CASE("an undo sees a purge during its plan in a cluster that only has marks") {
+  undone_key key(proto::k_cluster_version_proofs - 1);
+  key.set("retention_ms", 3'600'000);
+  SUBCASE("during the first read, so the plan starts after the value") {
+    const auto done = key.run(key.old.access(), key.planned_across_purge(1));
+    REQUIRE_MESSAGE(done.ok(), done.error().detail);
+    CHECK(done->records == 1);
+  }
+  SUBCASE("during the second read") {
+    key.check_refused(key.planned_across_purge(2));
   }
 }
 

@@ -81,6 +81,9 @@ struct gapped_node : testing::stored_streams {
 };
 
 struct gapped_backups {
+  gapped_backups() = default;
+  explicit gapped_backups(std::uint64_t version) : old(version) {}
+
   void create(const stream_settings& settings) {
     old.write({"kept", proto::op::create{testing::naming(settings)}});
   }
