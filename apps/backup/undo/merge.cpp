@@ -101,15 +101,17 @@ status find_taken(const taken_names& names, merge_plan& to) {
   return {};
 }
 
+error purged_holder(const merge_item& item) {
+  return {errc::invalid_argument,
+          fmt::format("cannot merge '{}': the current stream has purged tombstones, so deleted "
+                      "keys could come back. It was not changed; use --as instead",
+                      item.name)};
+}
+
 status preview(const cluster_access& cluster, const merge_item& item, merge_plan& to) {
   auto topic = merged_topic::describe(cluster, item.name, item.marks);
   if (!topic) return topic.error();
-  if (topic->warnings().revives_keys && !item.has_begun)
-    return error{
-        errc::invalid_argument,
-        fmt::format("cannot merge '{}': the current stream has purged tombstones, so deleted "
-                    "keys could come back. Nothing was changed; use --as instead",
-                    item.name)};
+  if (topic->warnings().revives_keys && !item.has_begun) return purged_holder(item);
   to.rewound.insert(topic->warnings().rewound.begin(), topic->warnings().rewound.end());
   if (topic->warnings().keeps_less) to.keep_less.insert(item.name);
   const kept_streams& plan = topic->plan();
@@ -162,8 +164,14 @@ status take_names(const cluster_access& cluster, const merge_item& item, std::ui
   if (dropped != 0) options.guards = {.force = true};
   merge_source from(cluster, *topic, dropped != 0, options, pace);
   copying::writer to(cluster, from, options.guards, pace);
-  const status fits = to.check(dropped == 0);
-  return fits ? to.open(topic->ids(), dropped) : fits;
+  if (auto fits = to.check(dropped == 0); !fits) return fits;
+  if (dropped == 0) {
+    // The holders' compaction has gone on since the plan, and this is the last chance to refuse.
+    const auto now = merged_topic::describe(cluster, item.name, item.marks);
+    if (!now) return now.error();
+    if (now->warnings().revives_keys) return purged_holder(item);
+  }
+  return to.open(topic->ids(), dropped);
 }
 
 /// Reads the places anew: the last opening has made all subscriptions pass over the copy.
@@ -171,6 +179,10 @@ result<restore_summary> copy_topic(const cluster_access& cluster, const merge_it
                                    const restore_options& options, pacer& pace) {
   auto topic = merged_topic::describe(cluster, item.name, item.marks);
   if (!topic) return topic.error();
+  if (topic->warnings().revives_keys && options.guards.report != nullptr)
+    options.guards.report->warn(
+        "tombstones may have been purged just as the merge began, so deleted keys may come back",
+        {item.name});
   auto done = merge_source(cluster, *topic, true, options, pace).run();
   if (done) return done;
   return error{done.code(),

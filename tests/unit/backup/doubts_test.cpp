@@ -1,5 +1,5 @@
 // Backups and undos beside other work: each is exact, or says that it is not.
-#include "apps/backup/undo/undo.hpp"
+#include "apps/backup/undo/merge.hpp"
 #include "proto/breaks.hpp"
 #include "proto/settings_codec.hpp"
 #include "proto/subscriptions.hpp"
@@ -7,6 +7,11 @@
 
 namespace cairn::backup {
 namespace {
+
+struct printed_lines : copying::copy_report {
+  void print(const std::string& line) override { all += line; }
+  std::string all;
+};
 
 struct busy_backups : gapped_backups {
   /// Its dead letters go to "kept". With a subscription, a list has a second page.
@@ -198,10 +203,6 @@ TEST_CASE_FIXTURE(gapped_backups, "an undo names a stream whose records were all
 }
 
 TEST_CASE_FIXTURE(gapped_backups, "an undo warns of lost purges also if the version rises since") {
-  struct lines : copying::copy_report {
-    void print(const std::string& line) override { all += line; }
-    std::string all;
-  };
   for (const std::uint64_t version : {17U, 18U, 19U}) {
     CAPTURE(version);
     gapped_node node(version);
@@ -214,7 +215,7 @@ TEST_CASE_FIXTURE(gapped_backups, "an undo warns of lost purges also if the vers
     const auto made = plan_undo(node.access(), {"kept"});
     REQUIRE_MESSAGE(made.ok(), made.error().detail);
     node.write_control();
-    lines report;
+    printed_lines report;
     restore_options options{.prefix = {}, .as = "copy", .no_retention = true};
     options.guards.report = &report;
     REQUIRE(undo(node.access(), *made, options, pace).ok());
@@ -369,6 +370,36 @@ TEST_CASE_FIXTURE(undone_key, "an undo reads its first page again if a purge has
   const auto done = run(slow, std::move(made));
   REQUIRE_MESSAGE(done.ok(), done.error().detail);
   CHECK(done->records == 2);
+}
+
+TEST_CASE_FIXTURE(undone_key, "a merge sees a purge in the current stream that follows its plan") {
+  old.write({"kept", proto::op::remove{}});
+  old.env.advance_ms(1000);
+  create({.compact = 1, .tombstone_ms = 0});
+  writer.put("Bd");  // deletes a key of the old stream
+  const auto plan = plan_merge(old.access(), {"kept"});
+  REQUIRE_MESSAGE(plan.ok(), plan.error().detail);
+  printed_lines report;
+  restore_options options;
+  options.guards.report = &report;
+  SUBCASE("it refuses before its first change") {
+    purge();
+    const auto done = merge(old.access(), plan->items.at(0), options, pace);
+    REQUIRE(done.code() == errc::invalid_argument);
+    CHECK(done.error().detail.find("deleted keys could come back") != std::string::npos);
+    CHECK(old.letters() == ".d");
+  }
+  SUBCASE("it warns if the purge overtakes that change") {
+    cluster_access slow = old.access();
+    bool is_first = true;
+    slow.write = [&, write = slow.write](std::string_view page) {
+      if (std::exchange(is_first, false)) purge();
+      return write(page);
+    };
+    const auto done = merge(slow, plan->items.at(0), options, pace);
+    REQUIRE_MESSAGE(done.ok(), done.error().detail);
+    CHECK(report.all.find("deleted keys may come back: 'kept'") != std::string::npos);
+  }
 }
 
 TEST_CASE_FIXTURE(gapped_backups, "an undo resumes after its source's retention has moved on") {

@@ -1,9 +1,11 @@
 // A real store with a compacted stream or transactions, and its backups.
 #pragma once
 
+#include "actors/state/rules/merge_rules.hpp"
 #include "actors/state/stream_state.hpp"
 #include "actors/state/upkeep/compaction_table.hpp"
 #include "apps/backup/restore.hpp"
+#include "proto/undo_mark.hpp"
 #include "storage/sim/sim_bucket.hpp"
 #include "tests/support/keyed_writes.hpp"
 #include "tests/unit/streams/stored_streams.hpp"
@@ -57,6 +59,16 @@ struct gapped_node : testing::stored_streams {
     return all;
   }
 
+  /// The leader completes this command from its state.
+  void begin_merge(const proto::command& request) {
+    const append_item item =
+        log->streams()->with_state([&](const actors::stream_state& state, const auto&) {
+          return actors::encode_merge(state.tables(), request);
+        });
+    commit({log->log().next_index(), term_id(1), raft::entry_kind::data, 0, item.record_count,
+            log->log().next_offset(), env.now_ms(), item.payload});
+  }
+
   cluster_access access() {
     const auto read_page = [this](const read_request& request) -> result<shared_bytes> {
       if (request.as<saved_runs_query>() != nullptr) std::exchange(before_runs, [] {})();
@@ -67,13 +79,16 @@ struct gapped_node : testing::stored_streams {
       REQUIRE_MESSAGE(got.code == errc::none, got.detail);
       return got.as<backup_reply>().page;
     };
-    return {
-        "gapped", read_page, [this](std::string_view bytes) {
-          const auto positions = proto::decode_page({nullptr, as_byte_span(bytes)})->positions();
-          write({.what = proto::op::restore{as_byte_span(bytes),
-                                            static_cast<std::uint32_t>(positions)}});
-          return status();
-        }};
+    return {"gapped", read_page, [this](std::string_view bytes) {
+              const auto page = proto::decode_page({nullptr, as_byte_span(bytes)});
+              if (proto::begins_merge(*page)) {
+                begin_merge({page->streams[0].name, proto::op::merge{bytes}});
+              } else {
+                write({.what = proto::op::restore{as_byte_span(bytes),
+                                                  static_cast<std::uint32_t>(page->positions())}});
+              }
+              return status();
+            }};
   }
 
   bool has_journal = true;
