@@ -46,7 +46,7 @@ struct restore_plan : copying::copy_contents {
   std::vector<proto::saved_range> aborted;  ///< those of `hidden` that no later backup can commit
   std::map<std::uint64_t, std::uint64_t> compact_to;  ///< of the streams that may have gaps
   std::map<std::uint64_t, std::uint64_t>
-      purged_offset;         ///< likewise; for an undo, 0 unless it rose
+      purged_offset;         ///< likewise; an undo may have 0 unless it rose since the removal
   range_set open;            ///< those of `hidden` that a later backup decides
   v1::SavedJournal journal;  ///< without a head: an earlier release has taken or served the backup
   std::uint64_t listed_from =
