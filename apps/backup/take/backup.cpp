@@ -73,10 +73,12 @@ public:
     status done = list();
     if (done) done = start(last, full);
     if (done) done = copy();
+    bool may_repeat = use_ == history_use::all;
     for (int round = 1; lacks_deletions_ || (done && !is_complete()); ++round) {
       if (round == k_rounds_max) return too_slow();
       if (lacks_deletions_) start_over();
       done = list();
+      if (done && lacks_a_start(trails_, listed_) && std::exchange(may_repeat, false)) start_over();
       if (done) done = copy();
     }
     if (done && skipped_) done = write_skipped();
@@ -144,6 +146,7 @@ private:
     for (auto& [id, trail] : trails_)
       trail = {};
     last_ends_.clear();
+    overtaken_.clear();
     made_.records.clear();
     made_.cleaned_to = 0;
     skipped_.reset();

@@ -26,4 +26,11 @@ struct stream_trail {
 };
 using stream_trails = std::unordered_map<std::uint64_t, stream_trail>;
 
+/// True if a list that is newer than the trails has a stream start before its trail. Copying more
+/// cannot mend that. It happens when the runs came from another node than the list: one node may
+/// have dropped the expired offsets 16 to 41, while another has them in one gap with 42 to 64.
+/// @pre each listed stream has a trail.
+[[nodiscard]] bool lacks_a_start(const stream_trails& trails,
+                                 const std::unordered_map<std::uint64_t, log_range>& listed);
+
 }  // namespace cairn::backup

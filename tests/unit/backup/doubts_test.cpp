@@ -246,6 +246,34 @@ TEST_CASE_FIXTURE(gapped_backups, "an undo inherits a purge that follows its pla
   }) == 2);
 }
 
+TEST_CASE_FIXTURE(gapped_backups, "a backup starts over if another node has an earlier start") {
+  create({.compact = 1});
+  for (const char* const letters : {"a", "b", "a"})
+    writer.put(letters);
+  old.compact();
+  int pages_without_start = 0;
+  cluster_access two_nodes = old.access();
+  two_nodes.read = [&, read = two_nodes.read](const read_request& request) -> result<shared_bytes> {
+    if (request.as<saved_runs_query>() == nullptr || pages_without_start == 0) return read(request);
+    proto::backup_page page = *proto::decode_page(*read(request));
+    if (std::erase_if(page.runs, [](const auto& r) { return r.is_gap() && r.offset == 0; }) != 0)
+      --pages_without_start;
+    return shared_bytes::from(proto::encode_page(page));
+  };
+  SUBCASE("and then has the whole stream") {
+    pages_without_start = 1;
+    const auto made = take_backup(two_nodes, *store, "", false, pace);
+    REQUIRE_MESSAGE(made.ok(), made.error().detail);
+    CHECK(pages_without_start == 0);
+    CHECK(restored() == ".ba");
+  }
+  SUBCASE("but only once") {
+    pages_without_start = 3;
+    CHECK(take_backup(two_nodes, *store, "", false, pace).code() == errc::unavailable);
+    CHECK(pages_without_start == 1);
+  }
+}
+
 /// The key "a" has a value and, later, a tombstone. An undo then copies both, or neither.
 struct undone_key : gapped_backups {
   static constexpr std::uint64_t k_retention_ms = 600'000;
