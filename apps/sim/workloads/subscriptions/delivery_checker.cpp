@@ -128,7 +128,8 @@ void delivery_checker::follow(const v1::ConsumerCommand& c, const append_outcome
   if (c.has_remove()) return void(accounts_.erase(c.name()));
   if (c.has_change()) a->settings.MergeFrom(c.change().settings());
   if (c.has_acknowledge()) acknowledge(*a, c.acknowledge(), answer);
-  if (c.has_tick()) tick(*a, c.tick().ends_leases());
+  // A tick that reports removed records ends no lease, not even that of an overdue dead letter.
+  if (c.has_tick() && !c.tick().has_gone()) tick(*a, c.tick().ends_leases());
   if (c.has_resume()) resume(*a, c.resume());
   if (c.has_seek()) seek(*a, c);
   counts_.add("leases", "seeks", c.has_seek() ? 1 : 0);
