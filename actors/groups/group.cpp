@@ -12,14 +12,18 @@ group::group(group_context& context, const v1::GroupRow& stored, bool has_offset
       id_(stored.id()),
       owner_(stored.owner()),
       number_(stored.generation().number()),
+      last_stored_(number_),
       protocol_type_(stored.generation().protocol_type()),
       protocol_(stored.generation().protocol()),
       leader_(stored.generation().leader()),
       expects_offsets_(has_offsets),
       deadline_(context.deadlines, *this, {}) {
   resize(0, proto::k_group_overhead_bytes + protocol_type_.size() + protocol_.size());
-  for (const v1::GroupMember& about : stored.generation().members())
-    renew(add(about));
+  for (const v1::GroupMember& about : stored.generation().members()) {
+    member& m = add(about);
+    m.was_assigned = true;
+    renew(m);
+  }
   if (!members_.empty()) state_ = v1::GROUP_STABLE;
 }
 
@@ -157,6 +161,7 @@ void group::answer_sync(member& m) {
   v1::GroupAnswer answer;
   *answer.mutable_generation() = generation();
   answer.set_assignment(m.about.assignment());
+  m.was_assigned = true;
   CAIRN_CHECK(m.sync.has_value(), "no sync waits");
   context_.out.answers.emplace_back(*std::exchange(m.sync, {}), std::move(answer));
   renew(m);
@@ -296,6 +301,7 @@ std::optional<v1::Generation> group::take_store() {
 
 void group::store_ended(v1::GroupError error, const std::string& why,
                         std::optional<std::int32_t> stored_number) {
+  if (error == v1::GROUP_OK) last_stored_ = storing_.value_or(last_stored_);
   const bool is_current = std::exchange(storing_, {}) == number_ && state_ != v1::GROUP_PREPARING;
   const bool has_failed = is_current && error != v1::GROUP_OK;
   if (wants_store_ && !has_failed) return;  // everybody waits for the next one

@@ -38,6 +38,10 @@ struct group_context {
 ///
 /// At most one store is in flight. One that failed may still be applied later, but the state
 /// refuses it after a higher generation. So a group with members rebalances after a failure.
+///
+/// Only a stored generation can fence a commit, because the next coordinator may give the number
+/// of any other to a generation with other owners. So if a member commits in generation 3, and the
+/// last stored one is 2, the answer to CheckCommit names 2. The commit must be written with that.
 class group {
 public:
   /// Continues from `stored`, with new timers. `context` must outlive it.
@@ -86,6 +90,7 @@ private:
     std::optional<call_id> join;
     std::optional<call_id> sync;
     bool has_synced = true;
+    bool was_assigned = false;  // so it may own partitions, and is in generation `last_stored_`
     bool can_skip = false;
     std::string former_id;  // of a static member that has returned
   };
@@ -99,7 +104,7 @@ private:
   void sync(call_id id, const v1::GroupCall& call);
   void assign(const v1::GroupCall::Sync& sync);
   [[nodiscard]] v1::GroupError heartbeat(const v1::GroupCall& call);
-  [[nodiscard]] v1::GroupError check_commit(const v1::GroupCall& call);
+  void check_commit(call_id id, const v1::GroupCall& call);
   void leave(call_id id, const v1::GroupCall::Leave& leave);
   void describe(call_id id) const;
   /// Whether the sender is a member. `instance` may be null.
@@ -147,6 +152,7 @@ private:
   const subject_id owner_;  // whose share all its bytes use
   v1::GroupState state_ = v1::GROUP_EMPTY;
   std::int32_t number_ = 0;
+  std::int32_t last_stored_;  // the latest generation that this object has read or stored
   std::string protocol_type_;
   std::string protocol_;
   std::string leader_;

@@ -40,10 +40,8 @@ void group::call(call_id id, const v1::GroupCall& call) {
   if (call.has_sync()) return sync(id, call);
   if (call.has_leave()) return leave(id, call.leave());
   if (call.has_describe()) return describe(id);
-  if (!call.has_check_commit()) return context_.answer(id, heartbeat(call));
-  const v1::GroupError error = check_commit(call);
-  expects_offsets_ |= error == v1::GROUP_OK;
-  context_.answer(id, error);
+  if (call.has_check_commit()) return check_commit(id, call);
+  context_.answer(id, heartbeat(call));
 }
 
 v1::GroupError group::judge(const std::string& id, const std::string* instance) const {
@@ -197,15 +195,23 @@ v1::GroupError group::heartbeat(const v1::GroupCall& call) {
   return state_ == v1::GROUP_PREPARING ? v1::GROUP_REBALANCING : v1::GROUP_OK;
 }
 
-v1::GroupError group::check_commit(const v1::GroupCall& call) {
+void group::check_commit(call_id id, const v1::GroupCall& call) {
   const bool transactional = call.check_commit().transactional();
   // A producer from before KIP-447 names no member. Its epoch fences it instead.
   const bool is_unnamed = transactional && call.member().empty() && !call.has_instance();
-  if (call.generation() < 0 && (members_.empty() || is_unnamed)) return v1::GROUP_OK;
-  if (const auto error = judge(call)) return error;
-  renew(members_.at(call.member()));
-  // GROUP_REBALANCING is fatal for Java's producer.
-  return state_ == v1::GROUP_COMPLETING && !transactional ? v1::GROUP_REBALANCING : v1::GROUP_OK;
+  v1::GroupAnswer answer;
+  if (call.generation() >= 0 || (!members_.empty() && !is_unnamed)) {
+    if (const auto error = judge(call)) return context_.answer(id, error);
+    member& m = members_.at(call.member());
+    renew(m);
+    // GROUP_REBALANCING is fatal for Java's producer.
+    if (state_ == v1::GROUP_COMPLETING && !transactional)
+      return context_.answer(id, v1::GROUP_REBALANCING);
+    if (m.was_assigned && last_stored_ != number_)
+      answer.mutable_generation()->set_number(last_stored_);
+  }
+  expects_offsets_ = true;
+  context_.out.answers.emplace_back(id, std::move(answer));
 }
 
 void group::leave(call_id id, const v1::GroupCall::Leave& leave) {

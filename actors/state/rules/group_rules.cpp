@@ -12,8 +12,8 @@ append_outcome answer_with(v1::GroupError error, v1::KafkaAnswer& answer) {
   return {};
 }
 
-// A higher generation than the stored one has no assignments yet, so its members own what they
-// owned before. The coordinator has checked them, which counts only in its own term.
+// A generation above the stored one comes from a member that has had no assignment yet, or from a
+// node before 0.19.0. The coordinator has checked it, which counts only in its own term.
 v1::GroupError judge_commit(const v1::KafkaCommand::Commit& c, const group_table::group* known,
                             term_id term, bool in_transaction) {
   if (!proto::is_group_id(c.group())) return v1::GROUP_INVALID_ID;

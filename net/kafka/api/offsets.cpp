@@ -164,18 +164,25 @@ private:
     call.set_member(asked.member);
     if (asked.instance) call.set_instance(*asked.instance);
     call.mutable_check_commit()->set_transactional(k_is_pending);
-    ask_coordinator(
-        *this, std::move(call), [this](error_code error, const v1::GroupAnswer& answer) {
-          return error == error_code::none ? store(answer.term()) : changes_.fail(error);
-        });
+    ask_coordinator(*this, std::move(call),
+                    [this](error_code error, const v1::GroupAnswer& answer) {
+                      return error == error_code::none ? store(answer) : changes_.fail(error);
+                    });
   }
 
-  void store(std::uint64_t term) {
-    changes_.command().set_term(term);
+  void store(const v1::GroupAnswer& checked) {
+    changes_.command().set_term(checked.term());
+    if (checked.has_generation()) changes_.command().set_generation(checked.generation().number());
     if constexpr (k_is_pending) {
       changes_.write_pending(*this, asked.from);
     } else {
-      changes_.write(*this, [this](error_code refused) { changes_.fail(refused); });
+      changes_.write(*this, [this](error_code refused) {
+        // The store of its own generation may have overtaken it, so the member keeps its
+        // partitions.
+        const bool was_overtaken = changes_.command().generation() != asked.generation &&
+                                   refused == static_cast<error_code>(v1::GROUP_ILLEGAL_GENERATION);
+        changes_.fail(was_overtaken ? static_cast<error_code>(v1::GROUP_REBALANCING) : refused);
+      });
     }
   }
 

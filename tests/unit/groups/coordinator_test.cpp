@@ -222,6 +222,53 @@ TEST_CASE("coordinator: a generation that was never stored may commit only in it
   CHECK(rig.apply(c) == 22);
 }
 
+TEST_CASE("coordinator: a late commit fails if the next coordinator reuses its generation") {
+  group_rig rig;
+  consumer a{"a"};
+  consumer b{"b"};
+  bool keeps_term = false;
+  rig.stabilise({&a});
+  SUBCASE("the next one has a new term") {}
+  SUBCASE("the next one has the same term") {
+    keeps_term = true;
+  }
+  SUBCASE("the first one has only read the member from the state") {
+    rig.new_term();
+  }
+  a.metadata += "s";
+  rig.join_all({&a});
+  REQUIRE(a.generation == 2);
+  const v1::KafkaCommand late = rig.checked_commit(a);
+  CHECK(rig.apply(late) == 0);
+
+  rig.core.set_seat(groups::seat::other, rig.term, 0);
+  if (!keeps_term) rig.term = term_id(rig.term.value() + 1);
+  rig.core.set_seat(groups::seat::self, rig.term, 100);
+  rig.run();
+  rig.stabilise({&b, &a});
+  REQUIRE(rig.stored().number() == 2);
+  CHECK(rig.apply(late) == 22);
+  CHECK(rig.apply(rig.checked_commit(a)) == 0);
+}
+
+TEST_CASE("coordinator: a commit in a rebalance is fenced by the last stored generation") {
+  group_rig rig;
+  consumer a{"a"};
+  consumer b{"b"};
+  rig.stabilise({&a});
+  rig.join_all({&b, &a});
+  CHECK(rig.checked_commit(a).commit().generation() == 1);
+  CHECK(rig.apply(rig.checked_commit(b)) == 0);  // it is not in generation 1, and owns nothing
+
+  // The store ends when the next rebalance has already begun.
+  rig.holds_log = true;
+  rig.sync(a, {&a, &b});
+  rig.join({"c"});
+  rig.end_store();
+  CHECK(rig.checked_commit(a).commit().generation() == 2);
+  CHECK(rig.apply(rig.checked_commit(a)) == 0);
+}
+
 TEST_CASE("coordinator: a failover causes no rebalance, and dead members still time out") {
   group_rig rig;
   consumer a{"a"};

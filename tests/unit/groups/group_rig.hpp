@@ -167,6 +167,18 @@ public:
     c.mutable_check_commit()->set_transactional(transactional);
     return error(send(c));
   }
+  /// What the Kafka port writes for a transaction's commit, once the coordinator has allowed it.
+  v1::KafkaCommand checked_commit(const consumer& who) {
+    REQUIRE(check_commit(who, true) == 0);
+    const v1::GroupAnswer& checked = answer(last_call);
+    v1::KafkaCommand c;
+    c.mutable_commit()->set_group(who.group);
+    c.mutable_commit()->set_member(who.id);
+    c.mutable_commit()->set_term(checked.term());
+    c.mutable_commit()->set_generation(checked.has_generation() ? checked.generation().number()
+                                                                : who.generation);
+    return c;
+  }
   call_id leave(const std::vector<consumer>& members) {
     v1::GroupCall c = members.at(0).call();
     for (const consumer& one : members)

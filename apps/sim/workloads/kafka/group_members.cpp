@@ -185,6 +185,7 @@ void group_members::commit_offsets(const group_member& m) {
   ports_.call(*m.coordinator, call, [this, c, &n = *m.coordinator](const auto& answer) mutable {
     if (answer.error() != v1::GROUP_OK) return;
     c.mutable_commit()->set_term(answer.term());
+    if (answer.has_generation()) c.mutable_commit()->set_generation(answer.generation().number());
     const std::string body = c.SerializeAsString();
     const std::uint64_t delay_ms = random_.one_in(4) ? random_.below(options_[opt::session_ms]) : 0;
     ports_.write(n, {.what = proto::op::kafka{body}}, delay_ms * k_ns_per_ms,
