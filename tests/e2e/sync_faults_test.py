@@ -158,7 +158,11 @@ class SyncIsSlow(Case):
         with ShimmedNode(self.dir / "n1", shim).start() as node, node.client() as client:
             append(client, history, ["warm"])
             shim.say("hold .store 1")
-            entry, response = append(client, history, ["late"], timeout_ms=200)
+            # On a busy machine the deadline can pass before the write begins, and nothing is stored.
+            for attempt in range(50):
+                entry, response = append(client, history, [f"late {attempt}"], timeout_ms=200)
+                if response.status != 503:
+                    break
             self.assertEqual(entry.outcome, UNKNOWN, response)
             self.assertEqual((response.status, response.json()["outcome"]), (504, "unknown"), response)
             shim.say("ok")
