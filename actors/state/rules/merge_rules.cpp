@@ -9,6 +9,8 @@
 #include "proto/merge_event.hpp"
 #include "proto/saved_consumers.hpp"
 
+#include <utility>
+
 namespace cairn::actors {
 namespace {
 
@@ -65,6 +67,20 @@ bool is_whole_topic(const proto::backup_page& page, std::string_view name) {
   return true;
 }
 
+/// Whether the holder may have lost a tombstone for a key of `old`, which was deleted at the
+/// position `deleted_at`. The client checks that too, but compaction and retention go on meanwhile.
+bool may_revive_keys(const state_tables& state, const proto::saved_stream& old,
+                     std::uint64_t deleted_at, const stream_row& holder) {
+  if (state.rules() < proto::k_cluster_version_proofs || old.id == holder.id) return false;
+  if (state.compaction.purged_tombstones_end(holder.id) != 0) return true;
+  if ((old.settings.compact == 0 && holder.settings().compact == 0) || holder.next_offset == 0)
+    return false;
+  // The state lacks the time and position of the holder's first record, so earlier ones stand in.
+  const storage::run_floor floor = state.streams.floor_of(holder);
+  return floor.offset != 0 || floor.bytes != 0 || floor.position > deleted_at ||
+         std::cmp_greater(floor.time_ms, holder.created_ms);
+}
+
 /// `holders` are the topic's streams now. With `restarts`, they are an unfinished copy.
 std::optional<append_outcome> refuse_merge(const state_tables& state,
                                            const proto::backup_page& page,
@@ -97,6 +113,11 @@ std::optional<append_outcome> refuse_merge(const state_tables& state,
     if (!state.kept.has_row_at(mark.position) || is_gone(mark.source) || is_gone(holder))
       return cannot_merge(name, "too late: the removed records are no longer kept",
                           errc::not_found);
+    if (!restarts && now != nullptr && may_revive_keys(state, page.streams[i], mark.position, *now))
+      return cannot_merge(name,
+                          "the current stream may have lost tombstones to compaction, a trim or "
+                          "retention, so deleted keys could come back. It was not changed; use "
+                          "--as instead");
   }
   if (state.streams.name_count() - holders.size() + page.streams.size() >
       state.streams.streams_max())

@@ -101,17 +101,18 @@ status find_taken(const taken_names& names, merge_plan& to) {
   return {};
 }
 
-error purged_holder(const merge_item& item) {
+error may_revive_keys(const merge_item& item) {
   return {errc::invalid_argument,
-          fmt::format("cannot merge '{}': the current stream has purged tombstones, so deleted "
-                      "keys could come back. It was not changed; use --as instead",
+          fmt::format("cannot merge '{}': the current stream has purged tombstones, or has lost "
+                      "records to a trim or retention, so deleted keys could come back. It was "
+                      "not changed; use --as instead",
                       item.name)};
 }
 
 status preview(const cluster_access& cluster, const merge_item& item, merge_plan& to) {
   auto topic = merged_topic::describe(cluster, item.name, item.marks);
   if (!topic) return topic.error();
-  if (topic->warnings().revives_keys && !item.has_begun) return purged_holder(item);
+  if (topic->warnings().revives_keys && !item.has_begun) return may_revive_keys(item);
   to.rewound.insert(topic->warnings().rewound.begin(), topic->warnings().rewound.end());
   if (topic->warnings().keeps_less) to.keep_less.insert(item.name);
   const kept_streams& plan = topic->plan();
@@ -166,10 +167,10 @@ status take_names(const cluster_access& cluster, const merge_item& item, std::ui
   copying::writer to(cluster, from, options.guards, pace);
   if (auto fits = to.check(dropped == 0); !fits) return fits;
   if (dropped == 0) {
-    // The holders' compaction has gone on since the plan, and this is the last chance to refuse.
+    // Compaction has gone on since the plan. Below cluster version 19, the nodes do not check this.
     const auto now = merged_topic::describe(cluster, item.name, item.marks);
     if (!now) return now.error();
-    if (now->warnings().revives_keys) return purged_holder(item);
+    if (now->warnings().revives_keys) return may_revive_keys(item);
   }
   return to.open(topic->ids(), dropped);
 }
@@ -181,7 +182,8 @@ result<restore_summary> copy_topic(const cluster_access& cluster, const merge_it
   if (!topic) return topic.error();
   if (topic->warnings().revives_keys && options.guards.report != nullptr)
     options.guards.report->warn(
-        "tombstones may have been purged just as the merge began, so deleted keys may come back",
+        "the current stream may have lost tombstones before the merge began, so deleted keys may "
+        "come back",
         {item.name});
   auto done = merge_source(cluster, *topic, true, options, pace).run();
   if (done) return done;

@@ -175,9 +175,12 @@ void merged_topic::add_partition(std::uint32_t number, const proto::undo_mark& m
     if (is_trim_) s.settings = holder.settings;  // a later change of them was no mistake
     warnings_.keeps_less |= keeps_less(s.settings, holder.settings);
     // Once the merge has deleted the holder, its mark no longer shows earlier purges.
-    warnings_.revives_keys |= holder_id != id && (holders_.purged_offset[holder_id] != 0 ||
-                                                  holder.purged_offset.value() != 0);
-    // Another stream with a purge is refused, but the purge may have come after that check.
+    const bool has_purged =
+        holders_.purged_offset[holder_id] != 0 || holder.purged_offset.value() != 0;
+    const bool lacks_start = (s.settings.compact != 0 || holder.settings.compact != 0) &&
+                             holder.bounds.lowest.value() != 0;
+    warnings_.revives_keys |= holder_id != id && (has_purged || lacks_start);
+    // Another stream with a purge is refused, but below cluster version 19 only by the client.
     if (const std::uint64_t purged = holder.purged_offset.value(); purged != 0)
       s.purged_offset = std::max(s.purged_offset, record_offset(next.moved(purged)));
     s.durable = holder.durable;

@@ -21,7 +21,7 @@ public:
   struct cautions {
     name_set rewound;           ///< cursors that have removed records yet to read
     bool keeps_less = false;    ///< the old settings may remove records of a holder
-    bool revives_keys = false;  ///< a holder has purged tombstones that may delete old keys
+    bool revives_keys = false;  ///< a holder may have lost tombstones that delete old keys
   };
   [[nodiscard]] const cautions& warnings() const { return warnings_; }
   /// Refers to this.

@@ -400,33 +400,82 @@ TEST_CASE_FIXTURE(undone_key, "an undo reads its first page again if a purge has
   CHECK(done->records == 2);
 }
 
-TEST_CASE_FIXTURE(undone_key, "a merge sees a purge in the current stream that follows its plan") {
-  old.write({"kept", proto::op::remove{}});
-  old.env.advance_ms(1000);
-  create({.compact = 1, .tombstone_ms = 0});
-  writer.put("Bd");  // deletes a key of the old stream
-  const auto plan = plan_merge(old.access(), {"kept"});
-  REQUIRE_MESSAGE(plan.ok(), plan.error().detail);
+namespace {
+
+/// The old stream is deleted, and the current one has a tombstone for one of its keys.
+struct merged_key : undone_key {
+  merged_key(std::uint64_t version, std::string_view cause) : undone_key(version), loss(cause) {
+    if (loss == "trim of the only compacted stream") {
+      settings_change off = testing::naming({.compact = 1});
+      std::ranges::replace(off, std::optional<std::uint64_t>(1), std::optional<std::uint64_t>(0));
+      old.write({"kept", proto::op::configure{off}});
+    }
+    deletion.position = old.position();
+    old.write({"kept", proto::op::remove{}});
+    old.env.advance_ms(1000);
+    // The cluster's retention spares compacted streams.
+    create(loss == "cluster's retention"
+               ? stream_settings{}
+               : stream_settings{.retention_ms = 60'000, .compact = 1, .tombstone_ms = 0});
+    writer.put("Bd");
+  }
+  void lose_tombstone(std::uint64_t version) {
+    if (loss == "purge") return purge();
+    if (loss.starts_with("trim")) return old.write({"kept", proto::op::trim{1}});
+    old.env.advance_ms(61'000);
+    old.write_control(record_offset(loss == "retention" ? 0 : old.position()), version);
+  }
+
+  std::string_view loss;
+  undo_choice deletion{.name = "kept"};
+};
+
+void merge_after_loss(std::uint64_t version, std::string_view loss, std::string_view when) {
+  INFO(fmt::format("version {}, {} {}", version, loss, when));
+  merged_key t(version, loss);
+  bool is_lost = false;
+  const auto reach = [&](std::string_view now) {
+    if (now == when && !std::exchange(is_lost, true)) t.lose_tombstone(version);
+  };
+  cluster_access slow = t.old.access();
+  slow.write = [&, write = slow.write](std::string_view page) {
+    reach("at the command");
+    return write(page);
+  };
   printed_lines report;
   restore_options options;
   options.guards.report = &report;
-  SUBCASE("it refuses before its first change") {
-    purge();
-    const auto done = merge(old.access(), plan->items.at(0), options, pace);
-    REQUIRE(done.code() == errc::invalid_argument);
-    CHECK(done.error().detail.find("deleted keys could come back") != std::string::npos);
-    CHECK(old.letters() == ".d");
-  }
-  SUBCASE("it warns if the purge overtakes that change") {
-    cluster_access slow = old.access();
-    bool is_first = true;
-    slow.write = [&, write = slow.write](std::string_view page) {
-      if (std::exchange(is_first, false)) purge();
-      return write(page);
-    };
-    const auto done = merge(slow, plan->items.at(0), options, pace);
+
+  reach("before the plan");
+  const auto plan = plan_merge(slow, t.deletion);
+  REQUIRE(plan.ok() == !is_lost);
+  reach("before the check");
+  const auto done = plan ? merge(slow, plan->items.at(0), options, t.pace) : plan.error();
+  if (when == "never") {
+    REQUIRE_MESSAGE(done.ok(), done.error().detail);
+    CHECK(t.old.letters() == "abAcBd");
+    CHECK(report.all.find("deleted keys") == std::string::npos);
+  } else if (version < proto::k_cluster_version_proofs && when == "at the command") {
     REQUIRE_MESSAGE(done.ok(), done.error().detail);
     CHECK(report.all.find("deleted keys may come back: 'kept'") != std::string::npos);
+  } else {
+    REQUIRE(done.code() == errc::invalid_argument);
+    CHECK(done.error().detail.find("deleted keys could come back") != std::string::npos);
+    CHECK(t.old.read(2).as<records_reply>().bounds.next == record_offset(2));
+  }
+}
+
+}  // namespace
+
+TEST_CASE("a merge revives no key whose tombstone the current stream has lost") {
+  for (const auto version :
+       {proto::k_cluster_version_proofs - 1, proto::k_cluster_version_proofs}) {
+    merge_after_loss(version, "purge", "never");
+    for (const char* const loss : {"purge", "trim", "trim of the only compacted stream",
+                                   "retention", "cluster's retention"}) {
+      for (const char* const when : {"before the plan", "before the check", "at the command"})
+        merge_after_loss(version, loss, when);
+    }
   }
 }
 

@@ -60,13 +60,15 @@ struct gapped_node : testing::stored_streams {
   }
 
   /// The leader completes this command from its state.
-  void begin_merge(const proto::command& request) {
+  status begin_merge(const proto::command& request) {
     const append_item item =
         log->streams()->with_state([&](const actors::stream_state& state, const auto&) {
           return actors::encode_merge(state.tables(), request);
         });
     commit({log->log().next_index(), term_id(1), raft::entry_kind::data, 0, item.record_count,
             log->log().next_offset(), env.now_ms(), item.payload});
+    const append_outcome& outcome = outcomes.at(0);
+    return outcome.code == errc::none ? status() : error{outcome.code, outcome.detail};
   }
 
   cluster_access access() {
@@ -81,12 +83,10 @@ struct gapped_node : testing::stored_streams {
     };
     return {"gapped", read_page, [this](std::string_view bytes) {
               const auto page = proto::decode_page({nullptr, as_byte_span(bytes)});
-              if (proto::begins_merge(*page)) {
-                begin_merge({page->streams[0].name, proto::op::merge{bytes}});
-              } else {
-                write({.what = proto::op::restore{as_byte_span(bytes),
-                                                  static_cast<std::uint32_t>(page->positions())}});
-              }
+              if (proto::begins_merge(*page))
+                return begin_merge({page->streams[0].name, proto::op::merge{bytes}});
+              write({.what = proto::op::restore{as_byte_span(bytes),
+                                                static_cast<std::uint32_t>(page->positions())}});
               return status();
             }};
   }

@@ -67,7 +67,7 @@ struct stored_streams {
     if (e.index == log_index(1)) batch.state = {term_id(1), {}};
     REQUIRE(log->write(batch).ok());
     REQUIRE(log->publisher().publish(e.index).ok());
-    std::vector<append_outcome> outcomes;
+    outcomes.clear();
     REQUIRE(log->streams()->apply(e, outcomes).ok());
     if (saves_in_time && log->streams()->checkpoint_due()) REQUIRE(store->save().ok());
   }
@@ -146,6 +146,7 @@ struct stored_streams {
   sim_env env{5};
   std::unique_ptr<actors::log_store> log;
   std::unique_ptr<actors::stream_store> store;
+  std::vector<append_outcome> outcomes;  ///< of the last entry
   std::string kept;
   bool copied = false;
   bool saves_in_time = true;  ///< false: as if the thread for upkeep were busy
