@@ -364,6 +364,38 @@ class Merges(MergeCase):
                    "a purge")
         self.assertIn("purged tombstones", self.said("undo", "s", "--merge", code=1))
 
+    def test_a_trimmed_tombstone_refuses_it_until_the_trim_is_merged(self):
+        def write(**record):
+            self.api.call("PUT", path("s"), {"compact": True}, 201)
+            records = [{"key": "gone", **record}, {"key": "other", "value": 1}]
+            self.api.call("POST", "/v1/append", {"appends": [{"stream": "s", "records": records}]}, 201)
+
+        write(value=0)
+        self.delete("s")
+        deletion = ["undo", "s", "--merge", "--position", self.api.get("/v1/removals")["removals"][0]["position"]]
+        write(tombstone=True)
+        self.api.call("POST", path("s", "/trim"), {"before_offset": 1}, 200)
+        self.assertIn("deleted keys could come back", self.said(*deletion, code=1))
+        trim = next(one for one in self.api.get("/v1/removals")["removals"] if one["kind"] == "trim")
+        self.cairn("undo", "s", "--merge", "--position", trim["position"])
+        self.assertNotIn("deleted keys", self.said(*deletion))
+        records = self.api.get(path("s", "/records?from=0"))["records"]
+        self.assertEqual([one.get("tombstone", False) for one in records if one["key"] == "gone"], [False, True])
+
+    def test_compaction_of_the_first_records_does_not_refuse_it(self):
+        def write(*keys):
+            settings = {"compact": True, "compact_within_ms": 1000, "retention_ms": 86_400_000}
+            self.api.call("PUT", path("s"), settings, 201)
+            for key in keys:
+                self.api.append("s", key, Cairn_Key=key)
+
+        write("old")
+        self.delete("s")
+        write("new", "new")
+        wait_until(lambda: self.api.values("s") == ["new"], 60, "compaction")
+        self.assertNotIn("deleted keys", self.said("undo", "s", "--merge"))
+        self.assertEqual(self.api.values("s"), ["old", "new"])
+
     def test_an_unfinished_merge_loses_nothing(self):
         self.cairn("backup", self.target)
         values = self.interrupt()

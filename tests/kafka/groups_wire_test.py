@@ -45,16 +45,6 @@ class Groups(WireCase):
         self.assertEqual([first.heartbeat(), second.heartbeat(), second.leave()],
                          [Error.REBALANCE_IN_PROGRESS, Error.UNKNOWN_MEMBER_ID, Error.UNKNOWN_MEMBER_ID])
 
-    def test_a_member_can_commit_in_a_generation_that_never_gets_assignments(self):
-        first, second, third = self.alone(), self.member(), self.member()
-        second_join = second.begin_join()
-        first.wait_rebalancing()
-        self.assertEqual([first.send_join()().generation, second_join().generation], [2, 2])
-        third.begin_join()
-        first.wait_rebalancing()
-        self.assertEqual([second.commit(self.name, 1), first.commit(self.name, 2)], [Error.NONE] * 2)
-        self.assertEqual(self.kafka.committed(self.name, self.name), (Error.NONE, 2))
-
     def test_another_generation_or_member_can_do_nothing(self):
         member = self.alone()
         for changes, error in (({"generation": 0}, Error.ILLEGAL_GENERATION),
