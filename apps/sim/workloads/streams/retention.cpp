@@ -19,6 +19,7 @@ void retention::trim() {
     n.disk_job([this, &n] {
       n.driver->trim({});
       if (!n.up()) return;
+      active_at_look_[n.index] = n.store->log().active_base_index();
       const std::uint64_t seen = n.store->streams()->settings_changes();
       const auto begin = n.store->find_expired(
           {.log_ms = n.replica->log_time(), .settled_ms = n.replica->settled_time()});
@@ -135,6 +136,8 @@ void retention::check_expired(node& n, const node& leader, unix_ms old_ms) const
   const segment_info& first = segments.front();
   if (first.last_timestamp_ms >= old_ms || first.next_offset == first.base_offset) return;
   if (&n != &leader && first.next_offset > lowest) return;  // its segments end elsewhere
+  // A late call has sealed it since the last look for expired segments.
+  if (first.next_offset > lowest && first.base_index == active_at_look_[n.index]) return;
   // One that may have a spared topic or kept records is left to the cleaner.
   if (first.next_offset <= lowest &&
       first.next_offset > leader.store->streams()->summary().applied.kept_below)

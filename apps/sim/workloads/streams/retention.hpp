@@ -38,7 +38,8 @@ private:
   void check_cap(const node& n, record_offset begin) const;
   void check_expired(node& n, const node& leader, unix_ms old_ms) const;
 
-  std::vector<measurement> measured_{cluster_.nodes.size()};  // by index
+  std::vector<measurement> measured_{cluster_.nodes.size()};      // by index
+  std::vector<log_index> active_at_look_{cluster_.nodes.size()};  // the base index of that segment
 };
 
 }  // namespace cairn::sim
