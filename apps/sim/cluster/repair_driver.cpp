@@ -12,6 +12,18 @@ constexpr actors::repair_config k_repair{.scrub_interval_ns = 5 * k_ns_per_s,
                                          .answer_timeout_ns = k_ns_per_s,
                                          .retry_ns = 2 * k_ns_per_s};
 
+/// Bits rot while any node has a good copy, even one that is removed later. After a restart, nobody
+/// tells such a node what is committed, so the simulator hands out its copy for it.
+wire::repair_answer answer_of(const node& n, const wire::repair_request& request) {
+  wire::repair_answer answer = actors::answer_repair(*n.store->reader(), request);
+  if (!answer.later || !n.is_removed || request.first > n.owner.log.committed()) return answer;
+  const entry_facts* const own = n.durable.find(request.first);
+  if (own == nullptr || own->term != n.owner.log.term_of(request.first)) return answer;
+  answer.later = false;
+  answer.entries = {n.owner.entry(request.first)};
+  return answer;
+}
+
 }  // namespace
 
 repair_driver::repair_driver(node& of)
@@ -60,9 +72,7 @@ void repair_driver::deliver(const packet& p) {
   if (p.kind == actors::peer_kind::request) {
     const auto request = wire::decode_repair(p.head, p.body);
     if (!request) return node_.fail("a repair request does not decode: " + request.error().detail);
-    return node_.owner.send(
-        node_, from,
-        wire::encode_repair_answer(actors::answer_repair(*node_.store->reader(), *request)));
+    return node_.owner.send(node_, from, wire::encode_repair_answer(answer_of(node_, *request)));
   }
   const auto answer = wire::decode_repair_answer(p.head, p.body);
   if (!answer) return node_.fail("a repair answer does not decode: " + answer.error().detail);

@@ -24,4 +24,22 @@ TEST_CASE("rot: a node that is cut off repairs its entry once it reaches the oth
   s.end();
 }
 
+TEST_CASE("rot: the simulator keeps a good copy in reach after its holders were removed") {
+  script s("rot_ms=10000000");
+  const log_index entry = s.append("default").index;
+  s.rest();
+  sim::node& sick = *s.leader();
+  for (sim::node& other : s.nodes) {
+    if (&other == &sick) continue;
+    sick.change_members({{raft::member_change::action::remove, other.id}});
+    s.wait_until("waits for a removal", [&] { return other.is_removed && s.is_at_rest(); });
+    s.run_to(s.now_ns() + 20 * sim::k_ns_per_s);  // until the leader has stopped sending to it
+    other.crash(crash_keep::none);
+    other.start();
+  }
+  REQUIRE(sim::damage_entry(sick, entry, s.random));
+  s.wait_until("waits for the repair", [&] { return sick.rot.empty(); });
+  s.end();
+}
+
 }  // namespace cairn::testing
