@@ -2,6 +2,7 @@
 """A voter's data directory is replaced by an older copy. Nodes that notice stop serving and say why."""
 
 import json
+import re
 import shutil
 
 from harness.cluster import LOG, STREAM, Cluster
@@ -44,7 +45,8 @@ class OlderCopies(Case):
             self.assertEqual(client.get(f"{STREAM}/records?from=earliest&limit=1").status, 503)
             self.assertEqual(append(client, History(), ["refused"])[1].status, 503)
         self.assertTrue(node.alive(), "operators can ask it")
-        self.assertRegex(node.output(), rf"(critical|error) {node.node_id} .*{why}")
+        # The node refuses requests first, and writes its log afterwards.
+        wait_until(lambda: re.search(rf"(critical|error) {node.node_id} .*{why}", node.output()), 60, node.output)
         raft = node.ask(f"{LOG}/raft")
         self.assertTrue(raft["fenced"], raft)
 

@@ -1,6 +1,7 @@
 """Nodes that should form one cluster, but form several. They keep running, and say so."""
 
 import json
+import re
 
 from harness.case import Case, main, wait_until
 from harness.cluster import Cluster, Member
@@ -30,7 +31,7 @@ class OtherCluster(Case):
         second.stop()
         second.join = [first.peer, second.peer]
         second.start().wait_metric(sighting(first), 1)
-        self.assertRegex(second.output(), r"(?i)error.*another cluster")
+        wait_until(lambda: re.search(r"(?i)error.*another cluster", second.output()), 60, second.output)
         self.assertEqual(len(found := self.problems(second)), 1)
         self.assertIn(first.peer, found[0])
         second.wait_ready()

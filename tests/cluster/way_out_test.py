@@ -152,7 +152,7 @@ class WayOut(Case):
         self.assertEqual(node.stop(), 0)
         fill_with_other_file(self.disk)
         restart(node)  # on other ports
-        wait_until(lambda: "has new addresses" in node.output(), PATIENCE_S, node.output)
+        node.wait_announced(PATIENCE_S)
         Streams(node).call("DELETE", path("big"), status=204)
         self.assert_appends_return(node)
 

@@ -159,6 +159,10 @@ class Node:
         self.wait_metric('cairn_upkeep_idle{log="default"}', 1, timeout_s)
         return self
 
+    def wait_announced(self, timeout_s=60):
+        """Waits for the entry in which a node on new ports stores its addresses. It moves the end of the log."""
+        wait_until(lambda: "has new addresses" in self.output(), timeout_s, self.output)
+
     def output(self):
         """The output of the current or latest run."""
         with open(self.log, "rb") as log:

@@ -28,6 +28,7 @@ class Case(BackupCase, rpc.RpcCase):
     def setUp(self):
         super().setUp()
         self.api = self.cluster(*ANY_PORT, *SMALL, "--webhook-allow", "127.0.0.1")
+        self.node.wait_announced()
         self.kafka = self.dial()
         self.assertEqual(self.kafka.create("job", 1), Error.NONE)
 
