@@ -1,13 +1,18 @@
-cmake_minimum_required(VERSION 3.25)
-project(cairn VERSION 0.19.0 LANGUAGES C CXX)
+cmake_minimum_required(VERSION 4.4)
+# C++ comes first, or CMake would prefer the compiler beside the system's cc to the first in PATH.
+project(cairn VERSION 0.19.0 LANGUAGES CXX C)
 
-set(CMAKE_CXX_STANDARD 20)
+set(CMAKE_C_STANDARD 23)
+set(CMAKE_C_STANDARD_REQUIRED ON)
+set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF) # there are none, and the scan would read every source once more
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
 
 list(APPEND CMAKE_MODULE_PATH ${PROJECT_SOURCE_DIR}/cmake)
+include(compiler)       # its version and its runtime libraries
 include(toolchain)      # ccache, linker, optimisation levels
 include(sanitizers)     # CAIRN_SANITIZE
 include(warnings)       # target cairn_warnings

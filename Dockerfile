@@ -7,12 +7,17 @@
 # --network host if containers cannot reach the network.
 ARG BASE=debian:bookworm-slim
 ARG BINARIES=from-source
+# An image with /bin/micromamba, with which scripts/setup fetches GCC and CMake.
+ARG MICROMAMBA=mambaorg/micromamba:2
+
+FROM ${MICROMAMBA} AS micromamba
 
 FROM ${BASE} AS from-source-deb
 WORKDIR /src
 # No later build would see the cache, and filling it takes an extra run of the preprocessor for each unit.
 ENV CCACHE_DISABLE=1
-# Packages and CAF depend only on these files, so their layer is usually cached.
+# Packages, tools and CAF depend only on these files, so their layer is usually cached.
+COPY --from=micromamba /bin/micromamba /usr/local/bin/
 COPY scripts/setup scripts/
 COPY scripts/lib scripts/lib
 RUN scripts/setup

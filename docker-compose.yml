@@ -18,6 +18,7 @@ x-node: &node
     args:
       BASE: ${CAIRN_BASE:-debian:bookworm-slim}
       BINARIES: ${CAIRN_BINARIES:-from-source}
+      MICROMAMBA: ${CAIRN_MICROMAMBA:-mambaorg/micromamba:2}
   # Only to replace a wildcard in CAIRN_PORTS_AT, which a node cannot advertise.
   entrypoint:
     - sh

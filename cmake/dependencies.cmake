@@ -45,6 +45,11 @@ if(NOT CAF_ROOT AND NOT DEFINED ENV{CAF_ROOT})
   set(CAF_ROOT ${caf_root} CACHE PATH "installation of CAF 0.18.7")
 endif()
 find_package(CAF 0.18.7 REQUIRED COMPONENTS core io)
+if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
+  # CAF's type ids use __COUNTER__, which clang reports as an extension.
+  target_compile_options(CAF::core INTERFACE
+    -Wno-c2y-extensions "SHELL:-include \"${CMAKE_CURRENT_LIST_DIR}/caf_with_clang.hpp\"")
+endif()
 
 # Boost 1.88, headers only: BOOST_ROOT (cache variable or environment) names the installation; without it, the
 # one that scripts/setup keeps per user. All targets find it before the system's, so two versions never mix.

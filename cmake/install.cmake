@@ -19,6 +19,9 @@ install(CODE "execute_process(COMMAND_ERROR_IS_FATAL ANY
   COMMAND \"${PROJECT_BINARY_DIR}/bin/cairn-sim\" --build-only)")
 
 install(TARGETS cairnd cairn cairn-sim DESTINATION bin)
+if(cairn_runtime)
+  install(FILES ${cairn_runtime} DESTINATION lib/cairn)
+endif()
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs/ DESTINATION share/doc/cairn
   FILES_MATCHING PATTERN *.md PATTERN *.yml PATTERN images EXCLUDE)
 install(FILES ${PROJECT_SOURCE_DIR}/UPGRADING.md ${PROJECT_SOURCE_DIR}/deploy/helm/cairn/files/dashboard.json

@@ -13,6 +13,10 @@ if(CAIRN_SANITIZE)
   if(cairn_sanitizer STREQUAL "thread" AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
     add_compile_options(-Wno-tsan)  # g++ says that it does not follow Asio's fences
   endif()
+  if(cairn_sanitizer STREQUAL "thread")
+    # With this macro, Protobuf's headers add members to map fields, which Debian's library does not have.
+    add_compile_options(-U__SANITIZE_THREAD__)
+  endif()
   if(CAIRN_LIBFUZZER)
     add_compile_options(-O1 -fsanitize=fuzzer-no-link)
   else()

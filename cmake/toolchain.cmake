@@ -3,17 +3,6 @@ if(NOT CMAKE_BUILD_TYPE)
   set(CMAKE_BUILD_TYPE RelWithDebInfo CACHE STRING "" FORCE)
 endif()
 
-if(CMAKE_CXX_COMPILER_ID MATCHES "Clang" AND NOT CMAKE_CROSSCOMPILING)
-  try_run(CAIRN_COMPILER_CHECK CAIRN_COMPILER_CHECK_BUILT
-    SOURCES ${CMAKE_CURRENT_LIST_DIR}/compiler_check.cpp)
-  if(CAIRN_COMPILER_CHECK_BUILT AND NOT CAIRN_COMPILER_CHECK EQUAL 0)
-    message(FATAL_ERROR "Clang ${CMAKE_CXX_COMPILER_VERSION} fails cmake/compiler_check.cpp. It destroys "
-      "temporaries at the wrong time after a consteval call, so a node would crash. Use g++ or clang 19.")
-  endif()
-endif()
-# scripts/lint needs a target for each source.
-add_executable(compiler_check EXCLUDE_FROM_ALL ${CMAKE_CURRENT_LIST_DIR}/compiler_check.cpp)
-
 find_program(CAIRN_CCACHE ccache)
 if(CAIRN_CCACHE)
   # base_dir and the prefix map let different checkouts share hits; the sloppiness is what ccache's
@@ -59,7 +48,7 @@ endif()
 
 find_program(CAIRN_MOLD mold)
 if(CAIRN_MOLD)
-  add_link_options(-fuse-ld=mold)
+  set(CMAKE_LINKER_TYPE MOLD)
 endif()
 
 # -g1: backtraces with lines, a third of the link time and disk of full debug information.

@@ -4,9 +4,9 @@ target_compile_options(cairn_warnings INTERFACE
   -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wold-style-cast -Wnon-virtual-dtor
   -Woverloaded-virtual)
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
-  # g++ 12 builds what is shipped. Other compilers have other warnings, which must not stop a user's build.
+  # g++ 16 builds what is shipped. Other compilers have other warnings, which must not stop a user's build.
   # The exceptions are false positives through inlined standard containers.
-  if(CMAKE_CXX_COMPILER_VERSION MATCHES "^12\\.")
+  if(CMAKE_CXX_COMPILER_VERSION MATCHES "^16\\.")
     target_compile_options(cairn_warnings INTERFACE -Werror -Wno-error=maybe-uninitialized
       -Wno-error=stringop-overflow -Wno-error=array-bounds -Wno-error=restrict)
   endif()

@@ -305,10 +305,10 @@ std::uint64_t applied_streams::shown_id(std::uint64_t stored_id) const {
   return state_->breaks().shown(stored_id);
 }
 
-std::tuple<const group_table&, const history_table&, const identity_table&>
+std::tuple<const group_table*, const history_table*, const identity_table*>
 applied_streams::single_tables() const {
   const stream_state& state = *state_;
-  return {state.groups(), state.history(), state.identities()};
+  return {&state.groups(), &state.history(), &state.identities()};
 }
 
 std::optional<topic_info> applied_streams::topic_of(std::string_view stream) const {

@@ -189,7 +189,7 @@ public:
   template <class Table, class Look>
   auto with_table(Look look) const {
     const std::lock_guard lock(mutex_);
-    return look(std::get<const Table&>(single_tables()));
+    return look(*std::get<const Table*>(single_tables()));
   }
   [[nodiscard]] std::shared_ptr<const run_tables> tables() const;
   [[nodiscard]] streams_summary summary() const;
@@ -276,7 +276,8 @@ public:
   memory_guard memory;
 
 private:
-  [[nodiscard]] std::tuple<const group_table&, const history_table&, const identity_table&>
+  // Pointers, because a tuple of references needs complete types.
+  [[nodiscard]] std::tuple<const group_table*, const history_table*, const identity_table*>
   single_tables() const;
   void start_checkpoint(run_tables tables);
   void start_table(run_tables tables, std::uint64_t begin);

@@ -4,7 +4,8 @@
 function(cairn_install_libraries component prefix)
   install(CODE "execute_process(COMMAND_ERROR_IS_FATAL ANY COMMAND \"${Python3_EXECUTABLE}\"
     \"${CMAKE_CURRENT_SOURCE_DIR}/private_libraries.py\" ${component}
-    \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}/${prefix}\")" COMPONENT ${component} EXCLUDE_FROM_ALL)
+    \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}/${prefix}\" ${CMAKE_CXX_COMPILER_VERSION})"
+    COMPONENT ${component} EXCLUDE_FROM_ALL)
 endfunction()
 
 cairn_install_libraries(archive .)

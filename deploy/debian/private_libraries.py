@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
-"""usage: private_libraries.py debian|archive PREFIX
+"""usage: private_libraries.py debian|archive PREFIX GCC_VERSION
 
 Copies the libraries that the programs in PREFIX/bin need to PREFIX/lib/cairn, where they look first. The licences go
-to PREFIX/share/doc/cairn/licenses.
+to PREFIX/share/doc/cairn/licenses. The compiler's runtime may already be in PREFIX/lib/cairn (cmake/compiler.cmake).
 
   archive   all libraries but glibc
-  debian    leaves out the C++ library, OpenSSL, libcurl and all that these need. Debian 12 and 13 have them under the
-            same names, and send security updates. A private copy of one would also be loaded for the system's libcurl.
+  debian    leaves out OpenSSL, libcurl and all that these need. Debian 12 and 13 have them under the same names, and
+            send security updates. A private copy of one would also be loaded for the system's libcurl.
 """
 
 import re
@@ -15,7 +15,9 @@ import subprocess
 import sys
 from pathlib import Path
 
-FROM_DEBIAN = ("libstdc++.", "libssl.", "libcrypto.", "libcurl.")
+FROM_DEBIAN = ("libssl.", "libcrypto.", "libcurl.")
+# The compiler's runtime has the same licence as Debian's older build of it.
+RUNTIME = {"libstdc++.so.6": "libstdc++6", "libgcc_s.so.1": "libgcc-s1"}
 
 
 def output(*command: str | Path) -> str:
@@ -39,13 +41,18 @@ def package_of(library: Path) -> str:
     return owners.split(":")[0]
 
 
-def copy_licenses(packages: dict[str, str], folder: Path) -> None:
+def source_of(package: str) -> str:
+    return output("dpkg-query", "--show", "--showformat=${source:Package}=${source:Version}\n", package).split()[0]
+
+
+def copy_licenses(origins: dict[str, tuple[str, str]], folder: Path) -> None:
+    """`origins` has the package and the source of each library."""
     folder.mkdir(parents=True, exist_ok=True)
-    index = ["The libraries in lib/cairn are unchanged files of Debian's packages. PACKAGE.copyright has the licence.",
-             "To get the source from Debian: apt-get source SOURCE=VERSION", "", "LIBRARY PACKAGE SOURCE=VERSION"]
-    for name, package in sorted(packages.items()):
-        source = output("dpkg-query", "--show", "--showformat=${source:Package}=${source:Version}\n", package)
-        index.append(f"{name} {package} {source.split()[0]}")
+    index = ["The libraries in lib/cairn are GCC's runtime, and unchanged files of Debian's packages.",
+             "PACKAGE.copyright has the licence. GCC's source is at https://gcc.gnu.org/releases.html.",
+             "To get the others from Debian: apt-get source SOURCE=VERSION", "", "LIBRARY PACKAGE SOURCE=VERSION"]
+    for name, (package, source) in sorted(origins.items()):
+        index.append(f"{name} {package} {source}")
         text = Path("/usr/share/doc", package, "copyright").read_bytes()
         (folder / f"{package}.copyright").write_bytes(text)
         # These files only refer to the common licences, which other systems do not have.
@@ -56,26 +63,29 @@ def copy_licenses(packages: dict[str, str], folder: Path) -> None:
 
 
 def main() -> None:
-    if len(sys.argv) != 3 or sys.argv[1] not in ("debian", "archive"):
+    if len(sys.argv) != 4 or sys.argv[1] not in ("debian", "archive"):
         sys.exit(__doc__)
     prefix = Path(sys.argv[2]).resolve()
     programs, folder = [prefix / "bin" / name for name in ("cairnd", "cairn", "cairn-sim")], prefix / "lib/cairn"
-    shutil.rmtree(folder, ignore_errors=True)
-    libraries = needed_by(*programs)
+    runtime = {name: (package, f"gcc={sys.argv[3]}") for name, package in RUNTIME.items() if (folder / name).exists()}
+    libraries = {name: file for name, file in needed_by(*programs).items() if name not in runtime}
     if sys.argv[1] == "debian":
         roots = {name: file for name, file in libraries.items() if name.startswith(FROM_DEBIAN)}
         from_system = roots | needed_by(*roots.values())
         libraries = {name: file for name, file in libraries.items() if name not in from_system}
     packages = {name: package for name, file in libraries.items() if (package := package_of(file)) != "libc6"}
 
-    folder.mkdir(parents=True)
+    folder.mkdir(parents=True, exist_ok=True)
     for name in packages:
         shutil.copyfile(libraries[name], folder / name)
-    copy_licenses(packages, prefix / "share/doc/cairn/licenses")
+    for name in runtime:
+        subprocess.run(["strip", "--strip-unneeded", folder / name], check=True)
+    origins = runtime | {name: (package, source_of(package)) for name, package in packages.items()}
+    copy_licenses(origins, prefix / "share/doc/cairn/licenses")
 
     # A library with a search path of its own would ignore that of the program.
     loaded = needed_by(*programs)
-    if unused := [name for name in packages if loaded.get(name) != folder / name]:
+    if unused := [name for name in origins if loaded.get(name) != folder / name]:
         sys.exit(f"the programs do not load these libraries from {folder}: {' '.join(unused)}")
 
 

@@ -1,4 +1,4 @@
-"""How the scripts build: the number of compilers, the time left, background jobs, and the simulator on demand."""
+"""How the scripts build: their tools, the number of compilers, the time left, background jobs, and the simulator."""
 
 import os
 import shutil
@@ -10,7 +10,7 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 GIB = 1 << 30
-PROJECT = "cmake_minimum_required(VERSION 3.25)\nproject(p NONE)\n"
+PROJECT = "cmake_minimum_required(VERSION 4.4)\nproject(p NONE)\n"
 
 
 def call(*words, **variables):
@@ -104,6 +104,41 @@ class Build(unittest.TestCase):
                             "build.log": "[1/9] Building CXX object 0.o",
                             ".ninja_log": "0\t5\t1\t0.o\tab\n0\t590000\t2\t0.o\tab"})
         self.assertRegex(call("build_progress", root, 3, 0).stdout, r"^\[1/9\] .*, about 20 min left$")
+
+
+class BuildTools(unittest.TestCase):
+    """tests/package/roots_test.py uses the real micromamba."""
+
+    MICROMAMBA = """echo "$@" >>"$HOME/fetched"; mkdir -p "$4/bin"; cp "$HOME/new" "$4/bin/cmake" """
+
+    def setUp(self):
+        self.home = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="two words ")))
+        self.program("new", "echo cmake version 4.4.0")
+
+    def program(self, name, text):
+        (self.home / name).write_text(f"#!/bin/sh\n{text}\n")
+        (self.home / name).chmod(0o755)
+
+    def require_cmake(self):
+        script = ('set -euo pipefail; . "$0/common.sh"; . "$0/build_tools.sh"; require_compiler_and_cmake; '
+                  "cmake --version")
+        variables = {"PATH": f"{self.home}:/usr/bin", "HOME": self.home, "CXX": "chosen"}
+        return subprocess.run(["bash", "-c", script, HERE], env=variables, capture_output=True, text=True, check=False)
+
+    def test_versions_are_compared_as_numbers(self):
+        for version, code in (("4.4.0", 0), ("4.10.1", 0), ("10.0", 0), ("4.3.9", 1), ("3.25.1", 1), ("unknown", 1)):
+            self.program("cmake", f"echo cmake version {version}")
+            done = self.require_cmake()
+            self.assertEqual(done.returncode, code, version)
+            if code:
+                self.assertRegex(done.stderr, rf"needs CMake 4.4 or later.* {version}\n.*micromamba")
+
+    def test_a_tool_that_is_too_old_is_fetched_once(self):
+        self.program("cmake", "echo cmake version 3.25.1")
+        self.program("micromamba", self.MICROMAMBA)
+        for _ in range(2):
+            self.assertEqual(self.require_cmake().stdout, "cmake version 4.4.0\n")
+        self.assertRegex((self.home / "fetched").read_text(), r"^.* --override-channels -c conda-forge cmake=4.4\n$")
 
 
 class Background(unittest.TestCase):

@@ -19,22 +19,25 @@ readonly caf_sha256=d5c3abe8fd67a729aab1baeece10367637d903ba335f4c79378bcadfbcd3
 readonly caf_units=$repo_root/scripts/lib/caf_units.cmake
 
 caf_cmake_options() { # VARIANT: one option a line
-  local flags="-g1 -fno-omit-frame-pointer"
+  # cmake/compiler.cmake explains the macro.
+  local flags="-g1 -fno-omit-frame-pointer -D_GLIBCXX_USE_PTHREAD_COND_CLOCKWAIT=1" standard=23
   case $1 in
     release) printf '%s\n' "-DCMAKE_CXX_FLAGS_RELEASE=-O2 -DNDEBUG" -DCAIRN_COLD_OPTIONS=-Og ;;
     tsan)
-      flags+=" -fsanitize=thread"
+      flags+=" -fsanitize=thread '--gcc-install-dir=$(dirname "$(g++ -print-libgcc-file-name)")'"
       echo "-DCMAKE_CXX_FLAGS_RELEASE=-O0 -DNDEBUG"  # builds faster, and only tests use it
-      echo -DCMAKE_CXX_COMPILER=clang++-19
+      echo -DCMAKE_CXX_COMPILER=clang++-22
+      standard=20 # see cmake/caf_with_clang.hpp
       ;;
     *) die "unknown CAF variant '$1'" ;;
   esac
   printf '%s\n' \
     -DCMAKE_BUILD_TYPE=Release \
     "-DCMAKE_CXX_FLAGS=$flags" \
-    -DCMAKE_CXX_STANDARD=20 \
+    "-DCMAKE_CXX_STANDARD=$standard" \
     -DCMAKE_CXX_STANDARD_REQUIRED=ON \
     -DCMAKE_CXX_EXTENSIONS=OFF \
+    -DCMAKE_CXX_SCAN_FOR_MODULES=OFF \
     -DCMAKE_POSITION_INDEPENDENT_CODE=ON \
     -DCMAKE_INSTALL_LIBDIR=lib \
     -DBUILD_SHARED_LIBS=OFF \

@@ -12,6 +12,8 @@ if [ -z "${HOME:-}" ]; then
   export HOME="${HOME:-/root}"
 fi
 cairn_cache=${CAIRN_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/cairn}
+cairn_tools=$cairn_cache/tools/bin # see build_tools.sh
+[[ $PATH == "$cairn_tools":* ]] || PATH=$cairn_tools:$PATH
 
 # Prints progress as `[2/5] CAF ...`. The calling script sets step_count.
 step_now=0

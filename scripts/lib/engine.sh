@@ -48,7 +48,8 @@ end_engine() {
   ip link del docker0 2>/dev/null || true
 }
 
-# `FROM debian:bookworm-slim` without a registry: builds a minimal system from this machine's apt sources.
+# `FROM debian:bookworm-slim` without a registry: builds a minimal system from this machine's apt sources. It trusts
+# the same additional certificate authorities, such as a proxy's.
 ensure_base_image() {
   docker image inspect "$base_image" >/dev/null 2>&1 && return
   local sources=/etc/apt/sources.list.d/debian.sources log=$cairn_cache/base-image.log
@@ -58,11 +59,21 @@ ensure_base_image() {
   fi
   install_packages compose
   note "building the base image $base_image from packages (about 30 s)"
-  if ! mmdebstrap --variant=apt --aptopt='Acquire::Languages "none"' bookworm - "$sources" 2>"$log" |
+  if ! mmdebstrap --variant=apt --aptopt='Acquire::Languages "none"' \
+    --customize-hook='copy-in /usr/local/share/ca-certificates /usr/local/share' bookworm - "$sources" 2>"$log" |
     docker import --change 'CMD ["bash"]' - "$base_image" >/dev/null; then
     tail -n 20 "$log" >&2
     die "could not build the base image (full output: $log)"
   fi
+}
+
+# The Dockerfile's other image without a registry, if this machine has micromamba.
+ensure_micromamba_image() {
+  local program
+  [ -z "${CAIRN_MICROMAMBA:-}" ] && program=$(command -v micromamba) || return 0
+  export CAIRN_MICROMAMBA=cairn-micromamba:local
+  tar -c --dereference -C "${program%/*}" --transform 's,^,bin/,' micromamba |
+    docker import - "$CAIRN_MICROMAMBA" >/dev/null
 }
 
 # -> compose: the command line of compose v2.

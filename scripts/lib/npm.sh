@@ -4,7 +4,6 @@
 fetch_npm_packages() { # FOLDER of the repository, with a package-lock.json
   local dir=$repo_root/$1
   cmp -s "$dir/package-lock.json" "$dir/node_modules/fetched" && return
-  command -v npm >/dev/null || install_packages npm
   if (cd "$dir" && npm ci --no-audit --no-fund) >/dev/null </dev/null; then
     cp "$dir/package-lock.json" "$dir/node_modules/fetched"
     note "the packages of $1 are in $dir/node_modules"

@@ -4,7 +4,6 @@
 fetch_otlp() {
   local dir=$cairn_cache/otlp work
   [ -d "$dir" ] && return
-  command -v npm >/dev/null || install_packages npm
   mkdir -p "$cairn_cache"
   work=$(mktemp -d "$cairn_cache/otlp.XXXXXX")
   if (cd "$work" && npm pack --silent @opentelemetry/otlp-grpc-exporter-base@0.38.0 && tar xzf ./*.tgz) \

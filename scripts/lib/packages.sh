@@ -1,9 +1,12 @@
 # shellcheck shell=bash
 # Installs Debian packages. Checks with dpkg first, so that apt, network and root are needed only if one is missing.
 
+# shellcheck source=scripts/lib/build_tools.sh
+. "$repo_root/scripts/lib/build_tools.sh"
+
 # To compile, package and run the node.
 readonly packages_build=(
-  g++ cmake ninja-build ccache mold pkg-config python3 dpkg-dev file curl
+  libc6-dev ninja-build ccache mold pkg-config python3 dpkg-dev file curl ca-certificates
   libssl-dev libcurl4-openssl-dev libpugixml-dev libzstd-dev zlib1g-dev liblz4-dev libsnappy-dev
   libprotobuf-dev protobuf-compiler libnghttp2-dev
   libfmt-dev libspdlog-dev libcli11-dev libtomlplusplus-dev libsimdjson-dev
@@ -20,16 +23,18 @@ readonly packages_test=(
   python3-pip python3-pytest python3-setuptools python3-venv python3-wheel
 )
 # For scripts/test --long: the types of the Python client, the frameworks that it must fit into, and bench/move.py.
+# Debian's compiler and CMake build the earlier releases.
 readonly packages_long=(
+  g++ cmake
   mypy python3-django python3-gevent python3-gunicorn python3-pydantic time
 )
 # For scripts/lint. The other linters come from fetch_linters (linters.sh). mypy needs the Python packages' types.
 readonly packages_lint=(
-  clang-19 clang-tidy-22 clang-tools-22 clang-format-14 mypy shellcheck python3-aiohttp python3-httpx python3-pytest
+  clang-22 clang-tidy-22 clang-tools-22 clang-format-14 mypy shellcheck python3-aiohttp python3-httpx python3-pytest
 )
-# For the sanitizers. llvm gives the names in their reports. Clang 16 miscompiles Cairn (cmake/compiler_check.cpp).
+# For the sanitizers. llvm gives the names in their reports.
 readonly packages_clang=(
-  clang-19 libclang-rt-19-dev llvm-19
+  clang-22 libclang-rt-22-dev llvm-22
 )
 # For benchmarks, and the plots of bench/compare. etcd and NATS come from fetch_peers (debs.sh).
 readonly packages_bench=(
@@ -61,7 +66,6 @@ packages_of() { # GROUP...: prints one package per line
       bench) printf '%s\n' "${packages_bench[@]}" ;;
       compose) printf '%s\n' "${packages_compose[@]}" ;;
       machines) printf '%s\n' "${packages_machines[@]}" ;;
-      npm) echo npm ;;
       *) die "unknown package group '$group'" ;;
     esac
   done
@@ -102,7 +106,7 @@ require_debian() {
 See 'Other systems' in docs/start/install.md."
 }
 
-install_packages() { # GROUP...
+install_debian_packages() { # GROUP...
   local missing log start=$SECONDS
   require_debian
   if [[ $(os_release VERSION_CODENAME) != bookworm && " $* " == *" lint "* ]]; then
@@ -132,6 +136,12 @@ install_packages() { # GROUP...
   exec {lock}>&-
   rm -f "$log"
   note "packages installed ($(elapsed "$start"))"
+}
+
+install_packages() { # GROUP...: Debian's packages, and the tools that Debian has only in older versions
+  install_debian_packages "$@"
+  [[ " $* " != *" build "* ]] || require_compiler_and_cmake
+  [[ ! " $* " =~ \ (test|lint)\  ]] || require_node
 }
 
 # The test with real input reads the machine's package index; container images often delete it.

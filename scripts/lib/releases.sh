@@ -13,11 +13,14 @@ build_release() { # COMMIT -> $cairn_cache/releases/COMMIT/{cairnd,cairn}
   rm -rf "$dir.work"
   mkdir -p "$dir.work"
   git -C "$repo_root" archive "$commit" | tar -x -C "$dir.work"
-  # The tests need a release's behaviour, not its speed. So optimise less, and share this checkout's CAF, which has
-  # the same version. Warnings depend on the optimiser, and would be errors.
+  # The tests need a release's behaviour, not its speed. So optimise less, and share one build of CAF, whose version
+  # is the same in all. Warnings depend on the optimiser, and would be errors.
   sed -i -e 's/"-O2 -g1"/"-Og -w"/' -e 's/:-Os>/:-Og>/' "$dir.work"/cmake/*.cmake
-  find_caf release
-  CAF_ROOT=$caf_root run_logged "$dir.work/log" "$dir.work/scripts/build" release cairnd cairn
+  (
+    PATH=/usr/bin:$PATH # these releases were written for Debian's compiler and CMake
+    find_caf release
+    CAF_ROOT=$caf_root run_logged "$dir.work/log" "$dir.work/scripts/build" release cairnd cairn
+  )
   # Rename last, so that an interrupted build is never used.
   mv -T "$dir.work/build/release/bin" "$dir"
   rm -rf "$dir.work"

@@ -33,7 +33,7 @@ class Tree(unittest.TestCase):
 
     def compile(self, *sources, options=""):
         entries = [{"directory": str(self.root), "file": str(self.root / path),
-                    "command": f"c++ -std=c++20 {options} -o CMakeFiles/a.dir/{path}.o -c {path}"}
+                    "command": f"c++ -std=c++23 {options} -o CMakeFiles/a.dir/{path}.o -c {path}"}
                    for path in sources]
         self.write({"build/lint/compile_commands.json": json.dumps(entries)})
 

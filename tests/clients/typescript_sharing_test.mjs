@@ -75,7 +75,7 @@ test("a fetch that is given, replaced or configured sees one request for each ca
   await check(await proxied(t, undefined, { fetch }), [true, true]);
   await check(await proxied(t, undefined, { shareRequests: false }), [false, false]);
   const plain = await proxied(t);
-  const dispatcher = Symbol.for("undici.globalDispatcher.1");
+  const dispatcher = Symbol.for("undici.globalDispatcher.2");
   const configured = new globalThis[dispatcher].constructor({ connect: { timeout: 60_000 } });
   for (const [name, value] of [
     ["fetch", (url, init) => realFetch(url, init)],

@@ -5,8 +5,9 @@ import json
 import os
 import re
 import subprocess
+from unittest import mock
 
-from harness.case import REPOSITORY, bin_dir
+from harness.case import REPOSITORY, bin_dir, with_runtime
 from harness.cluster import STREAM, Cluster
 from harness.cluster_case import Case, main, wait_until
 
@@ -66,6 +67,7 @@ class Package(Case):
 
     def test_the_example_survives_the_loss_of_its_only_known_node(self):
         example = self.build_example()
+        self.enterContext(mock.patch.dict(os.environ, with_runtime()))
         with Cluster(self.dir, 3).start() as cluster:
             leader = cluster.wait_leader()
             process = subprocess.Popen([example, leader.http], stdout=subprocess.PIPE, stderr=subprocess.PIPE)

@@ -8,7 +8,7 @@ import shutil
 import subprocess
 
 from harness import mounts
-from harness.case import bin_dir, long
+from harness.case import bin_dir, long, with_runtime
 from harness.cluster import Cluster
 from harness.cluster_case import Case, main, wait_until
 from harness.faults.clocks import Clocks
@@ -101,7 +101,8 @@ class Nodes(Case):
                 page.touch()
                 (root / programs).mkdir(parents=True)
                 program = program.rename(root / programs / "cairn")
-                done = subprocess.run([program, "-s", node.url, "doctor", "-o", "json"], capture_output=True, text=True)
+                done = subprocess.run([program, "-s", node.url, "doctor", "-o", "json"], capture_output=True, text=True,
+                                      env=with_runtime())
                 self.assertIn(f"see {page}.", done.stdout)
 
     def test_a_deadline_for_compaction_is_costly_only_with_a_bucket(self):

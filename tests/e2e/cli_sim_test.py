@@ -5,7 +5,7 @@ import shutil
 import signal
 import subprocess
 
-from harness.case import Case, bin_dir, main
+from harness.case import Case, bin_dir, main, with_runtime
 from harness.node import cairn, clean_environment
 
 
@@ -34,7 +34,8 @@ class Sim(Case):
 
     def test_a_missing_simulator_is_named(self):
         alone = shutil.copy(bin_dir() / "cairn", self.dir)
-        done = subprocess.run([alone, "sim", "--seed", "1"], capture_output=True, text=True, check=False)
+        done = subprocess.run([alone, "sim", "--seed", "1"], capture_output=True, text=True, check=False,
+                              env=with_runtime())
         self.assertEqual(done.returncode, 1)
         self.assertIn("cairn-sim: No such file", done.stderr)
 

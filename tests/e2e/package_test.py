@@ -37,7 +37,7 @@ class Package(WithTools):
     def setUp(self):
         super().setUp()
         if not have("cpack", "dpkg-shlibdeps", "file"):
-            self.skipTest("needs the packages cmake, dpkg-dev and file")
+            self.skipTest("needs CMake, and the packages dpkg-dev and file")
 
     def from_system(self, prefix):
         """The libraries that are loaded from elsewhere. Checks that the others are used, and have a licence."""
@@ -74,12 +74,14 @@ class Package(WithTools):
         self.assertEqual(self.printed, f"{package.resolve()}\n")
         self.tool("dpkg-deb", "--raw-extract", package, root)
         self.check_simulator(root / "usr")
-        self.assertLessEqual({"libssl.so.3", "libcrypto.so.3", "libstdc++.so.6"}, self.from_system(root / "usr"))
+        from_system = self.from_system(root / "usr")
+        self.assertLessEqual({"libssl.so.3", "libcrypto.so.3"}, from_system)
+        self.assertNotIn("libstdc++.so.6", from_system)  # Debian's is older than the compiler
         depends = {one.split()[0] for one in self.tool("dpkg-deb", "--field", package, "Depends").split(",")}
         self.assertIn("libssl3", depends)
         # Debian 13 provides these too. Before you add a name, run scripts/test --package.
-        self.assertLessEqual(depends, {"passwd", "libc6", "libgcc-s1", "libstdc++6", "libssl3", "libcurl4",
-                                       "libnghttp2-14", "libsasl2-2", "libzstd1", "zlib1g"})
+        self.assertLessEqual(depends, {"passwd", "libc6", "libgcc-s1", "libssl3", "libcurl4", "libnghttp2-14",
+                                       "libsasl2-2", "libzstd1", "zlib1g"})
         for line in self.tool("dpkg-deb", "--contents", package).splitlines():
             self.assertRegex(line, r"^.rw.r-.r-. root/root .* \./(usr|etc|lib)/")
         self.assertTrue((root / "usr/share/bash-completion/completions/cairn").exists())

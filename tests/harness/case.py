@@ -24,6 +24,11 @@ SKIPPED = 77  # ctest's SKIP_RETURN_CODE
 FIXED_SEED = 1
 
 
+def with_runtime():
+    """The environment for a program that is outside the build folder, and needs the compiler's C++ runtime."""
+    return {**os.environ, "LD_LIBRARY_PATH": str(bin_dir().resolve().parent / "lib/cairn")}
+
+
 def bin_dir():
     named = os.environ.get("CAIRN_BIN_DIR")
     if named:

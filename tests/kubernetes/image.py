@@ -23,7 +23,8 @@ def write_layer(file, programs):
         for program in programs:
             layer.add(program, f"bin/{Path(program).name}")
         for library in sorted(set(re.findall(r"(/\S+) \(0x", linked))):
-            layer.add(library)
+            # Cairn's programs look for the compiler's runtime relative to their own folder.
+            layer.add(library, re.sub(r".*/(?=lib/cairn/)", "", library))
 
 
 def load_image(bin_dir):

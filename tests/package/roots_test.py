@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """The tar archive in build/package in a root with nothing but glibc, and a clone of HEAD on a bare Debian 13.
 
-Needs root, the Debian archive and the time for a build: scripts/test --package runs it, ctest does not.
+Needs root, micromamba, the Debian archive and the time for a build: scripts/test --package runs it, ctest does not.
 """
 
 import http.server
@@ -18,6 +18,7 @@ from harness.mounts import run, unmount
 from machines import debian
 
 FEDORA_CA = "etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem"
+LOCAL_CAS = "usr/local/share/ca-certificates"
 # With these settings, an OpenSSL without the FIPS module has no algorithms.
 FIPS_ONLY = """openssl_conf = init
 [init]
@@ -163,12 +164,20 @@ class Clone(RootCase):
 
         refused = self.as_user(f"git clone /srv/cairn.bundle cairn; cd cairn; {up}")
         self.assertEqual(refused.returncode, 1, refused.stdout)
-        self.assertRegex(refused.stdout, r"Run this as root.*\n *apt-get update && apt-get install .* g\+\+ ")
+        self.assertRegex(refused.stdout, r"Run this as root.*\n *apt-get update && apt-get install .* ninja-build ")
 
         (self.root / "etc/sudoers.d/ada").write_text("ada ALL=(ALL) NOPASSWD: ALL\n")
+        # A proxy between this machine and conda-forge may have a certificate authority of its own.
+        shutil.copytree(f"/{LOCAL_CAS}", self.root / LOCAL_CAS, dirs_exist_ok=True)
+        refused = self.as_user(f"cd cairn; {up}")
+        self.assertEqual(refused.returncode, 1, refused.stdout)
+        self.assertRegex(refused.stdout, r"(?s)needs GCC 16 or later.*install micromamba")
+
+        shutil.copy(shutil.which("micromamba"), self.root / "usr/local/bin")
         self.addCleanup(self.as_user, f"cd cairn; {up} --down")
         done = self.as_user(f"""cd cairn; {up}
-            cmake --install build/release --prefix ~/installed
+            "$XDG_CACHE_HOME/cairn/tools/bin/cmake" --install build/release --prefix ~/installed
+            rm -r "$XDG_CACHE_HOME/cairn/tools"
             echo 1312 | ~/installed/bin/cairn --server 127.0.0.1:{first} append
             ~/installed/bin/cairn --server 127.0.0.1:{first} read --format raw""")
         self.assertEqual((done.returncode, done.stdout.splitlines()[-1]), (0, "1312"), done.stdout)

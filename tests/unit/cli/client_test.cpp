@@ -98,8 +98,11 @@ TEST_CASE("client: an append that retries conflicts learns where its key is stor
   call.retry_conflicts = true;
   for (const bool atomic : {false, true}) {
     node.add_fault(testing::append_fault::key_stored_at_7);
-    CHECK((atomic ? client->append_many({{"s", {}, 0}}, "k", true).code()
-                  : client->append(call).code()) == errc::key_reused);
+    if (atomic) {
+      CHECK(client->append_many({{"s", {}, 0}}, "k", true).code() == errc::key_reused);
+    } else {
+      CHECK(client->append(call).code() == errc::key_reused);
+    }
     CHECK(client->failure().refused.value_or(server_problem{}).stored_offset == 7U);
   }
 }

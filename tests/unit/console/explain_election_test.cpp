@@ -15,12 +15,10 @@ TEST_CASE_FIXTURE(
   add_election(
       seen, "n3",
       fmt::format(R"(term: 3 time_ms: {} cause: "higher-term" leader: "n2")", k_elected_ms + 3));
-  *node(seen, "n3")
-       .events.insert(
-           node(seen, "n3").events.end(),
-           from_text<v1::Event>(fmt::format(
-               R"(id: 9 time_ms: {} kind: "link" text: "the link to n1 is down: end of file")",
-               k_elected_ms - 1'200)));
+  node(seen, "n3")
+      .events.push_back(from_text<v1::Event>(fmt::format(
+          R"(id: 9 time_ms: {} kind: "link" text: "the link to n1 is down: end of file")",
+          k_elected_ms - 1'200)));
   show("election");
 }
 
