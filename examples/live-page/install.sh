@@ -1,7 +1,10 @@
 #!/bin/sh
 # Installs the compiler and Cairn's library, unless they are there. npm runs this before each build.
 set -eu
-[ -d node_modules/typescript ] || npm install --include=dev >&2
+if ! cmp -s package.json node_modules/.installed; then
+  npm install --include=dev >&2
+  cp package.json node_modules/.installed
+fi
 [ ! -d node_modules/cairn-client ] || exit 0
 
 checkout=${CAIRN_SOURCE:-../..}

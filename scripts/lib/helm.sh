@@ -2,10 +2,10 @@
 # For the Helm chart test: helm, and the Kubernetes schemas from npm. Debian has no helm, so this uses the one in
 # PATH, or conda-forge's if micromamba is installed. Needs common.sh and packages.sh.
 
-readonly helm_package=kubernetes-helm=3.19.0
+readonly helm_package=kubernetes-helm=4.2.0
 readonly helm_schemas=(
   yaml@2.9.1
-  kubernetes-models@4.5.1 @kubernetes-models/cert-manager@4.4.4 @kubernetes-models/prometheus-operator@4.4.4
+  kubernetes-models@5.1.0 @kubernetes-models/cert-manager@6.0.0 @kubernetes-models/prometheus-operator@6.0.0
 )
 
 link_helm() { # DIR

@@ -108,6 +108,7 @@ def tsc(run: Run, paths: list[str]) -> Iterator[Job]:
     for number, (base, files) in enumerate(projects.items()):
         project = run.scratch / f"tsconfig{number}.json"
         options: dict[str, object] = dict.fromkeys(("strict", "noEmit", "allowJs", "checkJs", "incremental"), True)
+        options["rootDir"] = str(run.root)  # the default is the folder of the project file, which has no sources
         options["tsBuildInfoFile"] = str(run.build / f"tsc{number}.json")
         if base.is_relative_to(run.root / "examples"):  # their packages are not installed
             options["paths"] = {"cairn-client": [str(run.root / "clients/typescript/src/index.ts")]}

@@ -76,7 +76,7 @@ test("both manifests have the project's version", () => {
   const shared = (path) => ["name", "version", "engines", "devDependencies"].map((key) => read(path)[key]);
   const read = (path) => JSON.parse(fs.readFileSync(`${root}${path}package.json`));
   assert.deepEqual(shared(""), shared("clients/typescript/"));
-  assert.equal(read("").devDependencies.typescript, read("scripts/linters/").devDependencies.typescript);
+  assert.equal(compile(outside, "--version"), `Version ${read("").devDependencies.typescript}\n`);
   assert(fs.readFileSync(`${root}CMakeLists.txt`, "utf8").includes(`project(cairn VERSION ${version} `));
 });
 

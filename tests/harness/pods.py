@@ -34,8 +34,10 @@ def helm(*arguments):
 
 
 def validate(manifests):
-    return subprocess.run(["node", Path(__file__).with_name("manifests.js")], input=manifests, capture_output=True,
-                          text=True, env={**os.environ, "NODE_PATH": str(cache_dir() / "helm/node_modules")})
+    # The schemas are exported only for import, which ignores NODE_PATH. The condition lets require() load them.
+    return subprocess.run(["node", "--conditions=import", Path(__file__).with_name("manifests.js")], input=manifests,
+                          capture_output=True, text=True,
+                          env={**os.environ, "NODE_PATH": str(cache_dir() / "helm/node_modules")})
 
 
 def render(*arguments):
@@ -157,7 +159,8 @@ class Release:
     def contained(self, mounts, user, words):
         """A command that runs `words` as in the image, with private mounts."""
         steps = [["mount", "--bind", "-o", "ro", self.root, self.root]]
-        image = {"/usr": "/usr", "/usr/local/bin": bin_dir(), "/proc": "/proc", "/dev": "/dev"}
+        image = {"/usr": "/usr", "/usr/local/bin": bin_dir(), "/usr/local/lib": bin_dir().parent / "lib",
+                 "/proc": "/proc", "/dev": "/dev"}
         for path, source in {**image, **mounts}.items():
             (self.root / path[1:]).mkdir(parents=True, exist_ok=True)
             steps.append(["mount", "--rbind", source, self.root / path[1:]])

@@ -113,21 +113,12 @@ export function load(work, everyMs = 100) {
   return () => ((running = false), loop);
 }
 
-/** Even headless, chromium renders its address bar's popups. Only the last list counts, so this extends Playwright's. */
-function withoutPopups() {
-  const file = resolve(require.resolve("playwright-core"), "../lib/server/chromium/chromiumSwitches.js");
-  const { chromiumSwitches } = require(file);
-  const disabled = chromiumSwitches().find((one) => one.startsWith("--disable-features="));
-  return `${disabled},WebUIOmniboxPopup,WebUIOmniboxAimPopup,WebUIOmniboxFullPopup`;
-}
-
 /** Runs `use` with a page. Fails on any uncaught error, dialog or breach of the security policy. */
 export async function withPage(use) {
   const browser = await require("playwright-core").chromium.launch({
-    executablePath: "/usr/bin/chromium",
+    executablePath: resolve(import.meta.dirname, "chromium.sh"),
     args: [
       "--disable-gpu",
-      withoutPopups(),
       "--no-proxy-server",
       "--host-resolver-rules=MAP *.example 127.0.0.1,MAP localhost 127.0.0.1",
     ],

@@ -1,9 +1,6 @@
 // JSON in which big integers stay exact. JSON.parse gives a reviver the source text only on recent
 // runtimes, so such integers pass through the built-in functions as strings with a random mark.
 
-// Node and browsers both have it, but the types of Node 18, which the examples use, do not.
-declare const crypto: { getRandomValues(words: Uint32Array): Uint32Array };
-
 /** 128 random bits in hex. crypto.randomUUID is missing on pages that are served without TLS. */
 export function randomId(): string {
   const words = crypto.getRandomValues(new Uint32Array(4));

@@ -17,7 +17,7 @@ export function afterTurn(then: () => void): void {
   else void Promise.resolve().then(then);
 }
 
-// One listener for each signal: Node warns about more than ten, and AbortSignal.any leaks in Node 20.
+// One listener for each signal, because Node warns about more than ten.
 const watchers = new WeakMap<AbortSignal, Set<() => void>>();
 
 /** Calls `then` when the signal aborts, or at once if it has. Returns a function that ends the watch. */
