@@ -57,14 +57,14 @@ bool has_substring(std::string_view text, std::string_view wanted) {
     if ((halves[0] | halves[1]) == 0) return false;
   }
   // find() may take quadratic time, so it gets only small texts.
-  if (text.size() <= 256) return text.find(wanted) != std::string_view::npos;
+  if (text.size() <= 256) return text.contains(wanted);
   return ::memmem(text.data(), text.size(), wanted.data(), wanted.size()) != nullptr;
 }
 
 /// Resolves the escapes of a JSON string, at least in its first `bytes_min`. May use `buffer`.
 std::string_view comparable_text(std::string_view escaped, std::string& buffer,
                                  std::size_t bytes_min = record_filter::k_bytes_max) {
-  if (escaped.find('\\') == std::string_view::npos) return escaped;
+  if (!escaped.contains('\\')) return escaped;
   buffer = unescaped_json(escaped, bytes_min);
   return buffer;
 }
@@ -243,7 +243,7 @@ record_filter::verdict record_filter::examine(const record_view& record,
   }
   // Without escapes, a value has the names and the text of each hit literally. Most end here.
   const std::string_view value = as_text(record.value);
-  if (open != 0 && value.find('\\') == std::string_view::npos) {
+  if (open != 0 && !value.contains('\\')) {
     open = subset_where(open, [&](unsigned n) {
       const condition& c = conditions_[n];
       return has_substring(value, ((sought >> n) & 1U) != 0 ? c.clue : c.text);
@@ -281,7 +281,7 @@ record_filter::verdict record_filter::examine(const record_view& record,
   got.add(find_in_token(json, of_json));
   // Writers escape what they like, such as all that is not ASCII, and the user cannot know.
   const condition_set unmet = of_json & containing_ & ~got.hits;
-  if (unmet != 0 && !json.starts_with('"') && json.find('\\') != std::string_view::npos)
+  if (unmet != 0 && !json.starts_with('"') && json.contains('\\'))
     got.add(find_in_token(unescaped_json(json, SIZE_MAX), unmet));
   return got;
 }

@@ -32,7 +32,7 @@ std::string_view stored_setting(const v1::TopicRow* topic, std::string_view name
 }
 
 bool has_policy(const v1::TopicRow* topic, std::string_view word) {
-  return stored_setting(topic, k_cleanup_policy).find(word) != std::string_view::npos;
+  return stored_setting(topic, k_cleanup_policy).contains(word);
 }
 
 dirty_limits dirty_limits_of(const v1::TopicRow* topic) {

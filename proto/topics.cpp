@@ -40,8 +40,8 @@ v1::GroupMember bare_member(const v1::GroupMember& of) {
 // The Kafka port accepts no other words in a policy.
 bool is_compact_only(const v1::TopicRow& topic) {
   return std::ranges::any_of(topic.settings(), [](const v1::TopicRow::Setting& one) {
-    return one.name() == "cleanup.policy" && one.value().find("compact") != std::string::npos &&
-           one.value().find("delete") == std::string::npos;
+    return one.name() == "cleanup.policy" && one.value().contains("compact") &&
+           !one.value().contains("delete");
   });
 }
 

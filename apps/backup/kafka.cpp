@@ -35,7 +35,7 @@ topic_streams join_partitions(std::map<std::uint64_t, proto::saved_stream>& stre
   topic_streams topics;
   if (partitions.empty() && kafka.topics.empty()) return topics;
   for (auto& [id, first] : streams) {
-    if (first.name.find(k_partition_mark) != std::string::npos) continue;
+    if (first.name.contains(k_partition_mark)) continue;
     std::vector ids{id};
     while (const auto next = partitions.extract(
                partition_stream(first.name, static_cast<std::uint32_t>(ids.size())))) {

@@ -23,9 +23,7 @@ bool starts_with_quote(std::string_view value) {
 
 /// By `cairn work` for its jobs, or by Kubernetes for a Service whose name starts with "cairn".
 bool is_set_by_a_program(std::string_view name, std::string_view value) {
-  const auto has = [name](std::string_view part) {
-    return name.find(part) != std::string_view::npos;
-  };
+  const auto has = [name](std::string_view part) { return name.contains(part); };
   return name.starts_with("CAIRN_WORK_") || has("_SERVICE_") || has("_PORT_") ||
          (name.ends_with("_PORT") && value.starts_with("tcp://"));
 }
@@ -57,10 +55,9 @@ std::string_view shell_syntax_in(std::string_view value) {
   if (value.ends_with('\r')) return "ends with a carriage return (a Windows line end)";
   if (value.ends_with('\n')) return "ends with a line feed";
   if (trimmed(value) != value) return "starts or ends with a space";
-  if (value.find(" # ") != std::string_view::npos) return "ends with a comment";
+  if (value.contains(" # ")) return "ends with a comment";
   if (value.starts_with("~/")) return "has an unexpanded ~";
-  if (value.starts_with('$') || value.find("${") != std::string_view::npos)
-    return "has an unexpanded variable";
+  if (value.starts_with('$') || value.contains("${")) return "has an unexpanded variable";
   return {};
 }
 

@@ -53,8 +53,7 @@ bool check_silent_member(const std::string& id, const std::string& address,
 }
 
 bool is_from_retired_node(const std::vector<finding>& findings) {
-  return !findings.empty() &&
-         findings.back().text.find(" is retired, because ") != std::string::npos;
+  return !findings.empty() && findings.back().text.contains(" is retired, because ");
 }
 
 }  // namespace cairn::console

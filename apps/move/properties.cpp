@@ -17,8 +17,8 @@ constexpr std::string_view k_refused_properties[] = {"auto.offset.reset", "topic
 // A password on a line of its own may have a '=' too, so a name must look like one.
 bool is_property_name(std::string_view name) {
   return name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789._") == std::string::npos &&
-         (name.find('.') != std::string::npos || name == "acks" || name == "debug" ||
-          name == "log_level" || name == "partitioner" || name == "retries");
+         (name.contains('.') || name == "acks" || name == "debug" || name == "log_level" ||
+          name == "partitioner" || name == "retries");
 }
 
 }  // namespace
@@ -36,7 +36,7 @@ result<properties> parse_properties(std::string_view file) {
     const auto bad = [number](std::string_view why) {
       return error{errc::invalid_argument, fmt::format("line {}: {}", number, why)};
     };
-    const bool has_value = line.find('=') != std::string::npos;
+    const bool has_value = line.contains('=');
     const std::string name(trimmed(net::take_until(line, "=")));
     if (!has_value || !is_property_name(name))
       return bad("expected NAME=VALUE, such as security.protocol=SASL_SSL");

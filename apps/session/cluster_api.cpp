@@ -38,7 +38,7 @@ result<json_answer> cluster_api::get(const std::string& target) const {
 
 status cluster_api::for_each(const std::string& target, std::string_view list,
                              const row_handler& take) const {
-  CAIRN_CHECK(target.find('?') != std::string::npos, "{} has no query", target);
+  CAIRN_CHECK(target.contains('?'), "{} has no query", target);
   for (std::string after;;) {
     const auto page = with_list(get(target + after), list);
     if (!page) return page.error();

@@ -10,18 +10,17 @@
 namespace cairn::cli {
 
 inline bool is_about_certificate(const error& why) {
-  return why.detail.find("certificate") != std::string::npos;
+  return why.detail.contains("certificate");
 }
 inline bool is_link_refused_by_policy(const error& why) {
-  return why.detail.find("refused the link (policy)") != std::string::npos;
+  return why.detail.contains("refused the link (policy)");
 }
 /// Takes the detail of a 404, which is also the status for a deleted stream.
 inline bool is_unknown_route(std::string_view detail) {
   return detail.starts_with("unknown path");
 }
 inline bool awaits_restore(const error& why) {
-  return why.code == errc::unavailable &&
-         why.detail.find("unfinished restore") != std::string::npos;
+  return why.code == errc::unavailable && why.detail.contains("unfinished restore");
 }
 inline bool is_out_of_descriptors(const error& why) {
   return why.detail.ends_with(std::make_error_code(std::errc::too_many_files_open).message());

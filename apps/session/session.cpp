@@ -76,7 +76,7 @@ cluster_api command_session::api(read_mode mode) {
     if (auto connected = client_ ? status() : connect(); !connected) return connected.error();
     if (mode == read_mode::local) return client().change(method, target, body);
     CAIRN_CHECK(method == "GET", "only reads have a mode");
-    const char separator = target.find('?') == std::string::npos ? '?' : '&';
+    const char separator = target.contains('?') ? '&' : '?';
     auto answer = client().get(target + separator + "consistency=linearizable");
     if (answer || mode == read_mode::linearizable || refusal() != 503) return answer;
     answer = client().get(target);

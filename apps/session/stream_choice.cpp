@@ -21,7 +21,7 @@ CLI::Option* add_topic_function(CLI::App& command, std::function<void(const std:
     take(proto::stream_of_topic(topic) + k_partition_mark);
   };
   const auto check = [](const std::string& topic) {
-    const bool is_name = !topic.empty() && topic.find(k_partition_mark) == std::string::npos;
+    const bool is_name = !topic.empty() && !topic.contains(k_partition_mark);
     return is_name ? "" : "expected the name of a topic, without ~ and a partition";
   };
   auto* const option =

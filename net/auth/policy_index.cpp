@@ -194,13 +194,13 @@ policy_index::node policy_index::build(const std::vector<std::string>& keys, std
 
 policy_index::selection policy_index::select(std::span<const std::size_t> numbers,
                                              std::string_view subject) const {
-  const bool is_part = is_stream_name(subject) && subject.find('/') == std::string_view::npos;
+  const bool is_part = is_stream_name(subject) && !subject.contains('/');
   selection made;
   made.subject_ = subject;
   std::vector<std::uint64_t> bits(rules_.size() / k_word_bits + 1);
   for (const std::size_t number : numbers) {
     const std::string& pattern = rules_.at(number).object;
-    if (!is_part && pattern.find(k_own_name) != std::string::npos) continue;
+    if (!is_part && pattern.contains(k_own_name)) continue;
     bits[number / k_word_bits] |= std::uint64_t{1} << (number % k_word_bits);
     made.depth_ = std::max(made.depth_, static_cast<std::size_t>(std::ranges::count(pattern, '/')));
   }

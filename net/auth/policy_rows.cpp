@@ -76,8 +76,7 @@ result<cell_list> cells_of(std::string_view written, char declared) {
     }
     if (auto checked = check_rule_characters(line); !checked) return checked.error();
     // As part of an id, a comment would silently undo a revocation.
-    if (written.find(" #") != std::string_view::npos)
-      return invalid("a comment needs a line of its own");
+    if (written.contains(" #")) return invalid("a comment needs a line of its own");
     // A whole line that was pasted into one cell.
     if (cells->size() != 1 || cells->front().size() == size) return cells;
     line = cells->front();
@@ -88,7 +87,7 @@ result<cell_list> cells_of(std::string_view written, char declared) {
 char declared_by(std::string_view line) {
   if (line.starts_with('"')) line.remove_prefix(1);
   const bool declares = line.size() >= 5 && iequals(line.substr(0, 4), "sep=") &&
-                        std::string_view(",;\t|").find(line[4]) != std::string_view::npos &&
+                        std::string_view(",;\t|").contains(line[4]) &&
                         line.find_first_not_of("\",;\t ", 5) == std::string_view::npos;
   return declares ? line[4] : '\0';
 }
@@ -130,7 +129,7 @@ result<std::vector<policy_row>> read_policy_rows(std::string_view file) {
   std::string_view text = *decoded;
   text.remove_suffix(text.size() - (text.find_last_not_of("\r\n") + 1));
   // Editors disagree about a lone CR in a file with LF, so there it is refused as a character.
-  const char* const line_end = text.find('\n') == std::string_view::npos ? "\r" : "\n";
+  const char* const line_end = text.contains('\n') ? "\n" : "\r";
   std::vector<policy_row> rows;
   cell_list header;
   char declared = ',';

@@ -79,7 +79,7 @@ status check_pattern(std::string_view pattern) {
   }
   std::ranges::replace(name, '*', 'x');
   if (name.starts_with('_')) name[0] = 'x';  // system streams
-  if (!is_stream_name(name) || pattern.find("***") != std::string_view::npos)
+  if (!is_stream_name(name) || pattern.contains("***"))
     return bad_field(pattern, "a stream name, which may contain *, ** and {subject}");
   if (is_rounded_number(pattern)) return bad_field(pattern, k_whole_number);
   return {};
@@ -94,7 +94,7 @@ result<policy_rule> parse_permission(std::span<const std::string> cells) {
     return bad_field(pattern, "**, because this action is about the whole cluster");
   const bool deny = cells.size() == 5 && cells[4] != "allow";
   if (deny && cells[4] != "deny") return bad_field(cells[4], "allow or deny");
-  if (pattern.find(k_own_name) != std::string::npos) {
+  if (pattern.contains(k_own_name)) {
     if (deny) return bad_field(pattern, "no {subject} in a deny: some subjects would escape it");
     if (cells[1] == k_own_name) return bad_field(cells[1], "* for every subject");
   }
@@ -120,8 +120,7 @@ result<policy_rule> parse_lone_rule(std::string_view line) {
   // What these semicolons mean would depend on the other rules.
   rule->object.resize(without_padding(rule->object).size());
   if (rule->name.ends_with(';')) return bad_field(rule->name, "a name without ';' at its end");
-  if (rule->object.find(';') != std::string::npos)
-    return bad_field(rule->object, "a group's name without ';'");
+  if (rule->object.contains(';')) return bad_field(rule->object, "a group's name without ';'");
   return rule;
 }
 

@@ -27,7 +27,7 @@ finding retirement_finding(std::string_view who, const retirement_facts& facts) 
 
 // These words are in all reasons of raft::notice_kind::entries_lost and history_differs.
 std::string advice_for_fence(std::string_view node, std::string_view reason) {
-  if (reason.find("an older copy") == std::string_view::npos) return k_advice_fenced;
+  if (!reason.contains("an older copy")) return k_advice_fenced;
   return fmt::format(
       "Replace it: stop it, run 'cairn cluster remove {}' on another node, and start it with an "
       "empty data directory and --join. Keep the old directory if it may have records that the "

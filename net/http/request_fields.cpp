@@ -16,7 +16,7 @@ namespace {
 bool is_host(std::string_view host) {
   return std::all_of(host.begin(), host.end(), [](char c) {
     return (c >= '0' && c <= '9') || (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') ||
-           std::string_view(".-_~:[]%!$&'()*+;=").find(c) != std::string_view::npos;
+           std::string_view(".-_~:[]%!$&'()*+;=").contains(c);
   });
 }
 

@@ -77,7 +77,7 @@ problem explain_chunk_line(std::string_view line, bool has_crlf, bool has_bad_si
   if (has_crlf && has_bad_size && !line.empty() && hex_digit(line.front()) >= 0) {
     return bad_framing("chunk size does not fit 64 bits");
   }
-  if (line.find(';') == std::string_view::npos || hex_digit(line.front()) < 0) {
+  if (!line.contains(';') || hex_digit(line.front()) < 0) {
     return bad_framing("chunk size is not a hexadecimal number");
   }
   return bad_framing(has_crlf ? "malformed chunk extension"

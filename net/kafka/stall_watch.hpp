@@ -19,9 +19,8 @@ public:
   static constexpr std::chrono::seconds k_patience{3};
 
   void client_named(std::string_view software, std::string_view release) {
-    may_be_stale_ = software.starts_with("confluent-kafka") ||
-                    software.find("rdkafka") != std::string_view::npos ||
-                    release.find("rdkafka") != std::string_view::npos;
+    may_be_stale_ = software.starts_with("confluent-kafka") || software.contains("rdkafka") ||
+                    release.contains("rdkafka");
   }
   /// A producer that starts on this connection has known no other coordinator.
   void producer_started() { may_be_stale_ = false; }

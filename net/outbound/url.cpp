@@ -83,7 +83,7 @@ std::string percent_encoded(std::string_view text, std::string_view kept) {
   for (const char c : text) {
     const bool plain = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
                        c == '-' || c == '.' || c == '_' || c == '~';
-    if (plain || kept.find(c) != std::string_view::npos) {
+    if (plain || kept.contains(c)) {
       encoded += c;
     } else {
       encoded += fmt::format("%{:02X}", static_cast<unsigned char>(c));

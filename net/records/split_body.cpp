@@ -56,7 +56,7 @@ status check_json_in(std::string_view whole, std::string_view part) {
 // `line` is not JSON. Empty: we cannot tell more.
 std::string_view advice_for_line(std::string_view line) {
   line = trim_json(line);
-  if (line.find('\r') != std::string_view::npos) return "; lines must end with LF or CRLF, not CR";
+  if (line.contains('\r')) return "; lines must end with LF or CRLF, not CR";
   if (line.starts_with('[') && (line.size() == 1 || line.ends_with(',')))
     return "; for an array, send Content-Type: application/json and add ?split=array";
   if (line == "{" || line.ends_with(','))

@@ -21,7 +21,7 @@ result<std::map<std::string, std::string>> parse_header_lines(std::string_view f
     if (line.empty() || line.starts_with('#')) continue;
     if (!is_utf8(line)) return invalid("line {} is not UTF-8; save the file as UTF-8", number);
     // It would be sent as part of a token, and nobody could see why that is refused.
-    if (line.find("\xc2\xa0") != std::string_view::npos)
+    if (line.contains("\xc2\xa0"))
       return invalid("line {} has a no-break space; replace it with a plain one", number);
     const std::size_t colon = line.find(':');
     const std::string_view name = trimmed(line.substr(0, colon));

@@ -97,7 +97,7 @@ result<std::string> decode_saved_text(std::string_view bytes) {
   std::string_view rest = text;
   for (std::size_t number = 1; !rest.empty(); ++number) {
     const std::string_view line = take_until(rest, "\n");
-    if (line.find('\0') != std::string_view::npos) {
+    if (line.contains('\0')) {
       return error{errc::invalid_argument,
                    fmt::format("line {} has a NUL byte: the file is binary, or partly UTF-16; save "
                                "it as UTF-8",

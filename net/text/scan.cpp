@@ -76,7 +76,7 @@ bool is_stream_name(std::string_view name) {
   constexpr std::string_view k_others = "._-/:@+=";
   const bool all_known = std::all_of(name.begin(), name.end(), [&](char c) {
     return (c >= '0' && c <= '9') || (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') ||
-           k_others.find(c) != std::string_view::npos;
+           k_others.contains(c);
   });
   if (!all_known) return false;
   for (std::size_t begin = 0; begin <= name.size();) {

@@ -31,19 +31,18 @@ std::vector<pem_block> pem_blocks_of(std::string_view file) {
   constexpr std::string_view k_dashes = "-----";
   const auto decoded = decode_saved_text(file);
   const std::string text = with_real_line_ends(decoded ? *decoded : file);
-  if (text.find(k_begin) == std::string::npos) return {{.label = "", .der = std::string(file)}};
+  if (!text.contains(k_begin)) return {{.label = "", .der = std::string(file)}};
   std::vector<pem_block> blocks;
-  for (std::string_view rest = text; rest.find(k_begin) != std::string_view::npos;) {
+  for (std::string_view rest = text; rest.contains(k_begin);) {
     auto before = take_until(rest, k_begin);
     before.remove_prefix(before.find_last_of("\r\n") + 1);
     // A block that somebody has commented out must stay untrusted.
     if (before.find_first_not_of(" \t\"'\xef\xbb\xbf") != std::string_view::npos) continue;
     pem_block block{.label = std::string(take_until(rest, k_dashes).substr(0, 64))};
     const std::string end = "-----END " + block.label + "-----";
-    const bool ends = rest.find(end) != std::string_view::npos;
+    const bool ends = rest.contains(end);
     std::string body(take_until(rest, end));
-    block.encrypted =
-        block.label.starts_with("ENCRYPTED") || body.find(",ENCRYPTED") != std::string::npos;
+    block.encrypted = block.label.starts_with("ENCRYPTED") || body.contains(",ENCRYPTED");
     std::erase_if(body, [](char c) { return c == ' ' || c == '\t' || c == '\r' || c == '\n'; });
     if (!ends || !decode_base64(body, block.der)) block.der.clear();
     blocks.push_back(std::move(block));

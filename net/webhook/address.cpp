@@ -49,7 +49,7 @@ address_scope scope_behind(const ip_address& inner) {
 }  // namespace
 
 std::optional<ip_address> ip_address::parse(std::string_view text) {
-  if (text.find('\0') != std::string_view::npos) return std::nullopt;
+  if (text.contains('\0')) return std::nullopt;
   ip_address address = k_mapped;
   if (::inet_pton(AF_INET, std::string(text).c_str(), &address.bytes[k_v4_at]) == 1) return address;
   if (text.starts_with('[') && text.ends_with(']')) text = text.substr(1, text.size() - 2);
@@ -66,7 +66,7 @@ std::optional<ip_network> ip_network::parse(std::string_view text) {
   const auto first = ip_address::parse(text.substr(0, slash));
   if (!first) return std::nullopt;
   if (slash == std::string_view::npos) return ip_network{*first};
-  const unsigned implied = text.find(':') == std::string_view::npos ? 8 * k_v4_at : 0;
+  const unsigned implied = text.contains(':') ? 0 : 8 * k_v4_at;
   const auto bits = parse_exact_u64(text.substr(slash + 1));
   if (!bits || *bits > 128 - implied) return std::nullopt;
   return ip_network{*first, implied + static_cast<unsigned>(*bits)};

@@ -17,7 +17,7 @@ std::optional<int> digits(std::string_view text, std::size_t at, std::size_t cou
 }
 
 bool has(std::string_view text, std::size_t at, std::string_view any_of) {
-  return at < text.size() && any_of.find(text[at]) != std::string_view::npos;
+  return at < text.size() && any_of.contains(text[at]);
 }
 
 /// Parses "Z" or "+hh:mm" as minutes east of UTC.

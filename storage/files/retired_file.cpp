@@ -39,7 +39,7 @@ status remove_retired_file(env& env, const std::string& directory) {
 
 bool tells_of_missing_file(std::string_view detail) {
   return detail.find(std::generic_category().message(ENOENT)) != std::string_view::npos ||
-         detail.find(" does not exist") != std::string_view::npos;
+         detail.contains(" does not exist");
 }
 
 }  // namespace cairn::storage

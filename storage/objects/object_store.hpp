@@ -56,7 +56,7 @@ public:
   [[nodiscard]] virtual std::string describe(std::string_view name) const = 0;
 
   [[nodiscard]] static bool is_name(std::string_view name) {
-    return !name.empty() && name != "." && name != ".." && name.find('/') == std::string_view::npos;
+    return !name.empty() && name != "." && name != ".." && !name.contains('/');
   }
 
 protected:

@@ -38,8 +38,7 @@ append_outcome import_topics(stream_table& streams, const proto::backup_page& pa
     const topic_info before = streams.topic_of(*first);
     row.set_partitions(std::max(row.partitions(), before.partitions));
     row.set_revision(before.row ? before.row->revision() + 1 : 1);
-    bool is_whole = row.partitions() <= k_partitions_max &&
-                    first->name.find(k_partition_mark) == std::string::npos;
+    bool is_whole = row.partitions() <= k_partitions_max && !first->name.contains(k_partition_mark);
     for (std::uint32_t i = 0; is_whole && row.partitions() > 1 && i < row.partitions(); ++i) {
       const stream_row* const s = streams.find(partition_stream(first->name, i));
       is_whole = s != nullptr && !s->durable;

@@ -48,7 +48,7 @@ bool is_whole_topic(const proto::backup_page& page, std::string_view name) {
   const auto count = static_cast<std::uint32_t>(page.streams.size());
   const auto kafka = page.runs.empty() ? v1::SavedKafka() : proto::attached<v1::SavedKafka>(page);
   if (!kafka || !proto::begins_merge(page) || page.streams.size() > k_partitions_max ||
-      name.find(k_partition_mark) != std::string::npos || kafka->topics_size() > 1)
+      name.contains(k_partition_mark) || kafka->topics_size() > 1)
     return false;
   if (kafka->topics().empty() ? count != 1
                               : kafka->topics(0).stream_id() != page.streams[0].id ||
@@ -132,7 +132,7 @@ void expel_readers(group_table& groups, const partition_list& holders) {
   const std::string named =
       std::string{static_cast<char>(topic.size() >> 8U), static_cast<char>(topic.size())} + topic;
   const auto reads = [&](const v1::GroupMember& member) {
-    return member.assignment().find(named) != std::string::npos;
+    return member.assignment().contains(named);
   };
   const std::set<std::uint64_t> ids = ids_of(holders);
   const auto is_here = [&](std::uint64_t row) {

@@ -37,7 +37,7 @@ std::optional<append_outcome> refuse_topic(const state_tables& state,
                                            const write_step& at) {
   const std::string& name = to.stream();
   const std::uint32_t count = std::max(to.row().partitions(), now.partitions);
-  if (name.empty() || name.find(k_partition_mark) != std::string::npos)
+  if (name.empty() || name.contains(k_partition_mark))
     return refused_topic(errc::invalid_argument, name, "has an invalid name");
   if (count > k_partitions_max)
     return refused_topic(errc::invalid_argument, name, "has too many partitions");

@@ -37,7 +37,7 @@ private:
   }
 
   [[nodiscard]] std::string_view part_of(std::string_view stream) const {
-    if (query_.prefix.find(k_partition_mark) != std::string::npos) return stream;
+    if (query_.prefix.contains(k_partition_mark)) return stream;
     const std::size_t slash = stream.find('/', query_.prefix.size());
     return slash == std::string_view::npos ? first_partition_of(stream)
                                            : stream.substr(0, slash + 1);

@@ -66,8 +66,7 @@ result<location> parse_location(std::string_view text) {
   found.folder = text;
   if (!text.empty() && !text.ends_with('/')) found.folder += '/';
   if (found.bucket.find_first_not_of('.') == std::string::npos || found.bucket.size() > 255 ||
-      found.bucket.find('~') != std::string::npos ||
-      net::outbound::percent_encoded(found.bucket) != found.bucket)
+      found.bucket.contains('~') || net::outbound::percent_encoded(found.bucket) != found.bucket)
     return invalid("expected s3://BUCKET/PATH, with a BUCKET of A-Z a-z 0-9 . _ -");
   if (!net::is_utf8(text) || found.folder.size() > k_folder_bytes_max)
     return invalid(fmt::format("expected a PATH of at most {} bytes of UTF-8", k_folder_bytes_max));

@@ -204,7 +204,7 @@ private:
     if (!chosen ||
         either("AWS_IGNORE_CONFIGURED_ENDPOINT_URLS", "ignore_configured_endpoint_urls").is_true())
       return {};
-    const bool has_scheme = chosen.value.find("://") != std::string::npos;
+    const bool has_scheme = chosen.value.contains("://");
     auto parsed = net::outbound::parse_url(has_scheme ? chosen.value : "https://" + chosen.value);
     if (!parsed) return bad_setting(fmt::format("{}: {}", chosen.origin, parsed.error().detail));
     if (!parsed->query.empty() || !is_visible_ascii(parsed->path))

@@ -60,7 +60,7 @@ bool take_field(csv_row& row, std::string_view& rest, char delimiter) {
   const std::size_t end = rest.find(delimiter);
   const bool is_last = end == std::string_view::npos;
   const std::string_view text = rest.substr(0, is_last ? rest.find_last_not_of('\r') + 1 : end);
-  if (text.find('\r') != std::string_view::npos) {
+  if (text.contains('\r')) {
     row.fault = R"(a CR outside quotes; if CR ends the rows, convert it: tr '\r' '\n' < FILE)";
   } else if (!is_quoted) {
     row.fields.back() = text;

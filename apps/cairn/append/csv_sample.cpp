@@ -88,7 +88,7 @@ bool is_year(std::string_view field) {
 /// Equal for values of one kind, such as two numbers, dates or addresses. Empty for a word.
 std::string kind_of_value(std::string_view field) {
   if (field.starts_with("{\"")) return "json";
-  if (field.find("://") != std::string_view::npos) return "url";
+  if (field.contains("://")) return "url";
   if (field.find('.', field.find('@', 1)) != std::string_view::npos) return "mail";
   if (!is_figure(field)) return {};
   std::string marks(number_in_field(field) ? "" : field.substr(field.starts_with('-') ? 1 : 0));

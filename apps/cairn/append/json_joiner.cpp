@@ -12,7 +12,7 @@ namespace {
 // The size of the token at the start of `text`; 0: there is none.
 std::size_t json_token_bytes(std::string_view text) {
   const char first = text.front();
-  if (std::string_view("{}[]:,").find(first) != std::string_view::npos) return 1;
+  if (std::string_view("{}[]:,").contains(first)) return 1;
   if (first == '"') {
     for (std::size_t i = 1; i < text.size(); i += text[i] == '\\' ? 2U : 1U) {
       if (text[i] == '"') return i + 1;

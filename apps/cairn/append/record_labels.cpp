@@ -32,7 +32,7 @@ std::string_view member_json(std::string_view json, std::string_view name) {
   if (!tokens.enter_object()) return {};
   for (std::string_view written; tokens.next_member(written);) {
     const std::string_view value = tokens.take_value();
-    const bool has_escapes = written.find('\\') != std::string_view::npos;
+    const bool has_escapes = written.contains('\\');
     if (has_escapes ? proto::unescaped_json(written, SIZE_MAX) == name : written == name)
       return value;
   }

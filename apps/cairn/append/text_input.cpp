@@ -36,8 +36,7 @@ result<input_state> text_input::read(std::string& out, bool wait) {
   if (!state || *state == input_state::nothing_yet) return state;
   if (!start_seen_) {
     // No magic number has a newline, so a short line need not wait.
-    start_seen_ = raw_.size() >= net::k_compression_magic_bytes || at_end_ ||
-                  raw_.find('\n') != std::string::npos;
+    start_seen_ = raw_.size() >= net::k_compression_magic_bytes || at_end_ || raw_.contains('\n');
     if (!start_seen_) return input_state::more;
     compression_ = net::compression_of(raw_);
     if (compression_) {

@@ -145,7 +145,7 @@ status find_program(const std::string& name) {
     if (std::filesystem::exists(kind)) reason = EACCES;
     return std::filesystem::is_regular_file(kind) && ::access(file.c_str(), X_OK) == 0;
   };
-  if (name.empty() || name.find('/') != std::string::npos)
+  if (name.empty() || name.contains('/'))
     return can_run(name) ? status() : cannot_start(name, reason);
   const char* const path = std::getenv("PATH");
   const std::string folders = path != nullptr ? path : "/bin:/usr/bin";

@@ -176,7 +176,7 @@ result<bool> backup_link::keeps_history_in(const std::string& place, const std::
   return fs::path(own->target + '/').lexically_normal() ==
              fs::path(place + '/').lexically_normal() ||
          fs::equivalent(own->target, place, ignored) ||
-         (!owner.empty() && own->trouble.find(owner) != std::string::npos);
+         (!owner.empty() && own->trouble.contains(owner));
 }
 
 // Older nodes have neither these routes nor what they show.

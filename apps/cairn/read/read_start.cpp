@@ -117,7 +117,7 @@ std::string check_typed_time(const std::string& text, time_use use) {
   constexpr unix_ms k_rounding_ms = 1000;
   const unix_ms now_ms = moment_of("now").value_or(0);
   const bool lacks_zone = http_time_of(text + 'Z').has_value();
-  const bool has_hour = text.find(':') != std::string::npos;
+  const bool has_hour = text.contains(':');
   const long minutes = lacks_zone ? zone_minutes_at(*time_ms) : 0;
   const std::string advice =
       fmt::format("For local time write '{0}{1}{2}{3:02}:{4:02}', and for UTC '{0}{1}Z'", text,

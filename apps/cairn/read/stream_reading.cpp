@@ -82,7 +82,7 @@ private:
 
 // Whoever takes the stream for the whole topic would miss records without noticing.
 void mention_partitions(const std::string& stream, std::uint64_t count) {
-  if (count < 2 || stream.find('~') != std::string::npos) return;
+  if (count < 2 || stream.contains('~')) return;
   print_warning(
       "this is only partition 0 of a Kafka topic with {0} partitions. The {1}. To read "
       "all: cairn read --topic {2}",

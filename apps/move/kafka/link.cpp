@@ -153,9 +153,7 @@ status kafka_link::connect() {
   auto client = open(RD_KAFKA_CONSUMER, {{"isolation.level", "read_committed"}});
   if (!client) return client.error();
   committed_ = *client;
-  const auto has_trouble = [this](const char* word) {
-    return trouble().find(word) != std::string::npos;
-  };
+  const auto has_trouble = [this](const char* word) { return trouble().contains(word); };
   // Only a request makes the client connect. A refused login or certificate will not pass.
   const auto give_up_at = clock::now() + patience_ / 3;
   for (int wait_ms = 250; cluster_id_.empty(); wait_ms = std::min(2 * wait_ms, 2000)) {

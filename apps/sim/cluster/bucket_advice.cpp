@@ -25,14 +25,14 @@ std::vector<append_item> follow_advice(actors::log_store& leader, advice_taken t
     steps.push_back(item_of({.stream = std::string_view(text).substr(name_at, at - name_at),
                              .what = proto::op::trim{offset}}));
   }
-  if (taken.ends_undo && text.find("'cairn settings set undo_ms 0'") != std::string::npos) {
+  if (taken.ends_undo && text.contains("'cairn settings set undo_ms 0'")) {
     const std::string patch = proto::encode_patch({{setting_number("undo_ms").value(), 0}});
     steps.push_back(item_of({.what = proto::op::patch_settings{patch}}));
   }
   v1::HistoryCommand c;
   if (taken.accepts_gaps && !head.refusal().empty()) {
     c.mutable_takeover()->set_accepts_gaps(true);
-  } else if (taken.takeover && text.find("'cairn history takeover'") != std::string::npos) {
+  } else if (taken.takeover && text.contains("'cairn history takeover'")) {
     c.mutable_takeover();
   } else if (taken.discard && head.findings().unknown_packs() != 0) {
     c.mutable_discard()->set_unknown_packs(head.findings().unknown_packs());

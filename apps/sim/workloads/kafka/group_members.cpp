@@ -20,8 +20,7 @@ std::vector<std::pair<std::string, partition_set>> assignments_for(const v1::Gen
     const auto partition = static_cast<char>('0' + i);
     const std::size_t to = (i + turn) % assigns.size();
     const std::string& own = led.members(static_cast<int>(to)).protocols(0).metadata();
-    if (claimed.find(partition) == std::string::npos || own.find(partition) != std::string::npos)
-      assigns[to].second += partition;
+    if (!claimed.contains(partition) || own.contains(partition)) assigns[to].second += partition;
   }
   return assigns;
 }

@@ -227,7 +227,7 @@ std::string undo_operator::judge_refusal(const attempt& a, const error& why) {
     return {};
   }
   const std::uint64_t position = a.removal.row->position();
-  const bool blames_purge = why.detail.find("deleted keys could come back") != std::string::npos;
+  const bool blames_purge = why.detail.contains("deleted keys could come back");
   const bool is_overtaken = std::ranges::any_of(a.plan.streams, [&](const auto& one) {
     const model::stream& s = *model_.find(one.first);
     return is_compacted_beyond(s, position) ||
