@@ -49,6 +49,8 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
   # CAF's type ids use __COUNTER__, which clang reports as an extension.
   target_compile_options(CAF::core INTERFACE
     -Wno-c2y-extensions "SHELL:-include \"${CMAKE_CURRENT_LIST_DIR}/caf_with_clang.hpp\"")
+  add_library(caf_with_clang OBJECT EXCLUDE_FROM_ALL ${CMAKE_CURRENT_LIST_DIR}/caf_with_clang.cpp)
+  target_include_directories(caf_with_clang PRIVATE ${PROJECT_SOURCE_DIR})
 endif()
 
 # Boost 1.88, headers only: BOOST_ROOT (cache variable or environment) names the installation; without it, the
