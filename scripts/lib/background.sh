@@ -36,7 +36,11 @@ finish_background() { # COMMAND...
     return
   fi
   renice "$(nice)" -g "$background_pid" >/dev/null 2>&1 || true # only root may raise a priority
-  tail -n +1 -f -s 0.2 --pid "$background_pid" "$background_log" >&2
+  # If a signal arrives while Bash starts a foreground command, the EXIT trap runs only when that command has ended.
+  # So only short commands run in the foreground.
+  tail -n +1 -f -s 0.2 --pid "$background_pid" "$background_log" >&2 &
+  local tail_pid=$!
+  while kill -0 "$tail_pid" 2>/dev/null; do sleep 0.1; done
   wait "$background_pid" || code=$?
   background_pid=
   rm -f "$background_log"

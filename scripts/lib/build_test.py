@@ -164,6 +164,15 @@ class Background(unittest.TestCase):
         script.communicate(timeout=100)  # sleep holds the pipe open as long as it lives
         self.assertEqual(script.returncode, -signal.SIGTERM)
 
+    def test_a_signal_does_not_wait_for_the_job(self):
+        # Bash always defers a trapped signal until the foreground command ends. It defers others only by chance.
+        script = self.start("trap 'exit 9' TERM; job() { echo on; sleep 200; }; start_background 0 job; "
+                            "finish_background")
+        self.assertEqual(script.stdout.read(3), "on\n")
+        script.terminate()
+        script.communicate(timeout=100)
+        self.assertEqual(script.returncode, 9)
+
 
 class SimulatorOnDemand(unittest.TestCase):
     # In place of ninja, this "compiles" a script by copying it. It fails if another build is running.
