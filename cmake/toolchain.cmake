@@ -48,6 +48,14 @@ endif()
 
 find_program(CAIRN_MOLD mold)
 if(CAIRN_MOLD)
+  # GCC 16 links libatomic, and libgcc for C, through linker scripts that Debian 13's mold cannot read. Cairn
+  # needs no libatomic, and its few C files can have their own libgcc.
+  include(CheckLinkerFlag)
+  check_linker_flag(C -fuse-ld=mold CAIRN_MOLD_READS_GCC_SCRIPTS)
+  if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND NOT CAIRN_MOLD_READS_GCC_SCRIPTS)
+    string(APPEND CMAKE_C_LINK_FLAGS " -fno-link-libatomic -static-libgcc")
+    string(APPEND CMAKE_CXX_LINK_FLAGS " -fno-link-libatomic")
+  endif()
   set(CMAKE_LINKER_TYPE MOLD)
 endif()
 
