@@ -20,6 +20,12 @@ if(version VERSION_LESS 16)
     "See 'Build tools' in docs/start/install.md. If PATH has changed, run cmake with --fresh.")
 endif()
 
+# CMake finds folders such as /usr/lib/x86_64-linux-gnu by parsing a link command. That fails if the path of
+# the compiler contains a space.
+if(NOT CMAKE_LIBRARY_ARCHITECTURE)
+  cairn_ask_gxx(CMAKE_LIBRARY_ARCHITECTURE -print-multiarch)
+endif()
+
 if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
   cairn_ask_gxx(libgcc -print-libgcc-file-name)
   cmake_path(GET libgcc PARENT_PATH gcc_folder)
