@@ -173,6 +173,13 @@ class Background(unittest.TestCase):
         script.communicate(timeout=100)
         self.assertEqual(script.returncode, 9)
 
+    def test_ctrl_c_ends_the_script_although_its_command_ends_normally(self):
+        # This happens by chance in a loop that polls, if the key is pressed just as a `sleep` ends.
+        script = """. "$0/common.sh"; sh -c 'trap "" INT; kill -INT 0'; echo on"""
+        done = subprocess.run(["env", "--default-signal=INT", "bash", "-c", script, HERE], start_new_session=True,
+                              capture_output=True, text=True, check=False)
+        self.assertEqual((done.returncode, done.stdout), (-signal.SIGINT, ""))
+
 
 class SimulatorOnDemand(unittest.TestCase):
     # In place of ninja, this "compiles" a script by copying it. It fails if another build is running.

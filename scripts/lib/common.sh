@@ -15,6 +15,9 @@ cairn_cache=${CAIRN_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/cairn}
 cairn_tools=$cairn_cache/tools/bin # see build_tools.sh
 [[ $PATH == "$cairn_tools":* ]] || PATH=$cairn_tools:$PATH
 
+# Without a trap, Bash goes on after Ctrl-C if its current command ends normally, as a short one may.
+trap 'trap - INT; kill -INT $$' INT
+
 # Prints progress as `[2/5] CAF ...`. The calling script sets step_count.
 step_now=0
 step_count=${step_count:-0}
