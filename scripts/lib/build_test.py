@@ -55,13 +55,13 @@ class Build(unittest.TestCase):
         self.assertEqual(call("jobs_for", 3900, 3, CMAKE_BUILD_PARALLEL_LEVEL="2").stdout, "2\n")
         self.assertEqual(call("jobs_for", 3900, 3, CMAKE_BUILD_PARALLEL_LEVEL="0").returncode, 1)
 
-    def build(self, root):
+    def build(self, root, **variables):
         """Builds the project in `root` with a copy of the scripts, and without CAF."""
         shutil.copytree(HERE, root / "scripts/lib", dirs_exist_ok=True)
         shutil.copy(HERE.parents[1] / "CMakePresets.json", root)
         script = ('set -euo pipefail; for name in common memory configure; do . "scripts/lib/$name.sh"; done; '
                   "find_caf() { caf_root=/none; }; export SCRIPT_PID=$$; build dev")
-        return subprocess.run(["bash", "-c", script], cwd=root, env={"PATH": os.environ["PATH"]},
+        return subprocess.run(["bash", "-c", script], cwd=root, env={"PATH": os.environ["PATH"], **variables},
                               capture_output=True, text=True, check=False)
 
     def test_the_steps_are_weighed_after_cmake_has_found_a_new_file(self):
@@ -72,6 +72,15 @@ class Build(unittest.TestCase):
             done = self.build(root)
             self.assertEqual(done.returncode, 0, done.stderr)
             self.assertEqual((root / "build/dev/build.weights").read_text(), f"15000 CMakeFiles/p.dir/{name}.o\n")
+
+    def test_the_build_goes_on_after_its_compiler_was_deleted(self):
+        root = self.folder({"CMakeLists.txt": PROJECT + "enable_language(CXX)\nadd_library(p a.cpp)", "a.cpp": ""})
+        (root / "c++").symlink_to(shutil.which("g++"))
+        self.assertEqual(self.build(root, CXX=root / "c++").returncode, 0)
+        (root / "c++").unlink()
+        (root / "a.cpp").write_text("int changed;\n")
+        done = self.build(root)
+        self.assertEqual(done.returncode, 0, done.stderr)
 
     def test_cmake_runs_under_the_lock(self):
         root = self.folder({"CMakeLists.txt": PROJECT + "execute_process(COMMAND flock -n -E 7 ${CMAKE_BINARY_DIR} "

@@ -27,6 +27,14 @@ require_preset() { # PRESET
   esac
 }
 
+# Whether the CMake and the compiler that a build folder uses still exist. The user may delete fetched tools.
+has_cached_tools() { # BUILD_DIR
+  local tool
+  while read -r tool; do
+    command -v "$tool" >/dev/null || return 1
+  done < <(sed -En 's/^CMAKE_(COMMAND|CXX_COMPILER):[A-Z]+=//p' "$1/CMakeCache.txt")
+}
+
 configure_preset() { # PRESET, with caf_root set
   local preset=$1 dir=$repo_root/build/$1
   local args=(--preset "$preset" "-DCAF_ROOT=$caf_root")
@@ -34,7 +42,7 @@ configure_preset() { # PRESET, with caf_root set
     # ninja runs CMake again when a CMake file changes, but not when a missing test dependency has been installed
     # (scripts/up installs less than scripts/test). So run CMake here if anything was not found.
     if grep -qxF -e "CAF_ROOT:UNINITIALIZED=$caf_root" -e "CAF_ROOT:PATH=$caf_root" "$dir/CMakeCache.txt" &&
-      cmp -s "$repo_root/CMakePresets.json" "$dir/presets.json"; then
+      cmp -s "$repo_root/CMakePresets.json" "$dir/presets.json" && has_cached_tools "$dir"; then
       if [ -f "$dir/build.ninja" ] && ! grep -qE '^(CAIRN|netfilter)_.*-NOTFOUND$' "$dir/CMakeCache.txt"; then
         return
       fi
