@@ -82,6 +82,17 @@ class Build(unittest.TestCase):
         done = self.build(root)
         self.assertEqual(done.returncode, 0, done.stderr)
 
+    def test_a_compiler_of_the_system_leaves_no_copy_of_an_earlier_runtime(self):
+        root = self.folder({
+            "CMakeLists.txt": PROJECT + "set(CMAKE_CXX_COMPILER_ID GNU)\n"
+                              "set(CMAKE_CXX_COMPILER ${CMAKE_SOURCE_DIR}/g++)\n"
+                              f"include([[{HERE.parents[1]}/cmake/compiler.cmake]])",
+            "g++": '#!/bin/sh\n[ "$1" = -dumpfullversion ] && echo 16.1.0 || echo /usr/lib',
+            "build/dev/lib/cairn/libstdc++.so.6": "old"})
+        (root / "g++").chmod(0o755)
+        done = self.build(root)
+        self.assertEqual((done.returncode, os.listdir(root / "build/dev/lib/cairn")), (0, []), done.stderr)
+
     def test_cmake_runs_under_the_lock(self):
         root = self.folder({"CMakeLists.txt": PROJECT + "execute_process(COMMAND flock -n -E 7 ${CMAKE_BINARY_DIR} "
                                                         'true RESULT_VARIABLE code)\nmessage("flock: ${code}")'})
