@@ -50,11 +50,12 @@ find_program(CAIRN_MOLD mold)
 if(CAIRN_MOLD)
   # GCC 16 links libatomic, and libgcc for C, through linker scripts that Debian 13's mold cannot read. Cairn
   # needs no libatomic, and its few C files can have their own libgcc.
-  include(CheckLinkerFlag)
-  check_linker_flag(C -fuse-ld=mold CAIRN_MOLD_READS_GCC_SCRIPTS)
-  if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND NOT CAIRN_MOLD_READS_GCC_SCRIPTS)
-    string(APPEND CMAKE_C_LINK_FLAGS " -fno-link-libatomic -static-libgcc")
+  if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
     string(APPEND CMAKE_CXX_LINK_FLAGS " -fno-link-libatomic")
+  endif()
+  # If CXX names the compiler, the one for C may still be Debian's.
+  if(CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_C_COMPILER_VERSION VERSION_GREATER_EQUAL 16)
+    string(APPEND CMAKE_C_LINK_FLAGS " -fno-link-libatomic -static-libgcc")
   endif()
   set(CMAKE_LINKER_TYPE MOLD)
 endif()
