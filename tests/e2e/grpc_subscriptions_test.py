@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Subscriptions, cursors on the log and reads of the log over gRPC, with a generated client at its defaults."""
 
-from harness import rpc
+from harness import mounts, rpc
 from harness.case import main
 from harness.receiver import Receiver
 from harness.rpc import RpcCase, api, consumers, grpc
@@ -237,13 +237,15 @@ class Consumers(RpcCase):
         http.call("DELETE", path("a/gone"), status=204)
         last = self.client.append(b"7", b"8", stream="a/1")
         positions = [one["position"] for one in http.log("a/")]
+        # A cold page ends before the deletion, because the name of that stream needs another read.
+        longest = 7 if mounts.has_cached_reads(self.dir) else 4
         for limits in ({}, {"limit": 1}, {"limit": 2}, {"max_bytes": 1}):
             pages = [self.calls.ReadLog(prefix="a/", linearizable=True, **limits)]
             while pages[-1].next_position < pages[-1].end_position:
                 pages.append(self.calls.ReadLog(prefix="a/", position=pages[-1].next_position, **limits))
             found = [one for page in pages for one in page.records]
             self.assertEqual([one.position for one in found], positions)
-            self.assertEqual(max(len(page.records) for page in pages), min(limits.values(), default=7))
+            self.assertEqual(max(len(page.records) for page in pages), min(limits.values(), default=longest))
             self.assertEqual([(one.stream, one.offset, one.record.value, one.trimmed_before, one.deleted)
                               for one in found],
                              [("a/1", 1, b"2", 0, False), ("a/1", 2, b"3", 0, False), ("a/2", 0, b"5", 0, False),

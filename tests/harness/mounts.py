@@ -2,8 +2,10 @@
 
 import contextlib
 import ctypes
+import errno
 import os
 import subprocess
+import tempfile
 import unittest
 from pathlib import Path
 
@@ -38,6 +40,17 @@ def keep_private():
     libc = ctypes.CDLL(None)
     if libc.unshare(CLONE_NEWNS) == 0:
         libc.mount(None, b"/", None, ctypes.c_ulong(MS_REC | MS_PRIVATE), None)
+
+
+def has_cached_reads(directory):
+    """Whether a node can ask this file system for cached bytes only. On overlayfs and tmpfs, all its reads are cold."""
+    with tempfile.TemporaryFile(dir=directory, buffering=0) as file:
+        file.write(b"x")
+        try:
+            os.preadv(file.fileno(), [bytearray(1)], 0, os.RWF_NOWAIT)
+        except OSError as error:
+            return error.errno != errno.EOPNOTSUPP
+    return True
 
 
 def skip_unless_root():
