@@ -53,7 +53,8 @@ public:
   caller login;               ///< without a subject before one
   producer_order producers;
   stall_watch stall;
-  bool is_java = false;  ///< as its ApiVersions request says
+  bool is_java = false;        ///< as its ApiVersions request says
+  bool is_librdkafka = false;  ///< likewise, also under another name
   std::size_t fetches = 0;
   bool waits_for_room = false;       ///< it is in port_context::waiting
   queue_key queue = k_shared_queue;  ///< of its open requests

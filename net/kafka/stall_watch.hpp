@@ -7,7 +7,6 @@
 #pragma once
 
 #include <chrono>
-#include <string_view>
 #include <utility>
 
 namespace cairn::net::kafka {
@@ -18,10 +17,7 @@ public:
   /// librdkafka does not look again in its first second.
   static constexpr std::chrono::seconds k_patience{3};
 
-  void client_named(std::string_view software, std::string_view release) {
-    may_be_stale_ = software.starts_with("confluent-kafka") || software.contains("rdkafka") ||
-                    release.contains("rdkafka");
-  }
+  void client_named(bool is_librdkafka) { may_be_stale_ = is_librdkafka; }
   /// A producer that starts on this connection has known no other coordinator.
   void producer_started() { may_be_stale_ = false; }
   void group_added() { is_suspect_ = std::exchange(may_be_stale_, false); }

@@ -2,6 +2,8 @@
 
 from harness.kafka.clients import LIMIT_S, Rdkafka, take, wait_consumed
 
+import time
+
 from harness.backups import BackupCase
 from harness.case import main, wait_until
 from harness.kafka.batch import batch
@@ -55,6 +57,21 @@ class Unfinished(BackupCase):
 
     def test_reads_wait_for_an_undo(self):
         self.check_all_reads_wait("undo", "t")
+
+    def test_consumers_continue_after_a_rebalance_during_the_copy(self):
+        self.interrupt("undo", "t")
+        client = Rdkafka(self, self.bootstrap)
+        groups = {"eager": {}, "cooperative": {"partition_assignment_strategy": "cooperative-sticky"},
+                  "uncommitted": {"isolation_level": "read_uncommitted"}}
+        first = [client.member(group, ["t"], **settings) for group, settings in groups.items()]
+        wait_until(lambda: all(member.owned for member in first), LIMIT_S, lambda: first)
+        second = [client.member(group, ["t"], **settings) for group, settings in groups.items()]
+        wait_until(lambda: all(len(member.changes) > 1 for member in first), LIMIT_S, lambda: first)
+        time.sleep(1.5)  # longer than librdkafka's pause before it repeats the overtaken request
+        self.cairn("undo", "t")
+        for members in zip(first, second, strict=True):
+            wait_consumed(members, 2 * EACH)
+            self.assertEqual([member.errors for member in members], [[], []])
 
     def test_running_consumers_get_no_record_again(self):
         member = Rdkafka(self, self.bootstrap, auto_commit_interval_ms=100).member("g", ["t"])

@@ -1,6 +1,8 @@
 """The transactions of librdkafka, and real consumers at gaps."""
 
-from harness.kafka.clients import LIMIT_S, ClientCase, numbered, take
+from harness.kafka.clients import LIMIT_S, ClientCase, numbered, take, wait_shared
+
+import time
 
 import confluent_kafka
 import kafka
@@ -92,6 +94,22 @@ class Transactions(ClientCase):
         self.writer.commit_transaction(LIMIT_S)
         self.assertEqual((committed(), self.read_to(self.reader(), 3)), (2, {0: b"0", 2: b"1"}))
         self.assertEqual(self.api.values(self.name), ["0", "1"])
+
+    def test_a_consumer_waits_for_a_pending_offset_through_a_rebalance(self):
+        source = f"{self.name}.source"
+        self.rd.create(source, 2)
+        self.rd.produce(source, [record | {"partition": i} for record in numbered(3) for i in (0, 1)])
+        self.begin()
+        self.writer.send_offsets_to_transaction([TopicPartition(source, i, 2) for i in (0, 1)],
+                                                self.rd.consumer(self.name).consumer_group_metadata(), LIMIT_S)
+        members = []
+        for each in (2, 1):
+            members.append(self.rd.member(self.name, [source]))
+            wait_shared(members, each)
+        time.sleep(1.5)  # longer than librdkafka's pause before it repeats the overtaken request
+        self.writer.commit_transaction(LIMIT_S)
+        wait_until(lambda: all(member.messages for member in members), LIMIT_S, lambda: members)
+        self.assertEqual([member.values() for member in members], [[b"2"], [b"2"]])
 
 
 if __name__ == "__main__":

@@ -304,6 +304,9 @@ public:
 private:
   using stream_names = std::set<std::string_view>;
 
+  /// librdkafka's public value for "ask for the committed offset".
+  static constexpr std::int64_t k_librdkafka_asks_again = -1000;
+
   void start() override {
     if (version < 8) return look_up(asked.only, reply.only);
     reply.groups.reserve(asked.groups.size());
@@ -335,9 +338,7 @@ private:
     const bool wants_all = !wanted.topics;
     if (!wants_all) query.streams.emplace(streams.begin(), streams.end());
     read(std::move(query), true, [this, &answer, wants_all](const outcome<groups_reply>& got) {
-      // Java expects only this code and not_coordinator here, and tries again after both.
-      if (std::holds_alternative<failure>(got))
-        return fail(answer, error_code::coordinator_loading);
+      if (std::holds_alternative<failure>(got)) return put_off(answer);
       const v1::StoredGroup& group =
           found_.emplace_back(std::get<groups_reply>(got).kafka_groups)->groups(0);
       stream_names unstable;
@@ -362,22 +363,41 @@ private:
     }
   }
 
-  static void fill_in(const v1::StoredGroup& group, const stream_names& unstable,
-                      offset_fetch_reply::group& answer) {
+  void fill_in(const v1::StoredGroup& group, const stream_names& unstable,
+               offset_fetch_reply::group& answer) const {
     std::map<std::string_view, const v1::StoredGroup::Offset*> by_stream;
     for (const v1::StoredGroup::Offset& one : group.offsets())
       by_stream[one.stream()] = &one;
     for (auto& topic : answer.topics) {
       for (offset_fetch_reply::partition& one : topic.partitions) {
         const std::string stream = stream_of(topic.name, one.index);
-        if (one.error == error_code::none && unstable.contains(stream))
-          one.error = error_code::unstable_offset;
+        if (unstable.contains(stream)) mark_unstable(one);
         const auto found = by_stream.find(stream);
         if (found == by_stream.end() || one.error != error_code::none) continue;
         const std::int64_t negative = found->second->negative_offset();
         one.offset = negative < 0 ? negative : static_cast<std::int64_t>(found->second->offset());
         one.text = found->second->text();
       }
+    }
+  }
+
+  // librdkafka does not repeat a request that a rebalance has overtaken. After error 88 it starts
+  // the partition at the offset in the answer, so -1 would make it skip or repeat records.
+  void mark_unstable(offset_fetch_reply::partition& one) const {
+    if (one.error != error_code::none) return;
+    one.error = error_code::unstable_offset;
+    if (client.is_librdkafka) one.offset = k_librdkafka_asks_again;
+  }
+
+  // Java expects only error 14 and not_coordinator here, and tries again after both. But if a
+  // rebalance overtakes the request, librdkafka gives the partitions up after any error but 88.
+  void put_off(offset_fetch_reply::group& answer) const {
+    const bool knows_unstable = version >= 7;
+    if (!client.is_librdkafka || !knows_unstable || answer.topics.empty())
+      return fail(answer, error_code::coordinator_loading);
+    for (auto& topic : answer.topics) {
+      for (offset_fetch_reply::partition& one : topic.partitions)
+        mark_unstable(one);
     }
   }
 
