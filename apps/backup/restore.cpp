@@ -356,11 +356,19 @@ status restore_source::leave_out_existing(const destination& there) {
         there.has_begun &&
         (same || (s.created_ms > there.log_ms && copy.bounds.next >= s.bounds.next));
     const bool unused = is_default && s.bounds.next.value() == 0;
-    if (!finished && !options_.skip_existing && !unused)
+    if (!finished && !options_.skip_existing && !unused) {
+      // A client that only asks about a topic may create it. Skipping it would leave out records.
+      const bool may_clear =
+          options_.clears_cluster && !options_.as && copy.bounds.next.value() == 0;
       return error{errc::already_exists,
-                   fmt::format("stream '{}' already exists; nothing was restored. Use {}--as for "
+                   fmt::format("stream '{}' already exists; nothing was restored. {}Use {}--as for "
                                "other names, or --skip-existing to restore only the other streams",
-                               s.name, options_.as ? "" : advice_for_taken_name())};
+                               s.name,
+                               may_clear ? "It never had a record: if this new cluster replaces "
+                                           "the old one, add --replace, which removes it. "
+                                         : "",
+                               options_.as ? "" : advice_for_taken_name())};
+    }
     if (!unused) summary_.skipped.insert(s.name);
     if (s.bounds.lowest != s.bounds.next &&
         (!same || copy.bounds.lowest > s.bounds.lowest || copy.bounds.next < s.bounds.next))

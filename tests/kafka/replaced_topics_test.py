@@ -184,6 +184,12 @@ class EmptyTopics(TopicCase):
         self.api.get(path("orders", f"/records?from=3&stream_id={self.stream_id}"))
         self.assertEqual(self.kafka.committed("g", "orders"), (Error.NONE, 2))
 
+    def test_a_plain_restore_advises_the_flag(self):
+        for is_empty in (True, False):
+            said = cairn("-s", self.node.url, "restore", self.target).stderr.decode()
+            self.assertEqual(("'orders' already exists" in said, "add --replace" in said), (True, is_empty), said)
+            self.api.append("orders", 0)
+
     def test_they_go_with_their_offsets_members_and_transactions(self):
         empty_id = self.kafka.describe("orders").id
         member, producer = Member(self.kafka, "g"), Transactor(self.kafka, "open")

@@ -120,8 +120,9 @@ status cluster_restore::check(const std::string& mark, bool resumes, bool skips_
   return error{
       errc::already_exists,
       "nothing was restored: --replace needs a new cluster, but this one has had a record, "
-      "a deletion or a restore. Without the flag, a restore leaves out rules, tokens, "
-      "quotas and cluster settings"};
+      "a deletion or a restore. Start one with empty data directories. Without the flag, readers "
+      "may skip records unnoticed, and a restore leaves out rules, tokens, quotas and cluster "
+      "settings"};
 }
 
 status cluster_restore::load_rows() {
