@@ -57,6 +57,19 @@ class Topics(BackupCase):
             self.assertEqual([cursors(self.api, "t"), cursors(self.api, "t~1")], [{"g": 0}, {"g": 1}])
             self.delete()
 
+    def test_a_compacted_topic_must_keep_its_number_of_partitions(self):
+        for new, is_used, code in ((3, True, 0), (1, False, 0), (1, True, 1), (4, True, 1)):
+            name = f"t{new}{is_used}"
+            self.ok(self.kafka.create(name, 3, {"cleanup.policy": "compact"}))
+            self.api.append(f"{name}~2", "old", Cairn_Key="k")
+            time.sleep(0.002)
+            self.cairn("streams", "delete", name)
+            self.ok(self.kafka.create(name, new))
+            if is_used:
+                self.api.append(name, "new", Cairn_Key="k")
+            said = self.cairn("undo", name, "--merge", code=code).stderr.decode()
+            self.assertEqual("deleted keys could come back" in said, code == 1, said)
+
     def test_a_trim_of_one_partition_does_not_hide_the_deletion_of_the_topic(self):
         self.ok(self.kafka.create("t", 2))
         self.api.append("t~1", "old")

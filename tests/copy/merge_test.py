@@ -351,6 +351,35 @@ class Merges(MergeCase):
         self.cairn("undo", "trimmed", "--merge")
         self.assertEqual(self.api.get(path("trimmed"))["settings"]["retention_records"], 100)
 
+    def write_keys(self, *records):
+        self.api.call("POST", "/v1/append", {"appends": [{"stream": "s", "records": records}]}, 201)
+
+    def test_a_purge_after_a_trim_of_all_records_refuses_it(self):
+        self.api.call("PUT", path("s"), {"compact": True, "compact_within_ms": 1000, "tombstone_ms": 0}, 201)
+        self.write_keys({"key": "gone", "value": 0})
+        self.api.call("POST", path("s", "/trim"), {"before_offset": 1}, 200)
+        self.write_keys({"key": "gone", "tombstone": True})
+        wait_until(lambda: self.api.append("s", 1, Cairn_Key="other") and self.api.get(path("s"))["purged_offset"] > 1,
+                   60, "a purge")
+        self.assertIn("deleted keys could come back", self.said("undo", "s", "--merge", code=1))
+        self.assertIn("deleted keys may come back", self.said("undo", "s", "--as", "t", "--with-later", code=1))
+        self.cairn("undo", "s", "--as", "t")
+        self.assertEqual(self.api.values("t"), [0])
+
+    def test_the_deletions_of_a_compacted_stream_are_merged_newest_first(self):
+        for record in ({"value": 0}, {"tombstone": True}):
+            self.api.call("PUT", path("s"), {"compact": True}, 201)
+            self.write_keys({"key": "gone", **record})
+            self.delete("s")
+        self.write_keys({"key": "other", "value": 1})
+        second, first = (["undo", "s", "--merge", "--position", one["position"]]
+                         for one in self.api.get("/v1/removals")["removals"])
+        self.assertIn("in between", self.said(*first, code=1))
+        for words in (second, first):
+            self.assertNotIn("deleted keys", self.said(*words))
+        records = self.api.get(path("s", "/records?from=0"))["records"]
+        self.assertEqual([(one["key"], "tombstone" in one) for one in records[-2:]], [("gone", True), ("other", False)])
+
     def test_purged_tombstones_refuse_it(self):
         def write(**record):
             self.api.call("PUT", path("s"), {"compact": True, "compact_within_ms": 1000, "tombstone_ms": 0}, 201)

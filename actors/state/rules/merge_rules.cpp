@@ -67,12 +67,19 @@ bool is_whole_topic(const proto::backup_page& page, std::string_view name) {
   return true;
 }
 
-/// Whether the holder may have lost a tombstone for a key of `old`, which was deleted at the
+/// Whether the holder may have lost a tombstone for a key of `old`, which was removed at the
 /// position `deleted_at`. The client checks that too, but compaction and retention go on meanwhile.
 bool may_revive_keys(const state_tables& state, const proto::saved_stream& old,
                      std::uint64_t deleted_at, const stream_row& holder) {
-  if (state.rules() < proto::k_cluster_version_proofs || old.id == holder.id) return false;
-  if (state.compaction.purged_tombstones_end(holder.id) != 0) return true;
+  if (state.rules() < proto::k_cluster_version_proofs) return false;
+  const std::uint64_t purged_end = state.compaction.purged_tombstones_end(holder.id);
+  if (old.id == holder.id) {
+    // Compaction has removed the values before their tombstones, except across a trim of all.
+    return std::ranges::any_of(state.kept.emptied_at(holder.id), [&](std::uint64_t offset) {
+      return old.bounds.lowest.value() < offset && offset < purged_end;
+    });
+  }
+  if (purged_end != 0) return true;
   if ((old.settings.compact == 0 && holder.settings().compact == 0) || holder.next_offset == 0)
     return false;
   // The state lacks the time and position of the holder's first record, so earlier ones stand in.

@@ -101,18 +101,19 @@ status find_taken(const taken_names& names, merge_plan& to) {
   return {};
 }
 
-error may_revive_keys(const merge_item& item) {
-  return {errc::invalid_argument,
-          fmt::format("cannot merge '{}': the current stream has purged tombstones, or has lost "
-                      "records to a trim or retention, so deleted keys could come back. It was "
-                      "not changed; use --as instead",
-                      item.name)};
+status check_keys(const merge_item& item, const merged_topic& topic) {
+  const std::string_view cause = topic.warnings().revives_keys;
+  if (cause.empty()) return {};
+  return error{errc::invalid_argument,
+               fmt::format("cannot merge '{}': {}, so deleted keys could come back. It was not "
+                           "changed; use --as instead",
+                           item.name, cause)};
 }
 
 status preview(const cluster_access& cluster, const merge_item& item, merge_plan& to) {
   auto topic = merged_topic::describe(cluster, item.name, item.marks);
   if (!topic) return topic.error();
-  if (topic->warnings().revives_keys && !item.has_begun) return may_revive_keys(item);
+  if (auto safe = item.has_begun ? status() : check_keys(item, *topic); !safe) return safe;
   to.rewound.insert(topic->warnings().rewound.begin(), topic->warnings().rewound.end());
   if (topic->warnings().keeps_less) to.keep_less.insert(item.name);
   const kept_streams& plan = topic->plan();
@@ -170,7 +171,7 @@ status take_names(const cluster_access& cluster, const merge_item& item, std::ui
     // Compaction has gone on since the plan. Below cluster version 19, the nodes do not check this.
     const auto now = merged_topic::describe(cluster, item.name, item.marks);
     if (!now) return now.error();
-    if (now->warnings().revives_keys) return may_revive_keys(item);
+    if (auto safe = check_keys(item, *now); !safe) return safe;
   }
   return to.open(topic->ids(), dropped);
 }
@@ -180,11 +181,10 @@ result<restore_summary> copy_topic(const cluster_access& cluster, const merge_it
                                    const restore_options& options, pacer& pace) {
   auto topic = merged_topic::describe(cluster, item.name, item.marks);
   if (!topic) return topic.error();
-  if (topic->warnings().revives_keys && options.guards.report != nullptr)
-    options.guards.report->warn(
-        "the current stream may have lost tombstones before the merge began, so deleted keys may "
-        "come back",
-        {item.name});
+  const std::string_view cause = topic->warnings().revives_keys;
+  if (!cause.empty() && options.guards.report != nullptr)
+    options.guards.report->warn(fmt::format("{}, so deleted keys may come back", cause),
+                                {item.name});
   auto done = merge_source(cluster, *topic, true, options, pace).run();
   if (done) return done;
   return error{done.code(),

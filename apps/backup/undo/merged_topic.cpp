@@ -13,6 +13,13 @@ namespace {
 /// As many as a stream may have.
 constexpr std::size_t k_merged_cursors_max = 10'000;
 
+constexpr std::string_view k_lost_tombstones =
+    "the current stream has purged tombstones, or has lost records to a trim or retention";
+constexpr std::string_view k_passed_stream =
+    "another stream had this name in between, and its deletion has not been merged yet";
+constexpr std::string_view k_moved_keys =
+    "the number of partitions has changed, and a tombstone counts only in its own partition";
+
 error no_merge(const std::string& name, std::string_view why) {
   return {errc::invalid_argument,
           fmt::format("cannot merge '{}': {}. Nothing was changed; use --as instead", name, why)};
@@ -24,6 +31,8 @@ struct topic_rows {
   std::map<std::uint64_t, std::uint64_t> deletions;            // likewise
   std::uint64_t number = 0;                                    // of the removal; 0: it has ended
   v1::RemovalRow removal;
+  std::map<std::uint64_t, std::set<std::uint64_t>> emptied_at;  // offsets, by stream id
+  std::map<std::uint64_t, unix_ms> ended_ms;  // of deleted streams that have had records, by id
 };
 
 result<topic_rows> list_rows(const cluster_access& cluster, const std::string& name,
@@ -38,6 +47,11 @@ result<topic_rows> list_rows(const cluster_access& cluster, const std::string& n
       for (const v1::KeptStream& s : row.streams()) {
         found.of_stream[s.id()].insert(number);
         if (row.kind() == v1::RemovalRow::DELETE) found.deletions[s.id()] = number;
+        if (s.trimmed_to() == s.next_offset()) found.emptied_at[s.id()].insert(s.next_offset());
+        const bool ends =
+            row.kind() == v1::RemovalRow::DELETE || row.kind() == v1::RemovalRow::GONE;
+        if (ends && row.position() > position && s.next_offset() > 0)
+          found.ended_ms[s.id()] = row.time_ms();
       }
     }
     return {};
@@ -89,6 +103,7 @@ result<merged_topic> merged_topic::describe(const cluster_access& cluster, const
   for (std::uint32_t i = 0; i < marks.size(); ++i)
     topic.add_partition(i, marks[i]);
   topic.add_groups();
+  topic.check_key_order(marks);
   std::array sides{std::pair(&topic.holders_, marks[0].holder.value_or(0)),
                    std::pair(&topic.old_, marks[0].source)};
   if (topic.is_trim_) std::ranges::reverse(sides);
@@ -123,6 +138,7 @@ status merged_topic::read_sides(std::span<const proto::undo_mark> marks) {
     if (const std::uint64_t holder = mark.holder.value_or(0); holder != 0) {
       const std::uint64_t deletion = rows->deletions[holder];
       holders.push_back({deletion != 0 ? deletion : rows->number, holder, deletion});
+      rows->ended_ms.erase(holder);
     }
   }
   for (const auto& [to, places] : {std::pair(&old_, &sources), {&holders_, &holders}}) {
@@ -138,8 +154,12 @@ status merged_topic::read_sides(std::span<const proto::undo_mark> marks) {
       old_cursors_.insert(cursor.name);
   }
   if (holders.empty()) return error{errc::corruption, "the mark of a merge names no stream"};
-  return check_pair(name_, rows->removal, old_.streams.at(sources[0].stream),
-                    holders_.streams.at(holders[0].stream));
+  const proto::saved_stream& holder = holders_.streams.at(holders[0].stream);
+  // A holder that is a copy has the creation time, and the records, of the stream that it replaced.
+  passes_stream_ = std::ranges::any_of(
+      rows->ended_ms, [&](const auto& one) { return one.second <= holder.created_ms; });
+  emptied_at_ = std::move(rows->emptied_at);
+  return check_pair(name_, rows->removal, old_.streams.at(sources[0].stream), holder);
 }
 
 void merged_topic::add_partition(std::uint32_t number, const proto::undo_mark& mark) {
@@ -174,12 +194,7 @@ void merged_topic::add_partition(std::uint32_t number, const proto::undo_mark& m
     if (mark.source != 0) add_places(holder, holders_, next);
     if (is_trim_) s.settings = holder.settings;  // a later change of them was no mistake
     warnings_.keeps_less |= keeps_less(s.settings, holder.settings);
-    // Once the merge has deleted the holder, its mark no longer shows earlier purges.
-    const bool has_purged =
-        holders_.purged_offset[holder_id] != 0 || holder.purged_offset.value() != 0;
-    const bool lacks_start = (s.settings.compact != 0 || holder.settings.compact != 0) &&
-                             holder.bounds.lowest.value() != 0;
-    warnings_.revives_keys |= holder_id != id && (has_purged || lacks_start);
+    if (may_lack_tombstones(s, holder)) warnings_.revives_keys = k_lost_tombstones;
     // Another stream with a purge is refused, but below cluster version 19 only by the client.
     if (const std::uint64_t purged = holder.purged_offset.value(); purged != 0)
       s.purged_offset = std::max(s.purged_offset, record_offset(next.moved(purged)));
@@ -200,6 +215,31 @@ void merged_topic::add_partition(std::uint32_t number, const proto::undo_mark& m
   ids_.push_back(id);
   plan_.marks[id] = mark;
   plan_.source.live_bytes += s.bytes;
+}
+
+bool merged_topic::may_lack_tombstones(const proto::saved_stream& merged,
+                                       const proto::saved_stream& holder) {
+  // Once the merge has deleted the holder, its mark no longer shows earlier purges.
+  const std::uint64_t purged_end =
+      std::max(holders_.purged_offset[holder.id], holder.purged_offset.value());
+  if (holder.id == merged.id)
+    return purges_across(emptied_at_[holder.id], merged.bounds, purged_end);
+  const bool is_compacted = merged.settings.compact != 0 || holder.settings.compact != 0;
+  return purged_end != 0 || (is_compacted && holder.bounds.lowest.value() != 0);
+}
+
+// In a compacted topic, each later record of a key must follow its old ones, in their partition.
+void merged_topic::check_key_order(std::span<const proto::undo_mark> marks) {
+  const auto is_compacted = [](const auto& s) { return s.second.settings.compact != 0; };
+  if (marks[0].holder == marks[0].source || (std::ranges::none_of(old_.streams, is_compacted) &&
+                                             std::ranges::none_of(holders_.streams, is_compacted)))
+    return;
+  const auto is_used = [](const auto& s) { return s.second.bounds.next.value() != 0; };
+  if (std::ranges::none_of(old_.streams, is_used)) return;
+  if (passes_stream_) warnings_.revives_keys = k_passed_stream;
+  if (old_.streams.size() != holders_.streams.size() &&
+      std::ranges::any_of(holders_.streams, is_used))
+    warnings_.revives_keys = k_moved_keys;
 }
 
 // A cursor takes its lowest place: a later one may follow a jump over records that were gone.

@@ -19,9 +19,10 @@ public:
   /// Each stream has the id of its source, or else of its holder.
   [[nodiscard]] kept_streams& plan() { return plan_; }
   struct cautions {
-    name_set rewound;           ///< cursors that have removed records yet to read
-    bool keeps_less = false;    ///< the old settings may remove records of a holder
-    bool revives_keys = false;  ///< a holder may have lost tombstones that delete old keys
+    name_set rewound;         ///< cursors that have removed records yet to read
+    bool keeps_less = false;  ///< the old settings may remove records of a holder
+    /// Why old keys that were deleted later may come back. Empty: they cannot.
+    std::string_view revives_keys;
   };
   [[nodiscard]] const cautions& warnings() const { return warnings_; }
   /// Refers to this.
@@ -48,6 +49,9 @@ private:
   void add_partition(std::uint32_t number, const proto::undo_mark& mark);
   void add_places(const proto::saved_stream& from, const kept_streams& of, const sequel& to);
   void add_groups();
+  [[nodiscard]] bool may_lack_tombstones(const proto::saved_stream& merged,
+                                         const proto::saved_stream& holder);
+  void check_key_order(std::span<const proto::undo_mark> marks);
   [[nodiscard]] bool may_have_read_old(const std::string& cursor) const;
   [[nodiscard]] status read_runs(const std::atomic<bool>& stop, const page_handler& take) const;
 
@@ -56,7 +60,9 @@ private:
   kept_streams old_;
   kept_streams holders_;
   bool is_trim_ = false;
-  std::set<std::string> old_cursors_;        // of any partition
+  bool passes_stream_ = false;  // another had the name between the old stream and the holder
+  std::map<std::uint64_t, std::set<std::uint64_t>> emptied_at_;  // by id; see purges_across()
+  std::set<std::string> old_cursors_;                            // of any partition
   bool lacks_old_cursors_ = false;           // the deletion had too many to keep
   std::map<std::uint64_t, sequel> sequels_;  // by the id of the holder
   // By the id in plan_, and then by name.

@@ -28,6 +28,7 @@ status removal_index::add_removals(const proto::backup_page& page) {
       if (one == nullptr) continue;
       one->rows.insert(number);
       one->trimmed_to = std::max(one->trimmed_to, s.trimmed_to());
+      if (s.trimmed_to() == s.next_offset()) emptied_at_[s.id()].insert(s.next_offset());
       if (given.kind() != v1::RemovalRow::DELETE && given.kind() != v1::RemovalRow::GONE) continue;
       one->deleted_by = number;
       one->gone_to = s.next_offset();

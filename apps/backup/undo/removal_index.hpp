@@ -28,6 +28,10 @@ public:
   [[nodiscard]] bool has_lost_later(const proto::saved_stream& s) const;
   /// The matching removals that have shortened the cluster's retention.
   [[nodiscard]] const std::vector<std::uint64_t>& of_cluster() const { return of_cluster_; }
+  /// The offsets at which a trim has taken all records of this stream.
+  [[nodiscard]] std::set<std::uint64_t> emptied_at(std::uint64_t id) const {
+    return emptied_at_.contains(id) ? emptied_at_.at(id) : std::set<std::uint64_t>();
+  }
 
   // For these, `s` must be a chosen stream.
 
@@ -71,6 +75,7 @@ private:
   std::vector<std::uint64_t> of_cluster_;  // that match
   std::map<std::string, members> topics_;
   std::map<std::string, std::uint64_t> passed_;
+  std::map<std::uint64_t, std::set<std::uint64_t>> emptied_at_;
 };
 
 }  // namespace cairn::backup

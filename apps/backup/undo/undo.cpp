@@ -14,6 +14,9 @@ namespace {
 constexpr std::string_view k_replaced_since =
     "keys may be missing, because records after the removal have replaced them (--with-later "
     "copies those too)";
+constexpr std::string_view k_purged_since =
+    "deleted keys may come back, because tombstones were purged after a trim of all records "
+    "(without --with-later, the copy ends at the removal)";
 
 /// Asks for the first places. The page has a mark for each that it has begun, and at least one.
 result<proto::backup_page> read_places(const cluster_access& cluster,
@@ -187,6 +190,16 @@ status note_removals(const removal_index& index, std::span<const removed_place> 
   return {};
 }
 
+void note_purges_across(const removal_index& index, undo_plan& plan) {
+  for (const auto& [id, s] : plan.streams) {
+    const std::set<std::uint64_t> emptied_at = index.emptied_at(id);
+    if (purges_across(emptied_at, s.bounds, s.bounds.next.value())) plan.exposed.insert(id);
+    const std::uint64_t purged_end = std::max(plan.purged_offset[id], s.purged_offset.value());
+    if (purges_across(emptied_at, s.bounds, purged_end))
+      plan.caveats.doubtful[k_purged_since].insert(s.name);
+  }
+}
+
 /// The planned partitions of one topic, by id.
 using planned_topic = std::vector<const proto::saved_stream*>;
 
@@ -353,6 +366,12 @@ status describe_places(const cluster_access& cluster, std::span<const removed_pl
   return {};
 }
 
+bool purges_across(const std::set<std::uint64_t>& emptied_at, log_range bounds,
+                   std::uint64_t purged_end) {
+  const auto first = emptied_at.upper_bound(bounds.lowest.value());
+  return first != emptied_at.end() && *first < std::min(bounds.next.value(), purged_end);
+}
+
 run_source runs_in(const cluster_access& cluster, const kept_streams& kept) {
   return [&](const restore_plan&, const page_handler& take) {
     return read_removed(cluster, kept, take);
@@ -443,6 +462,7 @@ result<undo_plan> plan_undo(const cluster_access& cluster, const undo_choice& ch
   if (plan.streams.empty() && plan.caveats.doubtful.contains(k_replaced_since))
     return error{errc::not_found, fmt::format("'{}': {}", choice.name, k_replaced_since)};
   if (plan.streams.empty()) return nothing_to_undo(choice, unfinished);
+  note_purges_across(index, plan);
   name_set alone;
   plan.topics = join_partitions(plan.streams, plan.kafka, alone);
   for (const auto& [id, s] : plan.streams) {

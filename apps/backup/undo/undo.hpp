@@ -31,7 +31,7 @@ struct kept_streams : restore_plan {
   std::map<std::uint64_t, proto::undo_mark> marks;
   std::map<std::uint64_t, v1::SavedPlaces::Stream> places;  ///< of their readers, where known
   /// Streams whose undo must fail if a tombstone is purged after the plan. Their copy has values
-  /// already, or their values may expire, and compaction does not remove expired ones.
+  /// already, or compaction may spare their values: expired ones, and see purges_across().
   std::set<std::uint64_t> exposed;
 };
 
@@ -62,6 +62,12 @@ result<restore_summary> undo(const cluster_access& cluster, undo_plan plan, rest
 /// Adds the streams at these places to the plan.
 status describe_places(const cluster_access& cluster, std::span<const removed_place> places,
                        bool with_later, kept_streams& to);
+/// Whether a copy of `bounds` may have a value without its tombstone, if tombstones below
+/// `purged_end` were purged. `emptied_at` has the offsets at which a trim took all records.
+/// Compaction does not cross those: after such a trim at 10, the value at 3 outlives a tombstone
+/// at 12.
+[[nodiscard]] bool purges_across(const std::set<std::uint64_t>& emptied_at, log_range bounds,
+                                 std::uint64_t purged_end);
 /// Reads their records. The arguments must outlive the result.
 [[nodiscard]] run_source runs_in(const cluster_access& cluster, const kept_streams& kept);
 

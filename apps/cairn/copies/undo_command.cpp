@@ -196,8 +196,8 @@ private:
     warn("these get their old retention or expiry back, which may remove current records",
          plan.keep_less);
     warn(
-        "afterwards, only --as can undo the earlier removals of these. To merge several trims, "
-        "give the --position of the first",
+        "afterwards, only --as can undo the earlier removals of these, except deletions. To merge "
+        "several trims, give the --position of the first",
         plan.plain.removed_before);
     warn("the number of partitions has changed, so a key's records may lie in different partitions",
          plan.regrouped);

@@ -479,6 +479,34 @@ TEST_CASE("a merge revives no key whose tombstone the current stream has lost") 
   }
 }
 
+TEST_CASE_FIXTURE(undone_key, "no undo revives a key from before a trim of all records") {
+  old.write({"kept", proto::op::trim{4}});
+  writer.put("Bd");
+  const undo_choice with_later{.name = "kept", .with_later = true};
+  SUBCASE("a purge before the plan") {
+    CHECK(plan_undo(old.access(), with_later)->caveats.doubtful.empty());
+    purge();
+    CHECK(plan_undo(old.access(), with_later)->caveats.doubtful.size() == 1);
+    CHECK(planned().caveats.doubtful.empty());
+    CHECK(plan_merge(old.access(), {"kept"}).code() == errc::invalid_argument);
+  }
+  SUBCASE("a purge after the plan of a copy") {
+    undo_plan made = *plan_undo(old.access(), with_later);
+    purge();
+    check_refused(std::move(made));
+  }
+  SUBCASE("a purge right before the command of a merge") {
+    cluster_access slow = old.access();
+    slow.write = [&, write = slow.write](std::string_view page) {
+      purge();
+      return write(page);
+    };
+    const auto done = merge(slow, plan_merge(slow, {"kept"})->items.at(0), {}, pace);
+    REQUIRE(done.code() == errc::invalid_argument);
+    CHECK(done.error().detail.contains("deleted keys could come back"));
+  }
+}
+
 TEST_CASE_FIXTURE(gapped_backups, "an undo resumes after its source's retention has moved on") {
   const std::string undo_for_an_hour =
       proto::encode_patch({{setting_number("undo_ms").value(), 3'600'000}});
