@@ -351,6 +351,16 @@ class Merges(MergeCase):
         self.cairn("undo", "trimmed", "--merge")
         self.assertEqual(self.api.get(path("trimmed"))["settings"]["retention_records"], 100)
 
+    def test_it_names_a_cursor_that_had_read_all_old_records(self):
+        for values, places in (([0, 1], {"billing": 2, "idle": 2}), ([2, 3, 4], {"billing": 3, "idle": 0, "new": 3})):
+            if values[0]:
+                self.delete("s")
+            self.api.append_many({"s": values})
+            for name, offset in places.items():
+                self.set_cursor("s", name, offset)
+        self.assertRegex(self.said("undo", "s", "--merge"), "go back[^:]*: 'billing'\n")
+        self.assertEqual(cursors(self.api, "s"), {"billing": 2, "idle": 2, "new": 5})
+
     def write_keys(self, *records):
         self.api.call("POST", "/v1/append", {"appends": [{"stream": "s", "records": records}]}, 201)
 

@@ -13,6 +13,7 @@ namespace {
 struct taken_name {
   std::uint64_t id = 0;
   copying::copy_mark mark;
+  std::vector<cursor_info> cursors;
 };
 using taken_names = std::map<std::string, taken_name>;
 
@@ -20,7 +21,7 @@ result<taken_names> list_names(const cluster_access& cluster, const std::string&
   taken_names found;
   const status listed = cluster.list_streams(prefix, [&](proto::backup_page& page) {
     for (const proto::saved_stream& s : page.streams)
-      found[s.name] = {s.id, copying::copy_mark::of(s)};
+      found[s.name] = {s.id, copying::copy_mark::of(s), s.cursors};
     return status();
   });
   if (!listed) return listed.error();
@@ -110,10 +111,13 @@ status check_keys(const merge_item& item, const merged_topic& topic) {
                            item.name, cause)};
 }
 
-status preview(const cluster_access& cluster, const merge_item& item, merge_plan& to) {
+status preview(const cluster_access& cluster, const taken_names& names, const merge_item& item,
+               merge_plan& to) {
   auto topic = merged_topic::describe(cluster, item.name, item.marks);
   if (!topic) return topic.error();
   if (auto safe = item.has_begun ? status() : check_keys(item, *topic); !safe) return safe;
+  for (const taken_name* const holder : partitions_in(names, item.name))
+    topic->note_cursors(holder->id, holder->cursors);
   to.rewound.insert(topic->warnings().rewound.begin(), topic->warnings().rewound.end());
   if (topic->warnings().keeps_less) to.keep_less.insert(item.name);
   const kept_streams& plan = topic->plan();
@@ -224,7 +228,7 @@ result<merge_plan> plan_merge(const cluster_access& cluster, const undo_choice& 
                              "Nothing was changed",
                              proto::k_cluster_version_breaks)};
   for (merge_item& item : std::exchange(plan.items, {})) {
-    const status possible = preview(cluster, item, plan);
+    const status possible = preview(cluster, *names, item, plan);
     if (possible.code() == errc::already_exists && choice.is_prefix) {
       plan.copies.insert(item.name);
     } else if (!possible) {

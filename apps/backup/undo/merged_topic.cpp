@@ -190,6 +190,7 @@ void merged_topic::add_partition(std::uint32_t number, const proto::undo_mark& m
         if (may_have_read_old(cursor.name))
           cursors_[id].emplace(cursor.name, s.bounds.lowest.value());
       }
+      note_cursors(holder_id, holder.cursors);
     }
     if (mark.source != 0) add_places(holder, holders_, next);
     if (is_trim_) s.settings = holder.settings;  // a later change of them was no mistake
@@ -240,6 +241,16 @@ void merged_topic::check_key_order(std::span<const proto::undo_mark> marks) {
   if (old_.streams.size() != holders_.streams.size() &&
       std::ranges::any_of(holders_.streams, is_used))
     warnings_.revives_keys = k_moved_keys;
+}
+
+// Such a cursor goes to the end of the old records at the latest, which is the holder's start.
+void merged_topic::note_cursors(std::uint64_t holder_id, std::span<const cursor_info> cursors) {
+  const auto next = sequels_.find(holder_id);
+  if (next == sequels_.end() || next->second.stream == holder_id) return;
+  for (const cursor_info& cursor : cursors) {
+    if (may_have_read_old(cursor.name) && cursor.offset.value() > next->second.first)
+      warnings_.rewound.insert(cursor.name);
+  }
 }
 
 // A cursor takes its lowest place: a later one may follow a jump over records that were gone.

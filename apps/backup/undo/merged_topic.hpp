@@ -19,12 +19,15 @@ public:
   /// Each stream has the id of its source, or else of its holder.
   [[nodiscard]] kept_streams& plan() { return plan_; }
   struct cautions {
-    name_set rewound;         ///< cursors that have removed records yet to read
+    name_set rewound;         ///< cursors that go back
     bool keeps_less = false;  ///< the old settings may remove records of a holder
     /// Why old keys that were deleted later may come back. Empty: they cannot.
     std::string_view revives_keys;
   };
   [[nodiscard]] const cautions& warnings() const { return warnings_; }
+  /// Completes `rewound`: describe() knows a holder's cursors only once the merge has begun.
+  /// Ignores the id of another stream.
+  void note_cursors(std::uint64_t holder_id, std::span<const cursor_info> cursors);
   /// Refers to this.
   [[nodiscard]] run_source runs(const std::atomic<bool>& stop) const;
   /// The ids in plan(), in the order of the partitions.
