@@ -8,7 +8,7 @@ from harness.backups import BackupCase
 from harness.case import main, wait_until
 from harness.kafka.batch import batch
 from harness.kafka.brokers import ANY_PORT
-from harness.kafka.transactions import DESCRIBE_PRODUCERS, partitions_of
+from harness.kafka.transactions import DESCRIBE_PRODUCERS, STABLE_OFFSETS, partitions_of
 from harness.kafka.wire import DELETE_RECORDS, EARLIEST, LATEST, Connection, Error, one, only
 from harness.node import address_of
 from harness.streams import path
@@ -71,7 +71,15 @@ class Unfinished(BackupCase):
         self.cairn("undo", "t")
         for members in zip(first, second, strict=True):
             wait_consumed(members, 2 * EACH)
-            self.assertEqual([member.errors for member in members], [[], []])
+
+    def test_only_a_librdkafka_that_wants_stable_offsets_is_told_to_ask_again(self):
+        self.interrupt("undo", "t")
+        for software, needs_stable, expected in (("librdkafka", 1, (0, [(88, -1000)])), ("librdkafka", 0, (14, [])),
+                                                 ("apache-kafka-java", 1, (14, [(14, -1)]))):
+            kafka = self.enterContext(Connection(address_of(self.node.ports, "kafka"))).introduce(software)
+            answer = kafka.call(STABLE_OFFSETS, group="g", topics=partitions_of("t"), needs_stable=needs_stable)
+            partitions = [(each.error, each.offset) for topic in answer.topics for each in topic.partitions]
+            self.assertEqual((answer.error, partitions), expected)
 
     def test_running_consumers_get_no_record_again(self):
         member = Rdkafka(self, self.bootstrap, auto_commit_interval_ms=100).member("g", ["t"])

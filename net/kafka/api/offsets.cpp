@@ -390,10 +390,11 @@ private:
   }
 
   // Java expects only error 14 and not_coordinator here, and tries again after both. But if a
-  // rebalance overtakes the request, librdkafka gives the partitions up after any error but 88.
+  // rebalance overtakes the request, librdkafka gives up each partition with any error but 88.
+  // Without `needs_stable`, this may be its admin client, which must get an error for the group.
   void put_off(offset_fetch_reply::group& answer) const {
-    const bool knows_unstable = version >= 7;
-    if (!client.is_librdkafka || !knows_unstable || answer.topics.empty())
+    if (client.is_librdkafka && !asked.needs_stable && version >= 2) answer.topics.clear();
+    if (!client.is_librdkafka || answer.topics.empty() || !asked.needs_stable)
       return fail(answer, error_code::coordinator_loading);
     for (auto& topic : answer.topics) {
       for (offset_fetch_reply::partition& one : topic.partitions)
