@@ -364,8 +364,8 @@ status restore_source::leave_out_existing(const destination& there) {
                    fmt::format("stream '{}' already exists; nothing was restored. {}Use {}--as for "
                                "other names, or --skip-existing to restore only the other streams",
                                s.name,
-                               may_clear ? "It never had a record: if this new cluster replaces "
-                                           "the old one, add --replace, which removes it. "
+                               may_clear ? "It never had a record. If this cluster is new, and "
+                                           "replaces the old one, add --replace to remove it. "
                                          : "",
                                options_.as ? "" : advice_for_taken_name())};
     }
