@@ -13,7 +13,7 @@ from harness.http import EventStream
 from harness.kafka.batch import Record
 from harness.kafka.brokers import ANY_PORT
 from harness.kafka.transactions import Transactor
-from harness.kafka.wire import Connection, Error
+from harness.kafka.wire import CREATE_PARTITIONS, Connection, Error
 from harness.node import address_of, recover
 from harness.streams import path
 from harness.subscriptions import Subscription
@@ -69,6 +69,8 @@ class Topics(BackupCase):
                 self.api.append(name, "new", Cairn_Key="k")
             said = self.cairn("undo", name, "--merge", code=code).stderr.decode()
             self.assertEqual("deleted keys could come back" in said, code == 1, said)
+        self.ok(self.kafka.call(CREATE_PARTITIONS, topics=[{"name": "t1True", "count": 3}]).topics[0].error)
+        self.assertIn("number of partitions", self.cairn("undo", "t1True", "--merge", code=1).stderr.decode())
 
     def test_a_trim_of_one_partition_does_not_hide_the_deletion_of_the_topic(self):
         self.ok(self.kafka.create("t", 2))

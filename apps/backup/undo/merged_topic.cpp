@@ -16,7 +16,7 @@ constexpr std::size_t k_merged_cursors_max = 10'000;
 constexpr std::string_view k_lost_tombstones =
     "the current stream has purged tombstones, or has lost records to a trim or retention";
 constexpr std::string_view k_passed_stream =
-    "another stream had this name in between, and its deletion has not been merged yet";
+    "another stream had this name in between (to merge both, begin with its deletion)";
 constexpr std::string_view k_moved_keys =
     "the number of partitions has changed, and a tombstone counts only in its own partition";
 
@@ -238,7 +238,10 @@ void merged_topic::check_key_order(std::span<const proto::undo_mark> marks) {
   const auto is_used = [](const auto& s) { return s.second.bounds.next.value() != 0; };
   if (std::ranges::none_of(old_.streams, is_used)) return;
   if (passes_stream_) warnings_.revives_keys = k_passed_stream;
-  if (old_.streams.size() != holders_.streams.size() &&
+  const unix_ms created_ms = holders_.streams.begin()->second.created_ms;
+  const bool has_grown = std::ranges::any_of(
+      holders_.streams, [&](const auto& s) { return s.second.created_ms != created_ms; });
+  if ((has_grown || old_.streams.size() != holders_.streams.size()) &&
       std::ranges::any_of(holders_.streams, is_used))
     warnings_.revives_keys = k_moved_keys;
 }
