@@ -47,8 +47,9 @@ def latencies(folder: Path, network: Network, options: argparse.Namespace) -> Fi
             for node in cluster.live():
                 node.wait_idle()
             os.sync()
+            # It also exits with 1 if it misses the rate. A smoke test must not depend on the machine's speed.
             report = json.loads(cairn("-s", leader.url, "bench", "append", "--rate", options.rate, "--duration",
-                                      options.seconds, "--warm-up", 0.5, "-o", "json", check=True).stdout)
+                                      options.seconds, "--warm-up", 0.5, "-o", "json", check=not options.smoke).stdout)
             assert report["failed_requests"] == 0, report
             found[kind].append(report["latency_ns"]["p50"] / 1000)
         for _ in range(options.rounds):
