@@ -52,11 +52,15 @@ def append_until_refused(api, stream, value):
 
 def repeat_until_refused(node, request):
     """Sends `request(api, number)` on several connections until each has got disk-full."""
+    refused = set()
+
     def repeat(first):
         api = Streams(node)
         for number in range(first, 200_000, 8):
             response = request(api, number)
             if response.status == 503 and response.json()["code"] == "disk-full":
+                refused.add(first)
+            if len(refused) == 8:  # all go on until then, because the cleaner may keep up with a single one
                 return
         raise AssertionError("the reserve has no end")
     with ThreadPoolExecutor(8) as pool:
