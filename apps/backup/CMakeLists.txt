@@ -7,7 +7,8 @@ cairn_library(backup KIND cold
     seen_records.cpp target.cpp
     take/backup.cpp take/gap_book.cpp take/journal_copy.cpp take/stream_trail.cpp take/waste.cpp
     plan/evidence.cpp plan/restore_plan.cpp plan/rewind.cpp plan/verdict.cpp plan/whole_point.cpp
-    undo/merge.cpp undo/merged_topic.cpp undo/removal_index.cpp undo/undo.cpp
+    undo/merge.cpp undo/merged_topic.cpp undo/name_history.cpp undo/removal_index.cpp
+    undo/undo.cpp
   DEPS cairn::copy cairn::objects cairn::proto cairn::s3)
 
 # Restores from the packs of a history. A library of its own, because it needs the node's code.

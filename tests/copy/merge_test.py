@@ -390,6 +390,67 @@ class Merges(MergeCase):
         records = self.api.get(path("s", "/records?from=0"))["records"]
         self.assertEqual([(one["key"], "tombstone" in one) for one in records[-2:]], [("gone", True), ("other", False)])
 
+    def delete_table(self):
+        self.api.call("PUT", path("s"), {"compact": True}, 201)
+        self.write_keys({"key": "gone", "value": 0})
+        self.delete("s")
+
+    def let_expire(self, name):
+        """The stream comes with a tombstone, and goes without a removal."""
+        self.api.call("PUT", "/v1/defaults", {"prefix": name, "settings": {"compact": True, "expire_ms": 1000}}, 200)
+        tombstone = {"key": "gone", "tombstone": True}
+        self.api.call("POST", "/v1/append", {"appends": [{"stream": name, "records": [tombstone]}]}, 201)
+        wait_until(lambda: not self.api.get(f"/v1/streams?prefix={name}")["streams"], 120, "the expiry")
+        self.api.call("PUT", "/v1/defaults", {"prefix": name, "settings": {"expire_ms": 0}}, 200)
+
+    def test_a_stream_in_between_that_has_expired_refuses_it(self):
+        self.delete_table()
+        self.let_expire("s")
+        self.write_keys({"key": "other", "value": 1})
+        self.assertIn("cannot be brought back", self.said("undo", "s", "--merge", code=1))
+        self.assertEqual(self.api.values("s"), [1])
+        self.cairn("undo", "s", "--as", "t")
+        self.assertEqual(self.api.values("t"), [0])
+
+    def test_other_names_and_an_empty_stream_in_between_do_not_refuse_it(self):
+        self.delete_table()
+        position = self.api.get("/v1/removals")["removals"][0]["position"]
+        self.let_expire("s2")
+        self.api.call("PUT", path("s"), {}, 201)
+        self.delete("s")
+        self.write_keys({"key": "other", "value": 1})
+        self.cairn("undo", "s", "--merge", "--position", position)
+        self.assertEqual(self.api.values("s"), [0, 1])
+
+    def test_a_stream_in_between_is_found_behind_the_retention_of_the_cluster(self):
+        self.api.call("PATCH", "/v1/settings", {"retention_ms": 1000}, 200)
+        names = ("s", "direct")
+        for name in names:
+            self.api.call("PUT", path(name), {"compact": True}, 201)
+            self.api.append(name, 0, Cairn_Key="gone")
+            self.delete(name)
+        self.let_expire("s")
+        for name in names:
+            self.api.call("PUT", path(name), {"compact": True}, 201)
+            self.api.append(name, 1, Cairn_Key="other")
+        end = self.api.get("/v1/log")["next_position"]
+        wait_until(lambda: self.api.append("filler", 0) and self.api.get("/v1/log")["first_position"] >= end, 120,
+                   "the cluster's retention")
+        self.assertIn("cannot be brought back", self.said("undo", "s", "--merge", code=1))
+        self.cairn("undo", "direct", "--merge")
+        self.assertEqual(self.api.values("direct"), [0, 1])
+
+    def test_a_stream_in_between_that_an_earlier_merge_has_passed_over_refuses_it(self):
+        self.delete_table()
+        for record in ({"key": "other", "value": 1}, {"key": "gone", "tombstone": True}):
+            self.write_keys(record)
+            self.delete("s")
+        self.write_keys({"key": "other", "value": 2})
+        _, second, first = (["undo", "s", "--merge", "--position", one["position"]]
+                            for one in self.api.get("/v1/removals")["removals"])
+        self.cairn(*second)
+        self.assertIn("in between", self.said(*first, code=1))
+
     def test_purged_tombstones_refuse_it(self):
         def write(**record):
             self.api.call("PUT", path("s"), {"compact": True, "compact_within_ms": 1000, "tombstone_ms": 0}, 201)

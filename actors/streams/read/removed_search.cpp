@@ -153,6 +153,7 @@ private:
     v1::SavedRemovals found;
     const auto look = [&](const stream_state& state, const auto&) {
       const auto& all = state.kept().all();
+      found.set_has_lost_packs(state.history().head().last_repair() != 0);
       auto next = all.lower_bound(from);
       for (std::size_t i = 0; next != all.end() && i < search_budget(k_look_rows) && !is_full();
            ++next, ++i) {
@@ -164,6 +165,7 @@ private:
         brief.set_position(row.position());
         brief.set_time_ms(row.time_ms());
         brief.set_lacks_cursors(row.lacks_cursors());
+        brief.set_is_undone(row.is_undone());
         for (const v1::KeptStream& s : row.streams()) {
           v1::KeptStream& named = *brief.add_streams();
           named.set_id(s.id());

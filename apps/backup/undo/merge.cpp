@@ -115,7 +115,10 @@ status preview(const cluster_access& cluster, const taken_names& names, const me
                merge_plan& to) {
   auto topic = merged_topic::describe(cluster, item.name, item.marks);
   if (!topic) return topic.error();
-  if (auto safe = item.has_begun ? status() : check_keys(item, *topic); !safe) return safe;
+  if (!item.has_begun) {
+    if (auto read = topic->check_history(); !read) return read;
+    if (auto safe = check_keys(item, *topic); !safe) return safe;
+  }
   for (const taken_name* const holder : partitions_in(names, item.name))
     topic->note_cursors(holder->id, holder->cursors);
   to.rewound.insert(topic->warnings().rewound.begin(), topic->warnings().rewound.end());

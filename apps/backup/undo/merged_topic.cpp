@@ -6,6 +6,7 @@
 #include "storage/base/text.hpp"
 
 #include <fmt/format.h>
+#include <ranges>
 
 namespace cairn::backup {
 namespace {
@@ -17,6 +18,10 @@ constexpr std::string_view k_lost_tombstones =
     "the current stream has purged tombstones, or has lost records to a trim or retention";
 constexpr std::string_view k_passed_stream =
     "another stream had this name in between (to merge both, begin with its deletion)";
+constexpr std::string_view k_lost_stream =
+    "a stream or an unfinished copy had this name in between, and cannot be brought back";
+constexpr std::string_view k_lost_events =
+    "the bucket has lost packs, which may hide a stream that had this name in between";
 constexpr std::string_view k_moved_keys =
     "the number of partitions has changed, and a tombstone counts only in its own partition";
 
@@ -33,6 +38,9 @@ struct topic_rows {
   v1::RemovalRow removal;
   std::map<std::uint64_t, std::set<std::uint64_t>> emptied_at;  // offsets, by stream id
   std::map<std::uint64_t, unix_ms> ended_ms;  // of deleted streams that have had records, by id
+  std::set<std::uint64_t> undone;  // the ids of those whose records are back under the name
+  std::uint64_t log_end = 0;
+  bool has_lost_packs = false;
 };
 
 result<topic_rows> list_rows(const cluster_access& cluster, const std::string& name,
@@ -41,16 +49,18 @@ result<topic_rows> list_rows(const cluster_access& cluster, const std::string& n
   const status listed = cluster.list_removals(name, [&](proto::backup_page& page) -> status {
     const auto saved = proto::attached<v1::SavedRemovals>(page);
     if (!saved) return saved.error();
+    found.log_end = saved->room().next_position();
+    found.has_lost_packs = saved->has_lost_packs();
     for (const auto& [number, row] : saved->rows()) {
       if (row.streams().empty() || first_partition_of(row.streams(0).name()) != name) continue;
       if (row.position() == position) std::tie(found.number, found.removal) = std::tie(number, row);
       for (const v1::KeptStream& s : row.streams()) {
         found.of_stream[s.id()].insert(number);
-        if (row.kind() == v1::RemovalRow::DELETE) found.deletions[s.id()] = number;
         if (s.trimmed_to() == s.next_offset()) found.emptied_at[s.id()].insert(s.next_offset());
-        const bool ends =
-            row.kind() == v1::RemovalRow::DELETE || row.kind() == v1::RemovalRow::GONE;
-        if (ends && row.position() > position && s.next_offset() > 0)
+        if (row.kind() != v1::RemovalRow::DELETE) continue;
+        found.deletions[s.id()] = number;
+        if (row.is_undone()) found.undone.insert(s.id());
+        if (row.position() > position && s.next_offset() > 0)
           found.ended_ms[s.id()] = row.time_ms();
       }
     }
@@ -97,9 +107,9 @@ result<merged_topic> merged_topic::describe(const cluster_access& cluster, const
   topic.name_ = name;
   const auto knows_purges = tells_purges(cluster);
   if (!knows_purges) return knows_purges.error();
-  if (auto read = topic.read_sides(marks); !read) return read.error();
   restore_plan& plan = topic.plan_;
   plan.knows_purges = *knows_purges;
+  if (auto read = topic.read_sides(marks); !read) return read.error();
   for (std::uint32_t i = 0; i < marks.size(); ++i)
     topic.add_partition(i, marks[i]);
   topic.add_groups();
@@ -127,6 +137,13 @@ status merged_topic::read_sides(std::span<const proto::undo_mark> marks) {
                  fmt::format("cannot merge '{}': the removed records are no longer kept", name_)};
   is_trim_ = rows->removal.kind() == v1::RemovalRow::TRIM;
   lacks_old_cursors_ = rows->removal.lacks_cursors();
+  history_ = {.name = name_,
+              .position = marks[0].position,
+              .time_ms = rows->removal.time_ms(),
+              .holder = marks[0].holder.value_or(0),
+              .end = rows->log_end,
+              .has_lost_packs = rows->has_lost_packs};
+  history_.kept.insert_range(std::views::keys(rows->deletions));
   std::vector<removed_place> sources;
   std::vector<removed_place> holders;
   for (const proto::undo_mark& mark : marks) {
@@ -156,8 +173,11 @@ status merged_topic::read_sides(std::span<const proto::undo_mark> marks) {
   if (holders.empty()) return error{errc::corruption, "the mark of a merge names no stream"};
   const proto::saved_stream& holder = holders_.streams.at(holders[0].stream);
   // A holder that is a copy has the creation time, and the records, of the stream that it replaced.
-  passes_stream_ = std::ranges::any_of(
-      rows->ended_ms, [&](const auto& one) { return one.second <= holder.created_ms; });
+  // That merge may have passed over another stream, which only cluster version 19 shows.
+  passes_stream_ = std::ranges::any_of(rows->ended_ms, [&](const auto& one) {
+    return one.second <= holder.created_ms ||
+           (plan_.knows_purges && !rows->undone.contains(one.first));
+  });
   emptied_at_ = std::move(rows->emptied_at);
   return check_pair(name_, rows->removal, old_.streams.at(sources[0].stream), holder);
 }
@@ -237,6 +257,8 @@ void merged_topic::check_key_order(std::span<const proto::undo_mark> marks) {
     return;
   const auto is_used = [](const auto& s) { return s.second.bounds.next.value() != 0; };
   if (std::ranges::none_of(old_.streams, is_used)) return;
+  // Another stream had the name only if it took an id between those of the two topics.
+  needs_history_ = history_.holder > marks[0].source + old_.streams.size();
   if (passes_stream_) warnings_.revives_keys = k_passed_stream;
   const unix_ms created_ms = holders_.streams.begin()->second.created_ms;
   const bool has_grown = std::ranges::any_of(
@@ -244,6 +266,15 @@ void merged_topic::check_key_order(std::span<const proto::undo_mark> marks) {
   if ((has_grown || old_.streams.size() != holders_.streams.size()) &&
       std::ranges::any_of(holders_.streams, is_used))
     warnings_.revives_keys = k_moved_keys;
+}
+
+status merged_topic::check_history() {
+  if (!needs_history_ || !warnings_.revives_keys.empty()) return {};
+  const auto found = history_.search(*cluster_);
+  if (!found) return found.error();
+  if (*found == name_history::finding::lost_stream) warnings_.revives_keys = k_lost_stream;
+  if (*found == name_history::finding::lost_events) warnings_.revives_keys = k_lost_events;
+  return {};
 }
 
 // Such a cursor goes to the end of the old records at the latest, which is the holder's start.

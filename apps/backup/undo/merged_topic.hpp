@@ -2,6 +2,7 @@
 // See docs/internals/adr/0108-merge.md.
 #pragma once
 
+#include "apps/backup/undo/name_history.hpp"
 #include "apps/backup/undo/undo.hpp"
 
 namespace cairn::backup {
@@ -28,6 +29,9 @@ public:
   /// Completes `rewound`: describe() knows a holder's cursors only once the merge has begun.
   /// Ignores the id of another stream.
   void note_cursors(std::uint64_t holder_id, std::span<const cursor_info> cursors);
+  /// Completes `revives_keys` from the log, which shows the streams in between that are no longer
+  /// kept. Call it before the merge begins; the result holds while the holder stays the same.
+  [[nodiscard]] status check_history();
   /// Refers to this.
   [[nodiscard]] run_source runs(const std::atomic<bool>& stop) const;
   /// The ids in plan(), in the order of the partitions.
@@ -64,6 +68,8 @@ private:
   kept_streams holders_;
   bool is_trim_ = false;
   bool passes_stream_ = false;  // another had the name between the old stream and the holder
+  name_history history_;
+  bool needs_history_ = false;  // a stream may have been in between, with tombstones
   std::map<std::uint64_t, std::set<std::uint64_t>> emptied_at_;  // by id; see purges_across()
   std::set<std::string> old_cursors_;                            // of any partition
   bool lacks_old_cursors_ = false;           // the deletion had too many to keep
