@@ -119,6 +119,15 @@ bool is_created_later(const evidence& known, const proto::saved_stream& s) {
          !seen.is_listed_earlier && s.name != k_default_stream;
 }
 
+/// True if the stream has had no record, or its first one follows the point. A gap cannot show
+/// that: if compaction has replaced the records at the positions 0 and 42, their gap is at 42.
+/// @pre the later backup lists the stream.
+bool begins_after_point(const evidence& known, std::uint64_t id) {
+  const std::optional<std::uint64_t> first = known.of(id).continues_at;
+  if (!first) return known.survivor(id)->bounds.next.value() == 0;
+  return *first == 0 && !known.later_gaps.first_in({id, 0, 1, 0, 0, {}});
+}
+
 /// True if each id that was given out between the backups is that of a listed stream, or of one
 /// whose deletion was seen. Where ids jump, this cannot tell.
 bool knows_all_ids(const evidence& known) {
@@ -139,7 +148,7 @@ stream_judge::stream_judge(const evidence& known) : known_(known) {
 }
 
 // For a position, a stream that was created in the millisecond of the next run counts as older,
-// unless its first record comes later.
+// unless its offset 0 is in a later run or gap. See also begins_after_point().
 bool stream_judge::was_created(const proto::saved_stream& s) const {
   const unix_ms by_ms = known_.created_by_ms();
   if (known_.point.time_ms || s.created_ms != by_ms + 1) return s.created_ms <= by_ms;
@@ -172,7 +181,7 @@ verdict stream_judge::by_records(const proto::saved_stream& s) {
   if (known_.survivor(s.id) != nullptr && !existed) {
     is_past_point_ |= !is_created && !may_be_older(s);
     absent.may_be_empty = !is_past_point_ && is_name_free;
-    return absent;
+    if (!absent.may_be_empty || begins_after_point(known_, s.id)) return absent;
   }
   if (seen.trail ? seen.trail->deleted : !existed && is_past_point_) return absent;
 

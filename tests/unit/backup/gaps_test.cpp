@@ -50,6 +50,21 @@ TEST_CASE_FIXTURE(gapped_backups, "gaps of any length are restored, and a chain 
   CHECK(plan({.before_position = first.position + 2}).caveats.doubtful.empty());
 }
 
+TEST_CASE_FIXTURE(gapped_backups, "a stream is in doubt if its gap may begin before the point") {
+  create({.compact = 1});
+  const std::uint64_t first = old.position();
+  writer.put("a");
+  writer.put("x", {.stream = "other"});
+  writer.put("a");
+  writer.put("a");
+  old.compact();
+  back_up();
+  const auto doubts = plan({.before_position = first + 1}).caveats.doubtful;
+  REQUIRE(doubts.size() == 1);
+  CHECK(doubts.begin()->first.starts_with("compaction may have removed"));
+  CHECK(doubts.begin()->second == name_set{"kept"});
+}
+
 TEST_CASE_FIXTURE(gapped_backups, "a backup reads on to the records that have replaced others") {
   create({.compact = 1});
   writer.put("b");

@@ -91,5 +91,39 @@ TEST_CASE_FIXTURE(judged_stream, "verdict: a trim whose event is lost may preced
   CHECK(is_exact());
 }
 
+TEST_CASE_FIXTURE(judged_stream, "verdict: a partition may have had records before the first one") {
+  known.end_ms = row.created_ms - 1;
+  seen().trail.reset();
+  seen().continues_at = 0;
+  survive(0, 1);
+  const proto::saved_stream first = row;
+  row.id = first.id + 1;
+  row.name = first.name + "~1";
+  const auto finding = [&] {
+    stream_judge judge(known);
+    REQUIRE(judge.judge(first).is == verdict::finding::absent);
+    return judge.judge(row).is;
+  };
+  survive(0, 0);
+  CHECK(finding() == verdict::finding::absent);
+  survive(0, 9);
+  seen().continues_at = 0;
+  CHECK(finding() == verdict::finding::absent);
+  SUBCASE("they were trimmed, and cleaned before the backup") {
+    survive(5, 9);
+    seen().continues_at = 5;
+  }
+  SUBCASE("so were all later ones") {
+    survive(9, 9);
+    seen().continues_at.reset();
+  }
+  SUBCASE("they were compacted") {
+    seen().has_gaps = true;
+    known.later_gaps.add({row.id, 0, 5});
+    known.later.compact_to[row.id] = 9;
+  }
+  CHECK(finding() == verdict::finding::doubtful);
+}
+
 }  // namespace
 }  // namespace cairn::backup::verdict_test

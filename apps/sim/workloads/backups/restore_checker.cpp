@@ -4,6 +4,7 @@
 #include "apps/sim/workloads/backups/restored_stream.hpp"
 
 #include <fmt/ranges.h>
+#include <ranges>
 
 namespace cairn::sim {
 namespace {
@@ -27,7 +28,11 @@ public:
     const bool is_gone =
         claim_.of_history ? was_.deleted != k_never : was_.deleted <= claim_.position;
     if (is_gone || was_.created > claim_.position || claim_.may_lack_streams) return {};
-    return lowest_ >= next_ && claim_.maybe_empty.contains(was_.name) ? "" : "is missing";
+    // No reader sees aborted records, and their gap does not show when they were written.
+    const bool was_empty =
+        std::ranges::all_of(std::views::iota(std::min(lowest_, next_), next_),
+                            [this](std::uint64_t offset) { return all_.fates.of(offset).aborted; });
+    return was_empty && claim_.maybe_empty.contains(was_.name) ? "" : "is missing";
   }
 
   [[nodiscard]] std::string check(const restored_stream& got) const {
