@@ -1,5 +1,6 @@
 #include "apps/sim/faults/rot.hpp"
 
+#include "apps/sim/model/records.hpp"
 #include "storage/files/second_copy.hpp"
 
 namespace cairn::sim {
@@ -29,10 +30,28 @@ bool damage_entry(node& n, log_index wanted, testing::sim_random& random) {
   const std::uint64_t size = storage::k_frame_header_bytes + (has_payload ? 8 : 0);
   n.rot.push_back({wanted, segment.store_path, begin + random.below(size),
                    static_cast<unsigned>(random.below(8))});
-  const rotten_bit& bit = n.rot.back();
+  rotten_bit& bit = n.rot.back();
+  if (bit.position >= begin + storage::k_frame_header_bytes &&
+      forges_record(n.disk.bytes(bit.path), bit.position, bit.bit))
+    bit.position = begin;
   n.disk.flip_bit(bit.path, bit.position, bit.bit);
   n.note("a bit rots: entry, position", wanted.value(), bit.position);
   return true;
+}
+
+bool forges_record(byte_span bytes, std::size_t at, unsigned bit) {
+  constexpr std::uint64_t k_value_max = 1U << 20;  // no run writes that many records
+  const auto values_in = [](byte_span some) {
+    std::set<std::uint64_t> values;
+    find_values(some, k_value_max, [&values](std::uint64_t value) { values.insert(value); });
+    return values;
+  };
+  const std::size_t first = at - std::min(at, k_record_bytes_min);
+  const byte_span around =
+      bytes.first(std::min(bytes.size(), at + k_record_bytes_min)).subspan(first);
+  std::vector<std::byte> damaged(std::from_range, around);
+  damaged.at(at - first) ^= static_cast<std::byte>(1U << bit);
+  return !std::ranges::includes(values_in(around), values_in(damaged));
 }
 
 void rot::draw(swarm& s, dice& d) {
@@ -79,7 +98,9 @@ void rot::rot_record() {
   const std::uint64_t size = std::min(table.info.table_at(), n.disk.bytes(table.path).size());
   if (size == 0) return;
   const std::uint64_t at = random_.below(size);
-  n.disk.flip_bit(table.path, at, static_cast<unsigned>(random_.below(8)));
+  const auto bit = static_cast<unsigned>(random_.below(8));
+  if (has(opt::erase_ms) && forges_record(n.disk.bytes(table.path), at, bit)) return;
+  n.disk.flip_bit(table.path, at, bit);
   n.rotten_records = true;
   counts_.add("rot", "records");
   n.note("a record rots: in the file from position, byte", table.begin, at);

@@ -19,6 +19,10 @@ inline constexpr option file_rot_ms{"file_rot_ms"};
 /// @pre it is up, and repairs its log.
 bool damage_entry(node& n, log_index wanted, testing::sim_random& random);
 
+/// True if this flip turns a record into another one for the check of erasure, which searches the
+/// files without their checksums. One bit turns the live value 455 into 199, which may be erased.
+[[nodiscard]] bool forges_record(byte_span bytes, std::size_t at, unsigned bit);
+
 class rot final : public part {
 public:
   static void draw(swarm& s, dice& d);

@@ -42,4 +42,17 @@ TEST_CASE("rot: the simulator keeps a good copy in reach after its holders were 
   s.end();
 }
 
+TEST_CASE("rot: the simulator spares the bits that turn one of its records into another") {
+  const shared_bytes record = sim::encode_records({455}, {});
+  std::vector<std::byte> value(sizeof(std::uint64_t));
+  store_le(value.data(), std::uint64_t{455});
+  const auto found = std::ranges::search(record.span(), value);
+  REQUIRE_FALSE(found.empty());
+  const auto at = static_cast<std::size_t>(found.begin() - record.span().begin());
+  CHECK(sim::forges_record(record.span(), at + 1, 0));        // 199
+  CHECK(sim::forges_record(record.span(), at + 1, 1));        // 967
+  CHECK_FALSE(sim::forges_record(record.span(), at, 0));      // the filler no longer fits
+  CHECK_FALSE(sim::forges_record(record.span(), at + 9, 0));  // likewise
+}
+
 }  // namespace cairn::testing

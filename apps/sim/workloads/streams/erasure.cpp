@@ -1,29 +1,13 @@
 #include "apps/sim/workloads/streams/erasure.hpp"
 
 #include "apps/sim/faults/bucket_faults.hpp"
+#include "apps/sim/model/records.hpp"
 #include "storage/files/paths.hpp"
 
 namespace cairn::sim {
 namespace {
 
 constexpr std::uint64_t k_deaths_look_ns = 300 * k_ns_per_ms;
-
-/// Calls `found` for whatever looks like a record of records.hpp. It knows no file format. Values
-/// whose filler is zero are left out, because they look like other numbers.
-template <class Found>
-void find_values(byte_span bytes, std::uint64_t value_max, Found found) {
-  constexpr std::uint64_t k_every_byte = 0x0101'0101'0101'0101;
-  for (std::size_t at = 0; at + 16 <= bytes.size(); ++at) {
-    const auto filler = static_cast<std::uint64_t>(bytes[at]);
-    if (load_le<std::uint64_t>(bytes.data() + at + 8) != filler * k_every_byte) continue;
-    const auto value = load_le<std::uint64_t>(bytes.data() + at);
-    if (value == filler * k_every_byte) {
-      at += 8;  // no value consists of equal bytes
-    } else if (filler != 0 && value <= value_max) {
-      found(value);
-    }
-  }
-}
 
 /// The bytes of all files by their paths, and the records of compressed segments.
 std::vector<std::pair<std::string, shared_bytes>> contents_of(node& n) {
