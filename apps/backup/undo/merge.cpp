@@ -175,7 +175,7 @@ status take_names(const cluster_access& cluster, const merge_item& item, std::ui
   copying::writer to(cluster, from, options.guards, pace);
   if (auto fits = to.check(dropped == 0); !fits) return fits;
   if (dropped == 0) {
-    // Compaction has gone on since the plan. Below cluster version 19, the nodes do not check this.
+    // The topic may have changed while the source was read, and the nodes do not check all of this.
     const auto now = merged_topic::describe(cluster, item.name, item.marks);
     if (!now) return now.error();
     if (auto safe = check_keys(item, *now); !safe) return safe;

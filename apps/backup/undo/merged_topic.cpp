@@ -22,6 +22,9 @@ constexpr std::string_view k_lost_stream =
     "a stream or an unfinished copy had this name in between, and cannot be brought back";
 constexpr std::string_view k_lost_events =
     "the bucket has lost packs, which may hide a stream that had this name in between";
+constexpr std::string_view k_unchecked =
+    "the nodes check for lost tombstones only from cluster version 19 on (see 'cairn cluster "
+    "version')";
 constexpr std::string_view k_moved_keys =
     "the number of partitions has changed, and a tombstone counts only in its own partition";
 
@@ -114,6 +117,8 @@ result<merged_topic> merged_topic::describe(const cluster_access& cluster, const
     topic.add_partition(i, marks[i]);
   topic.add_groups();
   topic.check_key_order(marks);
+  if (!plan.knows_purges && topic.warnings_.revives_keys.empty() && topic.needs_tombstones())
+    topic.warnings_.revives_keys = k_unchecked;
   std::array sides{std::pair(&topic.holders_, marks[0].holder.value_or(0)),
                    std::pair(&topic.old_, marks[0].source)};
   if (topic.is_trim_) std::ranges::reverse(sides);
@@ -249,12 +254,26 @@ bool merged_topic::may_lack_tombstones(const proto::saved_stream& merged,
   return purged_end != 0 || (is_compacted && holder.bounds.lowest.value() != 0);
 }
 
+bool merged_topic::has_compaction() const {
+  const auto has_setting = [](const auto& s) { return s.second.settings.compact != 0; };
+  return std::ranges::any_of(old_.streams, has_setting) ||
+         std::ranges::any_of(holders_.streams, has_setting);
+}
+
+// True if the loss of a tombstone, even after the last check, would bring back an old value.
+bool merged_topic::needs_tombstones() {
+  return has_compaction() && std::ranges::any_of(old_.streams, [this](const auto& one) {
+           const auto& [id, s] = one;
+           if (!holders_.streams.contains(id)) return s.bounds.lowest != s.bounds.next;
+           // Compaction removes a value before its tombstone, except across a trim of all records.
+           return purges_across(emptied_at_[id], {s.bounds.lowest, record_offset(UINT64_MAX)},
+                                UINT64_MAX);
+         });
+}
+
 // In a compacted topic, each later record of a key must follow its old ones, in their partition.
 void merged_topic::check_key_order(std::span<const proto::undo_mark> marks) {
-  const auto is_compacted = [](const auto& s) { return s.second.settings.compact != 0; };
-  if (marks[0].holder == marks[0].source || (std::ranges::none_of(old_.streams, is_compacted) &&
-                                             std::ranges::none_of(holders_.streams, is_compacted)))
-    return;
+  if (marks[0].holder == marks[0].source || !has_compaction()) return;
   const auto is_used = [](const auto& s) { return s.second.bounds.next.value() != 0; };
   if (std::ranges::none_of(old_.streams, is_used)) return;
   // Another stream had the name only if it took an id between those of the two topics.

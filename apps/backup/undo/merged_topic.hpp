@@ -58,6 +58,8 @@ private:
   void add_groups();
   [[nodiscard]] bool may_lack_tombstones(const proto::saved_stream& merged,
                                          const proto::saved_stream& holder);
+  [[nodiscard]] bool has_compaction() const;
+  [[nodiscard]] bool needs_tombstones();
   void check_key_order(std::span<const proto::undo_mark> marks);
   [[nodiscard]] bool may_have_read_old(const std::string& cursor) const;
   [[nodiscard]] status read_runs(const std::atomic<bool>& stop, const page_handler& take) const;

@@ -12,6 +12,11 @@
 
 namespace cairn::backup {
 
+struct printed_lines : copying::copy_report {
+  void print(const std::string& line) override { all += line; }
+  std::string all;
+};
+
 struct gapped_node : testing::stored_streams {
   gapped_node() : gapped_node(proto::k_cluster_version_max) {}
   explicit gapped_node(std::uint64_t version) : stored_streams(actors::history_config{}, version) {}
