@@ -48,8 +48,8 @@ void replica::want_trim(record_offset begin, std::uint64_t settings_changes) {
   if (leads()) trim_wanted_ = {begin, settings_changes};
 }
 
-// True if all entries that may change them are applied: those of earlier leaders, configurations
-// and patches.
+// True if all entries that may change them are applied: those of earlier leaders, configurations,
+// patches, and the one that raises the cluster version.
 bool replica::knows_settings() const {
   return core_.log().term_of(visible_) == core_.term() &&
          std::max(core_.configs().latest().index, patch_proposed_) <= visible_;
@@ -111,6 +111,8 @@ void replica::propose_control() {
   control_wanted_ = false;
   if (trims) trim_proposed_ = trim_wanted_.begin;
   control_proposed_ = before.next();
+  // Later entries are applied by the new rules, so none may end removals by the old ones.
+  if (raises) patch_proposed_ = control_proposed_;
   room_ = {room_.bytes - k_control_bytes_max, room_.frames - 1};
 }
 

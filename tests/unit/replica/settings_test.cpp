@@ -106,5 +106,31 @@ TEST_CASE("settings: a new leader does not trim before it has applied its predec
   CHECK(group.leader->it.range().lowest == record_offset(0));
 }
 
+TEST_CASE("settings: a leader proposes no trim until its new cluster version is applied") {
+  constexpr std::uint32_t k_next = proto::k_cluster_version_one_history;
+  flagged_group group;
+  group.announce({2000, 2000, 2000}, {}, k_next - 1);
+  group.tick(4);
+  group.announce({2000, 2000, 2000}, {}, k_next);
+  int asked = 0;
+  group.before_run = [&](replica_host& host) {
+    if (&host != group.leader) return;
+    host.run();
+    const raft::core& core = host.it.core();
+    const log_index raise = core.configs().latest().index.next();
+    if (core.log().last_index() < raise || host.it.streams().summary().rules == k_next) return;
+    // The trim's entry would end removals by the old rules, even those that an undo holds by then.
+    group.trim_half();
+    host.run();
+    CHECK(core.log().last_index() == raise);
+    ++asked;
+  };
+  group.tick(4);
+  REQUIRE(asked > 0);
+  group.trim_half();
+  group.tick(4);
+  CHECK(group.leader->it.range().lowest == record_offset(5));
+}
+
 }  // namespace
 }  // namespace cairn::testing
