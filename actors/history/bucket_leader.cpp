@@ -105,7 +105,7 @@ void bucket_leader::job_ended(const history_facts& now, history_effects& out) {
       fmt::format("positions {} to {}", job.row.begin(), job.row.end() - 1);
   if (job.kind == job_kind::give_up)
     return out.warnings.push_back("dropped the lost packs with " + positions);
-  if (job.kind == job_kind::adopt && (job.plan.is_unproven || !now.has_proofs())) {
+  if (job.kind == job_kind::adopt && (job.plan.is_unproven || job.plan.skips_proof)) {
     out.warnings.push_back(fmt::format(
         "rebuilt {} without a proof ({}): keys may be missing or come back, and records may be "
         "the other cluster's",
@@ -384,7 +384,7 @@ void bucket_leader::inherit_origin(own_job& job) const {
     *to.mutable_round() = from.round();
   }
   // This node's files may still have records that the lost pack had dropped.
-  if (job.plan.is_unproven ||
+  if (job.plan.is_unproven || job.plan.skips_proof ||
       (job.kind == job_kind::upload && node_.streams->files_round() < to.round().round()))
     to.set_unproven_job(job.row.job());
   to.set_has_open_transaction(node_.with_state([&job](const stream_state& state) {

@@ -15,6 +15,7 @@ struct rebuild_plan {
   bool is_unproven = false;       ///< it needs the operator's consent
   bool takes_long_gaps = false;   ///< those that pass the end of the missing pack
   // Only below cluster version 19.
+  bool skips_proof = false;        ///< none was tried; its job may end after the upgrade
   bool skips_compacted = false;    ///< it takes no row of a stream that has been compacted
   std::uint64_t end = UINT64_MAX;  ///< it takes no row that passes this position
 };

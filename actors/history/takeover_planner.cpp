@@ -72,6 +72,9 @@ result<successor_rows> survey_successor(const history_context& node, const v1::P
 }  // namespace
 
 takeover_planner::stage takeover_planner::advance(std::uint64_t local_from) {
+  // After an upgrade, the packs that are still missing need their proofs.
+  const bool proves = node_.streams->summary().rules >= proto::k_cluster_version_proofs;
+  if (std::exchange(proves_, proves) != proves) plans_.clear();
   for (const pack_row& pack : tenure_.found().missing) {
     if (pack->begin() >= local_from || plans_.contains(span_of(*pack))) continue;
     if (!reading_.is_due(node_.now_ns())) return stage::blocked;
@@ -96,16 +99,12 @@ const rebuild_plan* takeover_planner::plan_of(pack_span missing) const {
   return found == plans_.end() || found->second.sources.empty() ? nullptr : &found->second;
 }
 
-bool takeover_planner::needs_proofs() const {
-  return node_.streams->summary().rules >= proto::k_cluster_version_proofs;
-}
-
 // The newest catalog with a successor that still exists decides.
 result<rebuild_plan> takeover_planner::make_plan(const v1::PackRow& missing) {
   bool has_damaged = false;
   for (const auto& [name, catalog] : std::views::reverse(tenure_.foreign())) {
     has_damaged |= is_damaged_catalog(catalog);
-    if (has_damaged && needs_proofs()) break;
+    if (has_damaged && proves_) break;
     auto plan = make_plan(missing, catalog);
     if (plan && plan->sources.empty()) continue;
     if (plan && plan->is_unproven) unproven_catalog_ = std::max(unproven_catalog_, name);
@@ -122,8 +121,8 @@ result<rebuild_plan> takeover_planner::make_plan(const v1::PackRow& missing,
                        state.history().packs_in(0, UINT64_MAX)};
   });
   const std::uint64_t expired_below = node_.streams->summary().applied.kept_below.value();
-  const bool proves = needs_proofs();
   rebuild_plan plan;
+  plan.skips_proof = !proves_;
   bool times_differ = false;
   for (const pack_row& pack : successors_of(own, missing, other)) {
     if (std::min(pack->end(), missing.end()) <= expired_below) continue;
@@ -133,7 +132,7 @@ result<rebuild_plan> takeover_planner::make_plan(const v1::PackRow& missing,
     if (!rows) return rows.error();
     plan.sources.push_back(pack);
     times_differ |= rows->times_differ;
-    if (!proves) continue;
+    if (!proves_) continue;
     const pack_proof proof = prove_pack(own, missing, other, *pack);
     if (proof == pack_proof::proven) continue;
     plan.is_unproven |= proof == pack_proof::unproven || !rows->streams_with_gaps.empty();
@@ -145,7 +144,7 @@ result<rebuild_plan> takeover_planner::make_plan(const v1::PackRow& missing,
   }
   // Without a proof, such a gap may cover live records, and would hide their loss.
   plan.takes_long_gaps = !plan.is_unproven;
-  if (!proves) limit_without_proof(own, missing, other, times_differ, plan);
+  if (!proves_) limit_without_proof(own, missing, other, times_differ, plan);
   return plan;
 }
 

@@ -39,11 +39,11 @@ private:
   [[nodiscard]] result<rebuild_plan> make_plan(const v1::PackRow& missing);
   [[nodiscard]] result<rebuild_plan> make_plan(const v1::PackRow& missing,
                                                const v1::Catalog& other);
-  [[nodiscard]] bool needs_proofs() const;
 
   const history_context& node_;
   const bucket_tenure& tenure_;
   std::map<pack_span, rebuild_plan> plans_;
+  bool proves_ = false;                      // the plans were made from cluster version 19 on
   std::string unproven_catalog_;             // empty: no plan lacks its proof
   std::set<std::uint64_t> doubted_streams_;  // ids; their keys may be missing or come back
   backoff reading_;

@@ -24,13 +24,18 @@ struct forked {
     static_cast<void>(copy.env.random_u64());
     copy.start_keeper();
   }
-  void take_over() {
+  /// The copy gets the original's bucket, where a round has replaced the packs that it needs.
+  void lose_packs() {
     original.put({"hot"});
     original.put({"hot"});
     original.run(30);
     original.pass(60);
     original.check_compacted();
-    take_bucket(copy, original, "recovered");
+    share_bucket(copy, original, "recovered");
+  }
+  void take_over() {
+    lose_packs();
+    claim(copy);
   }
   /// As if the copy had taken over while its packs were there, and had discarded the original's.
   void take_back() {
@@ -41,6 +46,11 @@ struct forked {
   }
   static void take_bucket(with_bucket& taker, const with_bucket& other,
                           const std::string& cluster) {
+    share_bucket(taker, other, cluster);
+    claim(taker);
+  }
+  static void share_bucket(with_bucket& taker, const with_bucket& other,
+                           const std::string& cluster) {
     taker.history.target = taker.target = other.target;
     for (int i = 0; i < 10'000; ++i)
       static_cast<void>(taker.env.random_u64());
@@ -48,13 +58,15 @@ struct forked {
     taker.start_keeper(cluster);
     taker.run(20);
     REQUIRE(taker.head().findings().missing_packs() > 0);
-    claim(taker);
   }
-  static void claim(with_bucket& taker, bool accepts_gaps = false) {
+  static void ask_for_takeover(with_bucket& taker, bool accepts_gaps = false) {
     v1::HistoryCommand c;
     c.mutable_takeover()->set_accepts_gaps(accepts_gaps);
     const std::string body = c.SerializeAsString();
     taker.write({.what = proto::op::history{body}});
+  }
+  static void claim(with_bucket& taker, bool accepts_gaps = false) {
+    ask_for_takeover(taker, accepts_gaps);
     taker.run(30);
     REQUIRE(taker.status.writes == taker.head().refusal().empty());
   }

@@ -93,6 +93,41 @@ TEST_CASE("takeover: a lost round refuses it, also without an owner, until gaps 
   CHECK(s.status.trouble.find("'kept' before offset 2") != std::string::npos);
 }
 
+TEST_CASE("takeover: whenever the version rises, an unproven one is refused or warns") {
+  std::set<bool> refusals;
+  constexpr int k_steps = 300;
+  bool was_finished = false;  // when the version rose
+  for (int rises_at = 0; !was_finished; ++rises_at) {
+    CAPTURE(rises_at);
+    REQUIRE(rises_at < k_steps);
+    forked t(proto::k_cluster_version_proofs - 1);
+    t.both([](with_bucket& s) { s.run(30); });
+    t.lose_packs();
+    with_bucket& s = t.copy;
+    forked::ask_for_takeover(s);
+    std::string warnings;
+    for (int step = 0; step < k_steps; ++step) {
+      if (step == rises_at) {
+        was_finished = s.head().last_repair() != 0;
+        s.write_control({}, proto::k_cluster_version_proofs);
+      }
+      const actors::history_effects out = s.keeper->work();
+      for (const std::string& warning : out.warnings)
+        warnings += warning;
+      if (out.command) {
+        s.submit(*out.command);
+        s.keeper->command_ended(errc::none);
+      }
+      if (step % 10 == 9) s.work(1);
+    }
+    const bool is_refused = !s.head().refusal().empty();
+    CHECK(is_refused != warnings.contains("without a proof"));
+    CHECK(is_refused == (s.head().last_repair() == 0));
+    refusals.insert(is_refused);
+  }
+  CHECK(refusals.size() == 2);
+}
+
 TEST_CASE("takeover: a leader that meets its clone's catalog leaves their common tenure") {
   forked t;
   t.both([](with_bucket& s) { s.run(30); });
