@@ -485,7 +485,7 @@ private:
   access_fence access_fence_;
   trim_wanted trim_wanted_;                     // of a leader
   record_offset trim_proposed_;                 // likewise
-  log_index patch_proposed_;                    // likewise: the last entry that changes settings
+  log_index patch_proposed_;                    // likewise: its last change of settings or version
   bool control_wanted_ = false;                 // likewise
   bool control_may_reserve_ = false;            // once per tick, on a full disk
   log_index control_proposed_;                  // likewise

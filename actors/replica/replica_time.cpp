@@ -111,7 +111,7 @@ void replica::propose_control() {
   control_wanted_ = false;
   if (trims) trim_proposed_ = trim_wanted_.begin;
   control_proposed_ = before.next();
-  // Later entries are applied by the new rules, so none may end removals by the old ones.
+  // Until it is applied, this node would choose removals by the old rules, which know no holds.
   if (raises) patch_proposed_ = control_proposed_;
   room_ = {room_.bytes - k_control_bytes_max, room_.frames - 1};
 }
