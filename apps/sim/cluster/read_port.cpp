@@ -94,11 +94,15 @@ void read_port::ask(request_id id, actors::search question) {
 void read_port::ask(request_id id, actors::segment_read question) {
   testing::sim_random& random = node_.owner.random;
   if (random.one_in(8)) question.runs.resize(1 + random.below(question.runs.size()));
-  node_.later(node_.disk_delay_ns(), [this, id, question = std::move(question)] {
+  const bool was_damaged = node_.has_damaged_files();
+  node_.later(node_.disk_delay_ns(), [this, id, was_damaged, question = std::move(question)] {
     scheduler_.fetched(id, node_.owner.random.one_in(20)
                                ? actors::segment_records{errc::unavailable, "lost"}
                                : reader().fetch(question));
+    // The question holds its file open, so it reads a damaged one that a repair has replaced since.
+    outdated_read_ = was_damaged ? std::optional(id) : std::nullopt;
     drive();
+    outdated_read_.reset();
   });
 }
 
@@ -115,7 +119,7 @@ void read_port::ask(request_id id, actors::pack_read question) {
 
 void read_port::ask(request_id id, actors::repair_step question) {
   node_.note("a read needs a repair: id, of the table", id, question.of_table);
-  if (!question.of_table && !node_.has_damaged_files() && node_.rot.empty())
+  if (!question.of_table && !node_.has_damaged_files() && node_.rot.empty() && outdated_read_ != id)
     return node_.fail("a read found damage on a good disk");
   hinder(id);
   if (node_.repair) node_.repair->log.look(question.wanted.again);

@@ -49,7 +49,8 @@ private:
   actors::log_observer metrics_;
   actors::read_scheduler scheduler_;
   std::map<request_id, open_read> open_;
-  std::uint64_t alarm_ns_ = UINT64_MAX;  // the earliest that is set
+  std::optional<request_id> outdated_read_;  // it has just read a file that may have been damaged
+  std::uint64_t alarm_ns_ = UINT64_MAX;      // the earliest that is set
 };
 
 }  // namespace cairn::sim
