@@ -62,7 +62,7 @@ status evidence::collect(target& from, const manifest& before, pacer& pace) {
     for (const proto::saved_run& r : page.runs) {
       if (r.position < before.position) continue;
       follow(r);
-      splits->pass(r, r.position < end);
+      splits->pass(r, precedes_point(r));
     }
     lost.push_back(lost_events::of(page, !later.source.prefix.empty()));
     return pace.pass(page);
@@ -75,12 +75,36 @@ status evidence::collect(target& from, const manifest& before, pacer& pace) {
       lost_until_ms = std::max(lost_until_ms, some.time_ms);
   }
   recall_deleted();
+  doubt_last_gaps();
   return {};
+}
+
+// A position may be inside the write of a gap's last run, and a time never is.
+void evidence::doubt_last_gaps() {
+  if (!point.before_position) return;
+  const proto::saved_run& r = last_begun_;
+  // It may be a part of an append to several streams, which all have one time.
+  for (auto& [id, one] : streams) {
+    if (one.last_gap_ms >= reached_ms && (r.position != end || one.last_gap_ms == r.time_ms))
+      one.unsure_count = 1;
+  }
+  // A gap shows only where its last run began. Of 5 offsets at position 40, 3 may be at 42 or
+  // later.
+  if (r.is_gap() && r.position < end && r.count > end - r.position)
+    streams[r.stream].unsure_count = r.count - (end - r.position);
+}
+
+// A gap may be out of order, so `end` may not have come down to the point's time yet.
+bool evidence::precedes_point(const proto::saved_run& r) const {
+  return r.position < end && r.time_ms <= point.time_ms.value_or(INT64_MAX);
 }
 
 void evidence::follow(proto::saved_run r) {
   stream_evidence& one = streams[r.stream];
   one.has_gaps |= r.is_gap() || (r.sparse && proto::spread_of(r).count < r.count);
+  if (r.position <= end &&
+      std::pair(r.position, r.is_gap()) >= std::pair(last_begun_.position, last_begun_.is_gap()))
+    last_begun_ = r;
   if (r.is_gap()) return follow_gap(r);
   if (point.time_ms && r.time_ms > *point.time_ms) end = std::min(end, r.position);
   // Only a restore adds runs with old times. Only the runs around them show when it ran.
@@ -115,11 +139,12 @@ void evidence::follow(proto::saved_run r) {
 // A gap may be out of order, so it says nothing about the log's time.
 void evidence::follow_gap(const proto::saved_run& r) {
   stream_evidence& one = streams[r.stream];
-  if (r.position >= end || r.time_ms > point.time_ms.value_or(INT64_MAX)) {
+  if (!precedes_point(r)) {
     if (!one.continues_at) one.continues_at = r.offset;
     later_gaps.add({r.stream, r.offset, r.offset + r.count});
     return;
   }
+  one.last_gap_ms = r.time_ms;
   if (!one.first_ms) one.first_ms = r.time_ms;
   (one.trail ? *one.trail : one.trail.emplace()).follow(r);
 }
@@ -135,6 +160,7 @@ void evidence::follow_before(proto::saved_run r, bool is_restored) {
   }
   one.has_undecided |= later.has_transactions && r.count > 0 && r.offset < decided_from(r.stream) &&
                        has_kafka_fields(r);
+  if (r.count > 0) one.last_gap_ms.reset();
   if (r.count > end - r.position) {
     r.count = end - r.position;
     if (!one.continues_at) one.continues_at = r.offset + r.count;

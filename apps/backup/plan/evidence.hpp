@@ -14,6 +14,8 @@ struct stream_evidence {
   std::optional<stream_trail> trail;
   std::optional<unix_ms> first_ms;            ///< of its first run before the point
   std::optional<std::uint64_t> continues_at;  ///< its first offset after the point
+  std::optional<unix_ms> last_gap_ms;         ///< set if the trail ends with a gap
+  std::uint64_t unsure_count = 0;  ///< so many offsets at the trail's end may follow the point
   // Between the backups.
   bool is_deleted = false;
   bool has_gaps = false;
@@ -69,8 +71,11 @@ private:
   void follow_gap(const proto::saved_run& r);
   void follow_before(proto::saved_run r, bool is_restored);
   void recall_deleted();
+  void doubt_last_gaps();
+  [[nodiscard]] bool precedes_point(const proto::saved_run& r) const;
 
-  unix_ms log_ms_ = 0;  // the highest so far
+  unix_ms log_ms_ = 0;           // the highest so far
+  proto::saved_run last_begun_;  // the run or gap with the highest position up to `end`
 };
 
 /// Reads a backup's list into a new plan. Blocks. Errors of read_parcels().

@@ -53,7 +53,9 @@ struct proofs {
   [[nodiscard]] bool survives_compaction() const {
     const auto mark = known.later.compact_to.find(id);
     if (mark == known.later.compact_to.end()) return !seen.has_gaps;
-    return has_latest_values(known.undone.open, id, has.trimmed_to, next, mark->second);
+    const std::uint64_t sure_next =
+        std::max(has.to - std::min(has.to, seen.unsure_count), has.trimmed_to);
+    return has_latest_values(known.undone.open, id, has.trimmed_to, sure_next, mark->second);
   }
 
   /// No value has a tombstone that neither backup has as committed.

@@ -124,13 +124,17 @@ split_search::split_search(const restore_plan& later, const restore_plan& earlie
 }
 
 void split_search::pass(const proto::saved_run& r, bool is_before_point) {
-  if (!is_needed_ || r.count == 0 || !has_kafka_fields(r)) return;
-  if (is_before_point) written_.insert(r.stream);
+  if (!is_needed_ || r.count == 0 || (!r.is_gap() && !has_kafka_fields(r))) return;
+  if (is_before_point) (r.is_gap() ? gapped_ : written_).insert(r.stream);
   may_go_on_ |= !is_before_point;
 }
 
 void split_search::add_doubts(restore_plan& to) const {
-  for (const std::uint64_t id : written_) {
+  std::set<std::uint64_t> ids = written_;
+  for (const auto& [id, offset] : to.purged_offset) {
+    if (offset != 0 && gapped_.contains(id)) ids.insert(id);
+  }
+  for (const std::uint64_t id : ids) {
     if (const auto s = to.streams.find(id); may_go_on_ && s != to.streams.end())
       to.caveats.doubtful[k_split_transaction].insert(s->second.name);
   }

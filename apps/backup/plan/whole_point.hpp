@@ -34,7 +34,7 @@ public:
   /// The plans of the backups around the point, as they were loaded.
   split_search(const restore_plan& later, const restore_plan& earlier, const undone_steps& undone);
 
-  /// Call it for each run between the two.
+  /// Call it for each run and gap between the two. A gap may have been in a transaction.
   void pass(const proto::saved_run& r, bool is_before_point);
   void add_doubts(restore_plan& to) const;
 
@@ -42,6 +42,7 @@ private:
   bool is_needed_;
   bool may_go_on_;                   // records or offsets of a transaction may follow the point
   std::set<std::uint64_t> written_;  // streams with such records before it
+  std::set<std::uint64_t> gapped_;   // with gaps before it, which may stand for purged tombstones
 };
 
 struct append_start {

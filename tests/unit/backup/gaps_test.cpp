@@ -65,6 +65,32 @@ TEST_CASE_FIXTURE(gapped_backups, "a stream is in doubt if its gap may begin bef
   CHECK(doubts.begin()->second == name_set{"kept"});
 }
 
+TEST_CASE_FIXTURE(gapped_backups, "a stream is in doubt if its gap may end after the point") {
+  create({.compact = 1, .compact_lag_ms = 60'000, .tombstone_ms = 0});
+  writer.put("ab");
+  writer.put("ccccc");
+  const std::uint64_t first = old.position();
+  writer.put("CA");
+  bool may_be_one_append = true;
+  SUBCASE("another stream is written in the same millisecond") {}
+  SUBCASE("or later") {
+    old.env.advance_ms(1);
+    may_be_one_append = false;
+  }
+  writer.put("x", {.stream = "other"});
+  old.env.advance_ms(60'000);
+  writer.put("z");  // too new for a round, and a stream's last record is never purged
+  old.compact();
+  old.compact();
+  REQUIRE(old.letters() == ".b.......z");
+  back_up();
+  // The key "a" was deleted at this position, so it had its value before.
+  const auto doubts = plan({.before_position = first + 1}).caveats.doubtful;
+  REQUIRE(doubts.size() == 1);
+  CHECK(doubts.begin()->first.starts_with("compaction may have removed"));
+  CHECK(plan({.before_position = first + 2}).caveats.doubtful.empty() == !may_be_one_append);
+}
+
 TEST_CASE_FIXTURE(gapped_backups, "a backup reads on to the records that have replaced others") {
   create({.compact = 1});
   writer.put("b");

@@ -125,5 +125,24 @@ TEST_CASE_FIXTURE(judged_stream, "verdict: a partition may have had records befo
   CHECK(finding() == verdict::finding::doubtful);
 }
 
+TEST_CASE("split search: without a journal, a gap may be a part of a transaction") {
+  restore_plan later;
+  later.has_transactions = true;
+  later.streams[2].name = "table";
+  const proto::saved_run gap{.stream = 2, .count = 1, .bytes = {}, .sparse = true};
+  const auto is_doubted = [&](bool goes_on) {
+    split_search search(later, {}, {});
+    search.pass(gap, true);
+    if (goes_on) search.pass(gap, false);
+    restore_plan plan = later;
+    search.add_doubts(plan);
+    return plan.caveats.doubtful.contains(k_split_transaction);
+  };
+  CHECK_FALSE(is_doubted(true));  // later records have replaced it, and show their own effect
+  later.purged_offset[2] = 1;
+  CHECK(is_doubted(true));
+  CHECK_FALSE(is_doubted(false));
+}
+
 }  // namespace
 }  // namespace cairn::backup::verdict_test
