@@ -84,6 +84,14 @@ bool is_above_floor(const stream_view& s) {
       s.tables->recent, [&s](const auto& table) { return table->oldest_ms() >= s.floor.time_ms; });
 }
 
+/// True if the floor's time may have ended the runs of this pack, and has ended all before it.
+bool may_have_expired(const table_view& tables, std::size_t pack, const run_floor& floor) {
+  return floor.time_ms != 0 &&
+         std::ranges::none_of(std::views::iota(std::size_t{0}, pack), [&](std::size_t earlier) {
+           return tables.needs_bucket(earlier, floor.time_ms);
+         });
+}
+
 }  // namespace
 
 stream_view view_of(const stream_state& state, const stream_state::stream& s,
@@ -231,10 +239,10 @@ status run_search::scan_rows(const table_view& tables, std::size_t table, std::u
   return tables.scan_rows(table, position, count_max, runs_);
 }
 
-// Each run names the one before it, so this visits only tables that have the stream. It walks back
-// from the page's end if it can guess that table. If not, it tries others on the way, which turns
-// the walk into a binary search for busy streams. It enters the bucket only if `from` may keep a
-// run there.
+// Each run names the one before it, so this usually visits only tables that have the stream. It
+// walks back from the page's end if it can guess that table. If not, it tries others on the way,
+// which turns the walk into a binary search for busy streams. It enters the bucket only if `from`
+// may keep a run there.
 result<run_chain> run_search::locate(const stream_view& s, const run_floor& from,
                                      const read_page* page) {
   CAIRN_CHECK(s.id != 0, "a search in a stream that does not exist");
@@ -252,6 +260,9 @@ result<run_chain> run_search::locate(const stream_view& s, const run_floor& from
   const bool keeps_rows =
       page != nullptr &&
       goal.offset + 1 >= std::min(from.offset + k_scattered_tables_min, s.info.bounds.next.value());
+  // The packs [first, second) that the last gap row has led past. If it points into a dropped pack,
+  // one of them may have the uploader's longer row. With holes, search_below() reports the loss.
+  std::pair<std::size_t, std::size_t> spanned;
   for (const std::size_t start = range.high; range.high >= range.low;) {
     const bool is_pack = range.high < tables.pack_count();
     if (is_pack && (position < from.position || bytes <= from.bytes ||
@@ -263,6 +274,11 @@ result<run_chain> run_search::locate(const stream_view& s, const run_floor& from
     const status found = is_searched ? status() : visit(s, range.high, keeps_rows, chain);
     if (!found && (!is_pack || found.code() != errc::unavailable)) return found.error();
     if (!found) chain = {{}, found};
+    if (runs_.empty() && found && !s.may_have_holes && spanned.first < spanned.second &&
+        !may_have_expired(tables, spanned.first - 1, from)) {
+      range.high = --spanned.second;
+      continue;
+    }
     if (runs_.empty()) {
       if (found && !(is_pack && s.may_have_holes)) break;  // cleaned
       const auto goes_on = search_below(s, from, range, chain);
@@ -276,6 +292,8 @@ result<run_chain> run_search::locate(const stream_view& s, const run_floor& from
     position = first.previous;
     bytes = first.previous_end_bytes();
     range.high = tables.number_of(position);
+    spanned = {range.high + 1,
+               first.is_gap() ? std::min(chain.tables.back(), tables.pack_count()) : 0};
     if (range.high == chain.tables.back()) continue;
     if (range.high < range.low + 4) continue;
     const bool in_packs = range.high < tables.pack_count();
@@ -285,7 +303,9 @@ result<run_chain> run_search::locate(const stream_view& s, const run_floor& from
         in_packs ? result<bool>(narrow_packs(s, from, first.offset - from.offset, range))
                  : narrow_own(s, goal, range);
     if (!skipped) return skipped.error();
-    if (*skipped) chain.tables.clear();
+    if (!*skipped) continue;
+    chain.tables.clear();
+    spanned = {};
   }
   std::ranges::reverse(chain.tables);
   return chain;

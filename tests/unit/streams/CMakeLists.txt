@@ -9,7 +9,7 @@ cairn_test(stream_tests PROGRAM state_suite
     redelivery_test.cpp retention_test.cpp error_text_test.cpp settings_test.cpp request_rules_test.cpp
     planner_test.cpp file_set_test.cpp live_scan_test.cpp gap_test.cpp compactor_test.cpp takeover_test.cpp
     transaction_test.cpp rounds_test.cpp cut_test.cpp table_cache_test.cpp packed_runs_test.cpp
-    standby_test.cpp age_test.cpp jumps_test.cpp
+    standby_test.cpp member_gaps_test.cpp age_test.cpp jumps_test.cpp
     missed_rounds_test.cpp row_table_test.cpp conditions_test.cpp
     retention_count_test.cpp
     gap_reads_test.cpp prefix_test.cpp page_cost_test.cpp ../raft/script_file.cpp

@@ -61,6 +61,7 @@ struct stored_streams {
   }
 
   void commit(const raft::entry& e) {
+    if (on_commit) on_commit(e);
     raft::persist_batch batch;
     batch.entries.push_back(e);
     batch.ticket = raft::persist_ticket(e.index.value());
@@ -149,6 +150,7 @@ struct stored_streams {
   std::vector<append_outcome> outcomes;  ///< of the last entry
   std::string kept;
   bool copied = false;
+  std::function<void(const raft::entry&)> on_commit;
   bool saves_in_time = true;  ///< false: as if the thread for upkeep were busy
 };
 
