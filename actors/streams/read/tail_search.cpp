@@ -55,6 +55,7 @@ private:
     std::uint64_t id = 0;
     std::uint64_t next_offset = 0;
     std::uint64_t total_bytes = 0;
+    bool precedes_gap = false;
   };
 
   struct run_to_count {
@@ -163,7 +164,7 @@ private:
         has_advanced_ = true;
       }
       if (r.offset == 0 || r.previous >= newest.position) continue;
-      tracks_.push_back({r.previous, r.stream, r.offset, r.previous_end_bytes()});
+      tracks_.push_back({r.previous, r.stream, r.offset, r.previous_end_bytes(), r.is_gap()});
       std::ranges::push_heap(tracks_, {}, &track::position);
     }
     if (goes_on()) end_ = std::min(end_, horizon_);
@@ -188,8 +189,21 @@ private:
     } else {
       from.offset = std::max(from.offset, t.next_offset - 1);
     }
-    const auto found = find_first(s, from);
-    return found ? status() : found.error();
+    if (const auto found = find_first(s, from); !found) return found.error();
+    const bool is_missing = runs_.empty() && t.position < end_ && from.offset < t.next_offset;
+    return is_missing && t.precedes_gap ? find_longer_gap(t) : status();
+  }
+
+  /// The run may have been in a pack that was lost and dropped. Then a later pack has a gap row
+  /// over it, which only a search from the stream's end passes.
+  status find_longer_gap(const track& t) {
+    const stream_view s = view_of(source_.streams, t.id);
+    if (s.id == 0) return {};
+    storage::run_floor from = s.floor;
+    from.offset = std::max(from.offset, t.next_offset - 1);
+    if (const auto found = find_first(s, from); !found) return found.error();
+    if (!runs_.empty() && runs_[0].offset >= t.next_offset) runs_.clear();
+    return {};
   }
 
   /// Counts the selected ones, the last first. False: the step ends before it has passed them all.
