@@ -51,19 +51,22 @@ public:
     } else if (r.position > position_) {
       may_go_on_ |= joins;
     } else {
+      const std::uint64_t asked = position_;
       position_ = r.count == 0 ? command_start_ : start_of_write(r, position_);
+      if (position_ < asked && r.sparse && proto::spread_of(r).count < r.count) thinned_ = r.stream;
       may_go_on_ = joins && r.position == position_;
     }
   }
 
   [[nodiscard]] append_start found() const {
-    return may_go_on_ ? append_start{position_, neighbours_} : append_start{position_};
+    return {position_, may_go_on_ ? neighbours_ : std::set<std::uint64_t>(), thinned_};
   }
 
 private:
   std::uint64_t position_;
   bool may_go_on_;  // the append of `last_`, at `position_`
   bool is_done_ = false;
+  std::uint64_t thinned_ = 0;
   proto::saved_run last_;
   std::uint64_t command_start_ = 0;     // of the last event
   std::set<std::uint64_t> neighbours_;  // streams that the append of `last_` may have

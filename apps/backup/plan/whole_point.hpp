@@ -49,6 +49,9 @@ struct append_start {
   std::uint64_t position = 0;
   /// Their last runs before it may be parts of the same append.
   std::set<std::uint64_t> unsure_streams{};
+  /// Compaction has thinned the run of this stream that has the position, so the append may begin
+  /// later than `position`. 0: there is none.
+  std::uint64_t thinned_stream = 0;
 };
 
 /// Where the append or the deletion of a topic begins that has this position of the plan's backup;

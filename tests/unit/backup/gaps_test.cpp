@@ -91,6 +91,18 @@ TEST_CASE_FIXTURE(gapped_backups, "a stream is in doubt if its gap may end after
   CHECK(plan({.before_position = first + 2}).caveats.doubtful.empty() == !may_be_one_append);
 }
 
+TEST_CASE_FIXTURE(gapped_backups, "a new stream is in doubt if the point is in a thinned run") {
+  const std::uint64_t first = old.position();
+  writer.put("aabc");  // the backup cannot tell this from several writes in one run
+  old.write({"kept", proto::op::configure{testing::naming({.compact = 1})}});
+  old.compact();
+  back_up();
+  CHECK(plan({.before_position = first}).caveats.doubtful.empty());
+  const auto doubts = plan({.before_position = first + 3}).caveats.doubtful;
+  REQUIRE(doubts.size() == 1);
+  CHECK(doubts.begin()->second == name_set{"kept"});
+}
+
 TEST_CASE_FIXTURE(gapped_backups, "a backup reads on to the records that have replaced others") {
   create({.compact = 1});
   writer.put("b");
