@@ -85,6 +85,7 @@ bool is_above_floor(const stream_view& s) {
 }
 
 /// True if the floor's time may have ended the runs of this pack, and has ended all before it.
+/// Restored runs keep their old times, so they can expire although this is false.
 bool may_have_expired(const table_view& tables, std::size_t pack, const run_floor& floor) {
   return floor.time_ms != 0 &&
          std::ranges::none_of(std::views::iota(std::size_t{0}, pack), [&](std::size_t earlier) {
@@ -260,23 +261,26 @@ result<run_chain> run_search::locate(const stream_view& s, const run_floor& from
   const bool keeps_rows =
       page != nullptr &&
       goal.offset + 1 >= std::min(from.offset + k_scattered_tables_min, s.info.bounds.next.value());
-  // The packs [first, second) that the last gap row has led past. If it points into a dropped pack,
-  // one of them may have the uploader's longer row. With holes, search_below() reports the loss.
-  std::pair<std::size_t, std::size_t> spanned;
+  std::uint64_t gap_offset = 0;   // of a gap row that has just led past other packs; 0: none
+  std::size_t led_to = SIZE_MAX;  // the pack to which it led, while those others are tried
   for (const std::size_t start = range.high; range.high >= range.low;) {
     const bool is_pack = range.high < tables.pack_count();
     if (is_pack && (position < from.position || bytes <= from.bytes ||
                     std::cmp_less(s.info.last_append_ms, from.time_ms)))
       break;
     if (tables.needs_bucket(range.high) && !tables.needs_bucket(range.high, from.time_ms)) break;
+    if (const std::uint64_t offset = std::exchange(gap_offset, 0);
+        offset != 0 && has_dropped_run(s, range.high, from, offset - 1)) {
+      led_to = std::exchange(range.high, std::min(chain.tables.back(), tables.pack_count()) - 1);
+      continue;
+    }
     const bool is_searched = !chain.tables.empty() && chain.tables.back() == range.high;
     runs_.clear();
     const status found = is_searched ? status() : visit(s, range.high, keeps_rows, chain);
     if (!found && (!is_pack || found.code() != errc::unavailable)) return found.error();
     if (!found) chain = {{}, found};
-    if (runs_.empty() && found && !s.may_have_holes && spanned.first < spanned.second &&
-        !may_have_expired(tables, spanned.first - 1, from)) {
-      range.high = --spanned.second;
+    if (runs_.empty() && found && range.high > led_to) {
+      --range.high;
       continue;
     }
     if (runs_.empty()) {
@@ -292,8 +296,9 @@ result<run_chain> run_search::locate(const stream_view& s, const run_floor& from
     position = first.previous;
     bytes = first.previous_end_bytes();
     range.high = tables.number_of(position);
-    spanned = {range.high + 1,
-               first.is_gap() ? std::min(chain.tables.back(), tables.pack_count()) : 0};
+    led_to = SIZE_MAX;
+    if (first.is_gap() && range.high + 1 < std::min(chain.tables.back(), tables.pack_count()))
+      gap_offset = first.offset;
     if (range.high == chain.tables.back()) continue;
     if (range.high < range.low + 4) continue;
     const bool in_packs = range.high < tables.pack_count();
@@ -305,10 +310,21 @@ result<run_chain> run_search::locate(const stream_view& s, const run_floor& from
     if (!skipped) return skipped.error();
     if (!*skipped) continue;
     chain.tables.clear();
-    spanned = {};
+    gap_offset = 0;
   }
   std::ranges::reverse(chain.tables);
   return chain;
+}
+
+// A lost pack is dropped if a gap row in a later pack covers its offsets. Another member's row may
+// begin later, and point into the dropped pack, or into one that has been merged across it. If
+// packs were rebuilt, search_below() reports the hole instead. The caller's own visit gets any
+// error.
+bool run_search::has_dropped_run(const stream_view& s, std::size_t pack, const run_floor& from,
+                                 std::uint64_t offset) {
+  if (s.may_have_holes || !find(s, pack, {.offset = offset}, 1) || !runs_.empty()) return false;
+  return !may_have_expired(table_view(*s.tables), pack, from) ||
+         (find(s, pack, from, 1) && !runs_.empty());
 }
 
 status run_search::visit(const stream_view& s, std::size_t table, bool keeps, run_chain& chain) {

@@ -196,6 +196,9 @@ private:
   status try_guess(const stream_view& s, const storage::run_floor& goal, table_range& range);
   /// find() for one run in a table that the read may not need. A damaged one looks empty.
   status probe(const stream_view& s, std::size_t table, const storage::run_floor& from);
+  /// True if the pack should have a row with this offset, but has none.
+  bool has_dropped_run(const stream_view& s, std::size_t pack, const storage::run_floor& from,
+                       std::uint64_t offset);
   /// Both return true if they have lowered `range.high`.
   result<bool> narrow_own(const stream_view& s, const storage::run_floor& goal, table_range& range);
   bool narrow_packs(const stream_view& s, const storage::run_floor& from,

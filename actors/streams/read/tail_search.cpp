@@ -190,19 +190,24 @@ private:
       from.offset = std::max(from.offset, t.next_offset - 1);
     }
     if (const auto found = find_first(s, from); !found) return found.error();
-    const bool is_missing = runs_.empty() && t.position < end_ && from.offset < t.next_offset;
-    return is_missing && t.precedes_gap ? find_longer_gap(t) : status();
+    if (!runs_.empty() || !t.precedes_gap || t.position >= end_) return {};
+    const table_view tables(*held_);
+    const bool may_be_kept =
+        from.offset < t.next_offset && from.bytes < t.total_bytes && from.position <= t.position;
+    const bool is_packed = t.position < tables.begin_of(tables.pack_count());
+    return may_be_kept && is_packed ? find_longer_gap(t) : status();
   }
 
   /// The run may have been in a pack that was lost and dropped. Then a later pack has a gap row
-  /// over it, which only a search from the stream's end passes.
+  /// over it, which only a search from the stream's end passes. That end may be beyond held_.
   status find_longer_gap(const track& t) {
     const stream_view s = view_of(source_.streams, t.id);
     if (s.id == 0) return {};
     storage::run_floor from = s.floor;
     from.offset = std::max(from.offset, t.next_offset - 1);
     if (const auto found = find_first(s, from); !found) return found.error();
-    if (!runs_.empty() && runs_[0].offset >= t.next_offset) runs_.clear();
+    work_ += k_remote_work;
+    if (!runs_.empty() && (runs_[0].offset >= t.next_offset || !runs_[0].is_gap())) runs_.clear();
     return {};
   }
 

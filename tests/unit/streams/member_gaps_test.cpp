@@ -98,7 +98,8 @@ TEST_CASE_FIXTURE(two_members, "gaps: the last records include those before a dr
   drop_start_of_gap();
   CHECK(member.shown() == leader.latest);
   tail_query query{.prefix = "kept", .records = 2};
-  while (!query.so_far.is_complete) {
+  for (int step = 0; !query.so_far.is_complete; ++step) {
+    REQUIRE(step < 1000);
     const actors::read_outcome got = member.ask({query});
     REQUIRE_MESSAGE(got.code == errc::none, got.detail);
     query.so_far = got.as<tail_reply>();
