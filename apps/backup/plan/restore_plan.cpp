@@ -18,8 +18,6 @@ constexpr std::size_t k_run_bytes_max = proto::k_restore_bytes_max - 1024;
 
 constexpr std::string_view k_split_append =
     "that position may be inside an atomic append (--time never is)";
-constexpr std::string_view k_thinned_append =
-    "compaction has removed records that show where the append at that position began";
 constexpr std::string_view k_stray =
     "these partitions lack the rest of their topic (to get a deleted topic, use the position at "
     "which its first partition was deleted)";
@@ -62,20 +60,21 @@ status plan_between(target& from, const manifest& earlier, const manifest& later
     if (!start) return start.error();
     point.before_position = std::max(start->position, earlier.position);
   }
-  // The name comes from the later backup, because the stream may begin with that run.
-  const auto thinned = plan.streams.find(start->thinned_stream);
-  const std::string thinned_name = thinned == plan.streams.end() ? "" : thinned->second.name;
-  const bool is_backup = is_earlier();
-  if (is_backup) {
-    plan = restore_plan();
-    if (auto loaded = load_streams(from, earlier, plan); !loaded) return loaded;
-  } else {
-    auto made = rewind(from, earlier, std::move(plan), point, pace);
+  const bool is_thinned = start->thinned_stream != 0;
+  if (!is_earlier() || is_thinned) {
+    auto made = rewind(from, earlier, std::move(plan), point, start->thinned_stream, pace);
     if (!made) return made.error();
     plan = *std::move(made);
   }
-  if (!thinned_name.empty()) plan.caveats.doubtful[k_thinned_append].insert(thinned_name);
-  if (is_backup) return doubt_old_offsets(from, plan);
+  if (is_earlier()) {
+    // That backup is exact for all but a thinned stream, whose name only rewind() can find.
+    auto thinned = plan.caveats.doubtful.extract(k_thinned_append);
+    plan = restore_plan();
+    if (auto loaded = load_streams(from, earlier, plan); !loaded) return loaded;
+    plan.caveats.may_lack_streams = is_thinned && thinned.empty();
+    plan.caveats.doubtful.insert(std::move(thinned));
+    return doubt_old_offsets(from, plan);
+  }
   for (const std::uint64_t id : start->unsure_streams) {
     if (const auto s = plan.streams.find(id); s != plan.streams.end())
       plan.caveats.doubtful[k_split_append].insert(s->second.name);

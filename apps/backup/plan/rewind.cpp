@@ -115,7 +115,7 @@ void rewind_consumers(evidence& known) {
 }  // namespace
 
 result<restore_plan> rewind(target& from, const manifest& earlier, restore_plan later,
-                            const restore_point& point, pacer& pace) {
+                            const restore_point& point, std::uint64_t thinned_stream, pacer& pace) {
   evidence known(std::move(later), point);
   if (const status collected = known.collect(from, earlier, pace); !collected)
     return collected.error();
@@ -135,6 +135,11 @@ result<restore_plan> rewind(target& from, const manifest& earlier, restore_plan 
   if (earlier.number != 0) plan.cluster.defaults = known.earlier.cluster.defaults;
   plan.caveats.may_lack_streams = may_lack_streams(known);
   if (!known.without_id.empty()) plan.caveats.doubtful[k_no_id] = known.without_id;
+  // The later list lacks a deleted stream, and the earlier one lacks a new one.
+  for (const restore_plan* const one : {&known.earlier, &known.later}) {
+    if (const auto s = one->streams.find(thinned_stream); s != one->streams.end())
+      plan.caveats.doubtful[k_thinned_append].insert(s->second.name);
+  }
   rewind_streams(known);
   // The later backup may know nothing about a stream that was deleted before it.
   for (const auto& [id, offset] : known.earlier.purged_offset)

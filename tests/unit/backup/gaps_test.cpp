@@ -103,6 +103,28 @@ TEST_CASE_FIXTURE(gapped_backups, "a new stream is in doubt if the point is in a
   CHECK(doubts.begin()->second == name_set{"kept"});
 }
 
+TEST_CASE_FIXTURE(gapped_backups, "a deleted stream is in doubt if the point is in a thinned run") {
+  SUBCASE("the earlier backup has the stream") {
+    writer.put("x");
+  }
+  SUBCASE("no backup lists the stream") {}
+  old.write({"other", proto::op::create{testing::naming({.compact = 1})}});
+  writer.put("x", {.stream = "other"});
+  const std::uint64_t first = back_up().position;
+  REQUIRE(first == old.position());
+  writer.put("aabc");
+  writer.put("x", {.stream = "other"});  // the earlier backup still has the value that it replaces
+  old.write({"kept", proto::op::configure{testing::naming({.compact = 1})}});
+  old.compact();
+  old.write({"kept", proto::op::remove{}});
+  back_up();
+  CHECK(plan({.before_position = first}).caveats.doubtful.empty());
+  const auto doubts = plan({.before_position = first + 3}).caveats.doubtful;
+  REQUIRE(doubts.size() == 1);
+  CHECK(doubts.begin()->first.contains("where the append at that position began"));
+  CHECK(doubts.begin()->second == name_set{"kept"});
+}
+
 TEST_CASE_FIXTURE(gapped_backups, "a backup reads on to the records that have replaced others") {
   create({.compact = 1});
   writer.put("b");
