@@ -67,7 +67,9 @@ result<last_seen> last_seen_at(const stream_state& state, const removed_place& p
                last->last_position(),
                tables,
                state.history().head().may_have_holes(),
-               last->may_have_gaps()};
+               last->may_have_gaps(),
+               state.history().head().last_repair() != 0,
+               state.history().end()};
   return seen;
 }
 
@@ -331,7 +333,8 @@ private:
             round_ = state.compaction().finished_round();
             from.position = state.applied().kept_below.value();
             auto seen = last_seen_at(state, place, tables);
-            if (seen && seen->view.may_have_gaps) dead_ = dead_before(*seen);
+            // With today's floor, the search would take a dropped run for an expired one.
+            if (seen && seen->view.may_have_gaps) seen->view.floor = dead_ = dead_before(*seen);
             return seen;
           });
       if (!s) return s.error();

@@ -93,6 +93,29 @@ bool may_have_expired(const table_view& tables, std::size_t pack, const run_floo
          });
 }
 
+/// False if it takes no request to see that `from` has ended the stream's runs in this pack. They
+/// begin at `position` or before, and end within the stream's first `bytes`.
+bool may_keep_packed(const stream_view& s, std::size_t pack, const run_floor& from,
+                     std::uint64_t position, std::uint64_t bytes) {
+  const table_view tables(*s.tables);
+  return position >= from.position && bytes > from.bytes &&
+         !std::cmp_less(s.info.last_append_ms, from.time_ms) &&
+         (!tables.needs_bucket(pack) || tables.needs_bucket(pack, from.time_ms));
+}
+
+/// True if the gap row that stands in for a dropped pack may be in a pack that this node does not
+/// use yet. Only that row leads on to the older runs.
+bool may_lack_gap(const stream_view& s) {
+  const table_view tables(*s.tables);
+  return s.may_have_dropped_runs() && tables.begin_of(tables.pack_count()) < s.uploaded_to;
+}
+
+/// True if no floor but that of the time can have ended the run before this row.
+bool follows_kept(const run& r, const run_floor& floor) {
+  return starts_after(r, floor) && r.previous >= floor.position &&
+         r.previous_end_bytes() > floor.bytes;
+}
+
 }  // namespace
 
 stream_view view_of(const stream_state& state, const stream_state::stream& s,
@@ -115,6 +138,8 @@ stream_view view_of(const stream_state& state, const stream_state::stream& s,
   view.info.stable_offset = record_offset(state.stable_offset(s));
   state.describe_compaction(s, view.info);
   view.may_have_gaps = state.compaction().may_have_gaps(s.id);
+  view.has_lost_packs = state.history().head().last_repair() != 0;
+  view.uploaded_to = state.history().end();
   if (view.may_have_gaps && awaits_purged_offset(state, s))
     view.info.purged_offset = record_offset(s.next_offset);
   return view;
@@ -261,22 +286,22 @@ result<run_chain> run_search::locate(const stream_view& s, const run_floor& from
   const bool keeps_rows =
       page != nullptr &&
       goal.offset + 1 >= std::min(from.offset + k_scattered_tables_min, s.info.bounds.next.value());
-  std::uint64_t gap_offset = 0;   // of a gap row that has just led past other packs; 0: none
-  std::size_t led_to = SIZE_MAX;  // the pack to which it led, while those others are tried
+  std::uint64_t gap_offset = 0;   // of a row that may have just led into a dropped pack; 0: none
+  bool is_behind = false;         // that row is this node's own, and may_lack_gap() holds
+  std::size_t led_to = SIZE_MAX;  // the pack to which it led, while those in between are tried
   for (const std::size_t start = range.high; range.high >= range.low;) {
     const bool is_pack = range.high < tables.pack_count();
-    if (is_pack && (position < from.position || bytes <= from.bytes ||
-                    std::cmp_less(s.info.last_append_ms, from.time_ms)))
-      break;
-    if (tables.needs_bucket(range.high) && !tables.needs_bucket(range.high, from.time_ms)) break;
-    if (const std::uint64_t offset = std::exchange(gap_offset, 0);
-        offset != 0 && has_dropped_run(s, range.high, from, offset - 1)) {
+    if (is_pack && !may_keep_packed(s, range.high, from, position, bytes)) break;
+    const auto is_dropped = has_dropped_run(s, range.high, std::exchange(gap_offset, 0));
+    if (is_dropped && *is_dropped) {
+      if (is_behind) return files_ahead();
       led_to = std::exchange(range.high, std::min(chain.tables.back(), tables.pack_count()) - 1);
       continue;
     }
     const bool is_searched = !chain.tables.empty() && chain.tables.back() == range.high;
     runs_.clear();
-    const status found = is_searched ? status() : visit(s, range.high, keeps_rows, chain);
+    status found = is_dropped ? status() : is_dropped.error();
+    if (found && !is_searched) found = visit(s, range.high, keeps_rows, chain);
     if (!found && (!is_pack || found.code() != errc::unavailable)) return found.error();
     if (!found) chain = {{}, found};
     if (runs_.empty() && found && range.high > led_to) {
@@ -297,11 +322,11 @@ result<run_chain> run_search::locate(const stream_view& s, const run_floor& from
     bytes = first.previous_end_bytes();
     range.high = tables.number_of(position);
     led_to = SIZE_MAX;
-    if (first.is_gap() && range.high + 1 < std::min(chain.tables.back(), tables.pack_count()))
-      gap_offset = first.offset;
-    if (range.high == chain.tables.back()) continue;
-    if (range.high < range.low + 4) continue;
     const bool in_packs = range.high < tables.pack_count();
+    is_behind = !is_pack && in_packs && may_lack_gap(s) && follows_kept(first, s.floor);
+    const bool passes_packs = range.high + 1 < std::min(chain.tables.back(), tables.pack_count());
+    if (is_behind || (first.is_gap() && passes_packs)) gap_offset = first.offset;
+    if (range.high == chain.tables.back() || range.high < range.low + 4) continue;
     // The table before the start often ends the search.
     if (!in_packs && (chain.tables.back() == start || !starts_after(first, goal))) continue;
     const auto skipped =
@@ -317,14 +342,16 @@ result<run_chain> run_search::locate(const stream_view& s, const run_floor& from
 }
 
 // A lost pack is dropped if a gap row in a later pack covers its offsets. Another member's row may
-// begin later, and point into the dropped pack, or into one that has been merged across it. If
-// packs were rebuilt, search_below() reports the hole instead. The caller's own visit gets any
-// error.
-bool run_search::has_dropped_run(const stream_view& s, std::size_t pack, const run_floor& from,
-                                 std::uint64_t offset) {
-  if (s.may_have_holes || !find(s, pack, {.offset = offset}, 1) || !runs_.empty()) return false;
-  return !may_have_expired(table_view(*s.tables), pack, from) ||
-         (find(s, pack, from, 1) && !runs_.empty());
+// begin later, and point into the dropped pack, or into one that has been merged across it.
+result<bool> run_search::has_dropped_run(const stream_view& s, std::size_t pack,
+                                         std::uint64_t gap_offset) {
+  if (gap_offset == 0 || !s.may_have_dropped_runs()) return false;
+  if (auto found = find(s, pack, {.offset = gap_offset - 1}, 1); !found) return found.error();
+  if (!runs_.empty()) return false;
+  if (!may_have_expired(table_view(*s.tables), pack, s.floor)) return true;
+  // The run has not expired if an older one is live.
+  if (auto found = find(s, pack, s.floor, 1); !found) return found.error();
+  return !runs_.empty();
 }
 
 status run_search::visit(const stream_view& s, std::size_t table, bool keeps, run_chain& chain) {
@@ -434,7 +461,8 @@ status run_search::find_lowest(stream_view& s) {
 
 status run_search::estimate_lowest(stream_view& s) {
   status found;
-  if (!without_bucket([&] { found = find_lowest(s); })) return found;
+  const bool needs_bucket = without_bucket([&] { found = find_lowest(s); }) != nullptr;
+  if (!needs_bucket && !(found.code() == errc::unavailable && may_lack_gap(s))) return found;
   const auto [lowest, next] = s.info.bounds;
   const double share = static_cast<double>(next.since(lowest)) / static_cast<double>(next.value());
   s.info.bytes = std::min(s.total_bytes - s.floor.bytes,

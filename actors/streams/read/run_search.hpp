@@ -19,6 +19,14 @@ struct stream_view : stream_liveness {
   std::shared_ptr<const run_tables> tables;
   bool may_have_holes = false;  ///< a rebuilt pack may lack live runs
   bool may_have_gaps = false;
+  bool has_lost_packs = false;    ///< the cluster has ever replaced a pack without reading it
+  std::uint64_t uploaded_to = 0;  ///< the end of the cluster's packs; `tables` may have fewer
+
+  /// True if a row may lead to a run that is gone, because a gap row has let its lost pack be
+  /// dropped. With holes, a search looks below every missing run anyway.
+  [[nodiscard]] bool may_have_dropped_runs() const {
+    return has_lost_packs && may_have_gaps && !may_have_holes;
+  }
 };
 
 /// A page must span this many tables for its runs to count as scattered.
@@ -98,7 +106,7 @@ public:
 
   /// Completes `s` with its lowest offset and its live bytes.
   status find_lowest(stream_view& s);
-  /// Likewise, but with estimates if that would need the bucket.
+  /// Likewise, but with estimates if that would need the bucket, or a pack that is not used yet.
   status estimate_lowest(stream_view& s);
 
 protected:
@@ -196,9 +204,9 @@ private:
   status try_guess(const stream_view& s, const storage::run_floor& goal, table_range& range);
   /// find() for one run in a table that the read may not need. A damaged one looks empty.
   status probe(const stream_view& s, std::size_t table, const storage::run_floor& from);
-  /// True if the pack should have a row with this offset, but has none.
-  bool has_dropped_run(const stream_view& s, std::size_t pack, const storage::run_floor& from,
-                       std::uint64_t offset);
+  /// True if the pack should have a row with the offset before `gap_offset`, but has none.
+  /// False if that is 0.
+  result<bool> has_dropped_run(const stream_view& s, std::size_t pack, std::uint64_t gap_offset);
   /// Both return true if they have lowered `range.high`.
   result<bool> narrow_own(const stream_view& s, const storage::run_floor& goal, table_range& range);
   bool narrow_packs(const stream_view& s, const storage::run_floor& from,

@@ -55,7 +55,6 @@ private:
     std::uint64_t id = 0;
     std::uint64_t next_offset = 0;
     std::uint64_t total_bytes = 0;
-    bool precedes_gap = false;
   };
 
   struct run_to_count {
@@ -164,7 +163,7 @@ private:
         has_advanced_ = true;
       }
       if (r.offset == 0 || r.previous >= newest.position) continue;
-      tracks_.push_back({r.previous, r.stream, r.offset, r.previous_end_bytes(), r.is_gap()});
+      tracks_.push_back({r.previous, r.stream, r.offset, r.previous_end_bytes()});
       std::ranges::push_heap(tracks_, {}, &track::position);
     }
     if (goes_on()) end_ = std::min(end_, horizon_);
@@ -190,7 +189,7 @@ private:
       from.offset = std::max(from.offset, t.next_offset - 1);
     }
     if (const auto found = find_first(s, from); !found) return found.error();
-    if (!runs_.empty() || !t.precedes_gap || t.position >= end_) return {};
+    if (!runs_.empty() || !s.may_have_dropped_runs() || t.position >= end_) return {};
     const table_view tables(*held_);
     const bool may_be_kept =
         from.offset < t.next_offset && from.bytes < t.total_bytes && from.position <= t.position;
@@ -200,6 +199,7 @@ private:
 
   /// The run may have been in a pack that was lost and dropped. Then a later pack has a gap row
   /// over it, which only a search from the stream's end passes. That end may be beyond held_.
+  /// unavailable: this node does not read that later pack yet.
   status find_longer_gap(const track& t) {
     const stream_view s = view_of(source_.streams, t.id);
     if (s.id == 0) return {};

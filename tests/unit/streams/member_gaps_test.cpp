@@ -1,4 +1,5 @@
 // Members that have cut the same gap in different places.
+#include "actors/streams/live/rewriter.hpp"
 #include "tests/unit/streams/compacting.hpp"
 
 namespace cairn::testing::compactor_test {
@@ -20,7 +21,7 @@ struct two_members {
     for (const raft::entry& e : std::exchange(entries, {}))
       member.commit(e);
     for (int i = 0; i < 50; ++i) {
-      static_cast<void>(member.step());
+      if (reads_new_packs) static_cast<void>(member.step());
       static_cast<void>(member.store->work());
     }
     member.next = leader.next;
@@ -33,26 +34,63 @@ struct two_members {
     });
   }
 
+  /// Writes a record whose pack is too large to be merged with small ones. Returns its position.
+  record_offset put_cold() {
+    std::string noise(100'000, ' ');
+    std::ranges::generate(noise, [this] { return static_cast<char>(leader.dice.next()); });
+    const record_offset position = leader.log->range().next;
+    leader.put({"cold"}, noise);
+    leader.seal();
+    leader.pass(100);
+    catch_up();
+    return position;
+  }
+
+  /// The member's search for the last two records.
+  [[nodiscard]] result<tail_reply> last_two() const {
+    tail_query query{.prefix = "kept", .records = 2};
+    for (int step = 0; !query.so_far.is_complete; ++step) {
+      REQUIRE(step < 1000);
+      const actors::read_outcome got = member.ask({query});
+      if (got.code != errc::none) return error{got.code, got.detail};
+      query.so_far = got.as<tail_reply>();
+    }
+    return query.so_far;
+  }
+  void check_last_two(record_offset start) const {
+    const auto found = last_two();
+    REQUIRE_MESSAGE(found.ok(), found.error().detail);
+    CHECK(found->records == 2);
+    CHECK(found->start == start);
+  }
+
   /// Writes the key "a" five times. The first record's pack is lost and dropped, and the member's
   /// gap row points into it. The next pack has the leader's row, which begins with that record.
-  void drop_start_of_gap() {
+  void drop_start_of_gap(bool member_reads_next_pack = true) {
     const record_offset first = leader.log->range().next;
     leader.put({"a"});
     leader.write(append_of("plain", "other"));
     leader.seal();
     leader.env.advance_ms(50'000);
-    leader.put({"a"});
-    leader.put({"a"});
+    const auto put_twice = [this] {
+      leader.put({"a"});
+      leader.put({"a"});
+    };
+    if (has_runs_in_next_pack) put_twice();
     const record_offset last = leader.log->range().next;
     leader.write(append_of("plain", "third"));  // the next pack will end here
+    if (!has_runs_in_next_pack) {
+      leader.env.advance_ms(8000);
+      put_twice();
+    }
     leader.pass(40);
     const actors::pack_row lost = object_after(first);
-    REQUIRE((lost != nullptr && lost->begin() <= first.value() && lost->end() < last.value()));
+    REQUIRE((lost != nullptr && lost->begin() <= first.value() && lost->end() <= last.value()));
     catch_up();
+    reads_new_packs = member_reads_next_pack;
     leader.target->bucket.lose(actors::pack_name(lost->job(), lost->token()));
     leader.write({.stream = "other", .what = proto::op::remove{}});
-    leader.put({"a"});
-    leader.put({"a"});
+    put_twice();
     for (int second = 0; second < 15; ++second) {
       leader.pass(1);
       catch_up();
@@ -77,9 +115,43 @@ struct two_members {
     catch_up();
   }
 
+  /// Extends the pack of `cold` over the dropped one, as a merge with a pack of other streams does.
+  /// The leader would merge it with the next pack, and the result would have the gap row.
+  void merge_across_loss(record_offset cold) {
+    const actors::pack_row older = object_after(cold);
+    const actors::pack_row with_gap = object_after(record_offset(older->end()));
+    REQUIRE(older->end() < with_gap->begin());
+    v1::HistoryCommand command;
+    const auto send = [&] {
+      const std::string body = command.SerializeAsString();
+      leader.write({.what = proto::op::history{body}});
+    };
+    command.mutable_begin()->set_last_job(leader.head().last_job());
+    command.mutable_begin()->set_token(older->token() ^ 1U);
+    send();
+    v1::PackRow row;
+    row.set_job(leader.head().last_job());
+    row.set_token(leader.head().open_token());
+    row.set_begin(older->begin());
+    row.set_end(with_gap->begin());
+    const auto streams = leader.log->streams();
+    actors::live_scan scan(*streams, *streams->tables()->history->reader, *older);
+    actors::rewriter to(row.token(), row.begin());
+    REQUIRE(to.add(scan).ok());
+    const std::string built = to.finish(row);
+    REQUIRE(leader.target->bucket.open()->put(actors::name_of(row), built).ok());
+    *command.mutable_commit()->mutable_pack() = row;
+    command.mutable_commit()->set_open_bytes(leader.head().open_bytes());
+    send();
+    REQUIRE(object_after(record_offset(older->end()))->token() == row.token());
+    catch_up();
+  }
+
   with_bucket leader{std::make_shared<bucket_test::test_target>(), 0U, 0U};  // without a cache
   with_bucket member{leader.target};
-  std::vector<raft::entry> entries;  // that the member lacks
+  std::vector<raft::entry> entries;   // that the member lacks
+  bool has_runs_in_next_pack = true;  // if not, the leader's gap only passes through that pack
+  bool reads_new_packs = true;        // if not, the member keeps its own tables
 };
 
 TEST_CASE_FIXTURE(two_members, "gaps: the uploader's gap stands in for a dropped pack") {
@@ -88,29 +160,68 @@ TEST_CASE_FIXTURE(two_members, "gaps: the uploader's gap stands in for a dropped
 }
 
 TEST_CASE_FIXTURE(two_members, "gaps: the last records include those before a dropped pack") {
-  std::string noise(100'000, ' ');  // its pack is too large to be merged with the small ones
-  std::ranges::generate(noise, [this] { return static_cast<char>(leader.dice.next()); });
-  const record_offset cold = leader.log->range().next;
-  leader.put({"cold"}, noise);
-  leader.seal();
-  leader.pass(100);
-  catch_up();
+  const record_offset cold = put_cold();
   drop_start_of_gap();
   CHECK(member.shown() == leader.latest);
-  tail_query query{.prefix = "kept", .records = 2};
-  for (int step = 0; !query.so_far.is_complete; ++step) {
-    REQUIRE(step < 1000);
-    const actors::read_outcome got = member.ask({query});
-    REQUIRE_MESSAGE(got.code == errc::none, got.detail);
-    query.so_far = got.as<tail_reply>();
+  check_last_two(cold);
+}
+
+TEST_CASE_FIXTURE(two_members, "gaps: the uploader's gap is found after a merge across the loss") {
+  const record_offset cold = put_cold();
+  drop_start_of_gap();
+  merge_across_loss(cold);
+  CHECK(member.shown() == leader.latest);
+  check_last_two(cold);
+}
+
+TEST_CASE_FIXTURE(two_members, "gaps: a member without the uploader's gap hides no older record") {
+  leader.set(&stream_settings::retention_ms, 86'400'000);  // so the lowest offset takes a search
+  const record_offset cold = put_cold();
+  SUBCASE("the dropped pack is empty") {
+    drop_start_of_gap(false);
   }
-  CHECK(query.so_far.records == 2);
-  CHECK(query.so_far.start == cold);
+  SUBCASE("the member's row begins after the next pack") {
+    has_runs_in_next_pack = false;
+    drop_start_of_gap(false);
+  }
+  SUBCASE("an older pack has been merged across the dropped one") {
+    drop_start_of_gap(false);
+    merge_across_loss(cold);
+  }
+  leader.write_control();
+  catch_up();
+  CHECK(last_two().code() == errc::unavailable);
+  CHECK(member.ask({records_query{.stream = "kept"}}).code == errc::unavailable);
+  // For offset_trimmed, a Kafka consumer would skip to the end.
+  CHECK(member.ask(with_bucket::page(1)).code == errc::unavailable);
+  CHECK(member.ask(with_bucket::page(leader.next - 1)).code == errc::none);
+
+  reads_new_packs = true;
+  catch_up();
+  CHECK(member.shown() == leader.latest);
+  CHECK(member.ask(with_bucket::page(1)).code == errc::none);
+  check_last_two(cold);
+}
+
+TEST_CASE_FIXTURE(two_members, "gaps: a member without the uploader's gap reads a trimmed stream") {
+  put_cold();
+  drop_start_of_gap(false);
+  leader.write({.stream = "kept", .what = proto::op::trim{2}});
+  catch_up();
+  CHECK(member.ask(with_bucket::page(2)).code == errc::none);
+  const auto found = last_two();
+  REQUIRE_MESSAGE(found.ok(), found.error().detail);
+  CHECK(found->records == 1);
 }
 
 TEST_CASE_FIXTURE(two_members, "gaps: a read needs no bucket if all before its gap has expired") {
   const unix_ms first_ms = leader.env.now_ms();
-  drop_start_of_gap();
+  SUBCASE("the member reads the uploader's gap") {
+    drop_start_of_gap();
+  }
+  SUBCASE("the member reads its own table") {
+    drop_start_of_gap(false);
+  }
   leader.set(&stream_settings::retention_ms,
              static_cast<std::uint64_t>(leader.env.now_ms() - first_ms - 25'000));
   leader.write_control();
