@@ -68,6 +68,8 @@ public:
   /// By job.
   [[nodiscard]] const std::map<std::uint64_t, v1::TrashRow>& trash() const { return trash_.all(); }
   [[nodiscard]] std::uint64_t end() const;
+  /// True if a pack was ever replaced without being read, so that some of its rows may be gone.
+  [[nodiscard]] bool has_lost_packs() const { return head_.last_repair() != 0; }
   /// True while a pack of one of the jobs up to this one waits for its first deletion.
   [[nodiscard]] bool has_undeleted(std::uint64_t last_job) const;
 

@@ -68,7 +68,7 @@ result<last_seen> last_seen_at(const stream_state& state, const removed_place& p
                tables,
                state.history().head().may_have_holes(),
                last->may_have_gaps(),
-               state.history().head().last_repair() != 0,
+               state.history().has_lost_packs(),
                state.history().end()};
   return seen;
 }
@@ -155,7 +155,7 @@ private:
     v1::SavedRemovals found;
     const auto look = [&](const stream_state& state, const auto&) {
       const auto& all = state.kept().all();
-      found.set_has_lost_packs(state.history().head().last_repair() != 0);
+      found.set_has_lost_packs(state.history().has_lost_packs());
       auto next = all.lower_bound(from);
       for (std::size_t i = 0; next != all.end() && i < search_budget(k_look_rows) && !is_full();
            ++next, ++i) {

@@ -138,7 +138,7 @@ stream_view view_of(const stream_state& state, const stream_state::stream& s,
   view.info.stable_offset = record_offset(state.stable_offset(s));
   state.describe_compaction(s, view.info);
   view.may_have_gaps = state.compaction().may_have_gaps(s.id);
-  view.has_lost_packs = state.history().head().last_repair() != 0;
+  view.has_lost_packs = state.history().has_lost_packs();
   view.uploaded_to = state.history().end();
   if (view.may_have_gaps && awaits_purged_offset(state, s))
     view.info.purged_offset = record_offset(s.next_offset);

@@ -19,7 +19,7 @@ struct stream_view : stream_liveness {
   std::shared_ptr<const run_tables> tables;
   bool may_have_holes = false;  ///< a rebuilt pack may lack live runs
   bool may_have_gaps = false;
-  bool has_lost_packs = false;    ///< the cluster has ever replaced a pack without reading it
+  bool has_lost_packs = false;    ///< see history_table::has_lost_packs()
   std::uint64_t uploaded_to = 0;  ///< the end of the cluster's packs; `tables` may have fewer
 
   /// True if a row may lead to a run that is gone, because a gap row has let its lost pack be

@@ -355,9 +355,8 @@ private:
   }
 
   [[nodiscard]] bool has_lost_packs() const {
-    return streams_.with_state([](const stream_state& state, const auto&) {
-      return state.history().head().last_repair() != 0;
-    });
+    return streams_.with_state(
+        [](const stream_state& state, const auto&) { return state.history().has_lost_packs(); });
   }
 
   /// Events that are newer than this have not expired, if they are in the range of `runs_`.
