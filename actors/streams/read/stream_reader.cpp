@@ -99,6 +99,7 @@ public:
     }
     if (s.is_stale) return stale_files();
     if (auto found = find_start(query, s); !found) return found;
+    if (auto checked = recheck_expiry(s); !checked) return checked;
     if (reply_.start < reply_.bounds.lowest) {
       return error{errc::offset_trimmed,
                    fmt::format("offset {} is below the lowest offset {}", reply_.start.value(),
@@ -158,6 +159,27 @@ private:
     const auto first = find_first(s, from);
     if (!first) return first.error();
     reply_.start = *first;
+    return {};
+  }
+
+  /// Lowers the lowest offset to the start if a live gap row covers the start. The search for the
+  /// lowest offset may take a run of a dropped pack for an expired one. That hides no record, but a
+  /// Kafka consumer that gets offset_trimmed may skip to the end.
+  status recheck_expiry(opened_stream& s) {
+    const run_floor floor = s.floor;
+    const std::uint64_t start = reply_.start.value();
+    const bool has_all_expired = reply_.bounds.lowest == reply_.bounds.next;
+    if (reply_.start >= reply_.bounds.lowest || start < floor.offset || floor.time_ms == 0 ||
+        has_all_expired || !s.may_have_dropped_runs())
+      return {};
+    // The floor stays without its time, so that the search for the page finds the same row. Times
+    // rise along a stream, so nothing after a live gap row has expired.
+    s.floor.time_ms = 0;
+    const auto first =
+        find_first(s, {.offset = start, .bytes = floor.bytes, .position = floor.position});
+    if (!first) return first.error();
+    if (*first == reply_.start && runs_.front().is_gap() && floor.keeps(runs_.front()))
+      reply_.bounds.lowest = reply_.start;
     return {};
   }
 

@@ -46,6 +46,14 @@ struct two_members {
     return position;
   }
 
+  /// Sets a retention by age that ends the older records on both members.
+  void expire_before(unix_ms time_ms) {
+    leader.set(&stream_settings::retention_ms,
+               static_cast<std::uint64_t>(leader.env.now_ms() - time_ms));
+    leader.write_control();
+    catch_up();
+  }
+
   /// The member's search for the last two records.
   [[nodiscard]] result<tail_reply> last_two() const {
     tail_query query{.prefix = "kept", .records = 2};
@@ -214,6 +222,42 @@ TEST_CASE_FIXTURE(two_members, "gaps: a member without the uploader's gap reads 
   CHECK(found->records == 1);
 }
 
+TEST_CASE_FIXTURE(two_members, "gaps: an offset in a dropped pack is not taken for expired") {
+  std::optional<record_offset> cold;
+  SUBCASE("the stream begins in the dropped pack") {}
+  SUBCASE("the member's row begins after the next pack") {
+    has_runs_in_next_pack = false;
+  }
+  SUBCASE("an expired pack has been merged across the dropped one") {
+    cold = put_cold();
+  }
+  const unix_ms first_ms = leader.env.now_ms();
+  const std::uint64_t first = leader.next;
+  drop_start_of_gap(false);
+  if (cold) merge_across_loss(*cold);
+  expire_before(first_ms - 30'000);
+  REQUIRE(leader.ask(with_bucket::page(first)).code == errc::none);
+  CHECK(member.ask(with_bucket::page(first)).code == errc::unavailable);
+
+  reads_new_packs = true;
+  catch_up();
+  const actors::read_outcome got = member.ask(with_bucket::page(first));
+  REQUIRE_MESSAGE(got.code == errc::none, got.detail);
+  CHECK(got.as<records_reply>().bounds.lowest == record_offset(first));
+  CHECK(got.as<records_reply>().searched_to > record_offset(first));
+  if (cold) CHECK(member.ask(with_bucket::page(0)).code == errc::offset_trimmed);
+}
+
+TEST_CASE_FIXTURE(two_members, "gaps: an offset in a dropped pack expires with its gap") {
+  drop_start_of_gap();
+  leader.pass(100);
+  const unix_ms last_ms = leader.env.now_ms();
+  leader.put({"b"});
+  expire_before(last_ms - 1000);
+  CHECK(leader.ask(with_bucket::page(0)).code == errc::offset_trimmed);
+  CHECK(member.ask(with_bucket::page(0)).code == errc::offset_trimmed);
+}
+
 TEST_CASE_FIXTURE(two_members, "gaps: a read needs no bucket if all before its gap has expired") {
   const unix_ms first_ms = leader.env.now_ms();
   SUBCASE("the member reads the uploader's gap") {
@@ -222,10 +266,7 @@ TEST_CASE_FIXTURE(two_members, "gaps: a read needs no bucket if all before its g
   SUBCASE("the member reads its own table") {
     drop_start_of_gap(false);
   }
-  leader.set(&stream_settings::retention_ms,
-             static_cast<std::uint64_t>(leader.env.now_ms() - first_ms - 25'000));
-  leader.write_control();
-  catch_up();
+  expire_before(first_ms + 25'000);
   member.target->bucket.set_faults({.down = true});
   const actors::read_outcome got = member.ask({records_query{.stream = "kept"}});
   REQUIRE_MESSAGE(got.code == errc::none, got.detail);
