@@ -3,7 +3,6 @@
 from python_support import LIMIT_S, Background, NodeCase, Relay, environment, values, within_limit
 
 import asyncio
-import json
 import os
 import signal
 import subprocess
@@ -17,6 +16,7 @@ from harness.case import long, main, wait_until
 from harness.faults.space import ballast
 from harness.mounts import tmpfs
 from harness.node import Node
+from harness.streams import Streams
 
 
 class Work(NodeCase):
@@ -306,12 +306,9 @@ class Work(NodeCase):
             self.assertEqual((values(self.client.read(self.out)), self.rows("leased")), (handled, []))
 
     def limit(self, bytes_max):
-        body = json.dumps({"prefix": self.out, "bytes_max": bytes_max}).encode()
-        with self.node.client() as http:
-            answer = http.request("PATCH", "/v1/quotas", {"Content-Type": "application/json"}, body)
-            self.assertEqual(answer.status, 200)
-            wait_until(lambda: all(one["bytes"] is not None for one in http.get("/v1/quotas").json()["quotas"]),
-                       LIMIT_S, "a measurement")
+        api = Streams(self.node)
+        api.call("PATCH", "/v1/quotas", {"prefix": self.out, "bytes_max": bytes_max}, 200)
+        api.wait_for_quotas()
 
     def copier(self):
         """A handler, and the values that it has got."""

@@ -217,6 +217,8 @@ class AllFeatures(Case):
         Streams(first).call("PATCH", path("table"), {"retention_records": KEYS}, 200)  # it must remove no key
         for prefix, bytes_max in (("", 10 ** 12), ("frozen/", 0)):
             Streams(first).call("PATCH", "/v1/quotas", {"prefix": prefix, "bytes_max": bytes_max}, 200)
+        for node in self.nodes:  # any of them may lead
+            Streams(node).wait_for_quotas()
         Streams(first).append("frozen/a", 1, 409, Idempotency_Key="k")
         Streams(first).call("PUT", path("frozen/table"), {"compact": True}, 201)
         deletion = {"stream": "frozen/table", "records": [{"key": "k", "tombstone": True}]}

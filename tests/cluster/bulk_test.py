@@ -60,6 +60,7 @@ class OneNode(Case):
         api = self.start()
         api.call("PUT", path("small"), {"max_record_bytes": 10}, 201)
         api.call("PATCH", "/v1/quotas", {"prefix": "full/", "bytes_max": 0}, 200)
+        api.wait_for_quotas()
         half_valid = {"stream": "never", "records": [{"value": 1}, {"value_base64": "?"}]}
         failing = [(412, item(part("never", 1), part("small", 1, expected_offset=7))),
                    (412, item(part("small", 1, expected_stream_id=0))), (409, item(part("full/a", 1))),

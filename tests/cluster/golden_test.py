@@ -331,6 +331,7 @@ def write_archive(folder, *release):
         requests += write_and_restore(node, "log", leases, topics)
         reads = ("/v1/log/records?from=0", "/v1/streams", "/v1/defaults", "/v1/settings", "/v1/removals")
         requests += [("GET", target, None, {}) for target in reads]
+        api.wait_for_quotas()
         answers = [(request, answer_to(api, *request)) for request in requests]
         for _, answer in answers:  # the log grows with the repeated appends
             if isinstance(answer["body"], dict):
@@ -429,6 +430,8 @@ class Golden(Case):
                 self.run_cairn("verify", node.directory)
                 api = Streams(node.start())
                 api.get("/v1/streams?consistency=linearizable")
+                if any("/limited-" in request[1] for request, _ in recorded["answers"]):  # old ones have no quotas
+                    api.wait_for_quotas()
                 for request, then in recorded["answers"]:
                     self.assertEqual(known_part(answer_to(api, *request), then), then, request)
                 wait_until(lambda: (now := api.get("/v1/cluster"))["cluster_version"] ==

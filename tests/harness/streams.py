@@ -3,6 +3,8 @@
 import json
 from urllib.parse import quote
 
+from .case import wait_until
+
 
 def path(stream, rest=""):
     return f"/v1/streams/{quote(stream, safe='')}{rest}"
@@ -36,6 +38,12 @@ class Streams:
         appends = [{"stream": stream, "records": [{"value": value} for value in values]}
                    for stream, values in values_by_stream.items()]
         return self.call("POST", "/v1/append", {"appends": appends}, status, **headers)
+
+    def wait_for_quotas(self):
+        """Waits until the node has measured its quotas. After a start, it refuses no append until then."""
+        target = "/v1/quotas?consistency=linearizable"
+        wait_until(lambda: all(one["bytes"] is not None for one in self.get(target)["quotas"]), 60,
+                   "a measurement of the quotas")
 
     def pages(self, target, unit, start):
         while True:

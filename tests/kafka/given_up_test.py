@@ -28,6 +28,7 @@ def errors(kafka, topic, *sequences, **fields):
 
 def limit(api, prefix, bytes_max):
     api.call("PATCH", "/v1/quotas", {"prefix": prefix, "bytes_max": bytes_max}, 200)
+    api.wait_for_quotas()
 
 
 class OneNode(ClientCase):
