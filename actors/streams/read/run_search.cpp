@@ -392,6 +392,16 @@ result<bool> run_search::narrow_own(const stream_view& s, const run_floor& goal,
   return is_after;
 }
 
+status run_search::find_first_row(const stream_view& s, const run_floor& from) {
+  const auto chain = locate(s, from);
+  if (!chain) return chain.error();
+  runs_.clear();
+  for (std::size_t i = 0; i < chain->tables.size() && runs_.empty(); ++i) {
+    if (auto found = find(s, chain->tables[i], from, 1); !found) return found;
+  }
+  return runs_.empty() ? chain->beyond : status();
+}
+
 result<record_offset> run_search::find_first(const stream_view& s, const run_floor& from) {
   runs_.clear();
   if (from.offset >= s.info.bounds.next.value()) return s.info.bounds.next;
@@ -406,13 +416,7 @@ result<record_offset> run_search::find_first(const stream_view& s, const run_flo
     runs_.push_back(known.row);
     return record_offset(std::max(from.offset, known.row.offset));
   }
-  const auto chain = locate(s, from);
-  if (!chain) return chain.error();
-  runs_.clear();
-  for (std::size_t i = 0; i < chain->tables.size() && runs_.empty(); ++i) {
-    if (auto found = find(s, chain->tables[i], from, 1); !found) return found.error();
-  }
-  if (runs_.empty() && !chain->beyond) return chain->beyond.error();
+  if (auto found = find_first_row(s, from); !found) return found.error();
   if (auto whole = check_no_hole(s, from); !whole) return whole.error();
   if (remembers && !runs_.empty()) s.tables->first_runs->put(key, {from, runs_[0]});
   return runs_.empty() ? s.info.bounds.next : record_offset(std::max(from.offset, runs_[0].offset));

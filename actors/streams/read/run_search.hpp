@@ -23,10 +23,8 @@ struct stream_view : stream_liveness {
   std::uint64_t uploaded_to = 0;  ///< the end of the cluster's packs; `tables` may have fewer
 
   /// True if a row may lead to a run that is gone, because a gap row has let its lost pack be
-  /// dropped. With holes, a search looks below every missing run anyway.
-  [[nodiscard]] bool may_have_dropped_runs() const {
-    return has_lost_packs && may_have_gaps && !may_have_holes;
-  }
+  /// dropped.
+  [[nodiscard]] bool may_have_dropped_runs() const { return has_lost_packs && may_have_gaps; }
 };
 
 /// A page must span this many tables for its runs to count as scattered.
@@ -125,6 +123,9 @@ protected:
   /// `from` keeps. With a `page`, it goes on in this node's own tables about as far as that does.
   result<run_chain> locate(const stream_view& s, const storage::run_floor& from,
                            const read_page* page = nullptr);
+  /// Leaves in runs_ the first row that `from` keeps, if any, even if a hole is before it.
+  /// unavailable: that row may be in an unreadable pack.
+  status find_first_row(const stream_view& s, const storage::run_floor& from);
   /// Leaves the first run that `from` keeps in runs_, and returns its first offset or the end.
   /// unavailable: that run may be in an unreadable pack, or in a hole.
   result<record_offset> find_first(const stream_view& s, const storage::run_floor& from);

@@ -175,10 +175,10 @@ private:
     // The floor stays without its time, so that the search for the page finds the same row. Times
     // rise along a stream, so nothing after a live gap row has expired.
     s.floor.time_ms = 0;
-    const auto first =
-        find_first(s, {.offset = start, .bytes = floor.bytes, .position = floor.position});
-    if (!first) return first.error();
-    if (*first == reply_.start && runs_.front().is_gap() && floor.keeps(runs_.front()))
+    // Not find_first(): without the time, it would take expired runs for a takeover's holes.
+    const run_floor from{.offset = start, .bytes = floor.bytes, .position = floor.position};
+    if (auto found = find_first_row(s, from); !found || runs_.empty()) return found;
+    if (const run& row = runs_.front(); row.offset <= start && row.is_gap() && floor.keeps(row))
       reply_.bounds.lowest = reply_.start;
     return {};
   }

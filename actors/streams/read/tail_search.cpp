@@ -188,13 +188,17 @@ private:
     } else {
       from.offset = std::max(from.offset, t.next_offset - 1);
     }
-    if (const auto found = find_first(s, from); !found) return found.error();
-    if (!runs_.empty() || !s.may_have_dropped_runs() || t.position >= end_) return {};
     const table_view tables(*held_);
     const bool may_be_kept =
         from.offset < t.next_offset && from.bytes < t.total_bytes && from.position <= t.position;
     const bool is_packed = t.position < tables.begin_of(tables.pack_count());
-    return may_be_kept && is_packed ? find_longer_gap(t) : status();
+    if (s.may_have_dropped_runs() && t.position < end_ && may_be_kept && is_packed) {
+      // Only the search for a longer gap can tell a dropped run from a takeover's hole.
+      const status found = find_first_row(s, from);
+      return found && runs_.empty() ? find_longer_gap(t) : found;
+    }
+    const auto found = find_first(s, from);
+    return found ? status() : found.error();
   }
 
   /// The run may have been in a pack that was lost and dropped. Then a later pack has a gap row

@@ -123,36 +123,80 @@ struct two_members {
     catch_up();
   }
 
-  /// Extends the pack of `cold` over the dropped one, as a merge with a pack of other streams does.
-  /// The leader would merge it with the next pack, and the result would have the gap row.
-  void merge_across_loss(record_offset cold) {
-    const actors::pack_row older = object_after(cold);
-    const actors::pack_row with_gap = object_after(record_offset(older->end()));
-    REQUIRE(older->end() < with_gap->begin());
+  /// Replaces a pack with one that has the same rows, and ends at `end`. With `may_have_holes`,
+  /// the new pack counts as one that a takeover has rebuilt.
+  void rewrite(const actors::pack_row& pack, std::uint64_t end, bool may_have_holes) {
     v1::HistoryCommand command;
     const auto send = [&] {
       const std::string body = command.SerializeAsString();
       leader.write({.what = proto::op::history{body}});
     };
     command.mutable_begin()->set_last_job(leader.head().last_job());
-    command.mutable_begin()->set_token(older->token() ^ 1U);
+    command.mutable_begin()->set_token(pack->token() ^ 1U);
     send();
     v1::PackRow row;
     row.set_job(leader.head().last_job());
     row.set_token(leader.head().open_token());
-    row.set_begin(older->begin());
-    row.set_end(with_gap->begin());
+    row.set_begin(pack->begin());
+    row.set_end(end);
     const auto streams = leader.log->streams();
-    actors::live_scan scan(*streams, *streams->tables()->history->reader, *older);
+    actors::live_scan scan(*streams, *streams->tables()->history->reader, *pack);
     actors::rewriter to(row.token(), row.begin());
     REQUIRE(to.add(scan).ok());
     const std::string built = to.finish(row);
-    REQUIRE(leader.target->bucket.open()->put(actors::name_of(row), built).ok());
+    if (!built.empty())
+      REQUIRE(leader.target->bucket.open()->put(actors::name_of(row), built).ok());
     *command.mutable_commit()->mutable_pack() = row;
     command.mutable_commit()->set_open_bytes(leader.head().open_bytes());
+    command.mutable_commit()->set_may_have_holes(may_have_holes);
     send();
-    REQUIRE(object_after(record_offset(older->end()))->token() == row.token());
+    REQUIRE(leader.head().last_commit() == row.job());
     catch_up();
+  }
+
+  /// Extends the pack of `cold` over the dropped one, as a merge with a pack of other streams does.
+  /// The leader would merge it with the next pack, and the result would have the gap row.
+  void merge_across_loss(record_offset cold) {
+    const actors::pack_row older = object_after(cold);
+    const actors::pack_row with_gap = object_after(record_offset(older->end()));
+    REQUIRE(older->end() < with_gap->begin());
+    rewrite(older, with_gap->begin(), false);
+  }
+
+  /// Rebuilds all packs as a takeover may. The history is then marked while any stream has a hole.
+  void suspect_holes() {
+    for (actors::pack_row pack = object_after(record_offset(0)); pack != nullptr;
+         pack = object_after(record_offset(pack->end())))
+      rewrite(pack, pack->end(), true);
+    REQUIRE(leader.head().may_have_holes());
+  }
+
+  /// Checks that the member never answers offset_trimmed for an unexpired offset in a dropped pack.
+  void check_unexpired_offset(bool may_have_holes) {
+    std::optional<record_offset> cold;
+    SUBCASE("the stream begins in the dropped pack") {}
+    SUBCASE("the member's row begins after the next pack") {
+      has_runs_in_next_pack = false;
+    }
+    SUBCASE("an expired pack has been merged across the dropped one") {
+      cold = put_cold();
+    }
+    const unix_ms first_ms = leader.env.now_ms();
+    const std::uint64_t first = leader.next;
+    drop_start_of_gap(false);
+    if (cold) merge_across_loss(*cold);
+    if (may_have_holes) suspect_holes();
+    expire_before(first_ms - 30'000);
+    REQUIRE(leader.ask(with_bucket::page(first)).code == errc::none);
+    CHECK(member.ask(with_bucket::page(first)).code == errc::unavailable);
+
+    reads_new_packs = true;
+    catch_up();
+    const actors::read_outcome got = member.ask(with_bucket::page(first));
+    REQUIRE_MESSAGE(got.code == errc::none, got.detail);
+    CHECK(got.as<records_reply>().bounds.lowest == record_offset(first));
+    CHECK(got.as<records_reply>().searched_to > record_offset(first));
+    if (cold) CHECK(member.ask(with_bucket::page(0)).code == errc::offset_trimmed);
   }
 
   with_bucket leader{std::make_shared<bucket_test::test_target>(), 0U, 0U};  // without a cache
@@ -223,29 +267,31 @@ TEST_CASE_FIXTURE(two_members, "gaps: a member without the uploader's gap reads 
 }
 
 TEST_CASE_FIXTURE(two_members, "gaps: an offset in a dropped pack is not taken for expired") {
-  std::optional<record_offset> cold;
-  SUBCASE("the stream begins in the dropped pack") {}
-  SUBCASE("the member's row begins after the next pack") {
-    has_runs_in_next_pack = false;
-  }
-  SUBCASE("an expired pack has been merged across the dropped one") {
-    cold = put_cold();
-  }
-  const unix_ms first_ms = leader.env.now_ms();
-  const std::uint64_t first = leader.next;
-  drop_start_of_gap(false);
-  if (cold) merge_across_loss(*cold);
-  expire_before(first_ms - 30'000);
-  REQUIRE(leader.ask(with_bucket::page(first)).code == errc::none);
-  CHECK(member.ask(with_bucket::page(first)).code == errc::unavailable);
+  check_unexpired_offset(false);
+}
 
-  reads_new_packs = true;
-  catch_up();
-  const actors::read_outcome got = member.ask(with_bucket::page(first));
-  REQUIRE_MESSAGE(got.code == errc::none, got.detail);
-  CHECK(got.as<records_reply>().bounds.lowest == record_offset(first));
-  CHECK(got.as<records_reply>().searched_to > record_offset(first));
-  if (cold) CHECK(member.ask(with_bucket::page(0)).code == errc::offset_trimmed);
+TEST_CASE_FIXTURE(two_members,
+                  "gaps: after a takeover, a dropped offset is not taken for expired") {
+  check_unexpired_offset(true);
+}
+
+TEST_CASE_FIXTURE(two_members, "gaps: after a takeover, a dropped pack is not taken for a hole") {
+  const record_offset cold = put_cold();
+  drop_start_of_gap();
+  suspect_holes();
+  CHECK(member.shown() == leader.latest);
+  check_last_two(cold);
+}
+
+TEST_CASE_FIXTURE(two_members, "gaps: after a takeover, expired runs are not taken for holes") {
+  drop_start_of_gap();
+  leader.pass(100);
+  const unix_ms last_ms = leader.env.now_ms();
+  put_cold();
+  expire_before(last_ms - 1000);
+  suspect_holes();  // the new packs leave out the expired rows
+  CHECK(leader.ask(with_bucket::page(0)).code == errc::offset_trimmed);
+  CHECK(member.ask(with_bucket::page(0)).code == errc::offset_trimmed);
 }
 
 TEST_CASE_FIXTURE(two_members, "gaps: an offset in a dropped pack expires with its gap") {
