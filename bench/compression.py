@@ -51,8 +51,8 @@ def append_packages(node: clusters.Cairn, packages: list[dict[str, str]]) -> int
         streams: dict[str, list[dict[str, object]]] = {}
         for package in packages[first:first + 500]:
             streams.setdefault(stream_of(package), []).append({"value": package})
-        call("POST", "/v1/append", {"appends": [{"stream": s, "records": r} for s, r in streams.items()]})
-        end = node.records()
+        receipt = call("POST", "/v1/append", {"appends": [{"stream": s, "records": r} for s, r in streams.items()]})
+        end = receipt["appends"][0]["position"] + sum(map(len, streams.values()))
     return end
 
 

@@ -151,7 +151,7 @@ class Cap(RoomCase):
         self.begin("--history-target", bucket.name, "--history-after-ms", "1s", "--compress-after-ms", "1s")
         fill(self.api, "small", 1)
         fill(self.api, "large", 5)
-        wait_moved([self.node], self.api.get("/v1/log")["next_position"])
+        wait_moved([self.node], self.api.log()[-1]["position"] + 1)
         words = ("restore", "--history", bucket.name, "--dry-run")
         self.begin()
         wait_until(lambda: b"12 records" in cairn(*words, env=self.env).stderr, PATIENCE_S, "a catalog has all")

@@ -96,6 +96,7 @@ def wait_history(node, **wanted):
 
 
 def wait_moved(nodes, end):
+    """`end` is the position after a record. The log's own end may never move: internal entries cause no upload."""
     for node in nodes:
         wait_history(node, local_from=lambda position: position >= end)
 
