@@ -12,13 +12,6 @@ name: cairn
 
 x-node: &node
   image: ${CAIRN_IMAGE:-cairn:local}
-  build:
-    context: .
-    network: host
-    args:
-      BASE: ${CAIRN_BASE:-debian:bookworm-slim}
-      BINARIES: ${CAIRN_BINARIES:-from-source}
-      MICROMAMBA: ${CAIRN_MICROMAMBA:-mambaorg/micromamba:2}
   # Only to replace a wildcard in CAIRN_PORTS_AT, which a node cannot advertise.
   entrypoint:
     - sh
@@ -34,9 +27,23 @@ x-node: &node
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
 
+# Only n1 builds or pulls the image. Builds of one tag that end together fail with "image already exists".
+# The others depend on n1, so that `docker compose up n2` gets the image too.
+x-joiner: &joiner
+  <<: *node
+  pull_policy: never
+  depends_on: [n1]
+
 services:
   n1:
     <<: *node
+    build:
+      context: .
+      network: host
+      args:
+        BASE: ${CAIRN_BASE:-debian:bookworm-slim}
+        BINARIES: ${CAIRN_BINARIES:-from-source}
+        MICROMAMBA: ${CAIRN_MICROMAMBA:-mambaorg/micromamba:2}
     hostname: n1
     command: [--insecure, --bootstrap]
     environment:
@@ -52,7 +59,7 @@ services:
       - "${CAIRN_PORTS_AT:-127.0.0.1}:9092:19092"
     networks: { cluster: { ipv4_address: "${CAIRN_SUBNET:-172.30.78}.11" } }
   n2:
-    <<: *node
+    <<: *joiner
     hostname: n2
     command: [--insecure, --join, "${CAIRN_SUBNET:-172.30.78}.11:7080,${CAIRN_SUBNET:-172.30.78}.13:7080"]
     environment:
@@ -68,7 +75,7 @@ services:
       - "${CAIRN_PORTS_AT:-127.0.0.1}:9093:19092"
     networks: { cluster: { ipv4_address: "${CAIRN_SUBNET:-172.30.78}.12" } }
   n3:
-    <<: *node
+    <<: *joiner
     hostname: n3
     command: [--insecure, --join, "${CAIRN_SUBNET:-172.30.78}.11:7080,${CAIRN_SUBNET:-172.30.78}.12:7080"]
     environment:

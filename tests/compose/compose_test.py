@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Runs docker-compose.yml unchanged. The three containers lose a node, then a link, but no acknowledged record.
 
-CAIRN_COMPOSE is the command for compose v2 (scripts/test --compose sets it). The test uses its own project, subnet and
+Needs `docker compose` and an engine (scripts/test --compose provides them). The test uses its own project, subnet and
 host address, so it does not disturb a running cluster.
 """
 
@@ -10,8 +10,10 @@ import os
 import shutil
 import subprocess
 import sys
+import tempfile
 import threading
 import time
+from pathlib import Path
 
 from harness.case import REPOSITORY, wait_until
 from harness.http import Http, NotSent, Unknown
@@ -30,17 +32,17 @@ def say(text):
     print(f"{time.monotonic() - BEGUN:6.1f} s  {text}", file=sys.stderr, flush=True)
 
 
-def run(*command, check=True, timeout_s=120, given=None):
+def run(*command, check=True, timeout_s=120, given=None, env=None):
     done = subprocess.run([str(x) for x in command], capture_output=True, text=True, timeout=timeout_s, check=False,
                           input=given, cwd=REPOSITORY,
-                          env={**os.environ, "CAIRN_SUBNET": SUBNET, "CAIRN_PORTS_AT": PORTS_AT})
+                          env={**os.environ, "CAIRN_SUBNET": SUBNET, "CAIRN_PORTS_AT": PORTS_AT, **(env or {})})
     if check and done.returncode != 0:
         raise AssertionError(f"{' '.join(map(str, command))}: {done.returncode}\n{done.stdout}{done.stderr}")
     return done
 
 
 def compose(*arguments, **more):
-    return run(*os.environ.get("CAIRN_COMPOSE", "docker compose").split(), "-p", PROJECT, *arguments, **more)
+    return run("docker", "compose", "-p", PROJECT, *arguments, **more)
 
 
 def container(node):
@@ -139,11 +141,54 @@ class Load:
         return self.acknowledged()
 
 
+def check_one_builder():
+    """Builds of one tag collide only sometimes, and only in containerd's image store. So look at the files too."""
+    for more in ((), ("-f", "deploy/compose/history.yml")):
+        config = compose("-f", "docker-compose.yml", *more, "config", "--format", "json",
+                         env={"CAIRN_MINIO_IMAGE": "unused"})
+        services = json.loads(config.stdout)["services"]
+        builders = [name for name, service in services.items() if "build" in service]
+        assert len(builders) == 1, f"{builders} build the same tag"
+        pullers = [node for node in NODES if services[node].get("pull_policy") != "never"]
+        assert pullers == builders, f"{pullers} may pull the image that {builders} builds"
+    say("only one service builds the image")
+
+
+def check_builds():
+    """Each `up --build` gives its containers the new image. A stand-in for the Dockerfile makes that quick."""
+    image = f"{PROJECT}:stand-in"
+    built = []
+
+    def build(folder, *chosen):
+        Path(folder, "source").write_text(f"{PROJECT} {len(built)}")
+        compose("-f", "docker-compose.yml", "--project-directory", folder, "up", "--build", "--no-start", *chosen,
+                env={"CAIRN_IMAGE": image})
+        built.append(run("docker", "image", "inspect", "-f", "{{.Id}}", image).stdout.strip())
+        assert built[-1] not in built[:-1], "the change was not built"
+        for node in chosen or NODES:
+            used = run("docker", "inspect", "-f", "{{.Image}}", container(node)).stdout.strip()
+            assert used == built[-1], f"{node} has the image {used}, not {built[-1]}"
+
+    def remove_all():
+        compose("down", "-v", check=False)
+        run("docker", "rmi", image, *built, check=False)
+
+    with tempfile.TemporaryDirectory() as folder:
+        Path(folder, "Dockerfile").write_text("FROM scratch\nCOPY source /\n")
+        try:
+            build(folder)
+            build(folder)
+            remove_all()
+            build(folder, "n2")
+        finally:
+            remove_all()
+    say("the containers get the new image in a first build, after a change, and when only n2 is named")
+
+
 def follow_readme():
     """Its first lines start the nodes. Only the project and the address are changed."""
     def shell(command):
-        ours = f"{os.environ.get('CAIRN_COMPOSE', 'docker compose')} -p {PROJECT}"
-        command = command.replace("docker compose", ours).replace("localhost", PORTS_AT)
+        command = command.replace("docker compose", f"docker compose -p {PROJECT}").replace("localhost", PORTS_AT)
         return run("bash", "-ec", command, timeout_s=3600, given="").stdout
 
     shell(blocks("../README", "Cairn")[0])
@@ -283,6 +328,8 @@ def down_and_up():
 
 def main():
     assert shutil.which("kcat"), "no kcat: run scripts/setup --test"
+    check_one_builder()
+    check_builds()
     try:
         follow_readme()
         wait_until(all_are_voters, READY_S, "three healthy containers with a vote each")
