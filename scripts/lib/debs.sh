@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # Extracts single programs from packages of any Debian suite, without installing the packages. Used for etcd and NATS
-# in bench/compare (bookworm's nats-server cannot sync on each write), the plugin `docker compose`, and Prometheus,
+# in bench/compare (bookworm's nats-server cannot sync on each write), a current Docker, and Prometheus,
 # whose package would start a service.
 # Needs common.sh and caf.sh (debian_archives).
 

@@ -43,8 +43,7 @@ readonly packages_bench=(
 )
 # For scripts/test --compose on a machine without a container engine.
 readonly packages_compose=(
-  # tidy-ok: the name of a Debian package
-  docker.io iptables iproute2 mmdebstrap debian-archive-keyring
+  runc iptables iproute2 mmdebstrap debian-archive-keyring
 )
 # For scripts/test --package.
 readonly packages_machines=(
