@@ -152,6 +152,7 @@ void exchange::fail(const problem& what) {
   audit_failure(what.code);
   if (status != 0) return break_off();
   if (what.close) keep_alive = false;
+  if (what.is_outage()) close_if_leaderless();
   if (what.may_be_stored && outcome != write_outcome::not_a_write) outcome = write_outcome::unknown;
   problem_code = what.code;
   const bool names_log = has_trait(route, k_names_log) && !stream.empty();
@@ -160,6 +161,12 @@ void exchange::fail(const problem& what) {
   if (what.status == 429 || what.status >= 500) problem_detail = shown.detail;
   answer(what.status, "application/problem+json", to_json(shown, outcome, trace_id()),
          what.header_lines);
+}
+
+void exchange::close_if_leaderless() {
+  // Pipelined requests would lose their responses, and so become doubtful. The last one closes.
+  if (!owner_->is_latest(*this)) return;
+  if (service().node.leaderless_for().count() > 0 || excluded()) keep_alive = false;
 }
 
 void exchange::begin_stream(int answer_status, std::string_view content_type,

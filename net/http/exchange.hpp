@@ -90,6 +90,8 @@ public:
   virtual void on_broken(exchange& x) = 0;
   /// See exchange::wait_for_cache().
   virtual void on_cache_wanted() = 0;
+  /// True if no later request of the connection has begun to run.
+  [[nodiscard]] virtual bool is_latest(const exchange& x) const = 0;
 };
 
 /// Parameters parsed from the request head, for the handler.
@@ -174,6 +176,10 @@ public:
   }
   /// The same for an error about the request's stream.
   void fail(const error& what) { fail(about({what.code, what.detail})); }
+
+  /// Call it before a response that another node might have made better. If this node has no
+  /// leader, the connection then ends: behind a TCP balancer, only a new one reaches another node.
+  void close_if_leaderless();
 
   /// Begins a response that is written in pieces. Without a length it is chunked; in HTTP/1.0 it
   /// ends with the connection.

@@ -29,6 +29,9 @@ struct problem {
   /// @pre `name` and `value` contain no CR or LF.
   problem with_header(std::string_view name, std::string_view value) &&;
   problem closing() &&;
+
+  /// True if the cause may be that the node has lost touch with its cluster.
+  [[nodiscard]] bool is_outage() const { return status == 503 || status == 504; }
 };
 
 /// `code` is a stable identifier with hyphens.

@@ -51,9 +51,11 @@ exchange& session::new_exchange() {
 
 bool session::can_take_request() const {
   // Responses other than appends and reads may be large and costly. They are built one at a time,
-  // and only for a client that reads.
+  // and only for a client that reads. Nothing may run after a response that ends the connection.
+  const exchange* const latest = exchanges_.empty() ? nullptr : exchanges_.back();
   const bool busy =
-      awaits_write() || (!exchanges_.empty() && !has_trait(exchanges_.back()->route, k_pipelined));
+      awaits_write() ||
+      (latest != nullptr && !(latest->keep_alive && has_trait(latest->route, k_pipelined)));
   if (busy && input_.size() > 0) return false;
   return exchanges_.size() < limits().max_pipelined && in_flight_body_bytes_ < limits().body_bytes;
 }

@@ -72,6 +72,9 @@ private:
   void on_output(exchange& x) override;
   void on_broken(exchange& x) override;
   void on_cache_wanted() override;
+  [[nodiscard]] bool is_latest(const exchange& x) const override {
+    return !exchanges_.empty() && exchanges_.back() == &x;
+  }
   void pump() override;
   void write_answers();
   void account_output();

@@ -86,6 +86,7 @@ private:
       if (shown.may_be_stored) outcome = write_outcome::unknown;
       shown.detail = hide_secrets(shown.detail);
       log_trouble(shown);
+      whole_.has_met_outage_ |= shown.is_outage();
       std::string text = to_json(shown, outcome, whole_.x_.trace_id());
       text.pop_back();  // the line end
       finish(text);
@@ -134,6 +135,7 @@ private:
     text.back() = ']';
     text += "}\n";
     x_.deadline = steady_time::max();
+    if (has_met_outage_) x_.close_if_leaderless();
     x_.answer(200, k_json_type, text);
   }
 
@@ -142,6 +144,7 @@ private:
   const steady_time write_deadline_;
   std::list<item_request> requests_;  // a pending request must keep its address
   std::size_t unanswered_ = 0;
+  bool has_met_outage_ = false;
 };
 
 std::uint64_t memory_for_results(const std::vector<result<bulk_item>>& items) {

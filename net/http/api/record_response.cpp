@@ -232,6 +232,7 @@ void record_response::resume(exchange&) {
           of_log() ? fmt::format("Cairn-Next-Position: {}\r\nCairn-End-Position: {}\r\n",
                                  pages_.next().value(), shown_end().value())
                    : stream_id_line(pages_.stream_id()) + resume_line(pages_.next());
+      if (pages_.is_cut_off()) x_.close_if_leaderless();
       return x_.answer(200, content_type(), piece, lines + link_line() + warning_lines());
     }
     x_.put(piece);
