@@ -24,7 +24,8 @@ if(cairn_runtime)
 endif()
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs/ DESTINATION share/doc/cairn
   FILES_MATCHING PATTERN *.md PATTERN *.yml PATTERN images EXCLUDE)
-install(FILES ${PROJECT_SOURCE_DIR}/UPGRADING.md ${PROJECT_SOURCE_DIR}/deploy/helm/cairn/files/dashboard.json
+install(FILES ${PROJECT_SOURCE_DIR}/CHANGELOG.md ${PROJECT_SOURCE_DIR}/UPGRADING.md
+  ${PROJECT_SOURCE_DIR}/deploy/helm/cairn/files/dashboard.json
   DESTINATION share/doc/cairn)
 install(CODE "execute_process(COMMAND_ERROR_IS_FATAL ANY COMMAND \"${Python3_EXECUTABLE}\"
   \"${PROJECT_SOURCE_DIR}/deploy/debian/help_files.py\" \"$<TARGET_FILE_DIR:cairn>\"

@@ -27,3 +27,5 @@ fetch_minio() { fetch_from_conda MinIO minio minio minio-server=2025.01.20.14.49
 fetch_librdkafka() { fetch_from_conda "librdkafka 2.14" librdkafka python python-confluent-kafka=2.14 librdkafka=2.14; }
 
 fetch_aiokafka() { fetch_from_conda aiokafka aiokafka python aiokafka=0.10; }
+
+fetch_aiohttp() { fetch_from_conda "the newest aiohttp" aiohttp python aiohttp=3.14 freezegun pytest; }

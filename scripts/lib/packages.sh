@@ -18,7 +18,7 @@ readonly packages_test=(
   python3-grpcio python3-protobuf protobuf-compiler-grpc python3-hpack chromium nghttp2-client wrk
   jq zstd openssl procps e2fsprogs btrfs-progs mount git
   iproute2 iptables util-linux libnetfilter-queue-dev
-  python3-aiohttp python3-httpx
+  python3-aiohttp python3-freezegun python3-httpx
   kcat python3-confluent-kafka python3-kafka python3-lz4 python3-snappy python3-zstandard
   python3-pip python3-pytest python3-setuptools python3-venv python3-wheel
 )

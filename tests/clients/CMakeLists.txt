@@ -1,5 +1,9 @@
 # The clients for Python and TypeScript, against real nodes.
 cairn_script_test(bank_test.py TIMEOUT 900 COST 60 TIER ci)
+cairn_script_test(proxies_test.py TIMEOUT 600 TIER ci)
+cairn_script_test(python_network_test.py TIMEOUT 600)
+cairn_script_test(python_newest_test.py TIMEOUT 1200 TIER long)
+cairn_script_test(python_producer_test.py TIMEOUT 600)
 cairn_script_test(python_older_test.py TIMEOUT 400 TIER long)
 cairn_script_test(python_cluster_test.py TIMEOUT 600)
 cairn_script_test(python_decide_test.py TIMEOUT 400)
@@ -20,7 +24,7 @@ function(cairn_typescript_test name)
     COMMAND node ${CMAKE_CURRENT_SOURCE_DIR}/typescript_${name}_test.mjs LABELS clients TIMEOUT 600 ${ARGN})
 endfunction()
 
-foreach(name browser client cluster everyday kafka retired sharing worker)
+foreach(name browser client cluster everyday kafka network producer retired sharing worker)
   cairn_typescript_test(${name})
 endforeach()
 cairn_script_test(typescript_failover_test.py TIMEOUT 900)

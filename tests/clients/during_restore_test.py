@@ -1,11 +1,10 @@
 """The workers and followers of both libraries continue at the offsets that a restore brings back."""
 
+from python_support import typescript_command
+
 import re
 import subprocess
 import sys
-import tempfile
-import unittest
-from pathlib import Path
 
 from harness.backups import BackupCase
 from harness.case import REPOSITORY, main, wait_until
@@ -114,15 +113,7 @@ class TypeScript(Python):
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
-        folder = cls.enterClassContext(tempfile.TemporaryDirectory())
-        node = ("node", "--input-type=module", "-e")
-        rig = Path(__file__).resolve().with_name("typescript_rig.mjs")
-        build = "await (await import(process.argv[1])).build(process.argv[2])"
-        built = subprocess.run([*node, build, rig, folder], stdout=subprocess.PIPE, text=True, check=False)
-        if built.stdout.startswith("skipped"):
-            raise unittest.SkipTest(built.stdout)
-        assert built.returncode == 0, built.stdout
-        cls.command = (*node, TYPESCRIPT, f"{folder}/dist/index.js")
+        cls.command = typescript_command(cls, TYPESCRIPT)
 
 
 if __name__ == "__main__":

@@ -3,6 +3,8 @@
 from python_support import LIMIT_S, Background, NodeCase, Relay, values
 
 import asyncio
+import contextvars
+import importlib.util
 import os
 import socket
 from unittest import mock
@@ -44,8 +46,9 @@ class Exit(NodeCase):
             import asyncio, logging, cairn
             asyncio.run(cairn.AsyncClient().producer().send(NAME, 1))
             logging.disable()
-            cairn.Client().producer().send("bad name", 1)""")
-        self.assertRegex(done.stderr, "(?s)close the producer first.*not closed has lost records.*name")
+            cairn.Client().create_stream(NAME, max_record_bytes=1)
+            cairn.Client().producer().send(NAME, "too large")""")
+        self.assertRegex(done.stderr, "(?s)close the producer first.*not closed has lost records.*at most")
 
 
 class Program(NodeCase):
@@ -116,6 +119,79 @@ class Program(NodeCase):
             logging.getLogger().addHandler(ToStream())
             client.work(NAME, lambda job: 1 // 0, until_idle=True)""")
         self.assertIn("ZeroDivisionError", next(self.client.read(self.name + "/log")).value)
+
+    def test_a_signal_drains_the_workers_of_all_threads(self):
+        program = """
+            import os, signal, threading, time, cairn
+            signal.signal(signal.SIGINT, signal.default_int_handler)  # a shell's background jobs ignore it
+            cairn._drain._EXIT_S = {exit_s}
+            client = cairn.Client()
+            assert signal.getsignal(signal.SIGTERM) == signal.SIG_DFL
+            both = threading.Barrier(2, lambda: os.kill(os.getpid(), signal.{signal}))
+            def handle(job):
+                both.wait()
+                time.sleep(0.3 if job.stream.endswith("0") else 0)
+                return cairn.Append(NAME + "/out", 1)
+            names = [f"{{NAME}}/{{os.getpid()}}-{{n}}" for n in range(2)]
+            for name in names:
+                client.append(name, 1)
+                client.create_subscription(name, stream=name)
+            first, second = (threading.Thread(target=client.work, args=[name, handle], daemon=True) for name in names)
+            first.start()
+            with client:
+                {rest}"""
+        cases = [("SIGTERM", 600, "second.run()", 0), ("SIGINT", 600, "second.run()", -2),
+                 ("SIGTERM", 600, "second.start(), second.join(), first.join()", 0),
+                 ("SIGTERM", 0, "second.start(), time.sleep(600)", -15)]
+        for done in [Background(self.run_program, program.format(signal=name, exit_s=exit_s, rest=rest), code)
+                     for name, exit_s, rest, code in cases]:
+            done.result()
+        self.assertEqual(self.client.stream(self.name + "/out").next_offset, 2 * len(cases))
+
+    def test_each_job_starts_from_the_context_of_the_caller(self):
+        user, seen = contextvars.ContextVar("user"), []
+
+        def handle(job):
+            seen.append(user.get())
+            user.set(job.offset)
+
+        async def work_async(**options):
+            async with cairn.AsyncClient(self.node.url) as client:
+                await client.work(self.name, handle, **options)
+        self.client.append_batch(self.name, range(3))
+        user.set("caller")
+        for options in ({}, {"batch": 4}, {"batch": 4, "max_time_ms": 600_000}):
+            self.client.work(self.name, handle, concurrency=1, until_idle=True, **options)
+            self.client.seek(self.name, "earliest")
+            asyncio.run(work_async(until_idle=True, **options))
+            self.client.seek(self.name, "earliest")
+        self.assertEqual((seen, user.get()), (["caller"] * 24, "caller"))
+
+    def test_a_frozen_clock_stops_no_decision_retry_producer_or_worker(self):
+        if not importlib.util.find_spec("freezegun"):
+            self.skipTest("the package python3-freezegun is missing: scripts/test installs it")
+        self.run_program("""
+            import asyncio, contextlib, socket, freezegun
+            freezegun.freeze_time("2020-01-01").start()
+            import cairn
+            client, closed = cairn.Client(), socket.socket()
+            closed.bind(("127.0.0.1", 0))
+            absent = dict(servers="127.0.0.1:%d" % closed.getsockname()[1], retry_for=0.1)
+            def disturbed(records):
+                return [len(records) % 2 and client.append(NAME, 0) and 1]
+
+            async def main(other):
+                await other.decide(NAME, disturbed, idempotency_key="async")
+                await other.producer(linger_ms=1).append(NAME, 2)
+                await other.work(NAME, lambda job: None, until_idle=True, max_time_ms=600_000)
+                with contextlib.suppress(cairn.Unavailable):
+                    await cairn.AsyncClient(**absent).append(NAME, 3)
+            client.decide(NAME, disturbed, idempotency_key="blocking")
+            with contextlib.suppress(cairn.Unavailable):
+                cairn.Client(**absent).append(NAME, 3)
+            asyncio.run(main(cairn.AsyncClient()))""")
+        self.assertEqual((values(self.client.read(self.name)), self.client.subscription(self.name).done),
+                         ([1, 0, 0, 0, 0, 2], 6))
 
     def assert_fails_and_exits(self, program):
         self.assertIn("still running after max_time_ms", self.run_program(program, code=1).stderr)

@@ -1,6 +1,6 @@
 """Concurrent appends and acks of the Python client share requests, and each call keeps its own result."""
 
-from python_support import LIMIT_S, SMALL, Background, NodeCase, values, within_limit
+from python_support import LIMIT_S, SMALL, Background, values
 
 import asyncio
 import contextvars
@@ -8,46 +8,13 @@ import itertools
 import json
 import random
 import threading
-from collections import Counter
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from unittest import mock
 
 import cairn
 from harness.access import Access, GuardedCluster
 from harness.case import long, main, wait_until
 from harness.secure import SecureCase
-
-
-class Forward(BaseHTTPRequestHandler):
-    """A proxy that notes each request. Its server's `interfere(path, body)` may return a status to answer with."""
-
-    def do_POST(self):
-        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-        self.server.seen.append((self.path, body, self.headers["Authorization"]))
-        status, content = self.server.interfere(self.path, body), b"<html>"
-        names = ("Content-Type", "Idempotency-Key", "Cairn-Retry-Conflicts")
-        if not status or status >= 500:
-            with self.server.node.client() as http:
-                answer = http.request(self.command, self.path,
-                                      {name: self.headers[name] for name in names if name in self.headers}, body)
-        self.send_response_only(status or answer.status)
-        if not status:
-            content = answer.body
-            for name, value in answer.headers.items():
-                if name.lower().startswith("cairn-"):
-                    self.send_header(name, value)
-        self.end_headers()
-        self.wfile.write(content)
-
-    do_GET = do_PUT = do_POST
-
-
-class Proxy(ThreadingHTTPServer):
-    request_queue_size = 500
-
-
-def together(calls):
-    return asyncio.gather(*calls, return_exceptions=True)
+from python_proxy import ProxyCase, together
 
 
 def meeting_of(count):
@@ -61,24 +28,7 @@ def meeting_of(count):
     return arrive
 
 
-class Sharing(NodeCase):
-    def setUp(self):
-        super().setUp()
-        self.proxy = self.enterContext(Proxy(("127.0.0.1", 0), Forward))
-        self.proxy.node, self.proxy.seen, self.proxy.interfere = self.node, [], lambda path, body: None
-        Background(self.proxy.serve_forever, 0.01)
-        self.addCleanup(self.proxy.shutdown)
-
-    def use(self, function, **options):
-        async def run():
-            async with cairn.AsyncClient(f"http://127.0.0.1:{self.proxy.server_port}", **options) as client:
-                return await function(client)
-        self.proxy.seen.clear()
-        return within_limit(asyncio.run, run())
-
-    def paths(self):
-        return Counter(path.rpartition("/")[2] for path, *_ in self.proxy.seen)
-
+class Sharing(ProxyCase):
     def append_four(self, client):
         return together(client.append(self.name, n) for n in range(4))
 
@@ -138,7 +88,7 @@ class Sharing(NodeCase):
             return await self.append_four(client) + await self.append_four(client)
         for status, pause_s, tries in ((403, 3600, 1), (413, 3600, 1), (404, 0, 2)):
             self.proxy.interfere = lambda path, _, status=status: path == "/v1/bulk" and status
-            with self.assertNoLogs("cairn"), mock.patch("cairn._link._BULK_PAUSE_S", pause_s):
+            with self.assertNoLogs("cairn"), mock.patch("cairn._sender._BULK_PAUSE_S", pause_s):
                 self.assertEqual(len({one.offset for one in self.use(twice, retry_for=0)}), 8)
             self.assertEqual(self.paths(), {"cluster": 1, "bulk": tries, "append": 8})
 
@@ -187,8 +137,7 @@ class Sharing(NodeCase):
 
     def test_appends_that_wait_behind_a_silent_node_fail_unsent(self):
         self.stall_appends(404)
-        self.proxy.handle_error = lambda *_: None  # its late answer finds the connection closed
-        with mock.patch("cairn._link._UNSHARED_MAX", 1):
+        with mock.patch.dict("cairn._sender._LANE_ROOM", append=1):
             errors = self.use(lambda client: together(client.append(self.name, "stalls") for _ in range(3)),
                               timeout=3, retry_for=0)
         self.assertEqual([one.outcome for one in errors], ["unknown", "rejected", "rejected"])

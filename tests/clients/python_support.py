@@ -90,8 +90,9 @@ class NodeCase(Case):
 
     def run_program(self, text, code=0):
         """It has `self.name` as NAME, and finds the node by a host name. With `code` None, it may end in any way."""
-        (self.dir / "program.py").write_text(f"NAME = {self.name!r}\n{textwrap.dedent(text)}")
-        done = subprocess.run([sys.executable, self.dir / "program.py"], capture_output=True, text=True,
+        file = self.dir / f"program{threading.get_native_id()}.py"
+        file.write_text(f"NAME = {self.name!r}\n{textwrap.dedent(text)}")
+        done = subprocess.run([sys.executable, file], capture_output=True, text=True,
                               env=environment("localhost:%d" % self.node.http_address[1]), timeout=LIMIT_S)
         if code is not None:
             self.assertEqual(done.returncode, code, done.stderr)
@@ -136,3 +137,16 @@ class Relay:
             self.lost += 1
             self._then()
         client.shutdown(socket.SHUT_RDWR)
+
+
+def typescript_command(case_class, program):
+    """Builds the TypeScript client. The command runs `program`, whose first argument is the client's module."""
+    folder = case_class.enterClassContext(tempfile.TemporaryDirectory())
+    node = ("node", "--input-type=module", "-e")
+    build = "await (await import(process.argv[1])).build(process.argv[2])"
+    built = subprocess.run([*node, build, TESTS / "clients/typescript_rig.mjs", folder], stdout=subprocess.PIPE,
+                           text=True, check=False)
+    if built.stdout.startswith("skipped"):
+        raise unittest.SkipTest(built.stdout)
+    assert built.returncode == 0, built.stdout
+    return (*node, program, f"{folder}/dist/index.js")

@@ -151,19 +151,6 @@ class Appending(NodeCase):
                                  for thread in range(2) for n in range(1100)})
         self.assertEqual(len(list(self.client.streams(self.name))), 1100)
 
-    def test_producer_stops_at_a_refused_batch(self):
-        producer = self.client.producer()
-        producer.send(self.name, 1)
-        producer.flush()
-        producer.send("bad name", 2)
-        self.assertRaises(cairn.ProducerFailed, producer.flush)
-        self.assertRaises(cairn.ProducerFailed, producer.send, self.name, 3)
-        with self.assertRaises(cairn.ProducerFailed) as caught:
-            producer.close()
-        self.assertEqual((caught.exception.stored, caught.exception.unknown), (1, 0))
-        self.assertIsInstance(caught.exception.__cause__, cairn.InvalidRequest)
-        self.assertEqual(values(self.client.read(self.name)), [1])
-
     def test_a_fork_and_an_exit_neither_lose_nor_repeat_records(self):
         program = f"""if True:
             import os, sys, cairn

@@ -420,7 +420,8 @@ test("what JSON changes is stored with one warning, or refused", async (t) => {
 
 test("a producer that fails while nobody waits says so", async (t) => {
   const said = new Promise((resolve) => t.mock.method(console, "error", resolve));
-  await cairn.stream("bad name").producer().send(1);
+  await cairn.stream("tiny").create({ maxRecordBytes: 1 });
+  await cairn.stream("tiny").producer().send("too large");
   assert.match(await said, /producer has stopped after 0 stored records/);
 });
 

@@ -1,11 +1,9 @@
 // The TypeScript client's transport in Node, and the appends and acks that share a request.
 import assert from "node:assert/strict";
-import { once } from "node:events";
-import http from "node:http";
-import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { gzipSync } from "node:zlib";
 import { dir, startNode } from "../ui/rig.mjs";
+import { behindProxy } from "./typescript_proxy.mjs";
 import { batch, build, gate, range, values } from "./typescript_rig.mjs";
 
 const { Cairn } = await build(dir);
@@ -15,42 +13,16 @@ await direct.stream("default").append("ready");
 const BULK = "/v1/bulk";
 const realFetch = fetch;
 
-/**
- * A client behind a proxy with a path, which lists the requests in `seen`. `handle` returns the response, or nothing
- * to break the connection. Its second argument passes the request to the node.
- */
-async function proxied(t, handle = (_, pass) => pass(), options = {}) {
-  const seen = [];
-  const server = http.createServer(async (incoming, outgoing) => {
-    const { method, headers, rawHeaders, url, socket } = incoming;
-    const request = { path: url.slice("/cairn".length), method, headers, socket, body: await text(incoming) };
-    seen.push(request);
-    const pass = async () => {
-      const forwarded = http.request(node.url + request.path, { method, headers: rawHeaders }).end(request.body);
-      const [answer] = await once(forwarded, "response");
-      delete answer.headers["content-length"];
-      return { status: answer.statusCode, headers: answer.headers, body: await text(answer) };
-    };
-    const answer = await handle(request, pass);
-    if (answer) outgoing.writeHead(answer.status, answer.headers).end(answer.body);
-    else socket.end();
-  });
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  t.after(() => server.close().closeAllConnections());
-  const cairn = new Cairn({ servers: `http://127.0.0.1:${server.address().port}/cairn`, ...options });
-  const sizes = () => seen.filter(({ path }) => path === BULK).map(({ body }) => JSON.parse(body).requests.length);
-  return { cairn, seen, sizes };
-}
-
+const proxied = behindProxy.bind(undefined, Cairn, node);
 const onBulk = (handle) => (request, pass) => (request.path === BULK ? handle(request, pass) : pass());
 const appends = (cairn, name, count) => range(count).map((n) => cairn.stream(name).append(n));
 const stored = async (name) => (await values(direct.stream(name).read())).sort((a, b) => a - b);
 const usedFetch = ({ headers }) => "sec-fetch-mode" in headers;
 
-test("small requests use node:http on one connection, and large ones use fetch", async (t) => {
+test("requests of any size use node:http, on one connection", async (t) => {
   const { cairn, seen, sizes } = await proxied(t);
   for (const value of [1, "é".repeat(7000), "é".repeat(9000)]) await cairn.stream("lone").append(value);
-  assert.deepEqual([seen.map(usedFetch), sizes(), seen[0].socket === seen[1].socket], [[false, false, true], [], true]);
+  assert.deepEqual([seen.map(usedFetch), sizes(), seen[0].socket === seen[2].socket], [[false, false, false], [], true]);
 });
 
 test("a compressed response is read, and one that breaks off or stalls has an unknown outcome", async (t) => {
@@ -254,7 +226,8 @@ test("a worker's acks travel together, wait for no handler, and keep their own r
   const endOne = (acks, pass) => direct.subscription("lost").ack(acks[3]).then(pass);
   assert.deepEqual(await work(t, "lost", { onAck: endOne }), [[8], ["lease-lost"]]);
   const alone = Array(8).fill(1);
-  const refuse = (acks, pass) => (acks.length > 1 ? { status: 400 } : pass());
+  const invalid = { status: 400, headers: { "Cairn-Node": "n1" }, body: '{"code":"invalid-argument"}' };
+  const refuse = (acks, pass) => (acks.length > 1 ? invalid : pass());
   assert.deepEqual(await work(t, "bad", { onAck: refuse }), [[8, ...alone], []]);
   assert.deepEqual(await work(t, "off", { options: { shareRequests: false } }), [alone, []]);
 });

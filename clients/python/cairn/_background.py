@@ -5,13 +5,17 @@ process gets neither its connections nor a lock that it holds.
 """
 
 import asyncio
+import functools
 import logging
 import os
 import signal
 import socket
 import threading
+import time
 import weakref
-from collections.abc import Coroutine
+from collections import deque
+from collections.abc import Callable, Coroutine
+from contextlib import suppress
 from contextvars import ContextVar, copy_context
 from typing import Any, Generic, TypeVar
 
@@ -23,6 +27,11 @@ T = TypeVar("T")
 log = logging.getLogger("cairn")
 
 _FORK_WAIT_S = 5
+
+#: Seconds on a clock that freezegun does not stop, and that runs on while the machine sleeps.
+now: Callable[[], float] = (
+    functools.partial(time.clock_gettime, getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC))
+    if hasattr(time, "clock_gettime") else functools.partial(time.monotonic))
 
 
 def _start_thread(run: Step) -> None:
@@ -38,6 +47,33 @@ class _Loop(asyncio.SelectorEventLoop):
         self.thread = threading.get_native_id()
         self.sockets: weakref.WeakSet[socket.socket] = weakref.WeakSet()
         self.lookups: set[Any] = set()  # a held lock for each
+        self._log_steps: deque[Step] = deque(maxlen=100)  # if the log is stuck, the newest count
+        self._is_logging = False
+
+    def time(self) -> float:
+        return now()
+
+    def log_aside(self, emit: Step | None = None) -> None:
+        """Runs `emit` on another thread. A log handler may be waiting for this loop, for room in a producer's queue."""
+        if emit:
+            self._log_steps.append(emit)
+        if self._is_logging or not self._log_steps:
+            return
+
+        def go_on() -> None:
+            self._is_logging = False
+            self.log_aside()
+
+        def run_steps() -> None:
+            try:
+                while self._log_steps:
+                    self._log_steps.popleft()()
+            finally:
+                self.call_soon_threadsafe(go_on)
+
+        with suppress(RuntimeError):  # Python 3.12 starts no thread at exit
+            _start_thread(run_steps)
+            self._is_logging = True
 
     async def sock_connect(self, sock: socket.socket, address: Any) -> None:
         self.sockets.add(sock)
@@ -187,11 +223,18 @@ def on_caller(step: Step) -> bool:
     return running is not None and running.post(step)
 
 
-def warn(message: str, *arguments: object, exc_info: BaseException | None = None) -> None:
-    """Logs on the caller's thread, because the program's log handlers may block, query a database or append."""
+def warn(message: str, *arguments: object, exc_info: BaseException | None = None, level: int = logging.WARNING) -> None:
+    """Never logs on the shared loop, because the program's log handlers may block, query a database or append."""
     def emit() -> None:
         _logging.set(True)  # the warnings of a log handler's own calls would have no end
-        log.warning(message, *arguments, exc_info=exc_info)
+        log.log(level, message, *arguments, exc_info=exc_info)
 
-    if not _logging.get() and not on_caller(lambda: copy_context().run(emit)):
-        log.warning(message, *arguments, exc_info=exc_info)
+    def step() -> None:
+        copy_context().run(emit)
+
+    if _logging.get() or on_caller(step):
+        return
+    if (loop := _loops.get(os.getpid())) and loop.thread == threading.get_native_id():
+        loop.log_aside(step)
+    else:
+        step()

@@ -15,12 +15,12 @@ from ._access import File, Token
 from ._background import Running, run, shared_loop
 from ._client import AsyncClient, batch_of
 from ._deciding import Decider, Decision, Events, First
-from ._errors import Error
+from ._drain import drain_all, draining
+from ._exit import own_exit
 from ._handlers import Threads, TimeLimit
-from ._process import on_sigterm, own_exit
 from ._producer import AsyncProducer
 from ._reading import Paged
-from ._records import Ack, Append, Headers, Job, Lease, Message, Receipt, Record, encode_record
+from ._records import Ack, Append, Headers, Job, Lease, Message, Receipt, Record, encode_checked
 from ._worker import Result, Worker, appends_of
 
 P = ParamSpec("P")
@@ -59,12 +59,21 @@ def _iterating(method: Callable[Concatenate[AsyncClient, P], AsyncIterator[T]],
 
 
 class Producer:
-    """Like `AsyncProducer`. Threads may share it, but processes may not. It is flushed when the program exits."""
+    """Like `AsyncProducer`. Threads may share it, and it works after a fork. It is flushed when the program exits."""
 
-    def __init__(self, inner: AsyncProducer) -> None:
-        self._inner, self._pid, self._exit = inner, os.getpid(), own_exit()
-        self._loop = shared_loop()  # at exit, it may be too late to start a thread
-        self._exit.producers.add(inner)
+    def __init__(self, make: Callable[[], AsyncProducer]) -> None:
+        self._make = make
+        self._inners: dict[int, AsyncProducer] = {}  # by process id, because the parent stores its own records
+        self._inner()
+
+    def _inner(self) -> AsyncProducer:
+        if found := self._inners.get(os.getpid()):
+            return found
+        made = self._make()
+        self._loop, self._exit = shared_loop(), own_exit()  # at exit, it may be too late to start a thread
+        made._adopt(self._loop)
+        self._exit.producers.add(inner := self._inners.setdefault(os.getpid(), made))
+        return inner
 
     def __enter__(self) -> Self:
         return self
@@ -74,38 +83,34 @@ class Producer:
 
     @property
     def stored(self) -> int:
-        """Records so far."""
-        return self._inner.stored
+        """Records so far, of this process."""
+        return self._inner().stored
 
     def send(self, stream: str, value: object, *, key: str | None = None,
              headers: Headers | None = None) -> None:
-        """Queues a record. Waits while `queue_bytes` (4 MiB) are queued."""
-        self._check_process()
-        record = encode_record(value, key, headers)
-        while not self._inner._offer(self._loop, stream, record):
-            run(self._inner._wait_for_room())
+        """Queues a record. Waits while `queue_bytes` (4 MiB) are queued. See `AsyncProducer.send`."""
+        inner, record = self._inner(), encode_checked(stream, value, key, headers)
+        if not inner._offer(self._loop, stream, record):
+            run(inner._send(stream, record))
         if self._exit.begun and self._loop.thread != threading.get_native_id():
             self.flush()
 
     def append(self, stream: str, value: object, *, key: str | None = None, headers: Headers | None = None) -> int:
-        """Like `send`, but waits until the record is stored, and returns its offset."""
-        self._check_process()
-        return run(self._inner._append(stream, encode_record(value, key, headers)))
-
-    def _check_process(self) -> None:
-        if self._pid != os.getpid():
-            raise Error("the producer belongs to the parent process: create one after the fork")
+        """Like `send`, but waits as `flush` does until the record is stored, and returns its offset."""
+        return run(self._inner()._append(stream, encode_checked(stream, value, key, headers)))
 
     def flush(self) -> None:
-        """Waits until all records sent so far are stored."""
-        if self._pid == os.getpid():
-            run(self._inner.flush())
+        """Waits until all records sent so far are stored.
+
+        After an outage of `retry_for` seconds, it raises ProducerFailed, but the producer keeps trying.
+        """
+        run(self._inner().flush())
 
     def close(self) -> None:
-        """Flushes, and takes no more records."""
-        self._exit.producers.discard(self._inner)
-        if self._pid == os.getpid():
-            run(self._inner.close())
+        """Flushes, and takes no more records. If the flush fails, the producer gives up the rest."""
+        inner = self._inner()
+        self._exit.producers.discard(inner)
+        run(inner.close())
 
 
 class Client:
@@ -221,15 +226,16 @@ class Client:
 
     def producer(self, *, batch_records: int = 10_000, linger_ms: int = 0, queue_bytes: int | None = None) -> Producer:
         """A producer that batches single records, for any streams. A first record waits `linger_ms` for others."""
-        inner = self._inner.producer(batch_records=batch_records, linger_ms=linger_ms, queue_bytes=queue_bytes)
-        return Producer(inner)
+        return Producer(lambda: self._inner.producer(batch_records=batch_records, linger_ms=linger_ms,
+                                                     queue_bytes=queue_bytes))
 
     def work(self, subscription: str, handler: Callable[[Job], Result], *, concurrency: int = 8, batch: int = 1,
              worker: str | None = None, until_idle: bool = False, stop: threading.Event | None = None,
              max_time_ms: int | None = None) -> None:
         """Like `AsyncClient.work`, with each handler on a thread. It drains on `stop`, SIGTERM and Ctrl-C.
 
-        After Ctrl-C, it raises KeyboardInterrupt. A second SIGTERM ends the process at once.
+        A signal drains the workers of all threads, and a second SIGTERM ends the process at once. After Ctrl-C, the
+        call on the main thread raises KeyboardInterrupt.
         A thread cannot be cancelled: after `max_time_ms`, it runs on, but does not keep the process from exiting.
         """
         if inspect.iscoroutinefunction(handler):
@@ -240,12 +246,14 @@ class Client:
         threads = Threads(lambda job: appends_of(handler(job)))
         loop = Worker(self._inner._link, subscription, TimeLimit(threads.handle, max_time_ms, cancels=False),
                       concurrency, batch, worker, until_idle, lambda: any(event.is_set() for event in stopping))
-        with on_sigterm(signalled):
+        with draining(signalled):
             running = Running(loop.run())
             try:
                 running.wait()
-            except BaseException:  # Ctrl-C, or sys.exit() in the program's own signal handler
+            except BaseException as error:
                 signalled.set()
+                if isinstance(error, (KeyboardInterrupt, SystemExit)):  # Ctrl-C, or the program's own signal handler
+                    drain_all()
                 threads.start_missing()
                 running.wait()
                 raise

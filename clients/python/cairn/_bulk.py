@@ -17,12 +17,12 @@ def item_of(body: bytes, idempotency_key: str, retry_conflicts: bool) -> bytes |
     return b'%b,"idempotency_key":%b%b}' % (body[:-1], encode(idempotency_key), more)
 
 
-def is_refusal(whole: Response) -> bool:
-    """Whether no item has run, and each may still succeed alone."""
-    if not 400 <= whole.status < 500:
+def is_refusal(first: Response) -> bool:
+    """Whether no item has run, and each may still succeed alone. `first` is from `split`."""
+    if first.decoded or not 400 <= first.status < 500 or first.status in (408, 421, 429):
         return False
-    with suppress(ValueError, AttributeError):  # a proxy may send anything
-        return bool(whole.json().get("outcome") != "unknown")
+    with suppress(ValueError):  # a proxy may send anything
+        return bool(first.json().get("outcome") != "unknown")
     return True
 
 

@@ -5,8 +5,9 @@ from datetime import datetime
 
 from ._bulk import item_of
 from ._json import encode, given
-from ._link import Call, Link, segment, store
+from ._link import Link
 from ._records import Ack, Append, Job, Lease, Receipt, content_of, encode_appends, kafka_fields_of, receipt_of
+from ._request import Call, segment, store
 
 _ERROR_CHARACTERS_MAX = 512  # the nodes keep no more
 
@@ -30,12 +31,15 @@ async def append(link: Link, appends: Iterable[Append], idempotency_key: str | N
 
 async def pull(link: Link, name: str, leases: int, records: int, wait_ms: int, worker: str | None,
                retry_for: float | None = None) -> list[Lease]:
-    body = encode(given(leases=leases, records=records, wait_ms=wait_ms, worker=worker))
-    call = Call("POST", subscription_path(name) + "/pull", body, wait_s=max(wait_ms, 0) / 1000, retry_for=retry_for)
+    def call_of(wait_ms: int) -> Call:
+        body = encode(given(leases=leases, records=records, wait_ms=wait_ms, worker=worker))
+        return Call("POST", subscription_path(name) + "/pull", body, retry_for=retry_for)
+
+    answer = await link.run_waiting(call_of, wait_ms, lambda found: found["leases"])
     return [Lease(one["lease"], one["stream"], one["attempt"], datetime.fromisoformat(one["expires"]),
                   [Job(*content_of(one["stream"], job), one["stream_id"], one["attempt"], **kafka_fields_of(job))
                    for job in one["records"]], one["stream_id"])
-            for one in (await link.run(call)).json["leases"]]
+            for one in answer.json["leases"]]
 
 
 def _encode_acks(acks: Sequence[Ack]) -> bytes:
@@ -60,6 +64,6 @@ async def ack_and_append(link: Link, name: str, acks: Sequence[Ack], appends: Se
         raise ValueError("appends is empty: use ack()")
     body = b'{"acks":%b,"appends":%b}' % (_encode_acks(acks), encode_appends(appends))
     call = store(subscription_path(name) + "/ack", body, idempotency_key)
-    call.retry_for = retry_for
+    call.retry_for, call.lane = retry_for, "other"
     answer = await link.run(call)
     return list(map(receipt_of, answer.json["appends"]))

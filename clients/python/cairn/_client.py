@@ -14,12 +14,13 @@ from ._deciding import Decider, Decision, Events, First
 from ._handlers import TimeLimit
 from ._info import LogCursor, PendingRow, Redriven, Stream, Subscription, build
 from ._json import given, is_model, rfc3339
-from ._link import Link, change, get, store
+from ._link import Link
 from ._producer import AsyncProducer
 from ._reading import (
     Listing, LogReader, Start, StreamReader, Where, log_cursor_path, move_cursor, read_last, read_one, stream_path,
 )
 from ._records import Ack, Append, Headers, Job, LastRecords, Lease, LogRecord, Message, Receipt, Record, receipt_of
+from ._request import change, get, store
 from ._routing import Route
 from ._worker import Result, Worker
 

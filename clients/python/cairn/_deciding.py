@@ -4,8 +4,6 @@ Two things keep a request from being stored twice. Its records name its key in a
 also below a snapshot. And the append carries the key, so the node knows it for a while if those records are trimmed.
 """
 
-import asyncio
-import secrets
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
@@ -14,9 +12,11 @@ from typing import Literal
 from . import _calls
 from ._errors import Error, InvalidRequest, NotFound, OffsetTrimmed
 from ._json import is_model
-from ._link import Link, checked_key
+from ._link import Link
 from ._reading import StreamReader
 from ._records import Append, Message, Record
+from ._request import checked_key
+from ._timers import sleep, uniform
 
 Events = Iterable[object] | None
 First = int | Literal["earliest"]
@@ -134,8 +134,7 @@ class Decider:
                 raise
             if has_records:
                 self._conflicts += 1
-                # Random, so that those who have lost together do not return together.
-                await asyncio.sleep(secrets.SystemRandom().uniform(0, min(0.002 * self._conflicts**2, _PAUSE_S_MAX)))
+                await sleep(uniform(0, min(0.002 * self._conflicts**2, _PAUSE_S_MAX)))
                 return None
         if self._refusal:
             raise self._refusal

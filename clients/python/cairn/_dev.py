@@ -15,7 +15,7 @@ from ._background import run
 from ._blocking import Client
 from ._client import AsyncClient
 from ._errors import Error
-from ._process import own_exit
+from ._exit import own_exit
 from ._routing import add_target
 
 _START_S_MAX = 60

@@ -91,13 +91,30 @@ class OutcomeUnknown(Error):
 
 
 class ProducerFailed(Error):
-    """A batch has failed, and the producer has stopped. `__cause__` is the batch's error.
+    """A producer could not store all records. `__cause__` says why.
 
     In the order of `send`, the first `stored` records are stored, the next `unknown` may be, and the rest are not.
+    Unless it `has_stopped`, only the call has run out of time: the producer keeps trying, so do not send them again.
     """
 
     stored = 0
     unknown = 0
+    has_stopped = True
+
+
+def producer_failure(cause: BaseException, stored: int, unknown: int, has_stopped: bool) -> ProducerFailed:
+    rest = f"{unknown} more may be" if has_stopped else f"the producer keeps trying to store {unknown} more"
+    failure = ProducerFailed(f"the first {stored} records are stored, and {rest}: {str(cause) or type(cause).__name__}",
+                             getattr(cause, "facts", None))
+    failure.stored, failure.unknown, failure.has_stopped, failure.__cause__ = stored, unknown, has_stopped, cause
+    failure.outcome = "unknown" if unknown else "rejected"
+    return failure
+
+
+def again(failure: ProducerFailed) -> ProducerFailed:
+    """A copy to raise. The same object would collect the frames, and so the records, of every call."""
+    assert failure.__cause__
+    return producer_failure(failure.__cause__, failure.stored, failure.unknown, failure.has_stopped)
 
 
 _BY_CODE: dict[str, type[Error]] = {

@@ -3,12 +3,14 @@
 import asyncio
 import math
 import threading
-import time
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable, Coroutine
+from contextvars import copy_context
+from typing import Any
 
-from ._background import on_caller, run, shared_loop
+from ._background import now, on_caller, run, shared_loop
 from ._errors import Error
 from ._records import Job
+from ._timers import call_later, sleep
 
 _CLEAN_UP_S = 2  # a cancelled task gets this long to end
 
@@ -17,10 +19,11 @@ class Threads:
     """Runs a plain function for the shared loop. Unlike in Python's pool, a thread that hangs does not stop the exit.
 
     The caller of `work` starts the threads. So they have its signal mask, and under gevent they are its greenlets.
+    Each job starts from a copy of the caller's context variables.
     """
 
     def __init__(self, handler: Callable[[Job], object]) -> None:
-        self._handler = handler
+        self._handler, self._context = handler, copy_context()
         self._jobs: asyncio.Queue[tuple[Job, asyncio.Queue[object]] | None] = asyncio.Queue()
         self._busy = 0  # only the loop changes it
         self._started = 0  # only the caller changes it
@@ -51,7 +54,7 @@ class Threads:
     def _serve(self) -> None:
         while taken := run(self._jobs.get()):
             try:
-                result = self._handler(taken[0])
+                result = self._context.copy().run(self._handler, taken[0])
             except BaseException as error:
                 result = error
             shared_loop().call_soon_threadsafe(taken[1].put_nowait, result)
@@ -60,25 +63,27 @@ class Threads:
 class TimeLimit:
     """Applies `max_time_ms` to a handler. `cancels` is false for threads, which nothing can stop."""
 
-    def __init__(self, handler: Callable[[Job], Awaitable[object]], max_time_ms: int | None, cancels: bool) -> None:
+    def __init__(self, handler: Callable[[Job], Coroutine[Any, Any, object]], max_time_ms: int | None,
+                 cancels: bool) -> None:
         if max_time_ms is not None and not 0 < max_time_ms < math.inf:
             raise ValueError(f"max_time_ms is {max_time_ms}: expected more than 0, or None")
         self._handler, self._max_time_ms, self._cancels = handler, max_time_ms, cancels
         self._overdue: set[asyncio.Task[object]] = set()
 
     async def handle(self, job: Job) -> object:
+        """An async handler runs in a task of its own, so that no other job sees its context variables."""
         if self._max_time_ms is None:
-            return await self._handler(job)
+            return await (asyncio.create_task(self._handler(job)) if self._cancels else self._handler(job))
         limit_s, took_s, ended = self._max_time_ms / 1000, math.inf, asyncio.Event()
 
         async def timed() -> object:  # measures in the task, so that its wait for the loop does not count
             nonlocal took_s
-            start, timer = time.monotonic(), asyncio.get_running_loop().call_later(limit_s, ended.set)
+            start, stop_timer = now(), call_later(limit_s, ended.set)
             try:
                 return await self._handler(job)
             finally:
-                took_s = time.monotonic() - start
-                timer.cancel()
+                took_s = now() - start
+                stop_timer()
 
         task = asyncio.create_task(timed())
         task.add_done_callback(lambda _: ended.set())
@@ -101,15 +106,14 @@ class TimeLimit:
     async def check(self, concurrency: int) -> None:
         """Raises Error if `concurrency` handlers are still running after their time."""
         while len(running := [task for task in self._overdue if not task.done()]) >= concurrency:
-            ended, _ = await asyncio.wait(running, timeout=_CLEAN_UP_S if self._cancels else 0,
-                                          return_when=asyncio.FIRST_COMPLETED)
-            if not ended:
+            await sleep(_CLEAN_UP_S if self._cancels else 0, running)
+            if not any(task.done() for task in running):
                 raise Error(f"{len(running)} handlers are still running after max_time_ms ({self._max_time_ms}): "
                             "restart the process, and give the calls in the handler a timeout")
 
     async def close(self) -> None:
         if self._overdue and self._cancels:
-            await asyncio.wait(self._overdue, timeout=_CLEAN_UP_S)
+            await sleep(_CLEAN_UP_S, [asyncio.gather(*self._overdue, return_exceptions=True)])
         for task in self._overdue:
             task.cancel()
             asyncio.tasks._unregister_task(task)  # else asyncio.run() waits for ever if it ignores that again

@@ -7,14 +7,16 @@ from collections import deque
 from collections.abc import AsyncIterator, Iterable, Mapping
 from contextlib import suppress
 from datetime import datetime
+from functools import partial
 from typing import Any, Literal, TypeVar
 
 from ._background import warn
 from ._errors import Error, NotFound, OffsetNotWritten, OutcomeUnknown
 from ._info import build
 from ._json import given
-from ._link import Answer, Call, Link, change, get, segment
+from ._link import Answer, Link
 from ._records import LastRecords, LogRecord, Record, content_of, kafka_fields_of
+from ._request import Call, change, get, segment
 
 T = TypeVar("T")
 R = TypeVar("R", Record, LogRecord)
@@ -22,7 +24,7 @@ Start = int | datetime | Literal["earliest", "latest"]
 Where = str | Iterable[str] | None
 
 _PAGE_ITEMS = 1000
-_WAIT_S = 10
+_WAIT_MS = 10_000
 _NEWER_CONDITION = re.compile(r"[^=]*(\[]|\*=)")
 # Saving a cursor takes a position itself. So a reader that finds nothing saves only after so many.
 _UNSAVED_POSITIONS_MAX = 100_000
@@ -208,29 +210,31 @@ class _Reader(Paged[R]):
         return self._saved is not None
 
     async def _next_page(self) -> Answer:
+        wait_ms = _WAIT_MS if self._follows and self._next is not None else 0
         if self._stale:
-            call = self._next_request()
-            del call.query["consistency"]
             # After a failover, a node may lack what another has shown. Asking the leader makes it wait.
             with suppress(OffsetNotWritten):
-                answer = await self._link.run(call)
+                answer = await self._link.run_waiting(partial(self._next_request, stale=True), wait_ms, self._has_news)
                 if self._follows or answer.json[f"next_{self._unit}"] != self._next:
                     return answer
-        return await self._link.run(self._next_request())
+        return await self._link.run_waiting(self._next_request, wait_ms, self._has_news)
 
-    def _next_request(self) -> Call:
+    def _has_news(self, page: dict[str, Any]) -> bool:
+        return bool(page["records"]) or self._next != page[f"next_{self._unit}"] < page[f"end_{self._unit}"]
+
+    def _next_request(self, wait_ms: int, stale: bool = False) -> Call:
         start = self._start if self._next is None else self._next
         place = given(from_time=int(start.timestamp() * 1000)) if isinstance(start, datetime) else {"from": start}
         if self._last is not None and self._next is None and self._saved is None:
             place = {"last": self._last}
-        waits = self._follows and self._next is not None
-        call = self._request(limit=min(self._left, _PAGE_ITEMS), wait_ms=_WAIT_S * 1000 if waits else 0,
-                             where=self._where or None, **place)
+        call = self._request(limit=min(self._left, _PAGE_ITEMS), wait_ms=wait_ms, where=self._where or None, **place)
+        if stale:
+            del call.query["consistency"]
         if any(_NEWER_CONDITION.match(one) for one in self._where):
             call.query["where_syntax"] = 2  # an older node would find nothing, but it refuses this
         call.awaits_restore = self._follows
-        if waits:
-            call.wait_s, call.retry_for = _WAIT_S, math.inf
+        if self._follows and self._next is not None:
+            call.retry_for = math.inf
         return call
 
     async def _load_cursor(self, path: str) -> None:

@@ -4,7 +4,6 @@ import asyncio
 import os
 import secrets
 import socket
-import time
 from collections.abc import Awaitable, Callable, Generator, Iterable, Iterator
 from contextvars import copy_context
 from dataclasses import dataclass
@@ -12,14 +11,16 @@ from datetime import timedelta
 from typing import Any, TypeVar
 
 from . import _calls
-from ._background import warn
+from ._background import now, warn
 from ._errors import Error, LeaseLost, OutcomeUnknown, Unavailable
 from ._handlers import TimeLimit
 from ._info import PendingRow
-from ._link import Link, Stopped, get
+from ._link import Link, Stopped
 from ._reading import Listing
-from ._records import Ack, Append, Job, Lease
+from ._records import Ack, Append, Job, Lease, encoded_size
+from ._request import get
 from ._sharing import Sharing
+from ._timers import sleep, uniform
 
 Result = Append | Iterable[Append] | None
 _T = TypeVar("_T")
@@ -28,12 +29,13 @@ _T = TypeVar("_T")
 _PULL_WAIT_MS = 1000
 _IDLE_WAIT_MS = 100
 _TICK_S = 0.25
+_OUTAGE_PAUSE_S = 0.5
 _ACK_PAUSE_S_MAX = 4.0
 _WARN_AGAIN_S = 60
 #: These refuse a handler's appends until someone makes room. Running the handler again would not help.
 _NO_ROOM = ("quota-exceeded", "disk-full", "too-many-streams", "overloaded")
 _CONCURRENCY_MAX = 1000  # the leases of one pull, and the acks of one request
-_APPENDS_BYTES_MAX = 4 << 20
+_APPENDS_BYTES_MAX = 256 << 10  # then a lease ends early, so that its ack stays below the 1 MiB that nginx takes
 _DELAY_MS_MAX = 30 * 86_400_000  # nodes refuse an ack with a longer delay
 
 
@@ -202,13 +204,13 @@ class Worker:
                 if not outage:
                     warn("cannot pull from %s; retrying: %s", self._subscription, error)
                 outage = True
-                await asyncio.sleep(0.5)
+                await sleep(_OUTAGE_PAUSE_S)
                 continue
             outage, empty = False, not leases
             if settled and empty:
                 return
             for lease in leases:
-                held = _Held(lease, time.monotonic())
+                held = _Held(lease, now())
                 task = asyncio.create_task(self._serve(held))
                 self._held[task] = held
                 task.add_done_callback(self._held.pop)
@@ -224,16 +226,16 @@ class Worker:
 
     async def _watch_loop(self) -> None:
         while True:
-            due = time.monotonic() + _TICK_S
-            await asyncio.sleep(_TICK_S)
+            due = now() + _TICK_S
+            await sleep(_TICK_S)
             for held in self._held.values():
-                held.blocked_s = max(held.blocked_s, time.monotonic() - due)
+                held.blocked_s = max(held.blocked_s, now() - due)
 
     async def _renew(self) -> None:
         while True:
-            await asyncio.sleep(min(self._lease_s / 4, 1))
-            now = time.monotonic()
-            due = [held for held in self._held.values() if not held.lost and now - held.renewed >= self._lease_s / 4]
+            await sleep(min(self._lease_s / 4, 1))
+            began = now()
+            due = [held for held in self._held.values() if not held.lost and began - held.renewed >= self._lease_s / 4]
             if not due:
                 continue
             try:  # A node that hangs must not use up the lease.
@@ -244,14 +246,14 @@ class Worker:
                 continue
             lost_ids = {lease.id for lease in lost}
             for held in due:
-                held.renewed, held.lost = now, held.lease.id in lost_ids
+                held.renewed, held.lost = began, held.lease.id in lost_ids
 
     async def _serve(self, held: _Held) -> None:
         lease = held.lease
         ack, results = await self._handle(held)
         try:
             if held.lost or not await self._commit(held, ack, results):
-                await asyncio.sleep(_TICK_S)  # the answer can come before _watch_loop has seen the delay
+                await sleep(_TICK_S)  # the answer can come before _watch_loop has seen the delay
                 cause = (f": the event loop was blocked for {held.blocked_s:.1f} s, so it could not be renewed. Move "
                          "blocking calls out of the handler, to asyncio.to_thread() or a process, or raise lease_ms")
                 warn("the lease on %s from offset %d had ended%s", lease.stream, lease.records[0].offset,
@@ -276,7 +278,7 @@ class Worker:
                 return _failure(held.lease, job, error), results
             if appends:
                 results[job.offset] = appends
-                size += sum(len(record) for one in appends for record in one.encoded)
+                size += sum(map(encoded_size, appends))
                 conditional = any(one.is_conditional for one in appends)
         return Ack(held.lease), results
 
@@ -333,21 +335,20 @@ class Worker:
                 gives_up = self._stopping() if lacks_room else is_last or not _is_outage(error)
                 if gives_up:
                     raise
-                silent_since = None if error.status else silent_since or time.monotonic()
+                silent_since = None if error.status else silent_since or now()
                 # If renewals get answers and this does not, something on the way refuses it.
                 is_hopeless = silent_since is not None and held.renewed > silent_since
                 if lacks_room or pause_s > 2 * _TICK_S:
                     self._warn_of_wait(held.lease, error)
-            due = time.monotonic() + pause_s * secrets.SystemRandom().uniform(0.5, 1)
+            due = now() + pause_s * uniform(0.5, 1)
             # `stopping` can only be polled.
-            while not self._stopping() and (left_s := due - time.monotonic()) > 0:  # noqa: ASYNC110
-                await asyncio.sleep(min(left_s, _TICK_S))
+            while not self._stopping() and (left_s := due - now()) > 0:
+                await sleep(min(left_s, _TICK_S))
             pause_s = min(2 * pause_s, _ACK_PAUSE_S_MAX)
             is_last = not lacks_room and (is_hopeless or self._stopping())
 
     def _warn_of_wait(self, lease: Lease, error: Error) -> None:
-        now = time.monotonic()
-        if error.code not in self._warned or now - self._warned[error.code] >= _WARN_AGAIN_S:
-            self._warned[error.code] = now
+        if error.code not in self._warned or now() - self._warned[error.code] >= _WARN_AGAIN_S:
+            self._warned[error.code] = now()
             warn("the ack of %s from offset %d waits, and keeps its lease and results: %s", lease.stream,
                  lease.records[0].offset, error)

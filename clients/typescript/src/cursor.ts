@@ -44,7 +44,8 @@ export class Cursor {
     } catch (error) {
       // The condition may have failed because an earlier attempt succeeded.
       const inDoubt = hasCode(error, "expected-offset-missed") && error.outcome === "unknown";
-      if (!inDoubt || (await this.get(options).catch(() => undefined)) !== next) throw error;
+      const found = inDoubt && (await this.place(options, { retryForMs: more.retryForMs }).catch(() => undefined));
+      if (!found || found.next !== next) throw error;
     }
   }
 

@@ -1,6 +1,7 @@
 // Says what a failed attempt means: whether it may have been stored, and whether another one may succeed.
 import type { ErrorCode, Facts } from "./errors.js";
 import { fromApi } from "./json.js";
+import type { Reply } from "./transport.js";
 
 export interface Failure {
   code: ErrorCode;
@@ -24,6 +25,9 @@ const TOO_OLD: [RegExp, string][] = [
 const MOCK_REFUSAL = /^Nock: |^\[MSW\] |^Mock dispatch not matched/;
 /** A proxy's error page may lack the headers of CORS too, so a refusal is final only after about a second. */
 const CORS_ATTEMPTS = 6;
+const PASSING = [408, 421, 429, 502, 503, 504];
+
+const quoted = (text: string) => JSON.stringify(text.slice(0, 200));
 
 /**
  * True for what the fetch of Next.js throws instead of sending a request, to end the prerendering of a page.
@@ -60,12 +64,25 @@ export function withoutAnswer(error: unknown, server: string, isNew: boolean): F
   return { code: "unreachable", message, cause: error, mayBeStored, mayPass: !(isNew && (lacksTls || isMocked)) };
 }
 
-export function refusal(status: number, problem: Record<string, unknown> | undefined, text: string): Failure {
-  const mayPass = [408, 421, 429, 502, 503, 504].includes(status);
-  if (typeof problem?.code !== "string") {
-    const message = `status ${status}, but not an answer of Cairn: ${JSON.stringify(text.slice(0, 200))}`;
-    return { code: "bad-answer", message, status, mayBeStored: status < 400 || status >= 500, mayPass };
+/** In an outage, a proxy may answer anything. Only before any node has answered is the address to blame. */
+function notFromNode({ status, headers, text }: Reply, isNew: boolean, writes: boolean): Failure {
+  if (status === 413 && writes) {
+    const message = "a proxy refuses the size of the request: raise its limit, or send less";
+    return { code: "too-large", message, status, mayBeStored: false, mayPass: false };
   }
+  const location = status >= 300 && status < 400 && headers.get("Location");
+  const what = headers.has("Cairn-Node") ? "the answer is cut off or changed" : "not an answer of Cairn";
+  const advice = isNew ? ". The client follows no redirects: give it the final address" : "";
+  const shown = location ? `a redirect to ${quoted(location)}${advice}` : quoted(text);
+  const mayPass = !isNew || PASSING.includes(status);
+  const message = `status ${status}, but ${what}: ${shown}`;
+  return { code: "bad-answer", message, status, mayBeStored: status < 400 || status >= 500, mayPass };
+}
+
+export function refusal(reply: Reply, isNew: boolean, writes: boolean): Failure {
+  const { status, body: problem } = reply;
+  if (typeof problem?.code !== "string") return notFromNode(reply, isNew, writes);
+  const mayPass = PASSING.includes(status) || (problem.code === "wrong-port" && !isNew);
   const lacking = status === 400 && TOO_OLD.find(([words]) => words.test(String(problem.detail)));
   if (lacking) {
     const message = `this node is too old for ${lacking[1]}: upgrade it`;

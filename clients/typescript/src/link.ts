@@ -5,12 +5,14 @@
 import { isRefusedByCors, mustPoll, pageOrigin, pauseAfterPoll, track } from "./browser.js";
 import { CairnError, checkFields, checkRange, type ErrorCode, type Facts, type Outcome } from "./errors.js";
 import { corsRefusal, type Failure, isFrameworkSignal, refusal, withoutAnswer } from "./failures.js";
-import { fromApi, parse, stringify, toApi } from "./json.js";
-import { isFetchUntouched, sendWithNodeHttp, suitsNodeHttp } from "./node_http.js";
+import { fromApi, stringify, toApi } from "./json.js";
+import type { LaneName } from "./lane.js";
+import { isFetchUntouched } from "./node_http.js";
 import { type CallOptions, type ClientOptions, type QueryOptions, serversOf, tokenOf } from "./options.js";
+import { Sender } from "./sender.js";
 import { type BulkItem, SharedAppends } from "./sharing.js";
-import { type HttpRequest, type Reply, type ResponseHeaders, sendWithFetch } from "./transport.js";
-import { sleep } from "./waiting.js";
+import type { Reply, ResponseHeaders } from "./transport.js";
+import { now, sleep } from "./waiting.js";
 
 export type Query = Record<string, string | number | string[] | undefined>;
 
@@ -21,21 +23,39 @@ export interface Call extends CallOptions {
   headers?: Record<string, string>;
   body?: string | undefined;
   /** Absent: the call only reads. `once`: a second attempt could do harm if the first one was stored. */
-  write?: "repeatable" | "once";
+  write?: "repeatable" | "once" | undefined;
+  /** Default: `read` for a GET, else `other`. */
+  lane?: LaneName;
   /** Refusals that prove that no earlier attempt was stored, and that none will be. */
   settledBy?: ErrorCode[];
   /** If given, such a refusal proves it only with these facts. */
   settles?: (facts: Facts) => boolean;
-  /** If given, the first attempt may be sent in this form, together with other appends. */
+  /** If given, it may be sent in this form, together with other appends. */
   item?: BulkItem | undefined;
   /** How long the node may hold the answer. */
   waitMs?: number;
   requestTimeoutMs?: number;
-  retryForMs?: number;
+  retryForMs?: number | undefined;
   /** Once a node reports an unfinished restore, the retries have no time limit. */
   awaitsRestore?: boolean;
   /** Ends the retries with the last error. Unlike `signal`, it lets the current attempt finish. */
   stop?: AbortSignal;
+  /** Is called before each pause, once all servers have failed. */
+  onOutage?: (error: CairnError) => void;
+  /** For a caller that must see it, or that continues an earlier call. */
+  doubt?: Doubt;
+}
+
+export interface Doubt {
+  /** When the first attempt was sent that may have been stored. It is the time of day, which a sleep does not stop. */
+  since?: number | undefined;
+}
+
+interface Attempt {
+  server: string;
+  /** 1 for a call's first attempt. */
+  count: number;
+  isRetry: boolean;
 }
 
 export interface Answer<T> {
@@ -53,6 +73,10 @@ const FOREIGN_MS_MAX = 30_000;
 const TIMER_MS_MAX = 2 ** 30;
 /** Only the text tells a restore from the other causes of a 503. */
 const RESTORING = /unfinished restore|is being restored/;
+
+export function hasOutlivedKey({ since }: Doubt): boolean {
+  return since !== undefined && Date.now() - since > DOUBT_MS_MAX;
+}
 
 /** A name as one part of a path. fetch would resolve dots, and the call would hit something else. */
 export function escaped(name: string): string {
@@ -86,11 +110,15 @@ function toError(failure: Failure, outcome: Outcome | undefined, call: Call): Ca
 export class Link {
   /** The option `strictValues`. */
   readonly strict: boolean;
+  readonly retryForMs: number;
   readonly #options: ClientOptions;
   readonly #servers: string[];
   readonly #token: ClientOptions["token"];
-  readonly #shared = new SharedAppends((request) => this.#send(request));
+  readonly #sender: Sender;
+  readonly #shared = new SharedAppends((request) => this.#sender.send(request));
   #current = 0;
+  /** No node has answered yet, so the addresses may be wrong. */
+  #isNew = true;
   #hasWarned = false;
   /** Addresses. */
   readonly #retired = new Set<string>();
@@ -106,6 +134,8 @@ export class Link {
     if (options.retryForMs !== Infinity) checkRange("retryForMs", options.retryForMs ?? 0, 0, TIMER_MS_MAX);
     this.#options = options;
     this.strict = options.strictValues ?? false;
+    this.retryForMs = options.retryForMs ?? 30_000;
+    this.#sender = new Sender(options.fetch, () => this.#headers({}));
     this.#servers = serversOf(options);
     this.#token = tokenOf(options);
   }
@@ -146,61 +176,62 @@ export class Link {
 
   async call<T>(call: Call): Promise<Answer<T>> {
     if (call.write === "once" && this.#servers.length > 1) await this.#findNode(call);
-    const retryForMs = call.retryForMs ?? this.#options.retryForMs ?? 30_000;
+    const { doubt = {}, retryForMs = this.retryForMs } = call;
     let failingSince: number | undefined;
-    let doubtSince: number | undefined;
+    let failure: Failure | undefined;
     let sawRestore = false;
     const wrong = new Set<number>();
     const interrupted = (cause: unknown) => {
-      if (doubtSince === undefined) return cause;
+      if (doubt.since === undefined) return cause;
       const code = call.signal?.aborted ? "aborted" : "unreachable";
       return toError({ code, message: String(cause), cause, mayBeStored: true, mayPass: false }, "unknown", call);
     };
     for (let count = 1; ; ++count) {
-      const node = this.#current;
+      const [node, began] = [this.#current, failure ? now() : 0];
       // Next.js can refuse to prerender a page that reads the clock before its first fetch.
       const sentAt = call.write && Date.now();
-      let failure: Failure;
       try {
-        const server = this.#servers[node]!;
-        const got = await (pageOrigin ? this.#attemptInPage<T>(server, call, count) : this.#attempt<T>(server, call, count));
-        if ("body" in got) return Object.assign(got, { repeated: doubtSince !== undefined });
+        const attempt: Attempt = { server: this.#servers[node]!, count, isRetry: count > 1 && failure?.status !== 429 };
+        const got = await (pageOrigin ? this.#attemptInPage<T>(call, attempt) : this.#attempt<T>(call, attempt));
+        if ("body" in got) return Object.assign(got, { repeated: doubt.since !== undefined });
         failure = got;
       } catch (error) {
         throw interrupted(error);
       }
-      if (call.write && failure.mayBeStored) doubtSince ??= sentAt;
+      if (call.write && failure.mayBeStored) doubt.since ??= sentAt;
       else if (call.settledBy?.includes(failure.code) && call.settles?.(failure.facts ?? {}) !== false)
-        doubtSince = undefined;
+        doubt.since = undefined;
       if (call.signal?.aborted) throw interrupted(call.signal.reason);
 
       const hasUntried = count < this.#servers.length;
-      if (failure.status === 421) failure = this.#judgeForeign(failure, hasUntried);
-      const error = toError(failure, call.write && (doubtSince === undefined ? "rejected" : "unknown"), call);
+      if (failure.code === "wrong-cluster") failure = this.#judgeForeign(failure, hasUntried);
+      const error = toError(failure, call.write && (doubt.since === undefined ? "rejected" : "unknown"), call);
       // An address that is wrong must not end the call while another one may only be down.
       if (!failure.mayPass && ["unreachable", "wrong-port", "node-too-old"].includes(failure.code)) {
         if (wrong.add(node).size === this.#servers.length) throw error;
       } else if (!failure.mayPass && !(failure.code === "bad-answer" && hasUntried)) throw error;
       // Calls that fail together move on by one node, not by one each.
       if (failure.status !== 429 && node === this.#current) this.#current = (node + 1) % this.#servers.length;
-      failingSince ??= Date.now();
+      // A 429 comes quickly, so such an attempt has spent its time behind our other calls.
+      failingSince = failingSince === undefined ? now() : failingSince + (failure.status === 429 ? now() - began : 0);
       if (call.awaitsRestore && !sawRestore && failure.status === 503 && RESTORING.test(failure.message)) {
         sawRestore = true;
         console.warn(`cairn: waiting for an unfinished restore: ${failure.message}`);
       }
-      const leftMs = sawRestore ? Infinity : failingSince + retryForMs - Date.now();
-      if ((leftMs <= 0 && !hasUntried) || (call.write === "once" && doubtSince !== undefined)) throw error;
+      const leftMs = sawRestore ? Infinity : failingSince + retryForMs - now();
+      if ((leftMs <= 0 && !hasUntried) || (call.write === "once" && doubt.since !== undefined)) throw error;
       try {
         if (this.#options.onRetry) this.#options.onRetry(error);
         else if (count >= 2 * this.#servers.length) this.#warnOnce(error);
       } catch (thrown) {
         throw interrupted(thrown);
       }
+      if (!hasUntried) call.onOutage?.(error);
       // Random, so that clients that failed together do not return together.
       const backoffMs = Math.min(25 * 2 ** count, 1000) * (0.5 + Math.random() / 2);
       const pauseMs = Math.max(hasUntried ? 0 : backoffMs, failure.facts?.retryAfterMs ?? 0);
       await sleep(Math.min(pauseMs, Math.max(leftMs, 0)), call.signal ?? call.stop);
-      if (call.stop?.aborted || Date.now() - (doubtSince ?? Infinity) > DOUBT_MS_MAX) throw error;
+      if (call.stop?.aborted || (error.idempotencyKey !== undefined && hasOutlivedKey(doubt))) throw error;
     }
   }
 
@@ -212,7 +243,7 @@ export class Link {
   }
 
   #warnOnce({ code, message }: CairnError): void {
-    if (this.#cluster !== null || this.#hasWarned || code !== "unreachable") return;
+    if (!this.#isNew || this.#hasWarned || code !== "unreachable") return;
     this.#hasWarned = true;
     console.warn(`cairn: retrying: ${message}`);
   }
@@ -250,61 +281,53 @@ export class Link {
     return headers;
   }
 
-  /** `count` is 1 for a call's first attempt. Throws only if this attempt has stored nothing. */
-  async #attempt<T>(server: string, call: Call, count: number): Promise<Answer<T> | Failure> {
-    const { method, body, signal, waitMs = 0 } = call;
+  /** Throws only if this attempt has stored nothing. */
+  async #attempt<T>(call: Call, { server, count, isRetry }: Attempt): Promise<Answer<T> | Failure> {
+    const { method, body, signal, waitMs = 0, lane = method === "GET" ? "read" : "other" } = call;
     const timeoutMs = call.requestTimeoutMs ?? this.#options.requestTimeoutMs ?? 15_000;
-    const headers = await this.#headers(call);
-    const request = { server, method, target: targetOf(call), headers, body, timeoutMs, waitMs, signal };
+    const [target, headers, isHasty] = [targetOf(call), await this.#headers(call), count < this.#servers.length];
+    const request = { server, method, target, headers, body, timeoutMs, waitMs, signal, lane, isHasty, isRetry };
     signal?.throwIfAborted();
     let reply: Reply | undefined;
     try {
-      if (call.item && this.shares) reply = await this.#shared.join(request, call.item, count > 1);
-      if (!reply && !signal?.aborted) reply = await this.#send(request);
+      if (call.item && this.shares) reply = await this.#shared.join(request, call.item);
+      if (!reply && !signal?.aborted) {
+        reply = await this.#sender.send(request);
+        if (!reply?.body) this.#shared.forgetRefusal(server);
+      }
     } catch (error) {
       if (isFrameworkSignal(error)) throw error;
-      const isNew = this.#cluster === null;
+      const isNew = this.#isNew;
       const failure = withoutAnswer(error, server, isNew);
       const isCors = isNew && !this.#options.fetch && !signal?.aborted && (await isRefusedByCors(server));
       return isCors ? corsRefusal(failure, server, pageOrigin!, count) : failure;
     }
     if (!reply) throw signal?.reason;
-    return this.#judge(request, reply);
+    return this.#judge(server, call, reply);
   }
 
   /** As #attempt, but keeps one of the browser's connections free. */
-  async #attemptInPage<T>(server: string, call: Call, count: number): Promise<Answer<T> | Failure> {
+  async #attemptInPage<T>(call: Call, attempt: Attempt): Promise<Answer<T> | Failure> {
+    const { server } = attempt;
     if (!call.query?.wait_ms || !mustPoll(server))
-      return track(server, Boolean(call.waitMs), this.#attempt<T>(server, call, count));
+      return track(server, Boolean(call.waitMs), this.#attempt<T>(call, attempt));
     const poll = { ...call, query: { ...call.query, wait_ms: 0 }, waitMs: 0 };
-    const got = await this.#attempt<T & { records: unknown[] }>(server, poll, count);
+    const got = await this.#attempt<T & { records: unknown[] }>(poll, attempt);
     if ("body" in got && got.body.records.length === 0) await pauseAfterPoll(call.signal);
     return got;
   }
 
-  async #send(request: HttpRequest): Promise<Reply> {
-    const { status, headers, text } = await (!this.#options.fetch && suitsNodeHttp(request)
-      ? sendWithNodeHttp(request)
-      : sendWithFetch(this.#options.fetch ?? fetch, request, () => this.#headers({})));
-    let body: Reply["body"];
-    try {
-      const isOurs = headers.has("Cairn-Node") || (status === 400 && text.includes('"wrong-port"'));
-      if (isOurs) body = parse(text || "{}") as Reply["body"];
-    } catch {
-      // A reply without a body is reported as a bad answer.
-    }
-    return { status, headers, text, body };
-  }
-
-  #judge<T>({ server, method }: HttpRequest, { status, headers, text, body }: Reply): Answer<T> | Failure {
+  #judge<T>(server: string, { method, write }: Call, reply: Reply): Answer<T> | Failure {
+    const { status, headers, body } = reply;
     const cause = headers.get("Cairn-Retired");
     if (method === "GET" && this.#passesOver(server, cause)) {
       const message = `${server}: this node is retired (${cause})`;
       return { code: "unavailable", message, mayBeStored: false, mayPass: true };
     }
+    if (headers.has("Cairn-Node")) this.#isNew = false;
     if (body && cause === null && status !== 421) this.#foreignSince = undefined;
     if (status < 200 || status >= 300 || !body) {
-      const failure = refusal(status, body, text);
+      const failure = refusal(reply, this.#isNew, write !== undefined);
       return failure.facts ? failure : { ...failure, message: `${server}: ${failure.message}` };
     }
     // Another cluster may have replaced that of a retired node.

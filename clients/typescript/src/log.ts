@@ -3,7 +3,7 @@ import { checkFields } from "./errors.js";
 import { fromApi } from "./json.js";
 import { escaped, type Link, type Query } from "./link.js";
 import type { QueryOptions } from "./options.js";
-import { type Item, READ_OPTIONS, type ReadOptions, readPages } from "./pages.js";
+import { endable, type Item, READ_OPTIONS, type ReadOptions, readPages } from "./pages.js";
 import { decodeRecord, type StoredRecord } from "./records.js";
 
 export interface LogRecord<T = unknown> extends StoredRecord<T> {
@@ -53,30 +53,34 @@ export class Log<T = unknown> {
   read(options?: LogReadOptions & { events?: false }): AsyncGenerator<LogRecord<T>, void>;
   read(options: LogReadOptions): AsyncGenerator<LogRecord<T> | LogEvent, void>;
   read(options: LogReadOptions = {}): AsyncGenerator<LogRecord<T> | LogEvent, void> {
-    return this.#records(options, false);
+    return endable(options.signal, (signal) => this.#records(options, signal, false));
   }
 
   /** As read(), but waits for further records. Once it has started, it outlasts any outage. */
   follow(options?: LogReadOptions & { events?: false }): AsyncGenerator<LogRecord<T>, void>;
   follow(options: LogReadOptions): AsyncGenerator<LogRecord<T> | LogEvent, void>;
   follow(options: LogReadOptions = {}): AsyncGenerator<LogRecord<T> | LogEvent, void> {
-    return this.#records(options, true);
+    return endable(options.signal, (signal) => this.#records(options, signal, true));
   }
 
-  async *#records(options: LogReadOptions, follows: boolean): AsyncGenerator<LogRecord<T> | LogEvent, void> {
+  async #records(
+    options: LogReadOptions,
+    signal: AbortSignal,
+    follows: boolean,
+  ): Promise<AsyncGenerator<LogRecord<T> | LogEvent, void>> {
     checkFields("options", options, [...READ_OPTIONS, "events", "last"]);
     if (options.last !== undefined && options.from !== undefined) throw new TypeError("last: not with `from`");
     const link = this.#link.pinned();
     const cursor = options.cursor === undefined ? undefined : new Log(link, this.#prefix).cursor(options.cursor);
-    const place = await cursor?.place(options, { awaitsRestore: follows });
+    const place = await cursor?.place({ stale: options.stale, signal }, { awaitsRestore: follows });
     if (place && this.#prefix !== undefined && place.prefix !== this.#prefix) {
       throw new TypeError(`cursor "${options.cursor}" has the prefix "${place.prefix}", not "${this.#prefix}"`);
     }
     const query = { prefix: this.#prefix ?? place?.prefix };
-    yield* readPages(
+    return readPages(
       link,
       { path: "/v1/log/records", query, follows, cursor, saved: place?.next },
-      { ...options, from: place?.next ?? options.from, last: place ? undefined : options.last },
+      { ...options, signal, from: place?.next ?? options.from, last: place ? undefined : options.last },
       (item) => {
         if (item.event) return options.events ? fromApi<LogEvent>(item) : undefined;
         return logRecord<T>(item);

@@ -5,7 +5,7 @@
 import { builtin, cached, hasSource } from "./runtime.js";
 import type { HttpRequest, HttpResponse } from "./transport.js";
 import { onAbort } from "./waiting.js";
-import { byteLength, LARGE_BYTES } from "./watchdog.js";
+import { byteLength } from "./watchdog.js";
 
 interface Emitter {
   on<T>(event: string, listener: (value: T) => void): void;
@@ -25,13 +25,15 @@ interface Outgoing extends Emitter {
   destroy(): void;
 }
 interface HttpModule {
-  Agent: new (options: object) => object;
+  Agent: new (options: object) => { freeSockets: Record<string, { destroy(): void }[]> };
   request(options: object): Outgoing;
 }
 
 /** Both are those of Node's fetch. Proxies and nodes keep an idle connection for longer. */
 const IDLE_MS = 4000;
-const CONNECT_MS = 10_000;
+const HASTY_CONNECT_MS = 10_000;
+/** A proxy may add large cookies and policies. */
+const HEADER_BYTES_MAX = 256 << 10;
 
 const http = builtin<HttpModule>("node:http");
 const isNodesFetch = hasSource("internal/deps/undici");
@@ -58,11 +60,8 @@ export function isFetchUntouched(): boolean {
   return isDefaultDispatcher(globals[DISPATCHERS[0]] ?? globals[DISPATCHERS[1]]);
 }
 
-/** A large upload needs the Watchdog. A mock of node:http, such as nock 13, does not expect our requests. */
-export function suitsNodeHttp({ body = "" }: HttpRequest): boolean {
-  const isSmall = body.length < LARGE_BYTES && byteLength(body) < LARGE_BYTES;
-  return isSmall && isFetchUntouched() && isNodesRequest(http?.request);
-}
+/** A mock of node:http, such as nock 13, does not expect our requests. */
+export const suitsNodeHttp = (): boolean => isFetchUntouched() && isNodesRequest(http?.request);
 
 function newEndpoint(server: string) {
   const { protocol, host: authority, hostname, port, pathname } = new URL(server);
@@ -76,14 +75,18 @@ function newEndpoint(server: string) {
 /** All clients share the connections to a server. Idle ones do not keep the process alive. */
 const endpoints = new Map<string, ReturnType<typeof newEndpoint>>();
 
+export function dropIdleConnections(server: string): void {
+  for (const socket of Object.values(endpoints.get(server)?.agent.freeSockets ?? {}).flat()) socket.destroy();
+}
+
 /** Nodes do not compress their responses, but a proxy may. */
 function decompressed(incoming: Incoming): Readable {
-  if (incoming.headers["content-encoding"] !== "gzip") return incoming;
+  if (!/^(x-)?gzip$/i.test(incoming.headers["content-encoding"] ?? "")) return incoming;
   return incoming.pipe(builtin<{ createGunzip(): Readable }>("node:zlib")!.createGunzip());
 }
 
-/** Rejects unless the whole response arrives. Never repeats a request or follows a redirect. */
-export function sendWithNodeHttp(request: HttpRequest): Promise<HttpResponse> {
+/** A Transport. Without `onReceived`, it watches the time itself. It never repeats a request or follows a redirect. */
+export function sendWithNodeHttp(request: HttpRequest, onReceived?: () => void): Promise<HttpResponse> {
   const { server, method, body, timeoutMs, waitMs } = request;
   if (!endpoints.has(server)) endpoints.set(server, newEndpoint(server));
   const { module, agent, hasTls, authority, host, port, prefix } = endpoints.get(server)!;
@@ -93,8 +96,9 @@ export function sendWithNodeHttp(request: HttpRequest): Promise<HttpResponse> {
   if (body !== undefined) headers.push("Content-Length", String(byteLength(body)));
 
   return new Promise((resolve, reject) => {
-    const timeout = timeoutMs + (waitMs > 0 ? Number(waitMs) : 0);
-    const outgoing = module.request({ agent, host, port, method, path: prefix + request.target, headers, timeout });
+    const timeout = onReceived ? 0 : timeoutMs + waitMs;
+    const [path, maxHeaderSize] = [prefix + request.target, HEADER_BYTES_MAX];
+    const outgoing = module.request({ agent, host, port, method, path, headers, timeout, maxHeaderSize });
     let unwatch = () => {};
     const fail = (error: unknown) => {
       unwatch();
@@ -105,7 +109,7 @@ export function sendWithNodeHttp(request: HttpRequest): Promise<HttpResponse> {
     if (!outgoing.reusedSocket) {
       outgoing.on("socket", (socket: Emitter & { connecting: boolean }) => {
         isConnecting = socket.connecting;
-        if (isConnecting) socket.setTimeout(Math.min(timeout, CONNECT_MS));
+        if (isConnecting) socket.setTimeout(request.isHasty ? Math.min(timeoutMs, HASTY_CONNECT_MS) : timeoutMs);
         socket.on(hasTls ? "secureConnect" : "connect", () => {
           isConnecting = false;
           socket.setTimeout(timeout);
@@ -117,11 +121,12 @@ export function sendWithNodeHttp(request: HttpRequest): Promise<HttpResponse> {
       fail(Object.assign(new Error("no answer in time"), isConnecting && { code: "CONNECT_TIMEOUT" }));
     });
     outgoing.on("response", (incoming: Incoming) => {
-      if (waitMs > 0) incoming.setTimeout(timeoutMs);
+      if (waitMs > 0 && !onReceived) incoming.setTimeout(timeoutMs);
+      onReceived?.();
       let text = "";
       const content = decompressed(incoming);
       content.setEncoding("utf8");
-      content.on("data", (piece: string) => (text += piece));
+      content.on("data", (piece: string) => ((text += piece), onReceived?.()));
       for (const source of [incoming, content]) source.on("error", fail);
       content.on("end", () => {
         unwatch();
@@ -130,6 +135,6 @@ export function sendWithNodeHttp(request: HttpRequest): Promise<HttpResponse> {
       });
     });
     outgoing.end(body);
-    unwatch = onAbort(request.signal, () => fail(new Error("the call was aborted")));
+    unwatch = onAbort(request.signal, () => fail(request.signal!.reason));
   });
 }

@@ -6,8 +6,10 @@ import type { Cursor } from "./cursor.js";
 import { CairnError, checkRange, hasCode } from "./errors.js";
 import { isDate } from "./json.js";
 import type { Answer, Call, Link, Query } from "./link.js";
+import { longPoll } from "./long_poll.js";
 import type { QueryOptions } from "./options.js";
 import type { ApiRecord } from "./records.js";
+import { onAbort } from "./waiting.js";
 
 export interface ReadOptions extends QueryOptions {
   /**
@@ -106,6 +108,45 @@ function askForPage(link: Link, path: string, query: Query, options: QueryOption
   });
 }
 
+function waitForPage(link: Link, path: string, query: Query, options: QueryOptions) {
+  const patient = { awaitsRestore: true, retryForMs: Infinity };
+  const ask = (waitMs: number, more: Partial<Call>) =>
+    askForPage(link, path, { ...query, wait_ms: waitMs }, options, { ...more, ...patient });
+  const hasNews = (page: Page) => {
+    const next = (page.next_offset ?? page.next_position)!;
+    return page.records.length > 0 || (next !== query.from && next < (page.end_offset ?? page.end_position)!);
+  };
+  return longPoll(ask, WAIT_MS, hasNews, options.signal);
+}
+
+const LEFT = new Error("the reader has left");
+
+/**
+ * @internal A generator runs return() and throw() only after its pending next(), which for a follower may be never.
+ * Here they first abort the signal that `start` gets, and that next() resolves as done.
+ */
+export function endable<T>(
+  given: AbortSignal | undefined,
+  start: (signal: AbortSignal) => Promise<AsyncGenerator<T, void>>,
+): AsyncGenerator<T, void> {
+  const own = new AbortController();
+  const records = (async function* () {
+    const unwatch = onAbort(given, () => own.abort(given!.reason));
+    try {
+      yield* await start(own.signal);
+    } catch (error) {
+      // A move of the cursor that is cut short fails with `aborted`.
+      if (error !== LEFT && !(own.signal.reason === LEFT && hasCode(error, "aborted"))) throw error;
+    } finally {
+      unwatch();
+    }
+  })();
+  const [finish, fail] = [records.return.bind(records), records.throw.bind(records)];
+  records.return = (value) => (own.abort(LEFT), finish(value));
+  records.throw = (error) => (own.abort(LEFT), fail(error));
+  return records;
+}
+
 /** A stream that appears may come from a backup, with the cursor that was missing. Returns that cursor's place. */
 async function restoredCursor({ cursor, saved, follows }: Source, asking: Promise<Answer<Page>>, signal?: AbortSignal) {
   if (!follows || !cursor || saved !== undefined) return undefined;
@@ -140,11 +181,12 @@ export async function* readPages<T>(
   const [warnOfField, save] = [fieldWarner(source.mayLackFields ?? false), cursorSaver(source, options)];
   for (let first = true; left > 0; first = false) {
     // The first request does not wait: asking for `latest` again after a failure would skip records.
-    const waits = source.follows && !first;
-    const waitMs = waits ? WAIT_MS : 0;
-    const asked = { ...query, ...filter, limit: Math.min(left, PAGE_RECORDS), wait_ms: waitMs };
-    const more = { awaitsRestore: source.follows, ...(waits && { waitMs, retryForMs: Infinity }) };
-    const asking = askForPage(link, source.path, asked, { signal, stale: options.stale && !stalled }, more);
+    const asked = { ...query, ...filter, limit: Math.min(left, PAGE_RECORDS), wait_ms: 0 };
+    const how = { signal, stale: options.stale && !stalled };
+    const asking =
+      source.follows && !first
+        ? waitForPage(link, source.path, asked, how)
+        : askForPage(link, source.path, asked, how, { awaitsRestore: source.follows });
     const restored = query.stream_id ? undefined : await restoredCursor(source, asking, signal);
     if (restored) {
       [source.saved, since] = [restored.next, undefined];

@@ -171,7 +171,7 @@ export function keyedCall(path: string, body: string, options: WriteOptions): Ca
   const headers = { "Idempotency-Key": options.idempotencyKey ?? randomId() };
   // A node looks up the key before the condition, and remembers a missed condition with it.
   const settledBy = ["expected-offset-missed"];
-  return { method: "POST", path, body, headers, write: "repeatable", settledBy, signal: options.signal };
+  return { method: "POST", path, body, headers, write: "repeatable", lane: "append", settledBy, signal: options.signal };
 }
 
 type AppendCallOptions = WriteOptions & { retryConflicts?: boolean | undefined };

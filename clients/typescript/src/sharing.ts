@@ -2,10 +2,10 @@
 //
 // This lies below the retry loop: each call gets the reply that its own request would have got.
 // Invariant: a call is sent alone instead only if it is certain that no bulk request has stored it.
-import { ConnectionLimit } from "./connection_limit.js";
+import { laneOf } from "./lane.js";
 import type { HttpRequest, Reply, ResponseHeaders } from "./transport.js";
 import { afterTurn, onAbort } from "./waiting.js";
-import { byteLength, LARGE_BYTES } from "./watchdog.js";
+import { byteLength } from "./watchdog.js";
 
 /** An append as an element of a bulk request. */
 export interface BulkItem {
@@ -19,7 +19,7 @@ export interface BulkItem {
 interface Member {
   item: BulkItem;
   request: HttpRequest;
-  resolve(reply: Reply | undefined | Promise<Reply | undefined>): void;
+  resolve(reply: Reply | undefined): void;
   reject(error: unknown): void;
   unwatch(): void;
 }
@@ -35,11 +35,15 @@ interface Group {
   inFlight?: AbortController;
 }
 
+/** For a larger append, a request of its own is a small part of the cost. */
+const ITEM_BYTES_MAX = 16 << 10;
 const BYTES_MAX = 256 << 10;
 const APPENDS_MAX = 1000;
 const ENVELOPE_BYTES = '{"requests":[]}'.length;
 /** After a server has refused the route, appends go to it alone for this long. */
 const REFUSED_MS = 60_000;
+/** So many retries go alone after a bulk request got no node's answer, in case a proxy fails only on that route. */
+const LONE_RETRIES = 200;
 const COMMON_HEADERS = ["Accept", "Authorization", "Cairn-Cluster"];
 
 function withReplayed(headers: ResponseHeaders): ResponseHeaders {
@@ -62,25 +66,37 @@ function replyFor(item: BulkItem, result: Reply["body"], whole: Reply): Reply | 
 
 /** The appends of one client that wait for the end of the turn. No bulk request waits for an earlier one. */
 export class SharedAppends {
-  readonly #send: (request: HttpRequest) => Promise<Reply>;
+  readonly #send: (request: HttpRequest) => Promise<Reply | undefined>;
   readonly #open = new Set<Group>();
-  /** Both by server. */
+  /** By server. */
   readonly #refusedAt = new Map<string, number>();
-  readonly #limits = new Map<string, ConnectionLimit>();
+  #loneRetries = 0;
 
-  constructor(send: (request: HttpRequest) => Promise<Reply>) {
+  constructor(send: (request: HttpRequest) => Promise<Reply | undefined>) {
     this.#send = send;
+  }
+
+  /** Another route has failed too, so a refusal of /v1/bulk was part of an outage. */
+  forgetRefusal(server: string): void {
+    this.#refusedAt.delete(server);
   }
 
   /**
    * Resolves with the reply to `item`. Undefined means that nothing is stored, and that the caller must send `request`
    * itself, unless its signal has aborted. Rejects if there is no reply, or if the signal aborts after sending.
    */
-  join(request: HttpRequest, item: BulkItem, isRetry: boolean): Promise<Reply | undefined> | undefined {
+  join(request: HttpRequest, item: BulkItem): Promise<Reply | undefined> | undefined {
     const bytes = byteLength(item.json) + ",".length;
     const refusedAt = this.#refusedAt.get(request.server);
-    if (bytes >= LARGE_BYTES) return undefined;
-    if (isRetry || (refusedAt !== undefined && performance.now() - refusedAt < REFUSED_MS)) return this.#sendAlone(request);
+    if (bytes >= ITEM_BYTES_MAX) return undefined;
+    if (refusedAt !== undefined && performance.now() - refusedAt < REFUSED_MS) return undefined;
+    if (request.isRetry && this.#loneRetries > 0) return void --this.#loneRetries;
+    // Those that wait for a connection wake up together, and so share a request.
+    const turn = laneOf(request.server, "append").enter(0, request.timeoutMs, request.signal);
+    return turn ? turn.then(() => this.#add(request, item, bytes)) : this.#add(request, item, bytes);
+  }
+
+  #add(request: HttpRequest, item: BulkItem, bytes: number): Promise<Reply | undefined> {
     const group = this.#groupFor(request, bytes, item.appends);
     group.bytes += bytes;
     group.appends += item.appends;
@@ -94,11 +110,6 @@ export class SharedAppends {
         if (group.members.size === 0) group.inFlight.abort();
       });
     });
-  }
-
-  #sendAlone(request: HttpRequest): Promise<Reply | undefined> {
-    if (!this.#limits.has(request.server)) this.#limits.set(request.server, new ConnectionLimit(this.#send));
-    return this.#limits.get(request.server)!.send(request);
   }
 
   #groupFor(request: HttpRequest, bytes: number, appends: number): Group {
@@ -121,9 +132,10 @@ export class SharedAppends {
     try {
       if (members.length > 1) {
         const replies = await this.#exchange(group, members);
-        members.forEach((member, index) => member.resolve(replies[index] ?? this.#sendAlone(member.request)));
+        members.forEach((member, index) => member.resolve(replies[index]));
       } else members[0]?.resolve(undefined);
     } catch (error) {
+      this.#loneRetries = LONE_RETRIES;
       for (const member of members) member.reject(error);
     }
     for (const member of members) member.unwatch();
@@ -136,14 +148,17 @@ export class SharedAppends {
     for (const name of COMMON_HEADERS) if (model.headers[name]) headers[name] = model.headers[name];
     const body = `{"requests":[${members.map(({ item }) => item.json).join()}]}`;
     group.inFlight = new AbortController();
-    const reply = await this.#send({ ...model, target: "/v1/bulk", headers, body, signal: group.inFlight.signal });
+    const { appends, inFlight } = group;
+    const reply = await this.#send({ ...model, target: "/v1/bulk", headers, body, appends, signal: inFlight.signal });
+    if (!reply) return [];
 
-    if (reply.status >= 400 && reply.status < 500 && reply.body?.outcome !== "unknown") {
-      // One bad value, an expired token, another cluster or a busy node says nothing about the route.
-      const isTemporary = reply.body && [400, 401, 421, 429].includes(reply.status);
-      if (!isTemporary) this.#refusedAt.set(model.server, performance.now());
+    const isAboutAll = [408, 421, 429].includes(reply.status) || reply.body?.outcome === "unknown";
+    if (reply.status >= 400 && reply.status < 500 && !isAboutAll) {
+      // One bad value, or an expired token, says nothing about the route.
+      if (!(reply.body && [400, 401].includes(reply.status))) this.#refusedAt.set(model.server, performance.now());
       return [];
     }
+    if (!reply.body && reply.status !== 429) this.#loneRetries = LONE_RETRIES;
     if (reply.status >= 300) return members.map(() => reply);
     const given = reply.body?.results;
     const results = Array.isArray(given) && given.length === members.length ? given : [];

@@ -1,10 +1,11 @@
+import type { Parts } from "./batch.js";
 import { Cursor } from "./cursor.js";
 import { type Decide, type DecideOptions, Decider, type Decision } from "./deciding.js";
 import { checkFields } from "./errors.js";
 import { fromApi } from "./json.js";
 import { type Call, escaped, type Link } from "./link.js";
 import type { CallOptions, QueryOptions } from "./options.js";
-import { READ_OPTIONS, type ReadOptions, readPages } from "./pages.js";
+import { endable, READ_OPTIONS, type ReadOptions, readPages } from "./pages.js";
 import { Producer, type ProducerOptions } from "./producer.js";
 import { allowSharing, appendCall, decodeRecord, encodeRecord, receiptOf } from "./records.js";
 import type { ApiRecord, NewRecord, Receipt, RecordFields, StreamRecord, Tombstone, WriteOptions } from "./records.js";
@@ -90,13 +91,13 @@ export class Stream<T = unknown> {
     checkFields("options", options, [...APPEND_OPTIONS, "key", "headers"]);
     const { key, headers, signal, idempotencyKey, expectedOffset, expectedStreamId, retryConflicts } = options;
     const ofBatch = { signal, idempotencyKey, expectedOffset, expectedStreamId, retryConflicts };
-    return this.#storeBatch([encodeRecord({ value, key, headers }, this.#link.strict)], ofBatch);
+    return this.#store(this.#batchCall([encodeRecord({ value, key, headers }, this.#link.strict)], ofBatch));
   }
 
   /** Stores all of the records or none, exactly once. */
   async appendBatch(records: readonly (NewRecord<T> | Tombstone)[], options: AppendOptions = {}): Promise<Receipt> {
     const encoded = records.map((one) => encodeRecord(one, this.#link.strict));
-    return this.#storeBatch(encoded, options);
+    return this.#store(this.#batchCall(encoded, options));
   }
 
   /** As append(), but stores plain text instead of a JSON string. Only readers of the raw bytes see a difference. */
@@ -114,7 +115,7 @@ export class Stream<T = unknown> {
     return new Decider<T>(this.#link.pinned(), this.name, options).run(decide);
   }
 
-  #storeBatch(encoded: string[], options: AppendOptions): Promise<Receipt> {
+  #batchCall(encoded: string[], options: AppendOptions): Call {
     const records = `"records":[${encoded.join()}]`;
     const call = this.#appendCall("application/vnd.cairn.records+json", `{${records}}`, options);
     const { expectedOffset, expectedStreamId } = options;
@@ -123,7 +124,7 @@ export class Stream<T = unknown> {
       const head = { stream: this.name, expected_offset: expectedOffset, expected_stream_id: expectedStreamId };
       allowSharing(call, `[${JSON.stringify(head).slice(0, -1)},${records}}]`, 1);
     }
-    return this.#store(call);
+    return call;
   }
 
   #appendCall(type: string, body: string, options: AppendOptions): Call {
@@ -139,10 +140,7 @@ export class Stream<T = unknown> {
   }
 
   producer(options: ProducerOptions = {}): Producer<T> {
-    const store = async (parts: Map<string, string[]>, link: Link) => [
-      await new Stream(link, this.name).#storeBatch(parts.get(this.name)!, { signal: options.signal }),
-    ];
-    return new Producer(this.name, store, options, this.#link);
+    return new Producer(this.name, (parts: Parts) => this.#batchCall(parts.get(this.name)!, {}), options, this.#link);
   }
 
   async get(offset: number, options: QueryOptions = {}): Promise<StreamRecord<T>> {
@@ -153,24 +151,28 @@ export class Stream<T = unknown> {
 
   /** The records up to the end that the stream has when the iteration starts. */
   read(options: StreamReadOptions = {}): AsyncGenerator<StreamRecord<T>, void> {
-    return this.#records(options, false);
+    return endable(options.signal, (signal) => this.#records(options, signal, false));
   }
 
   /** As read(), but waits for the stream and for further records. Once it has started, it outlasts any outage. */
   follow(options: StreamReadOptions = {}): AsyncGenerator<StreamRecord<T>, void> {
-    return this.#records(options, true);
+    return endable(options.signal, (signal) => this.#records(options, signal, true));
   }
 
-  async *#records(options: StreamReadOptions, follows: boolean): AsyncGenerator<StreamRecord<T>, void> {
+  async #records(
+    options: StreamReadOptions,
+    signal: AbortSignal,
+    follows: boolean,
+  ): Promise<AsyncGenerator<StreamRecord<T>, void>> {
     checkFields("options", options, [...READ_OPTIONS, "streamId"]);
     const link = this.#link.pinned();
     const cursor = options.cursor === undefined ? undefined : new Stream(link, this.name).cursor(options.cursor);
-    const place = await cursor?.place(options, { awaitsRestore: follows });
+    const place = await cursor?.place({ stale: options.stale, signal }, { awaitsRestore: follows });
     const query = { stream_id: options.streamId ?? place?.streamId, create: follows ? "wait" : undefined };
-    yield* readPages(
+    return readPages(
       link,
       { path: `${this.#path}/records`, query, follows, cursor, saved: place?.next },
-      { ...options, from: place?.next ?? options.from },
+      { ...options, signal, from: place?.next ?? options.from },
       (item, streamId) => Object.assign(decodeRecord<T>(this.name, item), { streamId }),
     );
   }

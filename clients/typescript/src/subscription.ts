@@ -1,6 +1,7 @@
 import { checkFields } from "./errors.js";
 import { fromApi, isDate, stringify, toApi } from "./json.js";
 import { type Call, escaped, type Link } from "./link.js";
+import { longPoll } from "./long_poll.js";
 import type { CallOptions, QueryOptions } from "./options.js";
 import { type ApiRecord, decodeRecord, encodeAppends, keyedCall, type Receipt, receiptOf } from "./records.js";
 import type { Ack, AckOptions, AckResult, Lease, PendingRow, PullOptions, Redriven } from "./subscription_types.js";
@@ -76,9 +77,13 @@ export class Subscription<T = unknown> {
 
   /** @internal */
   async pullWith({ signal, ...wanted }: PullOptions, more: Partial<Call>): Promise<Lease<T>[]> {
-    const request = { method: "POST", path: `${this.#path}/pull`, body: stringify(toApi(wanted)) };
-    const call = { ...request, waitMs: wanted.waitMs, signal, ...more };
-    const { body } = await this.#link.call<{ leases: { records: ApiRecord[] }[] }>(call);
+    type Pulled = { leases: { records: ApiRecord[] }[] };
+    const ask = (waitMs: number | undefined, how: Partial<Call>) => {
+      const body = stringify(toApi({ ...wanted, waitMs }));
+      return this.#link.call<Pulled>({ method: "POST", path: `${this.#path}/pull`, body, signal, ...more, ...how });
+    };
+    const [waitMs, hasLeases] = [Number(wanted.waitMs), (got: Pulled) => got.leases.length > 0];
+    const { body } = await (waitMs > 0 ? longPoll(ask, waitMs, hasLeases, signal) : ask(wanted.waitMs, {}));
     return body.leases.map(({ records, ...rest }) => {
       // Only these fields: ack() would refuse one that a newer node adds.
       const { lease, stream, streamId, attempt, expires } = fromApi<Lease<T>>(rest);
@@ -106,6 +111,7 @@ export class Subscription<T = unknown> {
     if (appends.length > 0) {
       const encoded = encodeAppends(appends, this.#link.strict);
       call = keyedCall(path, `{"acks":${stringify(list)},"appends":${encoded}}`, options);
+      call.lane = "other";
       // Without records the key may not be kept, and the lease may have been ended by an earlier attempt.
       if (appends.some((one) => one.records.length > 0)) call.settledBy?.push("lease-lost");
     }

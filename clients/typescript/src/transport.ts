@@ -1,6 +1,5 @@
 // One HTTP request and its response, and how fetch sends it. node_http.ts has a cheaper way.
-import { onAbort } from "./waiting.js";
-import { Watchdog } from "./watchdog.js";
+import type { LaneName } from "./lane.js";
 
 export interface HttpRequest {
   /** A base URL without a final slash. */
@@ -15,6 +14,13 @@ export interface HttpRequest {
   /** The node may hold the response for this much longer. */
   waitMs: number;
   signal: AbortSignal | undefined;
+  lane: LaneName;
+  /** How many a bulk request has. */
+  appends?: number;
+  /** Another server is still untried, so do not wait long for a connection. */
+  isHasty: boolean;
+  /** The call's last attempt has failed, and not merely with a 429. */
+  isRetry: boolean;
 }
 
 export type ResponseHeaders = Pick<Headers, "get" | "has">;
@@ -30,36 +36,26 @@ export interface Reply extends HttpResponse {
   body: Record<string, unknown> | undefined;
 }
 
-/** Rejects unless the whole response arrives. `probeHeaders` are for the requests that watch a large upload. */
+/** Rejects unless the whole response arrives. With `onReceived`, the caller watches the time, and aborts the signal. */
+export type Transport = (request: HttpRequest, onReceived: () => void) => Promise<HttpResponse>;
+
 export async function sendWithFetch(
   send: (url: string, init: RequestInit) => Promise<Response>,
-  request: HttpRequest,
-  probeHeaders: () => Promise<Record<string, string>>,
+  { server, target, method, body, signal, ...request }: HttpRequest,
+  onReceived: () => void,
 ): Promise<HttpResponse> {
-  const { server, method, body } = request;
-  const attempt = new AbortController();
-  const unwatch = onAbort(request.signal, () => attempt.abort());
-  const watchdog = new Watchdog(request.timeoutMs, () => attempt.abort(new Error("no answer in time")));
-  try {
-    const headers = new Headers(request.headers);
-    const init = { method, headers, body, redirect: "manual", cache: "no-store" } as const;
-    void watchdog.sending(body ?? "", request.waitMs, async (signal) => {
-      const probe = { ...init, method: "GET", body: undefined, signal };
-      const answer = await send(`${server}/v1/cluster`, { ...probe, headers: new Headers(await probeHeaders()) });
-      await answer.arrayBuffer();
-    });
-    const response = await send(server + request.target, { ...init, signal: attempt.signal });
-    watchdog.received();
-    const decoder = new TextDecoder();
-    const reader = response.body?.getReader();
-    let text = "";
-    for (let piece = await reader?.read(); piece?.value; piece = await reader?.read()) {
-      text += decoder.decode(piece.value, { stream: true });
-      watchdog.received();
-    }
-    return { status: response.status, headers: response.headers, text };
-  } finally {
-    watchdog.stop();
-    unwatch();
+  const headers = new Headers(request.headers);
+  // Only this makes fetch drop a connection that a TCP balancer has given to a bad node. Browsers ignore it.
+  if (request.isRetry) headers.set("Connection", "close");
+  const init = { method, headers, body, signal, redirect: "manual", cache: "no-store" } as const;
+  const response = await send(server + target, init);
+  onReceived();
+  const decoder = new TextDecoder();
+  const reader = response.body?.getReader();
+  let text = "";
+  for (let piece = await reader?.read(); piece?.value; piece = await reader?.read()) {
+    text += decoder.decode(piece.value, { stream: true });
+    onReceived();
   }
+  return { status: response.status, headers: response.headers, text };
 }

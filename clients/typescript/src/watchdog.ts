@@ -1,16 +1,17 @@
 // Ends an attempt that makes no progress.
 //
-// fetch does not show how far an upload is. But a node itself ends one that is too slow. So until that
+// A client cannot see how far an upload is. But a node itself ends one that is too slow. So until that
 // time, a large upload counts as moving while its node answers other requests.
 import { builtin } from "./runtime.js";
-import { sleep } from "./waiting.js";
+import type { HttpRequest, HttpResponse, Transport } from "./transport.js";
+import { onAbort, sleep } from "./waiting.js";
 
 /** A node waits for a body this long, and longer by the time that its bytes take at the lowest rate. */
 const UPLOAD_GRACE_MS = 30_000;
 const UPLOAD_BYTES_PER_MS = 64;
 /** A small body gets less of that grace, because its connection is more likely dead than this slow. */
 const CRAWL_BYTES_PER_MS = 4;
-export const LARGE_BYTES = 16 << 10;
+const LARGE_BYTES = 16 << 10;
 /** Another request may have to wait behind this much of an upload. */
 const QUEUED_BYTES = 256 << 10;
 /** Saves building an exception for each request. */
@@ -21,8 +22,30 @@ export const byteLength: (text: string) => number =
   builtin<{ Buffer: { byteLength(text: string): number } }>("node:buffer")?.Buffer.byteLength ??
   ((text) => (/[\u0080-\uffff]/.test(text) ? new TextEncoder().encode(text).length : text.length));
 
-/** @internal */
-export class Watchdog {
+export const isLarge = (body: string): boolean => body.length >= LARGE_BYTES || byteLength(body) >= LARGE_BYTES;
+
+/** `probeHeaders` are for the requests that watch a large upload. */
+export async function sendWatched(
+  transport: Transport,
+  request: HttpRequest,
+  probeHeaders: () => Promise<Record<string, string>>,
+): Promise<HttpResponse> {
+  const attempt = new AbortController();
+  const unwatch = onAbort(request.signal, () => attempt.abort());
+  const watchdog = new Watchdog(request.timeoutMs, () => attempt.abort(new Error("no answer in time")));
+  try {
+    void watchdog.sending(request.body ?? "", request.waitMs, async (signal) => {
+      const probe = { method: "GET", target: "/v1/cluster", body: undefined, headers: await probeHeaders(), signal };
+      await transport({ ...request, ...probe }, () => {});
+    });
+    return await transport({ ...request, signal: attempt.signal }, () => watchdog.received());
+  } finally {
+    watchdog.stop();
+    unwatch();
+  }
+}
+
+class Watchdog {
   readonly #timeoutMs: number;
   readonly #giveUp: () => void;
   readonly #uploaded = new AbortController();

@@ -8,10 +8,11 @@ import { kindOf, randomId } from "./json.js";
 import type { Call } from "./link.js";
 import type { CallOptions } from "./options.js";
 import type { Append, StreamRecord } from "./records.js";
+import { builtin } from "./runtime.js";
 import type { Ack, AckOptions, AckResult, Lease } from "./subscription_types.js";
 import type { PendingRow, PullOptions, SubscriptionInfo } from "./subscription_types.js";
 import { TimeLimit } from "./time_limit.js";
-import { onAbort, sleep } from "./waiting.js";
+import { now, onAbort, sleep } from "./waiting.js";
 
 export interface Delivery {
   /** How often the first record of the lease has been delivered, this time included. */
@@ -131,7 +132,10 @@ function lacksRoom(error: unknown): boolean {
 }
 
 const isOutage = ({ code, status }: CairnError) =>
-  code === "unreachable" || [408, 421, 429, 502, 503, 504].includes(status ?? 0);
+  ["unreachable", "bad-answer", "wrong-port"].includes(code) || [408, 421, 429, 502, 503, 504].includes(status ?? 0);
+
+type Snapshot = <R>(run: () => R) => R;
+const storage = builtin<{ AsyncLocalStorage: { snapshot(): Snapshot } }>("node:async_hooks")?.AsyncLocalStorage;
 
 let processName: string | undefined;
 
@@ -205,7 +209,9 @@ export class Worker<T> {
     checkRange("concurrency", options.concurrency ?? 1, 1, 1000);
     if (typeof handler !== "function") throw new TypeError("the handler is not a function");
     this.#subscription = subscription;
-    this.#handler = handler;
+    // Otherwise what one job stores with AsyncLocalStorage's enterWith() would stay for the next.
+    const inCallersContext = storage?.snapshot();
+    this.#handler = inCallersContext ? (...job) => inCallersContext(() => handler(...job)) : handler;
     this.#options = options;
     this.#limit = new TimeLimit(options.maxTimeMs);
     this.#records = options.records ?? 1;
@@ -295,9 +301,9 @@ export class Worker<T> {
 
   async #watchEventLoop(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
-      const dueAt = performance.now() + RENEW_CHECK_MS;
+      const dueAt = now() + RENEW_CHECK_MS;
       await sleep(RENEW_CHECK_MS, signal);
-      for (const held of this.#held.values()) held.blockedMs = Math.max(held.blockedMs, performance.now() - dueAt);
+      for (const held of this.#held.values()) held.blockedMs = Math.max(held.blockedMs, now() - dueAt);
     }
   }
 
@@ -310,10 +316,10 @@ export class Worker<T> {
 
   async #renew(signal: AbortSignal): Promise<void> {
     for (let dueAt = 0; !signal.aborted; await sleep(RENEW_CHECK_MS, signal)) {
-      if (this.#held.size === 0) dueAt = performance.now() + this.#leaseMs / 4;
-      if (performance.now() < dueAt) continue;
+      if (this.#held.size === 0) dueAt = now() + this.#leaseMs / 4;
+      if (now() < dueAt) continue;
       const leaseMs = this.#leaseMs;
-      dueAt = performance.now() + leaseMs / 4;
+      dueAt = now() + leaseMs / 4;
       const acks = Array.from(this.#held.keys(), (lease): Ack => ({ lease, action: "extend", leaseMs }));
       try {
         // A node that hangs must not use up the leases.
@@ -361,8 +367,8 @@ export class Worker<T> {
         if (waitsForRoom ? stop.aborted : isLast || !isOutage(error)) throw error;
         inDoubt ||= error.outcome === "unknown";
         silentSince = ["unreachable", "bad-answer"].includes(error.code) ? (silentSince ?? held.renewals) : undefined;
-        if (performance.now() - (this.#reportedAt.get(error.code) ?? -Infinity) >= REPORT_AGAIN_MS) {
-          this.#reportedAt.set(error.code, performance.now());
+        if (now() - (this.#reportedAt.get(error.code) ?? -Infinity) >= REPORT_AGAIN_MS) {
+          this.#reportedAt.set(error.code, now());
           const text = `the ack waits, and keeps its lease and results: ${error.message}`;
           this.#report(new CairnError(error.code, text, error), record);
         }
