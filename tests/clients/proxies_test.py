@@ -1,6 +1,6 @@
 """Both libraries behind a real nginx and a real HAProxy, and what a node without a leader does for them."""
 
-from python_support import LIMIT_S, SMALL, Relay, environment, typescript_command, values
+from python_support import LIMIT_S, SMALL, Relay, environment, typescript_command, values, within_limit
 
 import socket
 import subprocess
@@ -111,7 +111,7 @@ class Proxies(Case):
 
         def step(name):
             print(name, file=process.stdin, flush=True)
-            return int(process.stdout.readline() or -1)
+            return int(within_limit(process.stdout.readline) or -1)
         return step
 
     def test_producers_fit_nginx_and_followers_notice_a_page_that_is_cut_off(self):

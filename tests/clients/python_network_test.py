@@ -109,13 +109,23 @@ class BehindProxies(ProxyCase):
 
     def test_retries_share_requests(self):
         busy = {"results": [problem(429, "overloaded")] * 1000}
-        for reply, requests_max in ((from_node(200, busy), 50), (Reply(429, {}), 50), (Reply(502, {}), 250)):
+        for reply in (from_node(200, busy), Reply(429, {}), Reply(502, {})):
             replies = [reply]
             self.proxy.answer = lambda request, replies=replies: (request.body and replies or [request.forward()]).pop()
             with mock.patch("cairn._link.uniform", return_value=1):
                 receipts = self.use(lambda client: asyncio.gather(*(client.append(self.name, n) for n in range(1000))))
             self.assertEqual(len({one.offset for one in receipts}), 1000)
-            self.assertLess(len(self.proxy.seen), requests_max)
+            self.assertGreater(self.paths()["bulk"], 1)
+
+    def test_appends_that_get_429_again_and_again_travel_in_smaller_requests(self):
+        def answer(request):
+            count = request.body.count(b"idempotency_key")
+            busy = {"results": [problem(429, "overloaded")] * count}
+            return from_node(200, busy) if count > 10 else request.forward()
+        self.proxy.answer = answer
+        with mock.patch("cairn._link.uniform", return_value=1):
+            self.use(lambda client: asyncio.gather(*(client.append(self.name, n) for n in range(300))))
+        self.assertLessEqual(sum(body.count(b"idempotency_key") for _, body, _ in self.proxy.seen), 4 * 300)
 
     def test_a_404_for_all_routes_does_not_end_the_sharing(self):
         async def run(client):
@@ -134,7 +144,7 @@ class ManyCalls(NodeCase):
         self.client.append(self.name, "first")
         self.run_program("""
             import asyncio, os, resource, cairn
-            resource.setrlimit(resource.RLIMIT_NOFILE, (300, 300))
+            resource.setrlimit(resource.RLIMIT_NOFILE, (340, 340))
             cairn._http._IDLE_S_MAX = 0.5
             async def main():
                 client, before = cairn.AsyncClient(retry_for=0), len(os.listdir("/proc/self/fd"))

@@ -48,7 +48,7 @@ class Exit(NodeCase):
             logging.disable()
             cairn.Client().create_stream(NAME, max_record_bytes=1)
             cairn.Client().producer().send(NAME, "too large")""")
-        self.assertRegex(done.stderr, "(?s)close the producer first.*not closed has lost records.*at most")
+        self.assertRegex(done.stderr, "(?s)close the producer first.*not closed may have lost records.*at most")
 
 
 class Program(NodeCase):

@@ -10,6 +10,7 @@ from unittest import mock
 from uuid import UUID
 
 import cairn
+from cairn._background import now
 from harness.case import main, wait_until
 from python_proxy import ProxyCase, Reply
 
@@ -21,7 +22,8 @@ class Producing(ProxyCase):
     def producer(self, retry_for=0, **options):
         """One that has stored a first record through the proxy."""
         producer = cairn.Client(self.proxy.url, retry_for=retry_for).producer(**options)
-        producer.append(self.name, "first")
+        producer.send(self.name, "first")
+        producer.flush()
         return producer
 
     def test_callers_that_wait_for_room_keep_their_order_and_may_leave(self):
@@ -39,7 +41,7 @@ class Producing(ProxyCase):
 
     def test_send_refuses_what_a_node_would_and_nothing_else(self):
         names = ["", "a b", "_a", "a//b", "/a", "a/", "a/./b", "a/..", "é", "a\n", "a" * 513, "a~0", "a~10000", "a~",
-                 "a" * 512, "a/_b", "a/...", "a:@+=.-", "A~1"]
+                 "a" * 512, "a/_b", "a/...", "a:@+=.-"]
         keys = [1, 1.5, True, ["k"], {"k": 1}, "", UUID(int=1)]
         headers = [{"a": 1}, {"a": None}, {"a": ["b"]}, {"a b": ""}, {"": ""}, {"é": ""}, {"a" * 129: ""}, {"a\n": ""},
                    {"a": "", "A": ""}, {"a" * 128: "é\n", "!#$%&'*+-.^_`|~": ""},
@@ -53,22 +55,18 @@ class Producing(ProxyCase):
                 call(*arguments, **options)
             except error:
                 return True
-            except cairn.NotFound:  # the partition of a topic that does not exist
-                pass
             return False
         for name, value, fields in cases:
             with self.subTest(name=name, value=value, fields=fields):
                 producer = self.client.producer()
                 self.assertEqual(is_refused(producer.send, (TypeError, ValueError), name, value, **fields),
                                  is_refused(self.client.append, cairn.InvalidRequest, name, value, **fields))
-                if name != "A~1":
-                    producer.close()
-                else:
-                    self.assertRaises(cairn.ProducerFailed, producer.close)
+                producer.close()
 
-    def test_a_record_that_is_too_large_fails_only_its_own_send(self):
+    def test_a_large_record_or_a_missing_partition_fails_only_its_own_send(self):
         with self.client.producer() as producer:
             producer.send(self.name, 0)
+            self.assertRaises(cairn.NotFound, producer.send, self.name + "~1", 0)
             for size in (2 << 20, 17 << 20):
                 self.assertRaises(cairn.TooLarge, producer.send, self.name, "x" * size)
             producer.send(self.name, "x" * 1_020_000)
@@ -104,20 +102,37 @@ class Producing(ProxyCase):
                 producer.send(self.name, n)
         self.assertEqual(self.stored(), ["first", *range(3000)])
 
+    def test_batches_grow_again_after_a_refusal_of_a_node(self):
+        producer = self.producer(linger_ms=600_000)
+        problem = b'{"code":"quota-exceeded","outcome":"rejected","request_id":"1"}'
+        self.proxy.answer = lambda _: self.recover() or Reply(409, {"Cairn-Node": "n1"}, problem)
+        for count in (2, 300):
+            for n in range(count):
+                producer.send(self.name, n)
+            producer.flush()
+        self.assertLess(self.paths()["append"], 20)
+
     def test_it_outlasts_an_outage_in_which_send_blocks_and_flush_fails(self):
         producer = self.producer(queue_bytes=50)
         self.fail_with(502)
         sending = Background(lambda: [producer.send(self.name, n) for n in range(100)])
-        wait_until(lambda: self.paths()["append"] > 3, LIMIT_S, "retries")
+        wait_until(lambda: self.paths()["append"] > 3 and producer._inner()._blocked, LIMIT_S, "a full queue")
         with self.assertRaisesRegex(cairn.ProducerFailed, "keeps trying") as caught:
             within_limit(producer.flush)
-        self.assertRaises(cairn.ProducerFailed, within_limit, producer.append, self.name, "finds no room")
+        with self.assertRaisesRegex(cairn.Unavailable, "queue is full") as unsent:
+            within_limit(producer.append, self.name, "finds no room")
+        self.assertEqual(unsent.exception.outcome, "rejected")
         self.assertEqual((caught.exception.has_stopped, caught.exception.outcome), (False, "unknown"))
         self.assertTrue(sending.is_alive())
         self.recover()
         sending.result()
         producer.close()
         self.assertEqual(self.stored(), ["first", *range(100)])
+
+    def test_it_outlasts_a_short_time_in_which_another_cluster_answers(self):
+        producer = self.producer(retry_for=LIMIT_S)
+        self.proxy.answer = lambda _: self.recover() or Reply(421, {"Cairn-Node": "other"})
+        self.assertEqual(within_limit(producer.append, self.name, "second"), 1)
 
     def test_close_gives_up_after_its_time_and_says_what_may_be_stored(self):
         for status, unknown in ((404, 0), (502, 1)):
@@ -133,16 +148,20 @@ class Producing(ProxyCase):
 
     def outlive_key(self, arrives, meanwhile=lambda: None):
         """The first request of a batch gets 502. By the next, its key may be forgotten."""
-        producer = self.producer(retry_for=LIMIT_S)
+        producer, ahead = self.producer(retry_for=LIMIT_S), []
+
+        def later():
+            return now() + sum(ahead)
 
         def answer(request):
             self.recover()
             if arrives:
                 request.forward()
             meanwhile()
+            ahead.append(600)
             return Reply(502, {})
         self.proxy.answer = answer
-        with mock.patch("cairn._request._DOUBT_S_MAX", 0.02), producer:
+        with mock.patch("cairn._request.now", later), mock.patch("cairn._batch.now", later), producer:
             return within_limit(producer.append, self.name + "/second", "second")
 
     def test_a_batch_that_outlives_its_key_is_looked_up(self):
@@ -150,7 +169,7 @@ class Producing(ProxyCase):
         self.assertEqual(self.stored(), ["first", "second"] * 2)
 
     def test_it_is_not_sent_again_if_the_key_before_it_is_forgotten_too(self):
-        with self.assertRaisesRegex(cairn.ProducerFailed, "1 more may be.*forgotten"):
+        with self.assertRaisesRegex(cairn.ProducerFailed, "unknown: 1.*expired"):
             self.outlive_key(False, lambda: self.client.delete_stream(self.name))
         self.assertEqual(self.stored(), [])
 
@@ -185,7 +204,15 @@ class Producing(ProxyCase):
             producer = cairn.Client().producer(linger_ms=600_000)
             producer.send(NAME, "parent")
             if os.fork() == 0:
-                producer.send(NAME, "child")
+                class Forward(logging.Handler):
+                    def emit(self, record):
+                        producer.send(NAME, record.getMessage())
+                logging.basicConfig(level=logging.DEBUG, handlers=[Forward()])
+                logging.debug("child")
+                class Owner:
+                    def __del__(self, producer=producer):
+                        producer.close()
+                owner = Owner()
                 sys.exit()
             assert os.wait()[1] == 0
 

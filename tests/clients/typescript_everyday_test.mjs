@@ -201,7 +201,12 @@ test("tokenFile is read before each request", async () => {
     fs.writeFileSync(`${dir}/token`, `${token}\n`);
     await stream.describe();
   }
-  assert.deepEqual(sent, ["Bearer one", "Bearer two"]);
+  // A rotation need not be atomic.
+  for (const change of [fs.truncateSync, fs.rmSync]) {
+    change(`${dir}/token`);
+    await stream.describe();
+  }
+  assert.deepEqual(sent, ["Bearer one", ...Array(3).fill("Bearer two")]);
 });
 
 test("variables may have quotes, and a token's file any encoding of Unicode", async (t) => {

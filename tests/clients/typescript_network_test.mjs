@@ -20,6 +20,7 @@ const proxied = behindProxy.bind(undefined, Cairn, node);
 const ours = { "Cairn-Node": "n9" };
 const problem = (status, code) => ({ status, code, detail: code, outcome: "rejected" });
 const fromNode = (status, document) => ({ status, headers: ours, body: JSON.stringify(document) });
+const run = async (program, ...words) => (await promisify(execFile)(program, words, { timeout: 120_000 })).stdout;
 const appends = (cairn, name, count) => Promise.all(range(count).map((n) => cairn.stream(name).append(n)));
 
 test("one 503 or 504 drops all idle connections", async (t) => {
@@ -95,10 +96,20 @@ test("retries share requests", async (t) => {
   const busy = fromNode(200, { results: Array(1000).fill(problem(429, "overloaded")) });
   for (const reply of [busy, { status: 429 }, { status: 502 }]) {
     const replies = [reply];
-    const { cairn, seen } = await proxied(t, (_, pass) => replies.pop() ?? pass());
+    const { cairn, sizes } = await proxied(t, (_, pass) => replies.pop() ?? pass());
     assert.equal(new Set((await appends(cairn, "again", 1000)).map(({ offset }) => offset)).size, 1000);
-    assert(seen.length < (reply.status === 502 ? 300 : 100), `${seen.length} requests`);
+    assert(sizes().length > 1);
   }
+});
+
+test("appends that get 429 again and again travel in smaller requests", async (t) => {
+  t.mock.method(Math, "random", () => 1);
+  const { cairn, sizes } = await proxied(t, ({ body }, pass) => {
+    const { requests = [] } = JSON.parse(body);
+    return requests.length > 10 ? fromNode(200, { results: requests.map(() => problem(429, "overloaded")) }) : pass();
+  });
+  await appends(cairn, "smaller", 300);
+  assert(sizes().reduce((sum, size) => sum + size) <= 4 * 300);
 });
 
 test("a 404 for all routes does not end the sharing", async (t) => {
@@ -126,24 +137,21 @@ test("a burst of appends gets no 429", async () => {
   assert.equal(new Set(receipts.map(({ offset }) => offset)).size, 40_000);
 });
 
-test("followers beyond 2,000 poll", async () => {
-  const [stop, waits] = [new AbortController(), []];
-  const page = { records: [], stream_id: 1, next_offset: 0, end_offset: 0 };
-  async function holding(url, { signal }) {
-    if (!url.includes("wait_ms=0")) await new Promise((_, reject) => (signal.onabort = reject) && waits.push(url));
-    return Response.json(page, { headers: ours });
-  }
-  const absent = new Cairn({ servers: node.url, fetch: holding }).stream("absent");
-  const held = Promise.allSettled(range(2010).map(() => absent.follow({ signal: stop.signal }).next()));
-  await until(() => waits.length >= 2000);
-  await direct.subscription("polled").create({ stream: "polled" });
-  const pull = direct.subscription("polled").pull({ waitMs: 60_000 });
-  const followed = [];
-  for await (const { value } of direct.stream("default").follow({ limit: 2 }))
-    if (followed.push(value) === 1) await Promise.all(["default", "polled"].map((one) => direct.stream(one).append(1)));
-  assert.deepEqual([followed, (await pull).length, waits.length], [["ready", 1], 1, 2000]);
-  stop.abort();
-  await held;
+test("followers leave half of the file descriptors free, and further ones poll", async () => {
+  const program = `
+    const cairn = new (await import("${dir}/dist/index.js")).Cairn({ servers: "${node.url}", retryForMs: 0 });
+    const [stream, jobs] = [cairn.stream("polled"), cairn.subscription("polled")];
+    await Promise.all([stream.append(0), jobs.create({ stream: "polled/jobs" })]);
+    const followers = Array.from({ length: 400 }, () => stream.follow());
+    await Promise.all(followers.map((one) => one.next()));
+    const waiting = Promise.all(followers.map((one) => one.next()));
+    await Promise.all(followers.map(() => stream.get(0)));
+    const pull = jobs.pull({ waitMs: 60_000 });
+    await cairn.stream("polled/jobs").append(1);
+    console.log((await pull).length);
+    await stream.append(2);
+    console.log(...new Set((await waiting).map(({ value }) => value.value)));`;
+  assert.equal(await run("prlimit", "--nofile=340", "node", "--input-type=module", "-e", program), "1\n2\n");
 });
 
 test("a follower ends with its reader", async (t) => {
@@ -181,6 +189,6 @@ test("timers that were fake before the import stop no decision, and no retry goe
     await stream.decide(disturbed, { idempotencyKey: "k" });
     const absent = new Cairn({ servers: "${node.url}", retryForMs: 100, fetch: () => Promise.reject(new Error("no")) });
     console.log(await absent.stream("frozen").describe().catch(({ code }) => code));`;
-  const { stdout } = await promisify(execFile)("node", ["--input-type=module", "-e", program], { timeout: 120_000 });
+  const stdout = await run("node", "--input-type=module", "-e", program);
   assert.deepEqual([stdout, await values(direct.stream("frozen").read())], ["unreachable\n", [0, 1]]);
 });

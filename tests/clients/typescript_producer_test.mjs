@@ -34,10 +34,11 @@ test("send refuses what a node would, and nothing else", async () => {
   await producer.close();
 });
 
-test("a record that is too large fails only its own send", async () => {
-  const producer = direct.stream("large").producer();
+test("a large record or a missing partition fails only its own send", async () => {
+  const producer = direct.producer();
+  await assert.rejects(producer.send("large~1", 0), { code: "not-found" });
   const sent = [0, "x".repeat(2 << 20), "x".repeat(1_020_000)];
-  const results = await Promise.allSettled(sent.map((value) => producer.send(value)));
+  const results = await Promise.allSettled(sent.map((value) => producer.send("large", value)));
   await producer.close();
   assert.deepEqual([results.map((one) => one.reason?.code), producer.stored], [[undefined, "too-large", undefined], 2]);
   assert.deepEqual(await stored("large"), [sent[0], sent[2]]);
@@ -49,6 +50,23 @@ test("it stores all before a refused record", async () => {
   const calls = range(100).map((n) => producer.append(n === 70 ? "x".repeat(50) : n).catch(({ code }) => code));
   assert.deepEqual(await Promise.all(calls), [...range(70), "too-large", ...Array(29).fill("producer-stopped")]);
   assert.deepEqual([producer.stored, await stored("small")], [70, range(70)]);
+});
+
+test("a send that waits for room does not fail once its record is stored", async () => {
+  await direct.stream("blocked").create({ maxRecordBytes: 20 });
+  const producer = direct.stream("blocked").producer({ queueBytes: 1, batchRecords: 1 });
+  const results = await Promise.allSettled([1, 2, "x".repeat(50)].map((value) => producer.send(value)));
+  const codes = results.map((one) => one.reason?.code);
+  assert.deepEqual([codes, producer.hasStopped], [[undefined, undefined, "too-large"], true]);
+});
+
+test("batches grow again after a refusal of a node", async (t) => {
+  const body = '{"code":"quota-exceeded","outcome":"rejected","request_id":"1"}';
+  const replies = [{ status: 409, headers: { "Cairn-Node": "n1" }, body }];
+  const { cairn, seen } = await proxied(t, (_, pass) => replies.pop() ?? pass());
+  const producer = cairn.producer();
+  for (const count of [2, 300]) await Promise.all(range(count).map((n) => producer.append("grown", n)));
+  assert(seen.length < 20, `${seen.length} requests`);
 });
 
 test("batches shrink to the limit of a proxy", async (t) => {
@@ -79,7 +97,7 @@ test("it outlasts an outage in which send blocks and flush fails", async (t) => 
   await until(() => seen.length > 3);
   await assert.rejects(producer.flush(), { outcome: "unknown", message: /keeps trying/ });
   await assert.rejects(producer.append("outage", "finds no room"), { outcome: "rejected" });
-  assert(sent < 10);
+  assert(sent < 10 && !producer.hasStopped);
   outage.handle = undefined;
   await sending;
   await producer.close();
@@ -115,6 +133,6 @@ test("a batch that outlives its key is looked up, and sent again only if the key
   assert.deepEqual(await outliveKey(t, "old", () => {}), [1, 5]);
   assert.deepEqual(await stored("old"), ["first", "second", "first", "second"]);
   const forget = () => direct.stream("gone").delete();
-  await assert.rejects(outliveKey(t, "gone", forget), { outcome: "unknown", message: /forgotten/ });
+  await assert.rejects(outliveKey(t, "gone", forget), { outcome: "unknown", message: /expired/ });
   assert.deepEqual(await stored("gone"), []);
 });

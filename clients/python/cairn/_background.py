@@ -10,6 +10,7 @@ import logging
 import os
 import signal
 import socket
+import sys
 import threading
 import time
 import weakref
@@ -43,8 +44,17 @@ def _start_thread(run: Step) -> None:
 
 class _Loop(asyncio.SelectorEventLoop):
     def __init__(self) -> None:
-        super().__init__()
         self.thread = threading.get_native_id()
+
+        def is_from_other_thread(_: logging.LogRecord) -> bool:
+            return threading.get_native_id() != self.thread
+
+        # asyncio logs its choice of a selector, but it may be a log handler that is waiting for this loop.
+        logging.getLogger("asyncio").addFilter(is_from_other_thread)
+        try:
+            super().__init__()
+        finally:
+            logging.getLogger("asyncio").removeFilter(is_from_other_thread)
         self.sockets: weakref.WeakSet[socket.socket] = weakref.WeakSet()
         self.lookups: set[Any] = set()  # a held lock for each
         self._log_steps: deque[Step] = deque(maxlen=100)  # if the log is stuck, the newest count
@@ -173,6 +183,9 @@ class Running(Generic[T]):
     """A coroutine on the shared loop. The thread that makes it calls `wait`, and at last `leave`."""
 
     def __init__(self, call: Coroutine[Any, Any, T]) -> None:
+        if sys.is_finalizing():
+            call.close()
+            raise Error("the interpreter is shutting down, and has stopped the client's thread")
         self._loop = shared_loop()
         if self._loop.thread == threading.get_native_id():
             call.close()
@@ -215,6 +228,16 @@ def run(call: Coroutine[Any, Any, T]) -> T:
         return running.wait()
     finally:
         running.leave()
+
+
+def run_closing(call: Coroutine[Any, Any, None]) -> None:
+    """Like `run`, but also for a `__del__`, which may run where no call can wait."""
+    if sys.is_finalizing():  # the producers were flushed before
+        call.close()
+    elif (loop := shared_loop()).thread == threading.get_native_id():
+        asyncio.run_coroutine_threadsafe(call, loop)
+    else:
+        run(call)
 
 
 def on_caller(step: Step) -> bool:

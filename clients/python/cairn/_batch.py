@@ -5,10 +5,9 @@ asks whether they know its key. If not, it was either never stored or forgotten.
 age, so if they still know the key of the batch before, it was never stored.
 """
 
-import asyncio
 import math
 from collections.abc import Callable
-from typing import Any, TypeAlias
+from typing import Any
 
 from ._background import now
 from ._calls import append_call
@@ -17,15 +16,12 @@ from ._link import Link
 from ._records import Append
 from ._request import Call
 
-#: The stream, the encoded record, its link, and who waits for its offset. A flush is an entry without a record.
-Entry: TypeAlias = tuple[str, bytes, Link, asyncio.Future[int] | None]
-
 _NEVER = 2**53 - 1  # no stream has this next offset
 
 
 class Batch:
-    def __init__(self, entries: list[Entry], parts: list[Append], on_outage: Callable[[Error], None]) -> None:
-        self.entries, self.link = entries, entries[0][2]
+    def __init__(self, link: Link, parts: list[Append], on_outage: Callable[[Error], None]) -> None:
+        self.link = link
         self.count = sum(len(part.encoded) for part in parts)
         self.call = append_call(parts, None, retry_conflicts=False)
         self.call.retry_for, self.call.on_outage = math.inf, on_outage
@@ -51,7 +47,7 @@ class Batch:
             except ConditionFailed:
                 asked_at = now()
             if earlier is None or not await self._is_known(earlier):
-                raise OutcomeUnknown("the outage was so long that the nodes may have forgotten a stored batch")
+                raise OutcomeUnknown("cannot tell whether the last batch is stored: its key may have expired")
             self.call.doubt_since = asked_at  # an attempt may still have been on its way
 
     def _inquiry(self, parts: list[Append]) -> Call:

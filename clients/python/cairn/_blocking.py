@@ -12,15 +12,17 @@ from collections.abc import AsyncIterator, Callable, Coroutine, Iterable, Iterat
 from typing import Any, Concatenate, ParamSpec, Self, TypeVar
 
 from ._access import File, Token
-from ._background import Running, run, shared_loop
+from ._background import Running, run, run_closing, shared_loop
 from ._client import AsyncClient, batch_of
 from ._deciding import Decider, Decision, Events, First
-from ._drain import drain_all, draining
+from ._drain import own_drain
+from ._errors import ProducerFailed
 from ._exit import own_exit
 from ._handlers import Threads, TimeLimit
 from ._producer import AsyncProducer
 from ._reading import Paged
-from ._records import Ack, Append, Headers, Job, Lease, Message, Receipt, Record, encode_checked
+from ._record_checks import encode_checked
+from ._records import Ack, Append, Headers, Job, Lease, Message, Receipt, Record
 from ._worker import Result, Worker, appends_of
 
 P = ParamSpec("P")
@@ -83,7 +85,7 @@ class Producer:
 
     @property
     def stored(self) -> int:
-        """Records so far, of this process."""
+        """How many of this process's records are known to be stored."""
         return self._inner().stored
 
     def send(self, stream: str, value: object, *, key: str | None = None,
@@ -91,13 +93,13 @@ class Producer:
         """Queues a record. Waits while `queue_bytes` (4 MiB) are queued. See `AsyncProducer.send`."""
         inner, record = self._inner(), encode_checked(stream, value, key, headers)
         if not inner._offer(self._loop, stream, record):
-            run(inner._send(stream, record))
+            run(inner._wait_for("send", stream, record))
         if self._exit.begun and self._loop.thread != threading.get_native_id():
             self.flush()
 
     def append(self, stream: str, value: object, *, key: str | None = None, headers: Headers | None = None) -> int:
-        """Like `send`, but waits as `flush` does until the record is stored, and returns its offset."""
-        return run(self._inner()._append(stream, encode_checked(stream, value, key, headers)))
+        """Queues a record, waits as `flush` does until it is stored, and returns its offset."""
+        return run(self._inner()._wait_for("append", stream, encode_checked(stream, value, key, headers)))
 
     def flush(self) -> None:
         """Waits until all records sent so far are stored.
@@ -109,8 +111,11 @@ class Producer:
     def close(self) -> None:
         """Flushes, and takes no more records. If the flush fails, the producer gives up the rest."""
         inner = self._inner()
-        self._exit.producers.discard(inner)
-        run(inner.close())
+        try:
+            run_closing(inner.close())
+        except ProducerFailed:
+            self._exit.producers.discard(inner)  # the caller knows, so the exit need not say it again
+            raise
 
 
 class Client:
@@ -141,7 +146,9 @@ class Client:
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    close = _blocking(AsyncClient.close)
+    def close(self) -> None:
+        """Closes the producers, and then the connections. Calls that are still running fail."""
+        run_closing(self._inner.close())
 
     append_text = _blocking(AsyncClient.append_text)
 
@@ -241,19 +248,20 @@ class Client:
         if inspect.iscoroutinefunction(handler):
             raise TypeError("the handler is async: use AsyncClient")
 
-        signalled = threading.Event()
-        stopping = (signalled, stop or signalled)
+        drain, interrupted = own_drain(), threading.Event()
+        stopping = (interrupted, stop or interrupted)
         threads = Threads(lambda job: appends_of(handler(job)))
         loop = Worker(self._inner._link, subscription, TimeLimit(threads.handle, max_time_ms, cancels=False),
-                      concurrency, batch, worker, until_idle, lambda: any(event.is_set() for event in stopping))
-        with draining(signalled):
+                      concurrency, batch, worker, until_idle,
+                      lambda: drain.has_begun or any(event.is_set() for event in stopping))
+        with drain.around_worker():
             running = Running(loop.run())
             try:
                 running.wait()
             except BaseException as error:
-                signalled.set()
+                interrupted.set()
                 if isinstance(error, (KeyboardInterrupt, SystemExit)):  # Ctrl-C, or the program's own signal handler
-                    drain_all()
+                    drain.has_begun = True
                 threads.start_missing()
                 running.wait()
                 raise

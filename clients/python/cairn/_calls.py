@@ -6,6 +6,7 @@ from datetime import datetime
 from ._bulk import item_of
 from ._json import encode, given
 from ._link import Link
+from ._long_poll import long_poll
 from ._records import Ack, Append, Job, Lease, Receipt, content_of, encode_appends, kafka_fields_of, receipt_of
 from ._request import Call, segment, store
 
@@ -35,7 +36,7 @@ async def pull(link: Link, name: str, leases: int, records: int, wait_ms: int, w
         body = encode(given(leases=leases, records=records, wait_ms=wait_ms, worker=worker))
         return Call("POST", subscription_path(name) + "/pull", body, retry_for=retry_for)
 
-    answer = await link.run_waiting(call_of, wait_ms, lambda found: found["leases"])
+    answer = await long_poll(link, call_of, wait_ms, lambda found: found["leases"])
     return [Lease(one["lease"], one["stream"], one["attempt"], datetime.fromisoformat(one["expires"]),
                   [Job(*content_of(one["stream"], job), one["stream_id"], one["attempt"], **kafka_fields_of(job))
                    for job in one["records"]], one["stream_id"])

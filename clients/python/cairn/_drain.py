@@ -1,134 +1,126 @@
 """Lets SIGTERM drain all blocking workers of a process, on whichever threads they run.
 
-The handler exists only while a worker runs, and only if the program has none. Python lets only the main thread change a
-handler. So another thread asks it to, with SIGURG, which a process otherwise ignores.
+Only the main thread may call `signal.signal`, and it may sleep for the whole life of the program. But any thread may
+ask `faulthandler` to write to a pipe when a signal comes, and the shared loop watches that pipe. This is in effect only
+while a worker runs, and only if the program has no handler of its own.
 """
 
 import contextlib
+import faulthandler
 import os
 import signal
 import threading
 from collections.abc import Iterator
 
-from ._background import now, shared_loop
-from ._green import original
+from ._background import shared_loop
+from ._green import original, real_lock
 
 _EXIT_S = 3  # the main thread gets this long to notice that the workers on other threads have ended
 
-_stops: dict[threading.Event, threading.Event] = {}  # for each running worker, the event that says it has ended
-_main_thread: int | None = None  # None if it cannot be asked
-_main_works = False
-_is_draining = False
-_must_end = False  # a SIGTERM has come while the main thread did something else, so it may never know
+
+def _has_no_handler() -> bool:
+    return signal.getsignal(signal.SIGTERM) == signal.SIG_DFL
 
 
-def _is_main() -> bool:
-    return threading.current_thread() is threading.main_thread() or original("_thread", "get_ident")() == _main_thread
+class _Drain:
+    """Of one process."""
 
+    def __init__(self) -> None:
+        self.has_begun = False
+        self.is_listening = False
+        self._lock = real_lock()
+        self._pipe: tuple[int, int] | None = None
+        self._workers: dict[threading.Event, bool] = {}  # each one's end, and whether it runs on the main thread
+        self._is_terminated = False
+        self._must_end = False  # the main thread does something else, and so may never learn of the SIGTERM
 
-def _on_sigterm(*_: object) -> None:
-    global _must_end
-    signal.signal(signal.SIGTERM, signal.SIG_DFL)
-    if not _stops:  # the last worker has just ended
-        return os.kill(os.getpid(), signal.SIGTERM)
-    _must_end = not _main_works
-    drain_all()
+    @contextlib.contextmanager
+    def around_worker(self) -> Iterator[None]:
+        ended, is_main = threading.Event(), threading.current_thread() is threading.main_thread()
+        with self._lock:
+            if self._is_terminated and is_main and not self._workers and not self._must_end:
+                self.has_begun = self._is_terminated = False  # the program has seen the drain, and goes on
+            self._must_end |= self._is_terminated and not is_main  # as when a loop starts its worker again
+            self._workers[ended] = is_main
+            self._listen(not self.has_begun)
+        try:
+            yield
+        finally:
+            with self._lock:
+                del self._workers[ended]
+                if not self._workers:
+                    self.has_begun = self._is_terminated
+                    self._listen(False)
+                    if self._must_end:
+                        shared_loop().call_soon_threadsafe(shared_loop().call_later, _EXIT_S, self._end_process)
+            ended.set()
+            if is_main:
+                self._wait()
 
+    def finish_before_exit(self) -> None:
+        self._look_for_sigterm()  # it may have ended a `signal.pause()` of the main thread, before the loop has seen it
+        self._wait()
+        self._must_end = False  # the program ends by itself, and may still have to flush its producers
 
-def _update_handler(*_: object) -> None:
-    """Only on the main thread."""
-    is_wanted = bool(_stops) and not _is_draining
-    if signal.getsignal(signal.SIGTERM) is (signal.SIG_DFL if is_wanted else _on_sigterm):
-        signal.signal(signal.SIGTERM, _on_sigterm if is_wanted else signal.SIG_DFL)
-
-
-def _ask_for_update() -> None:
-    if _is_main():
-        _update_handler()
-    elif _main_thread is not None and signal.getsignal(signal.SIGURG) is _update_handler:
-        if signal.getsignal(signal.SIGTERM) in (signal.SIG_DFL, _on_sigterm):
-            signal.pthread_kill(_main_thread, signal.SIGURG)
-
-
-def drain_all() -> None:
-    global _is_draining
-    _is_draining = True
-    for stop in list(_stops):
-        stop.set()
-
-
-def _wait_for_drain() -> None:
-    """Otherwise the main thread would go on to close the client or to exit, and cut off the jobs of other threads."""
-    if _is_draining:
-        for ended in list(_stops.values()):
+    def _wait(self) -> None:
+        """Otherwise the main thread would go on to close the client or to exit, and cut off other threads' jobs."""
+        for ended in list(self._workers) if self.has_begun else ():
             ended.wait()
 
+    def _listen(self, is_wanted: bool) -> None:
+        # To unregister would remove a handler that the program has set meanwhile.
+        if is_wanted == self.is_listening or not hasattr(faulthandler, "register") or not _has_no_handler():
+            return
+        self.is_listening = is_wanted
+        if not is_wanted:
+            faulthandler.unregister(signal.SIGTERM)
+            return
+        if self._pipe is None:
+            self._pipe = os.pipe()
+            for end in self._pipe:
+                os.set_blocking(end, False)
+            shared_loop().call_soon_threadsafe(shared_loop().add_reader, self._pipe[0], self._look_for_sigterm)
+        faulthandler.register(signal.SIGTERM, self._pipe[1], all_threads=False)
 
-def finish_before_exit() -> None:
-    global _must_end
-    _wait_for_drain()
-    _must_end = False  # the program ends by itself, and may still have to flush its producers
+    def _look_for_sigterm(self) -> None:
+        with self._lock:
+            try:
+                if not self._pipe or not original("os", "read")(self._pipe[0], 1 << 16) or self._is_terminated:
+                    return
+            except BlockingIOError:
+                return
+            self._listen(False)  # so a second signal ends the process
+            self.has_begun = self._is_terminated = True
+            self._must_end = not any(self._workers.values())
+            if not self._workers:  # the last one has just ended
+                self._end_process()
 
-
-@contextlib.contextmanager
-def draining(stop: threading.Event) -> Iterator[None]:
-    """Around one worker. The first SIGTERM sets `stop`, and the second one ends the process."""
-    global _is_draining, _main_works, _must_end
-    is_main = threading.current_thread() is threading.main_thread()
-    _stops[stop] = threading.Event()
-    _main_works |= is_main
-    try:
-        _ask_for_update()
-        if _is_draining:
-            stop.set()
-        yield
-    finally:
-        _stops.pop(stop, threading.Event()).set()
-        if is_main:
-            _wait_for_drain()
-            _main_works = False
-        if not _stops:
-            _is_draining = _must_end
-            if _must_end:
-                _end_soon()
-        _ask_for_update()
-
-
-def _end_soon() -> None:
-    def deliver() -> None:
-        if _must_end:
+    def _end_process(self) -> None:
+        if self._must_end:
             os.kill(os.getpid(), signal.SIGTERM)
 
-    shared_loop().call_soon_threadsafe(shared_loop().call_at, now() + _EXIT_S, deliver)
 
-
+_drains: dict[int, _Drain] = {}  # by process id
 _fork = threading.local()
 
 
+def own_drain() -> _Drain:
+    return _drains.get(os.getpid()) or _drains.setdefault(os.getpid(), _Drain())
+
+
 def _hold_sigterm() -> None:
-    """Python forgets a signal that a child gets in its first moments, while it still has our handler."""
-    if signal.getsignal(signal.SIGTERM) is _on_sigterm:
+    """In its first moments, a child would write its signal to the parent's pipe."""
+    if own_drain().is_listening and _has_no_handler():
         _fork.mask = signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
 
 
-def _release_sigterm() -> None:
+def _release_sigterm(in_child: bool = False) -> None:
     if (mask := _fork.__dict__.pop("mask", None)) is not None:
+        if in_child:
+            faulthandler.unregister(signal.SIGTERM)
         signal.pthread_sigmask(signal.SIG_SETMASK, mask)
 
 
-def _begin_in_child() -> None:
-    global _is_draining, _main_thread, _main_works, _must_end
-    _stops.clear()
-    _is_draining = _main_works = _must_end = False
-    _main_thread = original("_thread", "get_ident")()
-    if signal.getsignal(signal.SIGTERM) is _on_sigterm:
-        signal.signal(signal.SIGTERM, signal.SIG_DFL)
-
-
 if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=_begin_in_child)
-    os.register_at_fork(before=_hold_sigterm, after_in_parent=_release_sigterm, after_in_child=_release_sigterm)
-    if signal.getsignal(signal.SIGURG) == signal.SIG_DFL:
-        with contextlib.suppress(ValueError):  # this import is not on the main thread
-            signal.signal(signal.SIGURG, _update_handler)
-            _main_thread = original("_thread", "get_ident")()
+    os.register_at_fork(before=_hold_sigterm, after_in_parent=_release_sigterm,
+                        after_in_child=lambda: _release_sigterm(in_child=True))

@@ -87,14 +87,14 @@ class Unavailable(Error):
 
 
 class OutcomeUnknown(Error):
-    """The write may be stored. No other error of a single write has that outcome."""
+    """The write may be stored. Only this error and ProducerFailed can have that outcome."""
 
 
 class ProducerFailed(Error):
     """A producer could not store all records. `__cause__` says why.
 
     In the order of `send`, the first `stored` records are stored, the next `unknown` may be, and the rest are not.
-    Unless it `has_stopped`, only the call has run out of time: the producer keeps trying, so do not send them again.
+    If `has_stopped` is false, the call has timed out and the producer keeps trying: do not resend its records.
     """
 
     stored = 0
@@ -103,9 +103,9 @@ class ProducerFailed(Error):
 
 
 def producer_failure(cause: BaseException, stored: int, unknown: int, has_stopped: bool) -> ProducerFailed:
-    rest = f"{unknown} more may be" if has_stopped else f"the producer keeps trying to store {unknown} more"
-    failure = ProducerFailed(f"the first {stored} records are stored, and {rest}: {str(cause) or type(cause).__name__}",
-                             getattr(cause, "facts", None))
+    state = "has stopped" if has_stopped else "keeps trying"
+    failure = ProducerFailed(f"the producer {state} (stored: {stored}, unknown: {unknown}): "
+                             f"{str(cause) or type(cause).__name__}", getattr(cause, "facts", None))
     failure.stored, failure.unknown, failure.has_stopped, failure.__cause__ = stored, unknown, has_stopped, cause
     failure.outcome = "unknown" if unknown else "rejected"
     return failure

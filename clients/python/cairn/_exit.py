@@ -7,7 +7,8 @@ import sys
 import weakref
 
 from ._background import run
-from ._drain import finish_before_exit
+from ._drain import own_drain
+from ._errors import ProducerFailed
 from ._producer import AsyncProducer
 
 
@@ -40,11 +41,12 @@ async def _flush(producers: list[AsyncProducer]) -> list[BaseException | None]:
 
 @atexit.register
 def _flush_all() -> None:
-    finish_before_exit()
+    own_drain().finish_before_exit()
     ours = own_exit()
     ours.begun = True
     while producers := list(ours.producers):
         ours.producers.clear()
-        for error in filter(None, run(_flush(producers))):  # nobody can catch it, and the log may go nowhere
-            print(f"cairn: a producer that was not closed has lost records: {type(error).__name__}: {error}",
-                  file=sys.stderr)
+        for error in run(_flush(producers)):
+            if isinstance(error, ProducerFailed):  # nobody can catch it, and the log may go nowhere
+                print(f"cairn: a producer that was not closed may have lost records (stored: {error.stored}): "
+                      f"{error.__cause__}", file=sys.stderr)

@@ -26,7 +26,7 @@ from aiohttp.client_proto import ResponseHandler
 from aiohttp.http import HttpResponseParser, StreamWriter
 
 from ._background import now
-from ._green import Step, original
+from ._green import Step, original, patcher
 from ._json import decode
 from ._timers import call_later, sleep
 
@@ -216,7 +216,8 @@ class _Idle:
     def _drop_old(self) -> None:
         while self.connections and now() - self.connections[0].progress_time >= _IDLE_S_MAX:
             self.connections.popleft().drop()
-        self._has_timer = bool(self.connections)
+        # Under gevent, a thread that wakes up while the interpreter shuts down crashes the process.
+        self._has_timer = bool(self.connections) and not patcher()
         if self._has_timer:
             self.connections[0].loop.call_later(_IDLE_S_MAX / 5, self._drop_old, context=Context())
 

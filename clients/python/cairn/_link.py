@@ -3,10 +3,9 @@
 import asyncio
 import itertools
 import math
-import os
 import re
 import ssl
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, NoReturn
@@ -22,8 +21,6 @@ from ._timers import sleep, uniform
 _BODY_BYTES_MAX = 16 << 20
 # A program that retried for ever would never learn that its cluster has been replaced.
 _FOREIGN_S_MAX = 30.0
-_HELD_MAX = 2000  # requests that a node may hold until it has records
-_POLL_S = 1.0
 _WARN_AGAIN_S = 1.0  # calls that fail together get one warning
 # Only the text tells a restore from the other causes of a 503.
 _RESTORING = re.compile(r"unfinished restore|is being restored")
@@ -48,19 +45,13 @@ class Stopped(Exception):
 
 
 class _Unusable(Unavailable):
-    """This address will not work by itself: its certificate is refused, it is too old, or it is not in our cluster."""
+    """This address will not work by itself: it is too old, its certificate is refused, or it is no node."""
 
 
-class _Foreign(_Unusable):
+class _Foreign(Unavailable):
     def __init__(self, for_s: float) -> None:
         super().__init__("the node belongs to another cluster")
         self.for_s = for_s  # so long, no node of our cluster has answered
-
-
-def _held_max() -> int:
-    """Half of the file descriptors stay free for the program, and for calls that do not wait."""
-    descriptors = os.sysconf("SC_OPEN_MAX") if hasattr(os, "sysconf") else -1
-    return _HELD_MAX if descriptors < 0 else min(descriptors // 2, _HELD_MAX)
 
 
 class Link:
@@ -73,7 +64,6 @@ class Link:
         self._current = 0  # index of the address in use
         self._cluster: str | None = None  # its id; None until a node has answered
         self._senders: dict[str, Sender] = {}  # by address
-        self._held = 0
         self._retired: set[str] = set()  # addresses
         self._foreign_since: float | None = None  # since then, only other clusters have answered
         self._warned_at = -math.inf
@@ -83,26 +73,6 @@ class Link:
         for sender in list(self._senders.values()):
             if sender.pool.loop is asyncio.get_running_loop():
                 await sender.pool.close()
-
-    async def run_waiting(self, call_of: Callable[[int], Call], wait_ms: int,
-                          has_news: Callable[[Any], object]) -> Answer:
-        """Runs `call_of(wait_ms)`, which a node may hold so long. If too many are held already, it polls instead."""
-        end = now() + wait_ms / 1000
-        while wait_ms > 0 and self._held >= _held_max():
-            call = call_of(0)
-            call.lane = "poll"
-            answer = await self.run(call)
-            if has_news(answer.json) or now() >= end:
-                return answer
-            await sleep(min(_POLL_S, end - now()))
-            wait_ms = max(math.ceil((end - now()) * 1000), 1)
-        call = call_of(wait_ms)
-        call.wait_s, held = max(wait_ms, 0) / 1000, wait_ms > 0
-        self._held += held
-        try:
-            return await self.run(call)
-        finally:
-            self._held -= held
 
     async def run(self, call: Call) -> Answer:
         """Tries every address at least once, and then goes on for `retry_for` while that may help."""
@@ -117,11 +87,12 @@ class Link:
             if saw_restore and call.stopping and call.stopping():
                 raise Stopped
             index, began = self._current, now()
-            call.attempts, call.is_hasty = call.attempts + 1, count < len(urls)
+            call.is_hasty = count < len(urls)
             try:
                 return await self._attempt(urls[index], call, began)
             except Error as raised:
-                error = raised
+                error, call.is_retry = raised, raised.status != 429
+                call.overloads += raised.status == 429
             renewed = (isinstance(error, Unauthenticated) or error.status is None) and self._access.renew()
             if not (renewed or isinstance(error, Unavailable)):
                 self._fail(call, error)

@@ -15,6 +15,7 @@ from ._errors import Error, NotFound, OffsetNotWritten, OutcomeUnknown
 from ._info import build
 from ._json import given
 from ._link import Answer, Link
+from ._long_poll import long_poll
 from ._records import LastRecords, LogRecord, Record, content_of, kafka_fields_of
 from ._request import Call, change, get, segment
 
@@ -214,10 +215,10 @@ class _Reader(Paged[R]):
         if self._stale:
             # After a failover, a node may lack what another has shown. Asking the leader makes it wait.
             with suppress(OffsetNotWritten):
-                answer = await self._link.run_waiting(partial(self._next_request, stale=True), wait_ms, self._has_news)
+                answer = await long_poll(self._link, partial(self._next_request, stale=True), wait_ms, self._has_news)
                 if self._follows or answer.json[f"next_{self._unit}"] != self._next:
                     return answer
-        return await self._link.run_waiting(self._next_request, wait_ms, self._has_news)
+        return await long_poll(self._link, self._next_request, wait_ms, self._has_news)
 
     def _has_news(self, page: dict[str, Any]) -> bool:
         return bool(page["records"]) or self._next != page[f"next_{self._unit}"] < page[f"end_{self._unit}"]

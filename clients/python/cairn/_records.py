@@ -1,7 +1,5 @@
 """Records on their way to a node and back."""
 
-import functools
-import re
 from base64 import b64decode, b64encode
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
@@ -13,9 +11,6 @@ from ._json import decode, encode, given, rfc3339
 Headers = Mapping[str, str | datetime]  #: a datetime is stored as RFC 3339, as `due_header` needs it
 
 PART_BYTES = len('{"stream":"","records":[]},')
-_STREAM = re.compile(r"(?!_)([A-Za-z0-9._/:@+=-]{1,512})(~[1-9][0-9]{0,3})?")
-_HEADER = re.compile(r"[A-Za-z0-9!#$%&'*+.^_`|~-]{1,128}")
-_HEADERS_MAX = 64
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,9 +29,9 @@ class Tombstone:
     key: str
 
 
-def _fields_of(value: object, key: str | None, headers: Headers | None) -> dict[str, Any]:
+def fields_of(value: object, key: str | None, headers: Headers | None) -> dict[str, Any]:
     if isinstance(value, Message):
-        return _fields_of(value.value, value.key if key is None else key, headers or value.headers)
+        return fields_of(value.value, value.key if key is None else key, headers or value.headers)
     fields: dict[str, object] = {} if key is None else {"key": key}
     if headers:
         fields["headers"] = {name: rfc3339(one) if isinstance(one, datetime) else one
@@ -48,45 +43,6 @@ def _fields_of(value: object, key: str | None, headers: Headers | None) -> dict[
     else:
         fields["value"] = value
     return fields
-
-
-def _check_text(what: str, given: object) -> None:
-    if not isinstance(given, str) and not encode(given).startswith(b'"'):  # a UUID, for one, becomes a string
-        raise TypeError(f"{what} is a string, not {type(given).__name__}")
-
-
-@functools.lru_cache(4096)
-def _check_stream(name: str) -> None:
-    found = _STREAM.fullmatch(name)
-    if not found or not {"", ".", ".."}.isdisjoint(found[1].split("/")):
-        raise ValueError(f"invalid stream name {name[:80]!r}: expected 1 to 512 characters from A-Z a-z 0-9 . _ - / : "
-                         "@ + =; it must not start with '_', and no part between slashes may be empty, '.' or '..'")
-
-
-@functools.lru_cache(256)
-def _check_header_names(*names: Any) -> None:
-    for name in names:
-        if not isinstance(name, str):
-            raise TypeError(f"a header's name is a string, not {type(name).__name__}")
-        if not _HEADER.fullmatch(name):
-            raise ValueError(f"invalid header name {name[:80]!r}: use 1 to 128 letters, digits and !#$%&'*+-.^_`|~")
-    if len({name.lower() for name in names}) < len(names):
-        raise ValueError("two header names differ only in case")
-    if len(names) > _HEADERS_MAX:
-        raise ValueError(f"the record has {len(names)} headers; the limit is {_HEADERS_MAX}")
-
-
-def encode_checked(stream: str, value: object, key: str | None, headers: Headers | None) -> bytes:
-    """Refuses what a node would. In a producer's batch, that would be too late for the records after it."""
-    _check_stream(checked_name(stream))
-    fields = _fields_of(value, key, headers)
-    if "key" in fields:
-        _check_text("a key", fields["key"])
-    if "headers" in fields:
-        _check_header_names(*fields["headers"])
-        for one in fields["headers"].values():
-            _check_text("a header's value", one)
-    return encode(fields)
 
 
 def checked_name(stream: object) -> str:
@@ -107,7 +63,7 @@ class Append:
         self.stream = checked_name(stream)
         self.expected_offset = expected_offset
         self.expected_stream_id = expected_stream_id
-        self.encoded = [encode(_fields_of(value, None, None)) for value in values]
+        self.encoded = [encode(fields_of(value, None, None)) for value in values]
 
     @property
     def is_conditional(self) -> bool:

@@ -47,7 +47,8 @@ class Call:
     on_outage: Callable[[Error], None] | None = None  #: is called each time that all addresses have failed
 
     # The link keeps these up to date.
-    attempts: int = 0
+    overloads: int = 0  #: how often it has got 429
+    is_retry: bool = False  #: the last attempt has failed, and not merely with a 429
     is_hasty: bool = False  #: another address is still untried, so do not wait long for a connection
     doubt_since: float | None = None  #: when the first attempt began that may have been stored
 

@@ -15,6 +15,8 @@ PROBE_PATH = "/v1/cluster"
 _LANE_ROOM = {"append": 100, "read": 100, "other": 100, "poll": 8}
 # A large request takes the room of up to ten small ones. Otherwise a burst would overflow the node's write queue.
 _WEIGHT_MAX, _APPENDS_PER_WEIGHT, _BYTES_PER_WEIGHT = 10, 100, 256 << 10
+# An append counts as so many, by the number of its 429s. So fewer are in flight if the node's queue is small or shared.
+_OVERLOAD_FACTORS = (1, 1, 10, 100)
 _BULK_PAUSE_S = 60.0  # after an address has refused /v1/bulk
 _LONE_RETRIES = 200  # after a bulk request got no answer from a node, in case a proxy fails only on that route
 _BULK_REFUSED = Response(0, {})  # an item's result if it must be sent alone
@@ -46,8 +48,10 @@ class Sender:
         if self._shares and (item := call.bulk_item) and self._may_share(call):
             if (lane := self._lanes["append"]).is_full:  # those that wait wake up together, and so share a request
                 await lane.enter(0, self._timeout)
-            shared = await self._sharing.join(item, lambda items: self._send_bulk(items, identity), identity,
-                                              len(item) + len(_bulk.ENVELOPE), call.append_count)
+            factor = _OVERLOAD_FACTORS[min(call.overloads, len(_OVERLOAD_FACTORS) - 1)]
+            shared = await self._sharing.join(item, lambda items: self._send_bulk(items, identity, factor),
+                                              (identity, factor), len(item) + len(_bulk.ENVELOPE),
+                                              call.append_count * factor)
         elif self._shares and call.path == PROBE_PATH:  # else each first call would send one
             async def probe(items: list[bytes]) -> list[Response]:
                 return await self._exchange(call, identity) * len(items)
@@ -61,16 +65,16 @@ class Sender:
         return response
 
     def _may_share(self, call: Call) -> bool:
-        if self._lone_retries and call.attempts > 1:
+        if self._lone_retries and call.is_retry:
             self._lone_retries -= 1
             return False
         return self._no_bulk_until < now()
 
-    async def _send_bulk(self, items: list[bytes], identity: Identity) -> list[Response]:
-        call = Call("POST", "/v1/bulk", _bulk.ENVELOPE % b",".join(items), lane="append", append_count=len(items),
-                    is_hasty=len(self._access.urls) > 1)
+    async def _send_bulk(self, items: list[bytes], identity: Identity, factor: int) -> list[Response]:
+        call = Call("POST", "/v1/bulk", _bulk.ENVELOPE % b",".join(items), lane="append",
+                    append_count=len(items) * factor, is_hasty=len(self._access.urls) > 1)
         try:
-            responses = await self._exchange(call, identity, is_bulk=True)
+            responses = await self._exchange(call, identity, len(items))
         except NotSent:
             raise
         except Exception:
@@ -86,16 +90,16 @@ class Sender:
             self._no_bulk_until = now() + _BULK_PAUSE_S
         return [_BULK_REFUSED] * len(items)
 
-    async def _exchange(self, call: Call, identity: Identity, is_bulk: bool = False) -> list[Response]:
-        """One request. Returns a response for each item of a bulk request, and else one."""
+    async def _exchange(self, call: Call, identity: Identity, items: int = 0) -> list[Response]:
+        """One request. Returns a response for each of the `items` of a bulk request, and else one."""
         timeout, has_worked = call.timeout or self._timeout, False
-        lane = None if call.wait_s else self._lanes[call.lane]  # the link limits those that wait
+        lane = None if call.wait_s else self._lanes[call.lane]  # long_poll() limits those that wait
         weight = min(1 + call.append_count // _APPENDS_PER_WEIGHT + len(call.body) // _BYTES_PER_WEIGHT, _WEIGHT_MAX)
         if lane:
             await lane.enter(weight, timeout)
         try:
             whole = await self.pool.send(_request_of(call, identity, timeout), self._access.current_tls())
-            responses = _bulk.split(whole, call.append_count) if is_bulk else [whole]
+            responses = _bulk.split(whole, items) if items else [whole]
             has_worked = _works(responses)
         except Exception:
             self.pool.drop_idle()

@@ -7,6 +7,8 @@ import { CairnError, hasCode } from "./errors.js";
 import { type Call, type Doubt, hasOutlivedKey, type Link } from "./link.js";
 import { appendCall } from "./records.js";
 
+const UNSURE = "cannot tell whether the last batch is stored";
+
 /** The encoded records of each stream. */
 export type Parts = Map<string, string[]>;
 
@@ -56,12 +58,14 @@ export class Batch {
     try {
       return await this.#offsets(this.#inquiry(this.#parts));
     } catch (error) {
-      if (!hasCode(error, "expected-offset-missed")) throw last;
+      if (!(error instanceof CairnError)) throw last;
+      if (error.code !== "expected-offset-missed")
+        throw new CairnError(error.code, `${UNSURE}: ${error.message}`, { outcome: "unknown", cause: error });
     }
     this.#doubt.since = Date.now(); // an attempt may still have been on its way
     const answer = earlier && (await this.#link.call(earlier).catch((error: unknown) => error));
     if (hasCode(answer, "key-reused")) return undefined;
-    const message = `the outage was so long that the nodes may have forgotten a stored batch: ${last.message}`;
+    const message = `${UNSURE}: its idempotency key may have expired: ${last.message}`;
     throw new CairnError(last.code, message, { outcome: "unknown", cause: last });
   }
 

@@ -11,7 +11,7 @@ import { isFetchUntouched } from "./node_http.js";
 import { type CallOptions, type ClientOptions, type QueryOptions, serversOf, tokenOf } from "./options.js";
 import { Sender } from "./sender.js";
 import { type BulkItem, SharedAppends } from "./sharing.js";
-import type { Reply, ResponseHeaders } from "./transport.js";
+import type { HttpRequest, Reply, ResponseHeaders } from "./transport.js";
 import { now, sleep } from "./waiting.js";
 
 export type Query = Record<string, string | number | string[] | undefined>;
@@ -51,11 +51,9 @@ export interface Doubt {
   since?: number | undefined;
 }
 
-interface Attempt {
-  server: string;
+interface Attempt extends Pick<HttpRequest, "server" | "isRetry" | "overloads"> {
   /** 1 for a call's first attempt. */
   count: number;
-  isRetry: boolean;
 }
 
 export interface Answer<T> {
@@ -179,7 +177,7 @@ export class Link {
     const { doubt = {}, retryForMs = this.retryForMs } = call;
     let failingSince: number | undefined;
     let failure: Failure | undefined;
-    let sawRestore = false;
+    let [sawRestore, overloads] = [false, 0];
     const wrong = new Set<number>();
     const interrupted = (cause: unknown) => {
       if (doubt.since === undefined) return cause;
@@ -191,7 +189,8 @@ export class Link {
       // Next.js can refuse to prerender a page that reads the clock before its first fetch.
       const sentAt = call.write && Date.now();
       try {
-        const attempt: Attempt = { server: this.#servers[node]!, count, isRetry: count > 1 && failure?.status !== 429 };
+        const isRetry = count > 1 && failure?.status !== 429;
+        const attempt: Attempt = { server: this.#servers[node]!, count, isRetry, overloads };
         const got = await (pageOrigin ? this.#attemptInPage<T>(call, attempt) : this.#attempt<T>(call, attempt));
         if ("body" in got) return Object.assign(got, { repeated: doubt.since !== undefined });
         failure = got;
@@ -211,7 +210,8 @@ export class Link {
         if (wrong.add(node).size === this.#servers.length) throw error;
       } else if (!failure.mayPass && !(failure.code === "bad-answer" && hasUntried)) throw error;
       // Calls that fail together move on by one node, not by one each.
-      if (failure.status !== 429 && node === this.#current) this.#current = (node + 1) % this.#servers.length;
+      if (failure.status === 429) ++overloads;
+      else if (node === this.#current) this.#current = (node + 1) % this.#servers.length;
       // A 429 comes quickly, so such an attempt has spent its time behind our other calls.
       failingSince = failingSince === undefined ? now() : failingSince + (failure.status === 429 ? now() - began : 0);
       if (call.awaitsRestore && !sawRestore && failure.status === 503 && RESTORING.test(failure.message)) {
@@ -282,11 +282,11 @@ export class Link {
   }
 
   /** Throws only if this attempt has stored nothing. */
-  async #attempt<T>(call: Call, { server, count, isRetry }: Attempt): Promise<Answer<T> | Failure> {
+  async #attempt<T>(call: Call, { server, count, isRetry, overloads }: Attempt): Promise<Answer<T> | Failure> {
     const { method, body, signal, waitMs = 0, lane = method === "GET" ? "read" : "other" } = call;
     const timeoutMs = call.requestTimeoutMs ?? this.#options.requestTimeoutMs ?? 15_000;
     const [target, headers, isHasty] = [targetOf(call), await this.#headers(call), count < this.#servers.length];
-    const request = { server, method, target, headers, body, timeoutMs, waitMs, signal, lane, isHasty, isRetry };
+    const request = { server, method, target, headers, body, timeoutMs, waitMs, signal, lane, isHasty, isRetry, overloads };
     signal?.throwIfAborted();
     let reply: Reply | undefined;
     try {

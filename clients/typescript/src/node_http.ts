@@ -2,10 +2,9 @@
 //
 // It stands in for fetch only where a program cannot tell the difference. Whoever has replaced or
 // configured fetch, such as a mock, a framework or a proxy agent, must still get every request.
-import { builtin, cached, hasSource } from "./runtime.js";
+import { builtin, byteLength, cached, hasSource } from "./runtime.js";
 import type { HttpRequest, HttpResponse } from "./transport.js";
 import { onAbort } from "./waiting.js";
-import { byteLength } from "./watchdog.js";
 
 interface Emitter {
   on<T>(event: string, listener: (value: T) => void): void;

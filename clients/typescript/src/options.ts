@@ -67,7 +67,16 @@ function readToken(file: string): string {
 export function tokenOf(options: ClientOptions): ClientOptions["token"] {
   const file = options.tokenFile ?? variable("CAIRN_TOKEN_FILE");
   if (options.token !== undefined || !file) return options.token ?? variable("CAIRN_TOKEN");
-  return () => readToken(file);
+  // While the file is being replaced, it may be missing or empty.
+  let last = "";
+  return () => {
+    try {
+      return (last = readToken(file) || last);
+    } catch (error) {
+      if (!last || (error as { code?: string }).code !== "ENOENT") throw error;
+      return last;
+    }
+  };
 }
 
 /** Base URLs without a final slash; at least one. */

@@ -4,8 +4,8 @@ import type { Call, Link } from "./link.js";
 import type { CallOptions } from "./options.js";
 import { checkRecord } from "./record_checks.js";
 import { encodeRecord, hasLoneSurrogate, keyedCall, type RecordFields } from "./records.js";
+import { byteLength } from "./runtime.js";
 import { now, sleep } from "./waiting.js";
-import { byteLength } from "./watchdog.js";
 
 export interface ProducerOptions extends CallOptions {
   /** Default 10,000, at most 100,000. A batch also ends at 1 MB. */
@@ -33,6 +33,7 @@ interface Entry {
   /** Chosen at once, because a test may end before its records are sent. */
   link: Link;
   waiter: Waiter | undefined;
+  isStored?: true;
 }
 
 /** With its envelope, a batch stays below the 1 MiB that nginx takes. */
@@ -61,8 +62,12 @@ export class Producer<T = unknown> {
   readonly #waiters = new Set<Waiter>();
   /** Calls of send() that wait for room. */
   readonly #blocked: (() => void)[] = [];
+  /** Those that have taken a record. */
+  readonly #partitions = new Set<string>();
   #bytes = 0;
+  /** The limits for the next batch, and for all. */
   #batchBytes = BATCH_BYTES_MAX;
+  #proxyBytes = BATCH_BYTES_MAX;
   #storedCount = 0;
   /** Ends the lingering. Set while the queue is being sent. */
   #hurry: AbortController | undefined;
@@ -87,6 +92,11 @@ export class Producer<T = unknown> {
     this.#patience = { signal: options.signal, stop: this.#giveUp.signal, onOutage: (error) => this.#onOutage(error) };
   }
 
+  /** True once it has given up. A flush() that only runs out of time leaves it false. */
+  get hasStopped(): boolean {
+    return this.#failure !== undefined;
+  }
+
   /** How many records are known to be stored. They are always the first ones. */
   get stored(): number {
     return this.#storedCount;
@@ -94,7 +104,8 @@ export class Producer<T = unknown> {
 
   /**
    * Queues a record, and resolves when the queue has room for the next, or when a record over 1 MB is stored. Call
-   * flush() at the end. An invalid name, key or header, or a record that is too large, fails only this call.
+   * flush() at the end. An invalid name, key or header fails only this call, and so does the refusal of a record over
+   * 1 MB.
    */
   send(value: T, fields: RecordFields = {}): Promise<void> {
     return this.sendTo(this.#stream, value, fields);
@@ -104,12 +115,13 @@ export class Producer<T = unknown> {
   async sendTo(stream: string, value: T, fields: RecordFields): Promise<void> {
     if (this.#failure) throw this.#failure.error;
     const entry = this.#entryOf(stream, value, fields);
-    // Only a node knows the stream's limit. The caller hears its answer, so a refusal need not stop the producer.
-    if (entry.bytes > BATCH_BYTES_MAX) return void (await this.#untilStored(entry, "send"));
+    // Only a node knows a stream's limit, and a topic's partitions. If the caller hears of a refusal, we can go on.
+    const isDoubtful = entry.bytes > BATCH_BYTES_MAX || (stream.includes("~") && !this.#partitions.has(stream));
+    if (isDoubtful) return void (await this.#untilStored(entry, "send"));
     this.#enqueue(entry);
     if (this.#bytes <= this.#limits.queueBytes) return;
     await new Promise<void>((resolve) => this.#blocked.push(resolve));
-    this.#throwIfStopped();
+    if (!entry.isStored) this.#throwIfStopped();
   }
 
   /** Queues a record, and waits as flush() does. Resolves with its offset. The error is about this record. */
@@ -177,7 +189,8 @@ export class Producer<T = unknown> {
     if (!this.#hurry) void this.#sendAll((this.#hurry = new AbortController()).signal);
     const { batchRecords, queueBytes } = this.#limits;
     const isDue = this.#queue.length >= batchRecords || this.#bytes > Math.min(this.#batchBytes, queueBytes);
-    if ((isDue || !entry.record) && !this.#hurry.signal.aborted) this.#hurry.abort("due");
+    const isAwaited = entry.waiter !== undefined && entry.waiter.call !== "append";
+    if ((isDue || isAwaited) && !this.#hurry.signal.aborted) this.#hurry.abort("due");
   }
 
   /** Never rejects. */
@@ -188,13 +201,16 @@ export class Producer<T = unknown> {
       try {
         this.#settle(length, count > 0 ? await this.#store(parts) : new Map());
         this.#storedCount += count;
+        this.#batchBytes = Math.min(2 * this.#batchBytes, this.#proxyBytes);
       } catch (error) {
         const isRefusal = error instanceof CairnError && error.outcome === "rejected";
         const isAboutRecords = isRefusal && error.code !== "bad-answer" && ABOUT_RECORDS.includes(error.status ?? 0);
         const { waiter } = this.#queue[0]!;
         // Smaller batches pass a proxy's limit, or store all that comes before a bad record.
-        if (isAboutRecords && count > 1) this.#batchBytes = bytes / 2;
-        else if (isAboutRecords && waiter?.call === "send") {
+        if (isAboutRecords && count > 1) {
+          this.#batchBytes = bytes / 2;
+          if (!error.facts.requestId) this.#proxyBytes = this.#batchBytes; // no node has refused it
+        } else if (isAboutRecords && waiter?.call === "send") {
           waiter.reject(error);
           this.#settle(1, new Map());
         } else this.#stop(error, length);
@@ -229,6 +245,7 @@ export class Producer<T = unknown> {
     const { link } = this.#queue[0]!;
     const batch = new Batch(link, parts, this.#callOf(parts), this.#patience);
     const offsets = await batch.store(this.#last?.link === link ? this.#last.trace : undefined);
+    for (const name of offsets.keys()) if (name.includes("~")) this.#partitions.add(name);
     this.#last = { link, trace: batch.trace };
     if (this.#failingSince !== undefined) for (const waiter of this.#waiters) waiter.failingSince = undefined;
     return offsets;
@@ -236,8 +253,10 @@ export class Producer<T = unknown> {
 
   /** Removes the first entries. `offsets` has the first one of each stream. */
   #settle(length: number, offsets: Map<string, number>): void {
-    for (const { stream, bytes, waiter } of this.#queue.splice(0, length)) {
+    for (const entry of this.#queue.splice(0, length)) {
+      const { stream, bytes, waiter } = entry;
       this.#bytes -= bytes;
+      if (this.#blocked.length > 0) entry.isStored = true;
       if (this.#waiters.size === 0) continue;
       const offset = offsets.get(stream) ?? 0;
       offsets.set(stream, offset + 1);
@@ -249,7 +268,7 @@ export class Producer<T = unknown> {
     const [moment, { retryForMs }] = [now(), this.#link];
     if (!this.#outage && moment - (this.#failingSince ??= moment) >= retryForMs) {
       this.#outage = error;
-      console.warn(`cairn: a producer waits, and keeps its records: ${error.message}`);
+      console.warn(`cairn: a producer is still retrying, and keeps its records queued: ${error.message}`);
     }
     for (const waiter of this.#waiters) {
       if (waiter.call === "send" || moment - (waiter.failingSince ??= moment) < retryForMs) continue;
@@ -282,6 +301,10 @@ export class LogProducer<T = unknown> {
   /** @internal */
   constructor(link: Link, options: ProducerOptions) {
     this.#producer = new Producer("", (parts) => keyedCall("/v1/append", encodeParts(parts), {}), options, link);
+  }
+
+  get hasStopped(): boolean {
+    return this.#producer.hasStopped;
   }
 
   get stored(): number {

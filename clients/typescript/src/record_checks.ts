@@ -25,7 +25,8 @@ function checkHeaders(headers: Record<string, unknown>): void {
   for (const [name, value] of Object.entries(headers)) {
     if (value === undefined) continue;
     if (!HEADER.test(name)) throw new TypeError(`invalid header name ${JSON.stringify(name)}: ${HEADER_RULE}`);
-    if (names.size === names.add(name.toLowerCase()).size) throw new TypeError(`duplicate header "${name}"`);
+    if (names.has(name.toLowerCase())) throw new TypeError(`header "${name}" differs from another only in case`);
+    names.add(name.toLowerCase());
     checkText(`header ${name}`, value);
   }
   if (names.size > HEADERS_MAX) throw new TypeError(`a record has at most ${HEADERS_MAX} headers`);

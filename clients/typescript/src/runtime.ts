@@ -27,3 +27,8 @@ export function cached<T>(test: (value: T) => boolean): (value: T) => boolean {
 export function hasSource(part: string): (value: unknown) => boolean {
   return cached((value) => typeof value === "function" && Function.prototype.toString.call(value).includes(part));
 }
+
+/** The size of a text in UTF-8. */
+export const byteLength: (text: string) => number =
+  builtin<{ Buffer: { byteLength(text: string): number } }>("node:buffer")?.Buffer.byteLength ??
+  ((text) => (/[\u0080-\uffff]/.test(text) ? new TextEncoder().encode(text).length : text.length));

@@ -3,9 +3,9 @@
 // This lies below the retry loop: each call gets the reply that its own request would have got.
 // Invariant: a call is sent alone instead only if it is certain that no bulk request has stored it.
 import { laneOf } from "./lane.js";
+import { byteLength } from "./runtime.js";
 import type { HttpRequest, Reply, ResponseHeaders } from "./transport.js";
 import { afterTurn, onAbort } from "./waiting.js";
-import { byteLength } from "./watchdog.js";
 
 /** An append as an element of a bulk request. */
 export interface BulkItem {
@@ -39,12 +39,16 @@ interface Group {
 const ITEM_BYTES_MAX = 16 << 10;
 const BYTES_MAX = 256 << 10;
 const APPENDS_MAX = 1000;
+/** An append counts as so many, by the number of its 429s. So fewer are in flight if the node's queue is small. */
+const OVERLOAD_FACTORS = [1, 1, 10, 100];
 const ENVELOPE_BYTES = '{"requests":[]}'.length;
 /** After a server has refused the route, appends go to it alone for this long. */
 const REFUSED_MS = 60_000;
 /** So many retries go alone after a bulk request got no node's answer, in case a proxy fails only on that route. */
 const LONE_RETRIES = 200;
 const COMMON_HEADERS = ["Accept", "Authorization", "Cairn-Cluster"];
+
+const factorOf = ({ overloads }: HttpRequest) => OVERLOAD_FACTORS[Math.min(overloads, OVERLOAD_FACTORS.length - 1)]!;
 
 function withReplayed(headers: ResponseHeaders): ResponseHeaders {
   const get = (name: string) => (name === "Cairn-Replayed" ? "true" : headers.get(name));
@@ -97,9 +101,10 @@ export class SharedAppends {
   }
 
   #add(request: HttpRequest, item: BulkItem, bytes: number): Promise<Reply | undefined> {
-    const group = this.#groupFor(request, bytes, item.appends);
+    const appends = item.appends * factorOf(request);
+    const group = this.#groupFor(request, bytes, appends);
     group.bytes += bytes;
-    group.appends += item.appends;
+    group.appends += appends;
     return new Promise((resolve, reject) => {
       const member = { item, request, resolve, reject, unwatch: () => {} };
       group.members.add(member);
@@ -116,6 +121,7 @@ export class SharedAppends {
     for (const group of this.#open) {
       const { server, headers } = group.model;
       if (server !== request.server || COMMON_HEADERS.some((name) => headers[name] !== request.headers[name])) continue;
+      if (factorOf(group.model) !== factorOf(request)) continue;
       if (group.bytes + bytes <= BYTES_MAX && group.appends + appends <= APPENDS_MAX) return group;
       this.#open.delete(group);
     }
@@ -135,7 +141,7 @@ export class SharedAppends {
         members.forEach((member, index) => member.resolve(replies[index]));
       } else members[0]?.resolve(undefined);
     } catch (error) {
-      this.#loneRetries = LONE_RETRIES;
+      if (!group.inFlight?.signal.aborted) this.#loneRetries = LONE_RETRIES;
       for (const member of members) member.reject(error);
     }
     for (const member of members) member.unwatch();

@@ -21,6 +21,8 @@ export interface HttpRequest {
   isHasty: boolean;
   /** The call's last attempt has failed, and not merely with a 429. */
   isRetry: boolean;
+  /** How often the call has got 429. */
+  overloads: number;
 }
 
 export type ResponseHeaders = Pick<Headers, "get" | "has">;

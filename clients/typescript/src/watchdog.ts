@@ -2,7 +2,7 @@
 //
 // A client cannot see how far an upload is. But a node itself ends one that is too slow. So until that
 // time, a large upload counts as moving while its node answers other requests.
-import { builtin } from "./runtime.js";
+import { byteLength } from "./runtime.js";
 import type { HttpRequest, HttpResponse, Transport } from "./transport.js";
 import { onAbort, sleep } from "./waiting.js";
 
@@ -16,11 +16,6 @@ const LARGE_BYTES = 16 << 10;
 const QUEUED_BYTES = 256 << 10;
 /** Saves building an exception for each request. */
 const ENDED = new Error("the upload has ended");
-
-/** The size of a text in UTF-8. */
-export const byteLength: (text: string) => number =
-  builtin<{ Buffer: { byteLength(text: string): number } }>("node:buffer")?.Buffer.byteLength ??
-  ((text) => (/[\u0080-\uffff]/.test(text) ? new TextEncoder().encode(text).length : text.length));
 
 export const isLarge = (body: string): boolean => body.length >= LARGE_BYTES || byteLength(body) >= LARGE_BYTES;
 
