@@ -180,10 +180,13 @@ class Operate(Operator):
         self.follow("operate/members")
         self.wait("cairn cluster members | awk '/alive/ { printf $1 }' | grep -x n1n2n4")
         self.power_off(2, 4)
+        self.addCleanup(self.power_off, 5, 6)
+        self.sh("\n".join(ten[3:7]).replace("in 1 2 3", "in 5 6"))
         self.follow("runbooks/majority_lost", instead=code_in(self.follow("runbooks/majority_lost", 2)))
+        self.wait("cairn cluster members | awk '/alive/ { printf $1 }' | grep -x n1n5n6")
         self.sh("echo 101 | cairn --retry 60 append --stream orders")
         self.wait_values("orders", "seq 101")
-        self.wait("ssh 10.0.0.1 cairn backup verify /var/backups/cairn/2")
+        self.wait("for i in 1 2; do ssh 10.0.0.1 cairn backup verify /var/backups/cairn/$i; done")
 
     @long
     @covers("runbooks/other_cluster")

@@ -140,12 +140,13 @@ class Machines(Case):
 
         n2.power_off()
         n4.power_off()
-        stop, look, *rest, check = filter(None, map(script_of, all_blocks("runbooks/majority_lost")))
+        recovery = [one for one in all_blocks("runbooks/majority_lost") if one.heading == "Recover"]
+        stop, look, *rest, check = filter(None, map(script_of, recovery))
         run("".join(rest).replace("CODE", re.search(r"--confirm (\S+)", run(stop + look))[1]))
         admin.wait(f"{ten[9]}; {check.strip()} | grep leader")
         run("echo 1001 | cairn append --stream orders; cairn read --stream orders --format raw | cmp - <(seq 1001)")
 
-        n1.wait("cairn backup verify /var/backups/cairn/2 && cairn backup verify /var/backups/cairn")
+        n1.wait("cairn backup verify /var/backups/cairn/2 && cairn backup verify /var/backups/cairn/1")
         n1.run("systemctl stop cairn; rm -r /var/backups/cairn/2; systemctl start cairn")  # a backup with 1001
         n1.wait("cairn backup verify /var/backups/cairn/2")
         run("scp -r 10.0.0.1:/var/backups/cairn/2 old-backups")
