@@ -44,6 +44,14 @@ bool awaits_records(const proto::saved_stream& s, const destination::stream& cop
   return s.bounds.lowest != s.bounds.next && copy.bounds.next < s.bounds.next;
 }
 
+name_set unfilled_streams(const restore_plan& plan, const destination& there) {
+  name_set names;
+  for (const auto& [id, s] : plan.streams) {
+    if (awaits_records(s, there.of(id))) names.insert(s.name);
+  }
+  return names;
+}
+
 /// All streams, with the partitions of each topic together. Reserved ids can be taken in any order.
 std::vector<std::uint64_t> order_by_topic(const restore_plan& plan) {
   std::vector<std::uint64_t> order;
@@ -158,7 +166,7 @@ result<restore_summary> restore_source::run(target* backups) {
   saved_cursors_ = plan_.consumers.cursors;
   if (done) done = to.list();
   if (done) done = choose(to.there());
-  if (done && !summary_.consumers.existing.empty()) done = refuse_early_readers(to.there());
+  if (done && !summary_.consumers.existing.empty()) done = refuse_early_readers(to);
   if (done) done = to.check();
   if (done && options_.before_writing) done = announce(to.there());
   if (done && options_.dry_run) done = warn_readers(to.there());
@@ -234,8 +242,8 @@ status restore_source::announce(const destination& there) const {
 // A worker that starts before the streams are opened creates its subscription anew. The saved one
 // could then not be restored, and all finished jobs would run again. Without --replace, a name that
 // was there before this attempt may be the cluster's own, so it gets only a warning.
-status restore_source::refuse_early_readers(const destination& there) const {
-  if (there.has_begun && !options_.replaces) return {};
+status restore_source::refuse_early_readers(copying::writer& to) const {
+  if (to.there().has_begun && !options_.replaces) return {};
   consumer_names saved = plan_.consumers.names();
   if (options_.replaces) {
     consumer_names existing = summary_.consumers.existing;
@@ -243,10 +251,7 @@ status restore_source::refuse_early_readers(const destination& there) const {
     saved.cursors.merge(existing.cursors);
   }
   if (saved.empty()) return {};
-  name_set unfilled;
-  for (const auto& [id, s] : plan_.streams) {
-    if (awaits_records(s, there.of(id))) unfilled.insert(s.name);
-  }
+  const name_set unfilled = unfilled_streams(plan_, to.there());
   const auto found = consumers_of(cluster_, prefix_, unfilled, unfilled);
   if (!found) return found.error();
   std::string commands;
@@ -258,6 +263,10 @@ status restore_source::refuse_early_readers(const destination& there) const {
       commands += "\n    cairn streams cursors --all --delete " + name;
   }
   if (commands.empty()) return {};
+  // Another attempt may have restored them since the last list. It fills their streams first.
+  if (auto listed = to.list(); !listed) return listed;
+  if (unfilled_streams(plan_, to.there()) != unfilled)
+    return error{errc::already_exists, "another command has written to the streams meanwhile"};
   return error{errc::already_exists,
                "subscriptions or cursors of the backup already exist in this cluster, so their "
                "readers would repeat finished work. Stop those readers, run these commands, and "
@@ -271,7 +280,7 @@ status restore_source::write(copying::writer& to) {
   for (const auto& [name, row] : plan_.consumers.cursors)
     to.positions().want(row.position());
   status done = open(to);
-  if (done) done = refuse_early_readers(to.there());  // from here on, nodes make new ones wait
+  if (done) done = refuse_early_readers(to);  // from here on, nodes make new ones wait
   // This may read much, so clients must already wait. They continue by themselves at the end, so
   // the operator needs the warnings before the copy.
   if (done) done = warn_readers(to.there());
@@ -279,11 +288,7 @@ status restore_source::write(copying::writer& to) {
   if (done) done = to.compare();
   if (done) done = add_consumers(to);  // while the marks make a repeated restore resume
   if (done) done = to.finish();
-  if (!done)
-    return error{
-        done.code(),
-        fmt::format("{}\n  The restore is not finished, and its streams refuse appends. {}",
-                    done.error().detail, advice_after(done.code()))};
+  if (!done) return with_advice(to, done.error());
   if (!to.list()) return {};
   // Retention by age takes effect later, so read() checks for that case.
   for (const auto& [id, s] : plan_.streams) {
@@ -292,6 +297,34 @@ status restore_source::write(copying::writer& to) {
       summary_.expiring.insert(s.name);
   }
   return {};
+}
+
+// This attempt may have hung while the operator repeated the command, and clients may be using the
+// streams by now. So advice to delete is only for streams that a new list shows with the mark.
+error restore_source::with_advice(copying::writer& to, error why) const {
+  name_set unfinished;
+  name_set in_use;
+  const bool is_cut_off = why.code == errc::unavailable || why.code == errc::timeout;
+  if (options_.guards.report != nullptr && !is_cut_off && to.list()) {
+    for (const auto& [id, s] : plan_.streams) {
+      const destination::stream copy = to.there().of(id);
+      if (copy.is_ours) unfinished.insert(s.name);
+      if (!copy.is_ours && copy.bounds.next.value() != 0) in_use.insert(s.name);
+    }
+  }
+  if (!in_use.empty())
+    why.detail += fmt::format(
+        "\n  These streams are open for clients, so leave them as they are: {}. If you have "
+        "repeated this command, that run may have finished them.",
+        copying::some_names(in_use));
+  if (!unfinished.empty())
+    why.detail += fmt::format("\n  These streams are not finished, and refuse appends: {}. {}",
+                              copying::some_names(unfinished), advice_after(why.code));
+  if (in_use.empty() && unfinished.empty())
+    why.detail +=
+        "\n  Streams that are not finished refuse appends; 'cairn doctor' lists them. The same "
+        "command resumes the copy.";
+  return why;
 }
 
 // Readers resume with a stream's id, so a stream keeps it if the cluster has not used it. Those are

@@ -33,6 +33,7 @@ public:
   [[nodiscard]] const v1::SavedPlaces::Stream* places_of(std::uint64_t id) const override;
 
 private:
+  /// About streams that have just been seen with this copy's mark.
   [[nodiscard]] virtual std::string_view advice_after(errc code) const;
   [[nodiscard]] virtual std::string_view advice_for_taken_name() const { return {}; }
   virtual status find_borders();
@@ -43,9 +44,10 @@ private:
   status require_kafka(std::string_view why);
   status warn_readers(const copying::destination& there);
   [[nodiscard]] status announce(const copying::destination& there) const;
-  [[nodiscard]] status refuse_early_readers(const copying::destination& there) const;
+  [[nodiscard]] status refuse_early_readers(copying::writer& to) const;
   status open(copying::writer& to) const;
   status write(copying::writer& to);
+  [[nodiscard]] error with_advice(copying::writer& to, error why) const;
   status add_consumers(copying::writer& to);
 
   const cluster_access& cluster_;

@@ -235,15 +235,23 @@ status writer::compare_digests() {
   if (read) read = list();
   // Consumers continue from the end of the copied records, so later appends must not move it.
   there_.end_position = end;
-  if (read) read = leave_out_expired(std::move(seen));
   if (!read) return read;
+  // Clients may have changed a stream that has lost its mark, so a difference would prove nothing.
+  for (const auto& [id, s] : contents_.streams) {
+    if (const auto copy = there_.of(id); !copy.is_ours || copy.id != progress_.at(id).copy_id)
+      return error{
+          errc::already_exists,
+          fmt::format("another command has finished or deleted stream '{}' meanwhile", s.name)};
+  }
+  if (auto left = leave_out_expired(std::move(seen)); !left) return left;
   for (const auto& [id, s] : contents_.streams) {
     const destination::stream copy = there_.of(id);
-    if (copy.id == 0 || copy.bounds.lowest < s.bounds.lowest || copy.bounds.next != s.bounds.next ||
+    if (copy.bounds.lowest < s.bounds.lowest || copy.bounds.next != s.bounds.next ||
         stored[copy.id] != progress_.at(id).digest)
       return error{
           errc::corruption,
-          fmt::format("stream '{}' differs from its source. Delete it, and restore again", s.name)};
+          fmt::format("stream '{}' differs from its source{}", s.name,
+                      from_.mark_for(id).is_merge() ? "" : ". Delete it, and restore again")};
   }
   return {};
 }

@@ -31,8 +31,8 @@ public:
   /// Lists the streams, and writes what they lack. Also the errors of run_guards().
   status fill();
   /// corruption: the cluster has other records than the source; not_found: its retention has
-  /// removed some that cannot be compared again; unavailable: another command has interfered.
-  /// For a growing source, it may be repeated.
+  /// removed some that cannot be compared again; already_exists: a stream has lost its mark. For a
+  /// growing source, it may be repeated, and unavailable means that another command has interfered.
   status compare();
   /// Commits the offsets of groups, and opens the streams for clients.
   status finish();

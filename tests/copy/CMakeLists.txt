@@ -14,6 +14,7 @@ cairn_script_test(replace_test.py GROUP e2e TIMEOUT 400)
 cairn_script_test(undo_test.py GROUP e2e TIMEOUT 1200)
 cairn_script_test(undo_room_test.py GROUP e2e TIMEOUT 1200 TIER ci)
 cairn_script_test(merge_test.py GROUP e2e TIMEOUT 600)
+cairn_script_test(late_commands_test.py GROUP e2e TIMEOUT 400)
 
 cairn_script_test(backup_traps_test.py GROUP cluster TIMEOUT 400)
 cairn_script_test(backup_doubts_test.py GROUP cluster TIMEOUT 400)

@@ -192,7 +192,10 @@ result<restore_summary> copy_topic(const cluster_access& cluster, const merge_it
   if (!cause.empty() && options.guards.report != nullptr)
     options.guards.report->warn(fmt::format("{}, so deleted keys may come back", cause),
                                 {item.name});
-  auto done = merge_source(cluster, *topic, true, options, pace).run();
+  return merge_source(cluster, *topic, true, options, pace).run();
+}
+
+result<restore_summary> with_resumption(result<restore_summary> done) {
   if (done) return done;
   return error{done.code(),
                done.error().detail + "\n  The merge has begun. The same command resumes it."};
@@ -263,19 +266,24 @@ result<restore_summary> merge(const cluster_access& cluster, const merge_item& i
   }
   auto done = copy_topic(cluster, item, options, pace);
   if (done.code() != errc::not_found && done.code() != errc::corruption &&
-      done.code() != errc::invalid_argument)
-    return done;
-  // The copy does not fit its sources, for example because the holder's start has moved before the
-  // merge began. A plain undo would be deleted now.
+      done.code() != errc::invalid_argument && done.code() != errc::already_exists)
+    return with_resumption(std::move(done));
   const auto names = list_names(cluster, item.name);
   if (!names) return names.error();
   const auto copy = names->find(item.name);
   if (copy == names->end() ||
       copy->second.mark.text != copying::copy_mark::of_removal(item.marks[0]).text)
-    return done;
+    return error{
+        errc::already_exists,
+        fmt::format("another command has finished or ended the merge into '{}' meanwhile, so leave "
+                    "the stream as it is",
+                    item.name)};
+  if (done.code() == errc::already_exists) return with_resumption(std::move(done));
+  // The copy does not fit its sources, for example because the holder's start has moved before the
+  // merge began. A plain undo would be deleted now.
   if (auto again = take_names(cluster, item, copy->second.id, options, pace); !again)
     return again.error();
-  return copy_topic(cluster, item, options, pace);
+  return with_resumption(copy_topic(cluster, item, options, pace));
 }
 
 }  // namespace cairn::backup

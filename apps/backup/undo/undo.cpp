@@ -268,18 +268,29 @@ result<log_jumps> jumps_for(const cluster_access& cluster, const undo_choice& ch
                            *choice.position)};
 }
 
-/// `unfinished`: a stream of that name that is still being copied, if there is one.
-error nothing_to_undo(const undo_choice& choice, const std::string& unfinished) {
+/// `unfinished`: a stream of that name that was still being copied, if there was one.
+error nothing_to_undo(const cluster_access& cluster, const undo_choice& choice,
+                      const std::string& unfinished) {
+  // Its removal may have ended just because another command has finished the copy since.
+  bool can_give_up = false;
+  const auto look = [&](const proto::backup_page& page) {
+    for (const proto::saved_stream& s : page.streams)
+      can_give_up |=
+          s.name == unfinished && !mark_of(s).empty() && !copying::copy_mark::of(s).is_merge();
+    return status();
+  };
+  if (auto listed = unfinished.empty() ? status() : cluster.list_streams(unfinished, look); !listed)
+    return listed.error();
   return {errc::not_found,
           fmt::format(
               "no removal of {}'{}'{} can be undone: there was none, or it is too late. "
               "'cairn undo' lists those within undo_ms; older ones need a backup{}",
               choice.is_prefix ? "a stream that starts with " : "", choice.name,
               choice.position ? fmt::format(" at position {}", *choice.position) : "",
-              unfinished.empty()
-                  ? ""
-                  : fmt::format(". '{}' is an unfinished copy; if its source is gone, delete it",
-                                unfinished))};
+              can_give_up
+                  ? fmt::format(". '{}' is an unfinished copy; if its source is gone, delete it",
+                                unfinished)
+                  : "")};
 }
 
 error purged_meanwhile(const std::string& stream) {
@@ -461,7 +472,7 @@ result<undo_plan> plan_undo(const cluster_access& cluster, const undo_choice& ch
   if (!done) return done.error();
   if (plan.streams.empty() && plan.caveats.doubtful.contains(k_replaced_since))
     return error{errc::not_found, fmt::format("'{}': {}", choice.name, k_replaced_since)};
-  if (plan.streams.empty()) return nothing_to_undo(choice, unfinished);
+  if (plan.streams.empty()) return nothing_to_undo(cluster, choice, unfinished);
   note_purges_across(index, plan);
   name_set alone;
   plan.topics = join_partitions(plan.streams, plan.kafka, alone);
