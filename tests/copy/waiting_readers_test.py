@@ -137,6 +137,29 @@ class Readers(BackupCase):
         for program in programs:
             self.assertEqual((program.communicate(timeout=PATIENCE_S)[0].split(), program.returncode), (["3", "4"], 0))
 
+    def test_a_follower_continues_at_its_cursor_after_a_merge(self):
+        def wait_printed(*values):
+            self.assertEqual([tail.stdout.readline() for _ in values], [f"{value}\n" for value in values])
+            end = self.api.get(path("jobs/a"))["next_offset"]
+            wait_until(lambda: cursors(self.api, "jobs/a") == {"reader": end}, PATIENCE_S, "the cursor moves")
+
+        self.api.call("DELETE", path("jobs/a"), status=204)
+        self.api.append("jobs/a", 5)
+        self.api.call("PUT", CURSOR, {"offset": 0}, 200)
+        words = [bin_dir() / "cairn", "tail", "-f", "--stream", "jobs/a", "--cursor", "reader", "--format", "raw"]
+        tail = self.enterContext(subprocess.Popen(words, env=clean_environment() | self.env, stdout=subprocess.PIPE,
+                                                  text=True))
+        self.addCleanup(tail.kill)
+        wait_printed(5)
+        self.kill_before("finish", "undo", "jobs/a", "--merge")
+        self.assert_cursor_waits()
+        self.cairn("undo", "jobs/a", "--merge")
+        wait_printed(3, 4, 5)
+        self.api.append("jobs/a", 6)
+        wait_printed(6)
+        self.api.call("DELETE", path("jobs/a"), status=204)
+        self.assertEqual((tail.communicate(timeout=PATIENCE_S)[0], tail.returncode), ("", 1))
+
     def test_a_waiting_worker_outlasts_an_outage(self):
         self.stall()
         words = [bin_dir() / "cairn", "--retry", "1", "work", "one", "--", "cat"]

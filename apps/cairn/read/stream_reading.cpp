@@ -8,6 +8,7 @@
 
 #include <algorithm>
 #include <fmt/format.h>
+#include <thread>
 #include <unistd.h>
 
 namespace cairn::cli {
@@ -163,6 +164,34 @@ status move_cursor(net::log_client& client, const std::string& stream, const rea
   return client.set_cursor(stream, plan.cursor, to, from.offset);
 }
 
+bool is_being_copied(const error& why) {
+  return why.code == errc::unavailable && why.detail.contains("is being restored");
+}
+
+// A merge gives the name to a new stream, which has the cursor once it is finished. That may take
+// hours, so --retry does not limit the wait. Nothing: `why` has another cause, or the cursor has
+// gone with its stream.
+std::optional<net::read_from> place_in_successor(net::log_client& client, const std::string& stream,
+                                                 const reading_plan& plan,
+                                                 const net::read_from& from, const error& why) {
+  const bool may_be_replaced = why.code == errc::stream_deleted ||
+                               why.code == errc::expected_offset_missed || is_being_copied(why);
+  while (plan.follow && may_be_replaced && !interrupted().load()) {
+    const auto place = client.cursor_place(stream, plan.cursor);
+    if (place && place->stream_id != from.stream_id) {
+      print_warning(
+          "stream '{}' was replaced, for example by a merge. Continuing at offset {}, where the "
+          "cursor {} now is, so records may repeat",
+          stream, place->offset.value_or(0), plan.cursor);
+      return *place;
+    }
+    if (place || !is_being_copied(place.error())) break;
+    const std::chrono::milliseconds pause(500);
+    std::this_thread::sleep_for(pause);  // tidy-ok: a blocking call on its caller's thread
+  }
+  return std::nullopt;
+}
+
 status print_at_cursor(const std::string& stream, const reading_plan& plan,
                        command_session& session) {
   const auto opened = open_cursor(stream, plan, session);
@@ -181,19 +210,30 @@ status print_at_cursor(const std::string& stream, const reading_plan& plan,
   filter_warning warning;
   for (auto left = plan.limit; left > 0;) {
     std::optional<std::uint64_t> next;
+    std::uint64_t printed = 0;
     call.limit = std::min(left, k_page_records);
     const auto page = session.client().read(call, [&](const net::stored_record& record) {
       printer.print(record);
       next = record.offset + 1;
+      ++printed;
       return true;
     });
     out.flush();
+    left -= printed;
     if (page && page->next.offset > call.from.offset) next = page->next.offset;  // passes a gap
-    if (auto moved = next ? move_cursor(**saver, stream, plan, call.from, *next) : status(); !moved)
-      return session.report(moved.error(), saver->get());
+    const status moved = next ? move_cursor(**saver, stream, plan, call.from, *next) : status();
+    if (!moved || !page) {
+      const error& why = moved ? page.error() : moved.error();
+      if (const auto place = place_in_successor(**saver, stream, plan, call.from, why)) {
+        call.from = *place;
+        call.linearizable = true;  // a follower may not have the new stream yet
+        end.reset();
+        continue;
+      }
+    }
+    if (!moved) return session.report(moved.error(), saver->get());
     if (interrupted().load()) return session.end_with(exit_interrupted);
     if (!page) return page.error();
-    left -= page->count;
     if (!end) end = page->end_offset;
     warning.add_page(page->warning, page->fields_found);
     const bool is_at_end = !next || (end && next >= end);
