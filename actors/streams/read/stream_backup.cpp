@@ -142,6 +142,34 @@ v1::SavedCluster save_cluster_rows(const stream_state& state) {
   return saved;
 }
 
+/// Finds the ids that a list must look at. A prefix with few streams costs only those, because a
+/// merge lists each of its names several times. Valid only under one lock of the state.
+class listed_ids {
+public:
+  listed_ids(const stream_state& state, std::string_view prefix) : state_(state) {
+    if (prefix.empty()) return;
+    for (auto it = state.streams().lower_bound(prefix);
+         it != state.streams().end() && (*it)->name.starts_with(prefix); ++it) {
+      if (ids_.size() == k_look_rows) return;
+      ids_.push_back((*it)->id);
+    }
+    std::ranges::sort(ids_);
+    has_all_ = true;
+  }
+
+  /// As stream_state::first_id_from(), but it may skip streams without the prefix.
+  [[nodiscard]] std::uint64_t first_from(std::uint64_t id) const {
+    if (!has_all_) return state_.first_id_from(id);
+    const auto found = std::ranges::lower_bound(ids_, id);
+    return found == ids_.end() ? state_.last_stream_id() + 1 : *found;
+  }
+
+private:
+  const stream_state& state_;
+  std::vector<std::uint64_t> ids_;
+  bool has_all_ = false;
+};
+
 class page_reader : run_search {
 public:
   page_reader(const read_source& source, read_outcome& out)
@@ -185,10 +213,11 @@ private:
         page.last_stream_id = state.last_stream_id();
         page.streams_max = state.streams_max();
         if (id == 0) page.defaults.assign(state.defaults().begin(), state.defaults().end());
-        id = state.first_id_from(id);
+        const listed_ids ids(state, look == 0 ? std::string_view(query.prefix) : "");
+        id = ids.first_from(id);
         for (std::size_t i = 0;
              i < search_budget(k_look_rows) && id <= page.last_stream_id && has_room();
-             ++i, id = state.first_id_from(id + 1)) {
+             ++i, id = ids.first_from(id + 1)) {
           const auto* const s = state.find(id);
           CAIRN_CHECK(s != nullptr, "the listed stream {} has no row", id);
           if (!is_saved(*s, query.prefix)) continue;

@@ -1,4 +1,5 @@
 // Marks, guards and the writer of copies, with a real store as the cluster.
+#include "actors/streams/live/search_budget.hpp"
 #include "apps/copy/writer.hpp"
 #include "storage/base/checksum.hpp"
 #include "tests/unit/backup/gapped_backups.hpp"
@@ -146,6 +147,24 @@ TEST_CASE_FIXTURE(letter_copy, "writer: it refuses the name of another copy, and
   const status done = attempt();
   REQUIRE(done.code() == errc::already_exists);
   CHECK(done.error().detail.find("cairn kafka import") != std::string::npos);
+}
+
+TEST_CASE_FIXTURE(letter_copy, "writer: the cost of its list does not grow with other streams") {
+  nature.prefix = "kept";
+  REQUIRE(attempt().ok());
+  const auto steps_of_list = [this] {
+    int steps = 0;  // a list asks for its budget at each stream that it looks at
+    const actors::budget_override counting([&steps] {
+      ++steps;
+      return UINT64_MAX;
+    });
+    CHECK(stored().bounds.next.value() == letters.size());
+    return steps;
+  };
+  const int alone = steps_of_list();
+  for (const char* const name : {"a", "kep", "kepu", "z"})
+    node.write({name, proto::op::create{}});
+  CHECK(steps_of_list() == alone);
 }
 
 TEST_CASE_FIXTURE(letter_copy, "writer: two large topics are opened by one command each") {
