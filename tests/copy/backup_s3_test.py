@@ -63,6 +63,10 @@ class Setups(BucketCase):
         self.env["AWS_ENDPOINT_URL"] = self.front.url
         self.round_trip()
         self.assertIn(f"{folder}/backup-0000000001", self.minio.keys(self.bucket))
+        for other in ("-2", "/2"):
+            self.cairn("backup", self.target + other)
+            said = self.cairn("restore", self.target, "--as", "old/", "--dry-run", code=int(other == "/2")).stderr
+        self.assertIn(f"{self.target}/2: backup 1", said.decode())
 
     def test_the_region_need_not_be_set(self):
         self.unset("AWS_REGION")
@@ -99,7 +103,8 @@ class Setups(BucketCase):
         self.env |= {"AWS_WEB_IDENTITY_TOKEN_FILE": str(self.dir / "token"), "AWS_ROLE_ARN": "arn:aws:iam::1:role/r",
                      "AWS_ENDPOINT_URL_STS": self.front.url}
         self.round_trip()
-        self.assertEqual(forms, 2 * [{"Action": "AssumeRoleWithWebIdentity", "Version": "2011-06-15",
+        # One for the backup, and two for the restore, which first looks for targets inside this one.
+        self.assertEqual(forms, 3 * [{"Action": "AssumeRoleWithWebIdentity", "Version": "2011-06-15",
                                       "RoleArn": "arn:aws:iam::1:role/r", "RoleSessionName": "cairn",
                                       "WebIdentityToken": "a.b.c"}])
 
@@ -156,6 +161,15 @@ class Erasing(BucketCase):
                         b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
 
     def test_nothing_is_left_of_an_interrupted_backup_or_a_trimmed_batch(self):
+        def like_r2(request, forward):
+            """It gives version ids, and keeps no versions."""
+            if "versioning" in request.path:
+                return 403, {}, b""
+            status, fields, body = forward()
+            return status, {**fields, "x-amz-version-id": "7e6b"}, body
+
+        self.env["AWS_ENDPOINT_URL"] = self.front.url
+        self.front.fault = like_r2
         self.assertNotIn(b"warning", self.erase_a_secret())
         self.assertEqual(self.stored(b"SECRET"), [])
 

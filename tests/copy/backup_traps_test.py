@@ -93,6 +93,25 @@ class Targets(BackupCase):
         self.cairn("backup", self.target, code=1)
         self.assertEqual((os.listdir(self.target), (self.dir / "victim").exists()), (["lock"], False))
 
+    def test_a_target_that_contains_another_is_restored_only_from_a_named_point(self):
+        inner = self.target / "after/2"
+        api = self.cluster()
+        for value, target in enumerate((self.target, inner)):
+            api.append("s", value)
+            self.cairn("backup", target)
+        listed = self.cairn("backup", "list", self.target)
+        self.assertIn(bytes(inner), listed.stderr)
+        api = self.cluster()
+        for flags in ([], ["--dry-run"], ["--replace"]):
+            self.assertIn(bytes(inner), self.cairn("restore", self.target, *flags, code=1).stderr)
+        taken = listed.stdout.splitlines()[1].split()[1]
+        self.assertIn(b"taken at " + taken, self.cairn("restore", self.target, "--backup", 1, "--dry-run").stderr)
+        self.cairn("restore", inner)
+        self.assertEqual(api.values("s"), [0, 1])
+        inner.parent.rename(self.target / ".snapshot")
+        self.cairn("restore", self.target, "--as", "old/")
+        self.assertEqual(api.values("old/s"), [0])
+
     def test_a_mistyped_target_does_not_become_a_directory(self):
         self.cluster()
         self.target.mkdir()

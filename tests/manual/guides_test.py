@@ -187,6 +187,7 @@ class Operate(Operator):
         self.sh("echo 101 | cairn --retry 60 append --stream orders")
         self.wait_values("orders", "seq 101")
         self.wait("for i in 1 2; do ssh 10.0.0.1 cairn backup verify /var/backups/cairn/$i; done")
+        self.assertIn("/var/backups/cairn/2", self.attempt("cairn restore machines/10.0.0.1/var/backups/cairn").stderr)
 
     @long
     @covers("runbooks/other_cluster")

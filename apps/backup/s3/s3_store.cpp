@@ -32,7 +32,6 @@ public:
          .fields = {{"content-type", "application/octet-stream"}, checksum_field(bytes)},
          .body = bytes});
     if (!answer) return about(name, answer.error());
-    saw_version_ |= answer->field("x-amz-version-id").value_or("null") != "null";
     return {};
   }
 
@@ -64,8 +63,12 @@ public:
     return shared_bytes::from(std::move(answer->body)).slice(skipped, size_bytes);
   }
 
-  // The first version of ListObjects, because every server has it.
   result<storage::object_list> list(const std::string& prefix) override {
+    return list_where(prefix, is_name);
+  }
+
+  // The first version of ListObjects, because every server has it.
+  result<storage::object_list> list_where(const std::string& prefix, path_filter is_wanted) {
     unsigned_request request{
         .method = "GET", .query = {{"encoding-type", "url"}, {"prefix", where_.folder + prefix}}};
     storage::object_list found;
@@ -80,7 +83,7 @@ public:
       for (const auto& [key, facts] : page->objects) {
         if (!key.starts_with(where_.folder + prefix)) continue;
         const std::string name = key.substr(where_.folder.size());
-        if (is_name(name)) found[name] = facts;
+        if (is_wanted(name)) found[name] = facts;
       }
       if (!page->truncated) return found;
       count += std::max<std::size_t>(page->objects.size(), 1);
@@ -108,12 +111,12 @@ public:
     return failure(errc::io_error, name, parse_refusal(*answer).text());
   }
 
-  // The key may lack the permission to ask. A version id counts only then, because some servers
-  // give ids without keeping versions.
+  // The key may lack the permission to ask, but a deletion shows it too. A version id does not:
+  // Cloudflare R2 gives one for each upload, and keeps no versions.
   bool keeps_versions() override {
     if (saw_marker_) return true;
     const auto answer = client_.call({.method = "GET", .query = {{"versioning", ""}}});
-    return answer ? parse_versioning(answer->body).value_or(saw_version_) : saw_version_;
+    return answer && parse_versioning(answer->body).value_or(false);
   }
 
   [[nodiscard]] std::string describe(std::string_view name) const override {
@@ -133,7 +136,6 @@ private:
 
   const location where_;
   bucket_client client_;
-  bool saw_version_ = false;
   bool saw_marker_ = false;
 };
 
@@ -180,6 +182,13 @@ result<std::unique_ptr<storage::object_store>> open_store(std::string_view path,
   const auto to = access_to(path, lookup);
   if (!to) return to.error();
   return {std::make_unique<s3_store>(*to, stop)};
+}
+
+result<storage::object_list> list_tree(std::string_view path, const variables& lookup,
+                                       const std::atomic<bool>& stop, path_filter is_wanted) {
+  const auto to = access_to(path, lookup);
+  if (!to) return to.error();
+  return s3_store(*to, stop).list_where("", is_wanted);
 }
 
 result<std::shared_ptr<storage::object_target>> open_bucket(std::string_view path,

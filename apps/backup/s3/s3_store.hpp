@@ -22,4 +22,11 @@ namespace cairn::s3 {
 [[nodiscard]] result<std::shared_ptr<storage::object_target>> open_bucket(std::string_view path,
                                                                           const variables& lookup);
 
+using path_filter = bool (*)(std::string_view path);
+/// The wanted objects in the folder and in those below it, by their paths from the folder. The
+/// errors are those of open_store() and of a list.
+[[nodiscard]] result<storage::object_list> list_tree(std::string_view path, const variables& lookup,
+                                                     const std::atomic<bool>& stop,
+                                                     path_filter is_wanted);
+
 }  // namespace cairn::s3

@@ -88,6 +88,7 @@ public:
   }
 
   status list() {
+    warn_of_inner_targets();
     static constexpr std::string_view k_row = "{:>6}  {:24}  {:>12}  {:>9}  {:>12}  {:>12}  {}\n";
     session_.print("", fmt::format(k_row, "BACKUP", "TIME", "POSITION", "STREAMS", "RECORDS",
                                    "RESTORE SIZE", "PREFIX"));
@@ -106,6 +107,7 @@ public:
   }
 
   status verify() {
+    warn_of_inner_targets();
     return for_backups(flags_.all, [this](std::uint64_t number) -> status {
       const auto plan = backup::plan_restore(*target_, {number}, "", pace_);
       if (!plan) return plan.error();
@@ -246,7 +248,24 @@ private:
     return {};
   }
 
+  /// After a recovery, the newer backups may be in a folder of the old target.
+  status refuse_outer_target() const {
+    if (flags_.point.backup || flags_.point.before_position || flags_.point.time_ms) return {};
+    const auto inner = inner_targets_text(flags_.target);
+    if (!inner || inner->empty()) return inner ? status() : inner.error();
+    return error{errc::invalid_argument,
+                 fmt::format("nothing was restored, because {}\n  Name the target that you mean. "
+                             "For a backup of {} itself, add --backup NUMBER.",
+                             *inner, flags_.target)};
+  }
+
+  void warn_of_inner_targets() {
+    if (const auto inner = inner_targets_text(flags_.target); inner && !inner->empty())
+      warn(*inner);
+  }
+
   result<backup::restore_plan> plan_from_backup() {
+    if (auto alone = refuse_outer_target(); !alone) return alone.error();
     auto plan = backup::plan_restore(*target_, flags_.point, flags_.prefix, pace_);
     if (!plan) return plan.error();
     if (auto sure = report_doubts(*plan); !sure) return sure.error();
@@ -265,6 +284,7 @@ private:
     if (plan->caveats.has_inexact_cursors)
       warn("the backups do not show the cursors and committed offsets at exactly that point");
     note(fmt::format("using backup {}, before position {}", plan->source.number, position));
+    note("that backup was taken at " + taken_text(plan->source));
     expected_bytes_ = pace_.bytes + 2 * total_bytes(plan->source.records);  // write, then compare
     return plan;
   }

@@ -1,14 +1,19 @@
 #include "apps/cairn/copies/backup_names.hpp"
 
+#include "apps/backup/inner_targets.hpp"
 #include "apps/session/context.hpp"
 #include "apps/session/name_advice.hpp"
+#include "apps/session/visible_text.hpp"
+#include "net/explain/human.hpp"
 #include "net/text/scan.hpp"
+#include "storage/base/text.hpp"
 #include "storage/base/topic.hpp"
 
 #include <boost/json/serialize.hpp>
 #include <boost/json/value.hpp>
 #include <filesystem>
 #include <fmt/format.h>
+#include <ranges>
 
 namespace cairn::cli {
 
@@ -56,6 +61,34 @@ result<std::string> full_target_name(const std::string& target, bool creates) {
               word)};
   }
   return path;
+}
+
+std::string taken_text(const backup::manifest& of) {
+  const unix_ms age_ms = backup::wall_clock_ms() - of.taken_ms;
+  if (age_ms < 0) return utc_text(of.taken_ms);
+  return fmt::format("{}, {} ago", utc_text(of.taken_ms),
+                     console::duration_text(static_cast<std::uint64_t>(age_ms)));
+}
+
+result<std::string> inner_targets_text(const std::string& target) {
+  constexpr std::size_t k_shown_max = 10;
+  const auto inner = backup::inner_targets(target, interrupted());
+  if (!inner) return inner.error();
+  if (inner->empty()) return std::string();
+  const auto line_for = [](const std::string& where) {
+    const auto opened = backup::open_target(where, interrupted());
+    const auto newest = opened ? backup::newest_manifest(**opened) : opened.error();
+    const std::string start = fmt::format("\n    {}: ", visible_text(where));
+    if (!newest) return start + newest.error().detail;
+    if (newest->number == 0) return start + "no usable backup";
+    return fmt::format("{}backup {} was taken at {}", start, newest->number, taken_text(*newest));
+  };
+  std::string text = fmt::format("{} contains {}. The newest backup of each:{}", target,
+                                 count_of(inner->size(), "other target"), line_for(target));
+  for (const std::string& where : *inner | std::views::take(k_shown_max))
+    text += line_for(where);
+  if (inner->size() > k_shown_max) text += "\n    ...";
+  return text;
 }
 
 status check_new_names(const backup::restore_plan& plan, const backup::restore_options& flags,

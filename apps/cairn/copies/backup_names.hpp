@@ -17,6 +17,13 @@ using copying::some_names;
 /// mistyped command.
 [[nodiscard]] result<std::string> full_target_name(const std::string& target, bool creates);
 
+/// Such as "2026-12-24T18:00:00.000Z, 3 d 2 h ago".
+[[nodiscard]] std::string taken_text(const backup::manifest& of);
+
+/// Says which other targets this one contains, and how new their backups are. Empty: it has none.
+/// Errors of the bucket.
+[[nodiscard]] result<std::string> inner_targets_text(const std::string& target);
+
 /// invalid_argument: --as would give one of the streams an invalid name. Warns on stderr if the
 /// prefix or the new names are probably not the ones that were meant. `replaced` is what the
 /// command calls the part of a name that --as replaces.

@@ -282,11 +282,13 @@ TEST_CASE_FIXTURE(scripted_bucket, "s3: a range is exact, however the server sen
 TEST_CASE_FIXTURE(scripted_bucket, "s3: versions are noticed without the permission to ask") {
   const auto store = open();
   const std::string denied = refusing(403, "AccessDenied");
-  script({denied, scripted_answer(200, "", "x-amz-version-id: 1\r\n"),
-          scripted_answer(200, "<VersioningConfiguration/>"), denied});
-  CHECK_FALSE(store->keeps_versions());
+  script({scripted_answer(200, "", "x-amz-version-id: 1\r\n"), denied,
+          scripted_answer(200, "<VersioningConfiguration/>"),
+          scripted_answer(204, "", "x-amz-delete-marker: true\r\n")});
   REQUIRE(store->put("a", "1").ok());
   CHECK_FALSE(store->keeps_versions());
+  CHECK_FALSE(store->keeps_versions());
+  REQUIRE(store->remove("a").ok());
   CHECK(store->keeps_versions());
 }
 
