@@ -101,7 +101,7 @@ LIBRARIES = {
     "posix": ["sys/", "linux/", "netinet/", "arpa/", "net/if", "asm/", "unistd.h", "fcntl.h", "poll.h", "pthread.h",
               "signal.h", "dirent.h", "endian.h", "byteswap.h", "netdb.h", "termios.h", "spawn.h", "dlfcn.h",
               "sched.h", "ftw.h", "glob.h", "pwd.h", "mntent.h", "execinfo.h", "malloc.h", "limits.h", "ifaddrs.h",
-              "langinfo.h", "fnmatch.h",
+              "langinfo.h", "fnmatch.h", "iconv.h",
               "stdlib.h", "string.h", "time.h", "errno.h", "stdio.h", "stdint.h", "immintrin.h", "getopt.h"],
 }
 EVERYTHING = list(LIBRARIES)

@@ -2,7 +2,7 @@
 cairn_library(cli_base
   SRCS append/append_session.cpp append/csv_header.cpp append/csv_row.cpp append/csv_sample.cpp
     append/json_joiner.cpp append/line_batch.cpp append/line_source.cpp append/printed_record.cpp
-    append/record_labels.cpp append/text_input.cpp append/topic_batch.cpp
+    append/record_labels.cpp append/text_encoding.cpp append/text_input.cpp append/topic_batch.cpp
     inspect/bench_load.cpp
     read/read_start.cpp read/record_printer.cpp
   DEPS cairn::net_client cairn::net_compression cairn::net_explain cairn::net_records cairn::proto

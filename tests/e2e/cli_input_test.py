@@ -267,7 +267,11 @@ class Input(Case):
                 (",a\n0,x\n", [{"index": "0", "a": "x"}]), ("a\nx;y\n\nz\n", [{"a": "x;y"}, {"a": "z"}]),
                 ("a,b;c\n1;2\n", [{"a,b": "1", "c": "2"}]),
                 ("a,b\nx,N/A\ny,1\nz,2\n", [{"a": "x", "b": "N/A"}, {"a": "y", "b": "1"}, {"a": "z", "b": "2"}]),
-                (f"a\n{upper}\n".encode("cp1252"), [{"a": upper}], "--encoding", "windows-1252")):
+                (f"a\n{upper}\n".encode("cp1252"), [{"a": upper}], "--encoding", "windows-1252"),
+                (b"a\nx\x81y\n", [{"a": "x\x81y"}], "--encoding", "cp1252"),
+                # The second byte of the Japanese letter is a '|'. Hebrew's converter holds back the last letter.
+                *((f"a|b\n1|{word}".encode(name), [{"a": "1", "b": word}], "--encoding", name) for name, word in (
+                    ("windows-1250", "Částka"), ("windows-1251", "Сумма"), ("cp932", "ポ"), ("cp1255", "שלום")))):
             with self.subTest(data):
                 self.csv(data, *arguments)
                 self.assertEqual(self.stored(), expected)
@@ -280,13 +284,17 @@ class Input(Case):
                 ("Account,17\n\nday,sum\n1,5\n", "--header-line 3"), (",a,b\n,sum,mean\nx,1,2\n", "--header-line 2"),
                 ("a,b,c\n,,kg\nx,y,1\n", "--header-line 1, .* --from-line 3"),
                 ("a,a\n1,2\n", "line 1: the name 'a' is repeated"), ('"a,b\n1,2\n', "line 1: a quote is left open"),
-                (b"a,b\n1,2\n\xe9,3\n", "line 3: .*--encoding windows-1252"), ("Sales\n\na;b\n", "--header-line 3")):
+                (b"a,b\n1,2\n\xe9,3\n", "line 3: .*--encoding windows-1252"), ("Sales\n\na;b\n", "--header-line 3"),
+                ("Řád;b\n1;2\n".encode("cp1250"), "'Řád' with --encoding windows-1250, .*'Øád' with")):
             with self.subTest(data):
                 self.assertRegex(self.csv(data, code=1), said)
                 self.assertEqual(self.stored(), [])
         for data in (b"a,b\n", b'"a","b"\n', b'"a"\t"b"\n', b"2024;2025\n"):
             self.assertIn("--format csv", self.append(data, code=1))
         self.assertIn("needs --format csv", self.append(b"", "--delimiter", ";", code=2))
+        self.assertRegex(self.csv(b"a,b\n1,\x83\n", "--encoding", "cp932", code=1), "line 2: .*--encoding")
+        for name in ("utf-16le", "ibm037", "latin1//IGNORE", "czech"):
+            self.assertIn("windows-1250", self.csv("a,b\n", "--encoding", name, code=2))
 
     def test_csv_as_programs_write_it(self):
         for data in ("id|name\n1|ann\n2|bob\n", "id | name\n1| ann\n2| bob\n", "id,name\n1,ann,\n2,bob,\n",
@@ -301,7 +309,8 @@ class Input(Case):
     def test_csv_that_only_looks_odd_is_stored_without_a_warning(self):
         for data in ("a,b\nx,Парк\ny,Мира 5\nz,Мира 7", "a,b\nx,公園\ny,5号\nz,7号", "a,b\nx,none yet\ny,T1\nz,T2",
                      "land,2023,2024\nDE,1500,1600", "2023,2024\n5,6", "land,2026-01-01\nDE,5", "tags\na|b\nc|d",
-                     "a,b|c\n1,2|3", "kind,age\ncat,old\ncat,3\ndog,4", 'film\tyear\n"Jaws" II\t1978'):
+                     "a,b|c\n1,2|3", "age,65+,(1)\nx,5,6", "q0.25,FY 2024\n1.5,2",
+                     "kind,age\ncat,old\ncat,3\ndog,4", 'film\tyear\n"Jaws" II\t1978'):
             with self.subTest(data):
                 self.assertNotIn("warning", self.csv(data))
                 names, *rows = (re.split("[,\t]", line) for line in data.split("\n"))
@@ -315,7 +324,14 @@ class Input(Case):
                 self.assertEqual(self.stored(), [])
                 self.csv(data, "--no-header")
                 self.assertEqual([",".join(row.values()) for row in self.stored()], data.split("\n"))
-        for doubtful in ("0,1,2\n5,3,1\n", "ann,rome\nbob,rome\n", "1,2\n"):
+        for first, usual in (("€-12.40", "€8.00"), ("-$5", "$1,200"), ("(12.40)", "8.00"), ("12,40-", "8,00"),
+                             ("−12,40 €", "1\u00a0200,00 €"), ("1.234.567,00", "8,00"), ("1'200.50", "8.00"),
+                             ("12.40 DR", "8.00"), ("£12.40", "EUR 8.00"), ("-12,40 Kč", "8 Kč")):
+            with self.subTest(first):
+                data = f"CAFE;{first}\nBOOKS;{usual}\nFUEL;{usual}\n"
+                self.assertIn("--no-header", self.csv(data, "--delimiter", ";", code=1))
+                self.assertEqual(self.stored(), [])
+        for doubtful in ("03/02/2027,12.40*\n03/04/2027,8.00\n", "0,1,2\n5,3,1\n", "ann,rome\nbob,rome\n", "1,2\n"):
             self.assertRegex(self.csv(doubtful), "warning: .*--no-header")
         self.follow_advice(self.csv("1,2\nx\n3,4\n", "--no-header", "--columns", "a,b", code=1))
         self.assertEqual(self.stored(), [{"a": "1", "b": "2"}, {"a": "3", "b": "4"}])
@@ -341,7 +357,7 @@ class Input(Case):
 
     def test_advice_about_the_encoding_stores_no_row_twice(self):
         data = b"a,b\n" + b"x,1\n" * 150 + b"\xe9,2\n"
-        advice = re.search("use (--encoding .*)", self.csv(data, code=1))[1]
+        advice = re.search(r"'é' with (--encoding \S+)\. Add (.*)", self.csv(data, code=1)).expand(r"\1 \2")
         self.append(data, "--format", "csv", *advice.split(), stream=self.stream)
         self.assertEqual(self.stored()[149:], [{"a": "x", "b": "1"}, {"a": "é", "b": "2"}])
         self.assertNotIn("--encoding", self.csv(b"\xef\xbb\xbf" + data, code=1))

@@ -136,7 +136,7 @@ append_invocation invocation_of(const append_options& options, command_session& 
   const char delimiter = options.csv.delimiter;
   if (delimiter != 0) add("--delimiter", delimiter == '\t' ? "tab" : std::string{delimiter});
   add("--header-line", std::to_string(options.csv.header_line), "0");
-  add("--encoding", options.csv.is_windows_1252 ? "windows-1252" : "");
+  add("--encoding", options.csv.encoding ? options.csv.encoding->name() : "");
   if (options.keeps_partitions) made.words.emplace_back("--keep-partitions");
   if (options.csv.has_no_header) made.words.emplace_back("--no-header");
   if (options.csv.renames_columns) made.words.emplace_back("--rename-columns");
@@ -381,6 +381,14 @@ void add_csv_options(CLI::App& command, append_options& options) {
       throw CLI::ValidationError("--delimiter", "expected one character such as ';', or tab");
     options.csv.delimiter = is_tab ? '\t' : word.front();
   };
+  const auto set_encoding = [&options](const std::string& name) {
+    if (name == "utf-8" || name == "UTF-8") return;
+    options.csv.encoding = text_encoding::named(name);
+    if (!options.csv.encoding)
+      throw CLI::ValidationError("--encoding",
+                                 "expected an encoding that extends ASCII, such as windows-1250; "
+                                 "'iconv -l' lists the names. UTF-16 needs no option");
+  };
   command
       .add_option_function<std::string>(
           "--delimiter", set_delimiter,
@@ -395,12 +403,10 @@ void add_csv_options(CLI::App& command, append_options& options) {
       ->option_text("N");
   command
       .add_option_function<std::string>(
-          "--encoding",
-          [&options](const std::string& name) { options.csv.is_windows_1252 = name != "utf-8"; },
-          "The encoding of a file without a byte order mark")
-      ->transform(CLI::IsMember({"utf-8", "windows-1252", "cp1252"}, CLI::ignore_case))
+          "--encoding", set_encoding,
+          "The encoding of a file without a byte order mark, such as windows-1250 or cp932")
       ->group(k_csv_group)
-      ->option_text("utf-8|windows-1252 [utf-8]");
+      ->option_text("NAME [utf-8]");
   command
       .add_flag("--no-header", options.csv.has_no_header,
                 "The first row has values. The names are column_1, column_2 and so on")

@@ -7,15 +7,31 @@
 
 #include <algorithm>
 #include <set>
+#include <utility>
 
 namespace cairn::cli {
 
 namespace {
 
-std::string_view not_utf8(const csv_dialect& dialect) {
-  return dialect.has_mark
-             ? "invalid UTF-8"
-             : "invalid UTF-8; for a file from Excel on Windows use --encoding windows-1252";
+/// Nothing tells the encodings of Windows apart, except a reader who knows the words.
+std::string not_utf8(std::string_view field, const csv_dialect& dialect) {
+  if (dialect.has_mark) return "invalid UTF-8";
+  constexpr std::size_t k_context_bytes = 15;
+  const auto odd = static_cast<std::size_t>(
+      std::ranges::find_if(field, [](char c) { return static_cast<unsigned char>(c) >= 0x80; }) -
+      field.begin());
+  const auto piece = field.substr(odd - std::min(odd, k_context_bytes), 2 * k_context_bytes);
+  std::string text =
+      "invalid UTF-8. Name the file's encoding, which depends on its language, such as cp932 for "
+      "Japanese";
+  std::string_view lead = ". The text reads";
+  for (const char* const name : {"windows-1250", "windows-1251", "windows-1252"}) {
+    const auto encoding = text_encoding::named(name);
+    if (const auto read = encoding ? encoding->to_utf8(piece) : std::nullopt)
+      text += fmt::format("{} '{}' with --encoding {}", std::exchange(lead, ","),
+                          visible_text(*read), name);
+  }
+  return text;
 }
 
 /// Refuses a later row that starts a table of its own, unless more rows speak for the `chosen` one.
@@ -124,8 +140,9 @@ result<csv_header> header_of(const std::vector<csv_sample>& samples, const csv_o
   const csv_sample& best = samples.front();
   const sample_row& first = best.rows.front();
   for (const sample_row& row : best.rows) {
-    if (!std::ranges::all_of(row.fields, net::is_utf8))
-      return invalid("line {}: {}", row.line, not_utf8(best.dialect));
+    if (const auto bad = std::ranges::find_if_not(row.fields, net::is_utf8);
+        bad != row.fields.end())
+      return invalid("line {}: {}", row.line, not_utf8(*bad, best.dialect));
   }
   if (samples.size() > 1 && best.rank() > 0 && best.rank() == samples[1].rank()) {
     const auto name = [](char c) { return c == '\t' ? "tab" : fmt::format("'{}'", c); };
@@ -305,7 +322,7 @@ result<std::string> csv_header::object_of(const csv_row& row) const {
   }
   std::string object = "{";
   for (std::size_t i = 0; i < width; ++i) {
-    if (!net::is_utf8(row.fields[i])) return invalid("{}", not_utf8(dialect));
+    if (!net::is_utf8(row.fields[i])) return invalid("{}", not_utf8(row.fields[i], dialect));
     if (names[i].empty()) {
       if (without_spaces(row.fields[i]).empty()) continue;
       return invalid("column {} has a value but no name", i + 1);

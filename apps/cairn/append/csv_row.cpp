@@ -6,25 +6,6 @@ namespace cairn::cli {
 
 namespace {
 
-std::string from_windows_1252(std::string_view bytes) {
-  // 0x80 to 0x9f. All other bytes are their own code points.
-  constexpr std::u16string_view k_upper = u"€\x81‚ƒ„…†‡ˆ‰Š‹Œ\x8dŽ\x8f\x90‘’“”•–—˜™š›œ\x9džŸ";
-  static_assert(k_upper.size() == 32);
-  std::string out;
-  for (const char byte : bytes) {
-    unsigned code = static_cast<unsigned char>(byte);
-    if (code < 0x80) {
-      out += byte;
-      continue;
-    }
-    if (code < 0xa0) code = k_upper[code - 0x80];
-    if (code >= 0x800) out += static_cast<char>(0xe0U | code >> 12U);
-    out += static_cast<char>((code >= 0x800 ? 0x80U : 0xc0U) | (code >> 6U & 0x3fU));
-    out += static_cast<char>(0x80U | (code & 0x3fU));
-  }
-  return out;
-}
-
 /// Moves the text up to the closing quote from `rest` to `field`. False: the line has none.
 bool take_quoted(std::string_view& rest, std::string& field) {
   while (true) {
@@ -76,8 +57,16 @@ bool take_field(csv_row& row, std::string_view& rest, char delimiter) {
 void csv_row::add(std::string_view line, const csv_dialect& dialect) {
   if (!is_open) *this = {.fields = {std::string()}};
   bytes += line.size() + 1;
-  const std::string converted = dialect.is_windows_1252 ? from_windows_1252(line) : std::string();
-  if (dialect.is_windows_1252) line = converted;
+  std::optional<std::string> converted;
+  if (dialect.encoding) {
+    converted = dialect.encoding->to_utf8(line);
+    if (!converted) {
+      fault = "this is not text in the encoding that --encoding names";
+      is_open = false;
+      return;
+    }
+    line = *converted;
+  }
   while (take_field(*this, line, dialect.delimiter)) {
     if (fields.size() == k_csv_fields_max) {
       fault = "a row has more than 16,384 fields";

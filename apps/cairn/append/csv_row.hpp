@@ -1,6 +1,8 @@
 #pragma once
 // Splits one row of CSV (RFC 4180) into its fields, line by line. Not thread-safe.
 
+#include "apps/cairn/append/text_encoding.hpp"
+
 #include <cstddef>
 #include <string>
 #include <string_view>
@@ -13,9 +15,9 @@ inline constexpr std::size_t k_csv_fields_max = 16'384;
 
 struct csv_dialect {
   char delimiter = ',';
-  bool is_spaced = false;        ///< a space after a delimiter belongs to the delimiter
-  bool is_windows_1252 = false;  ///< fields are converted from it to UTF-8
-  bool has_mark = false;         ///< a byte order mark says that it is UTF-8
+  bool is_spaced = false;                   ///< a space after a delimiter belongs to the delimiter
+  std::optional<text_encoding> encoding{};  ///< none: UTF-8
+  bool has_mark = false;                    ///< a byte order mark says that it is UTF-8
 };
 
 /// Invariant: a row with a fault is not open.

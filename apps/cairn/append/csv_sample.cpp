@@ -33,7 +33,7 @@ void even_out(csv_sample& sample) {
   }
 }
 
-csv_sample sample_of(std::string_view rest, std::uint64_t line, csv_dialect dialect,
+csv_sample sample_of(std::string_view rest, std::uint64_t line, const csv_dialect& dialect,
                      bool may_have_title) {
   csv_sample sample{dialect};
   bool follows_blank = false;
@@ -85,15 +85,67 @@ bool is_year(std::string_view field) {
   return field.size() == 4 && number >= 1800 && number <= 2100;
 }
 
+/// `text` without any of the `parts`.
+std::string without_parts(std::string_view text, std::initializer_list<std::string_view> parts) {
+  std::string rest(text);
+  for (const std::string_view part : parts) {
+    for (auto at = rest.find(part); at != std::string::npos; at = rest.find(part, at))
+      rest.erase(at, part.size());
+  }
+  return rest;
+}
+
+/// The kind of an amount, however it shows its sign and its thousands: "€-12.40", "(1,200.00)",
+/// "12.40 DR", "1 200,00 Kč". Empty for anything else.
+std::string_view kind_of_amount(std::string_view field) {
+  constexpr std::size_t k_amount_bytes_max = 64;
+  if (field.size() > k_amount_bytes_max) return {};
+  const std::string text = without_parts(field, {" ", "\u00a0", "\u202f", "'", "’"});
+  const std::size_t first = text.find_first_of(k_csv_digits);
+  if (first == std::string::npos) return {};
+  const std::size_t end = text.find_last_of(k_csv_digits) + 1;
+  const std::string_view number = std::string_view(text).substr(first, end - first);
+  if (number.find_first_not_of("0123456789.,") != std::string_view::npos) return {};
+  const std::size_t point = number.find_last_of(".,");
+  const bool has_cents = point != std::string_view::npos && point + 3 == number.size() &&
+                         number.find(number[point]) == point;
+  const std::string unit = without_parts(text.substr(0, first) + text.substr(end),
+                                         {"-", "+", "−", "–", "(", ")", "CR", "DR", "Cr", "Dr"});
+  // Names such as "65+", "(1)", "FY 2024" and "q0.25" are no amounts.
+  if (unit.empty()) {
+    const bool is_plain = end == text.size() && std::ranges::count(number, '.') < 2 &&
+                          std::isalpha(static_cast<unsigned char>(text.front())) == 0;
+    return has_cents || is_plain ? "0" : "";
+  }
+  // U+20A0 to U+20BF are the currency signs, such as that of the euro.
+  const bool is_sign = unit == "$" || unit == "£" || unit == "¥" ||
+                       (unit.size() == 3 && unit >= "\u20a0" && unit <= "\u20bf");
+  constexpr std::size_t k_code_bytes_max = 6;
+  return is_sign || (has_cents && unit.size() > 1 && unit.size() <= k_code_bytes_max) ? "$0" : "";
+}
+
 /// Equal for values of one kind, such as two numbers, dates or addresses. Empty for a word.
 std::string kind_of_value(std::string_view field) {
   if (field.starts_with("{\"")) return "json";
   if (field.contains("://")) return "url";
   if (field.find('.', field.find('@', 1)) != std::string_view::npos) return "mail";
+  if (const auto amount = kind_of_amount(field); !amount.empty()) return std::string(amount);
   if (!is_figure(field)) return {};
   std::string marks(number_in_field(field) ? "" : field.substr(field.starts_with('-') ? 1 : 0));
   std::erase_if(marks, [](char c) { return (c >= '0' && c <= '9') || c == '.' || c == ','; });
   return marks + (std::ranges::count(field, '.') > 1 ? "0.0.0" : "0");
+}
+
+/// True for "8 Kč" and "-12,40 Kč", although only the second is surely an amount.
+bool share_unit(std::string_view one, std::string_view other) {
+  const auto unit_of = [](std::string_view field) {
+    if (field.find_first_of(k_csv_digits) == std::string_view::npos) return std::string();
+    std::string unit(field.substr(field.starts_with('-') ? 1 : 0));
+    std::erase_if(unit, [](char c) { return std::string_view("0123456789., ").contains(c); });
+    return unit;
+  };
+  const std::string unit = unit_of(one);
+  return !unit.empty() && unit == unit_of(other);
 }
 
 /// True for "0,1,2", as pandas names columns, and for "size,10,20,50".
@@ -136,7 +188,7 @@ std::size_t csv_sample::rank() const {
 std::vector<csv_sample> samples_of(std::string_view start, csv_options options) {
   std::string_view rest = net::without_byte_order_mark(start);
   const bool has_mark = rest.size() != start.size();
-  if (has_mark) options.is_windows_1252 = false;  // the mark knows better
+  if (has_mark) options.encoding.reset();  // the mark knows better
   const std::string_view first = rest.substr(rest.starts_with('"') ? 1 : 0);
   const bool has_sep = first.starts_with("sep=") && first.size() > 4 &&
                        first.find_first_not_of("\",;\t\r", 5) == first.find('\n');
@@ -147,7 +199,7 @@ std::vector<csv_sample> samples_of(std::string_view start, csv_options options) 
   std::vector<csv_sample> samples;
   for (const char delimiter : options.delimiter != 0 ? std::string{options.delimiter} : ",;\t|") {
     const auto read = [&](bool is_spaced) {
-      return sample_of(rest, line, {delimiter, is_spaced, options.is_windows_1252, has_mark},
+      return sample_of(rest, line, {delimiter, is_spaced, options.encoding, has_mark},
                        options.header_line == 0 && !options.has_no_header);
     };
     csv_sample sample = read(true);
@@ -205,21 +257,26 @@ row_look look_of(sample_rows rows) {
   const sample_row& first = rows.front();
   std::size_t alike = 0;
   std::size_t unlike = 0;
+  std::size_t odd_figures = 0;  // of the unlike ones: perhaps only written in another way
   for (std::size_t column = 0; column < first.width(); ++column) {
     const std::string_view top = without_spaces(first.fields[column]);
     const auto values = values_in(rows, column);
     if (values.empty() || (is_no_value(top) && (column > 0 || !top.empty()))) continue;
     const std::string kind = kind_of_value(top);
-    const auto count = is_year(top) ? std::ranges::count_if(values, is_year)
-                                    : std::ranges::count(values, kind, kind_of_value);
+    const auto count = std::ranges::count_if(values, [&](std::string_view value) {
+      return is_year(top) ? is_year(value) : kind_of_value(value) == kind || share_unit(top, value);
+    });
     if (top.empty() || count * 2 < std::ssize(values)) {
       ++unlike;
+      if (is_figure(top) && !is_year(top)) ++odd_figures;
     } else if (!kind.empty()) {
       ++alike;
     }
   }
-  if (unlike > 0)
-    return alike > unlike && !numbers_columns(first) ? row_look::doubtful : row_look::names;
+  if (unlike > 0) {
+    const bool may_be_values = alike > unlike || (alike > 0 && odd_figures == unlike);
+    return may_be_values && !numbers_columns(first) ? row_look::doubtful : row_look::names;
+  }
   if (alike > 0) return numbers_columns(first) ? row_look::doubtful : row_look::values;
   return recurs_below(rows) ? row_look::doubtful : row_look::names;
 }

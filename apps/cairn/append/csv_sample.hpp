@@ -15,8 +15,8 @@ inline constexpr std::size_t k_csv_sample_rows = 100;
 struct csv_options {
   char delimiter = 0;
   std::uint64_t header_line = 0;
-  bool is_windows_1252 = false;
-  bool is_named_tsv = false;  ///< a tab wins, unless another delimiter fits better
+  std::optional<text_encoding> encoding{};  ///< none: UTF-8
+  bool is_named_tsv = false;                ///< a tab wins, unless another delimiter fits better
   bool has_no_header = false;
   std::vector<std::string> columns{};  ///< the names for has_no_header; none: column_1 and so on
   bool renames_columns = false;        ///< those whose name is missing or repeated

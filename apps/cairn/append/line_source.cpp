@@ -315,7 +315,8 @@ void line_source::take_csv(std::string_view line) {
   } else if (!refuse_other_file(line)) {
     std::string why = object.error().detail;
     // The rows before it are stored by now.
-    if (suggests_other_encoding(object.error())) why += fmt::format(" --from-line {}", next_line_);
+    if (suggests_other_encoding(object.error()))
+      why += fmt::format(". Add --from-line {}", next_line_);
     // The lines that a stray quote has swallowed are rows of their own.
     refuse(why, row_.fault.empty() ? line_ : next_line_ + 1);
   }
