@@ -2,12 +2,14 @@
 """`cairn work`: what its commands get, how they end, signals, and failures of workers and nodes."""
 
 import base64
+import ctypes
 import http.server
 import json
 import os
 import signal
 import subprocess
 import threading
+from pathlib import Path
 
 from harness.case import bin_dir, main, wait_until
 from harness.cluster import Cluster
@@ -16,6 +18,7 @@ from harness.node import clean_environment
 from harness.terminal import CTRL_C
 
 PATIENCE_S = 120
+PR_SET_CHILD_SUBREAPER = 36
 NOTE = 'echo "$CAIRN_WORK_STREAM $CAIRN_WORK_OFFSET $CAIRN_WORK_ATTEMPT" >> "$0/runs"; '
 # Runs until the test removes the file `hold`.
 HOLD = 'while [ -e "$0/hold" ]; do sleep 0.05; done; '
@@ -35,13 +38,13 @@ class WorkCase(ConsumerCase):
     def shell(self, script):
         return ["--", "sh", "-c", script, self.dir]
 
-    def spawn(self, script, *options, stdout=subprocess.DEVNULL):
+    def spawn(self, script, *options, stdout=subprocess.DEVNULL, **popen):
         self.workers += 1
         log = self.dir / f"worker{self.workers}.log"
         with open(log, "wb") as errors:
             worker = self.enterContext(subprocess.Popen(
                 [bin_dir() / "cairn", "-s", self.servers, "work", "s", *options, *self.shell(script)],
-                stdin=subprocess.DEVNULL, stdout=stdout, stderr=errors, env=clean_environment()))
+                stdin=subprocess.DEVNULL, stdout=stdout, stderr=errors, env=clean_environment(), **popen))
         self.addCleanup(worker.kill)
         worker.said = log.read_text
         return worker
@@ -206,6 +209,21 @@ class OneNode(WorkCase):
         self.store({"jobs/1": [1]})
         self.work("--max-time", "100ms", *self.shell("trap 'exit 0' TERM; " + HOLD))
         self.assertRegex(self.rows("s", "--state", "parked")[0]["last_error"], "^stopped after --max-time")
+
+    def test_a_worker_that_inherits_orphans_like_process_1_leaves_no_zombie(self):
+        self.create()
+        self.store({"jobs/1": [1], "jobs/2": [2], "jobs/3": [3]})
+        prctl = ctypes.CDLL(None).prctl
+        worker = self.spawn(f'(({HOLD}) & echo $! >> "$0/children"); {NOTE}', "--jobs", "3",
+                            preexec_fn=lambda: prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0))
+        self.wait_runs(3)
+        children = [Path("/proc", pid) for pid in (self.dir / "children").read_text().split()]
+        self.assertEqual([int((child / "stat").read_text().split()[3]) for child in children], [worker.pid] * 3)
+        self.hold.unlink()
+        wait_until(lambda: not any(child.exists() for child in children), PATIENCE_S, "the end of the zombies")
+        worker.terminate()
+        self.ends(worker)
+        self.assertIn("3 jobs succeeded, 0 failed", worker.said())
 
     def test_a_job_may_be_longer_than_its_lease(self):
         self.create("--lease-ms", "5s")

@@ -175,4 +175,10 @@ result<job_end> run_job(const job_call& call, const std::atomic<bool>& abort) {
   return watch_job(*child, errors.number(), call, abort);
 }
 
+void reap_orphans() {
+  // __WNOTHREAD leaves each command to the thread that has started it, and needs its exit status.
+  while (::waitpid(-1, nullptr, WNOHANG | __WNOTHREAD) > 0) {
+  }
+}
+
 }  // namespace cairn::cli

@@ -46,4 +46,9 @@ struct job_end {
 /// @pre SIGCHLD is not ignored
 [[nodiscard]] result<job_end> run_job(const job_call& call, const std::atomic<bool>& abort);
 
+/// Reaps the processes that commands have left behind, once they have ended. The kernel gives them
+/// to the main thread of process 1, which this program may be in a container.
+/// @pre this is the main thread, and it never calls run_job()
+void reap_orphans();
+
 }  // namespace cairn::cli

@@ -289,6 +289,7 @@ void supervise(std::list<job_slot>& slots, work_state& shared) {
   std::optional<work_clock::time_point> cancel_at;
   for (auto& thread : threads) {
     while (thread.wait_for(k_signal_look) == std::future_status::timeout) {
+      reap_orphans();
       if (first_signals == 0 && g_stop_signals.load() > 0) {
         // timeout(1) and some wrappers deliver one signal twice.
         std::this_thread::sleep_for(k_signal_look);

@@ -26,7 +26,7 @@ struct work_options {
   std::string worker;  ///< empty: HOST:PID
 };
 
-/// Takes over the handling of signals, so call it only once.
+/// Takes over the handling of signals, so call it only once, on the main thread.
 status run_worker(const work_options& options, command_session& session);
 
 }  // namespace cairn::cli
