@@ -31,7 +31,11 @@ class Export(MoveCase):
             Streams(self.node).append(stream, {"a": 1})
         self.assertIn("Would copy up to 11 records", self.move_out("--dry-run"))
         self.assertEqual(self.kafka.wire.describe("t").error, 3)
-        printed = self.move_out("--finish")
+        config = self.dir / "config"  # of a producer without transactions
+        config.write_text("acks=1\nenable.idempotence=false\nretries=0\nmax.in.flight.requests.per.connection=10\n"
+                          "socket.timeout.ms=120000\ndelivery.timeout.ms=120000\nmessage.max.bytes=10485760\n"
+                          "queue.buffering.backpressure.threshold=10\n")
+        printed = self.move_out("--finish", "--config", config)
         for line in ("forbids their names: 'users/ada'", "differ in partition 1\n", "retention.ms=-1"):
             self.assertIn(line, printed)
         for topic in ("t", "plain"):

@@ -554,6 +554,10 @@ class Refusals(ImportCase):
         self.assertIn("'t' already exists", self.move_in(code=1))
         self.assertEqual(self.streams(), ["default", "t"])
 
+        for line in ("message.max.bytes=10485760", "reconnect.backoff.ms=2000",
+                     "queued.max.messages.kbytes=1000\nreceive.message.max.bytes=2000000"):
+            config.write_text(line)
+            self.move_in("--topic", "a", "--config", config, "--dry-run")
         self.move_in("--topic", "a")
         other = self.enterContext(Broker(self.dir / "other")).start()
         Streams(other).append("a", 1)

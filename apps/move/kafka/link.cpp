@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <charconv>
 #include <system_error>
 #include <thread>
 
@@ -65,6 +66,50 @@ std::string_view advice_for_property(std::string_view name, std::string_view val
   return value.empty() ? ": it is empty" : "; librdkafka's CONFIGURATION.md lists the values";
 }
 
+/// 0: it is not set.
+std::int64_t number_in_conf(const rd_kafka_conf_t* conf, const char* name) {
+  std::array<char, 32> text{};
+  std::size_t size = text.size();
+  std::int64_t number = 0;
+  if (rd_kafka_conf_get(conf, name, text.data(), &size) == RD_KAFKA_CONF_OK)
+    std::from_chars(text.begin(), text.end(), number);
+  return number;
+}
+
+/// librdkafka refuses properties that contradict each other. A file that other programs take must
+/// not fail because of those that we add, so our defaults give way, and our transactions prevail.
+void reconcile(rd_kafka_conf_t* conf, rd_kafka_type_t type, const properties& given) {
+  const auto get = [conf](const char* name) { return number_in_conf(conf, name); };
+  const auto set = [conf](const char* name, std::int64_t number) {
+    // If it is out of range, the old value stays, and rd_kafka_new() names the contradiction.
+    rd_kafka_conf_set(conf, name, std::to_string(number).c_str(), nullptr, 0);
+  };
+  const auto is_ours = [&given](std::string_view name) {
+    return std::ranges::find(given, name, &properties::value_type::first) == given.end();
+  };
+  constexpr std::int64_t k_framing_bytes = 512;
+  if (is_ours("fetch.max.bytes")) {
+    const std::int64_t fitting =
+        std::min(get("fetch.max.bytes"), get("receive.message.max.bytes") - k_framing_bytes);
+    set("fetch.max.bytes", std::max(fitting, get("message.max.bytes")));
+  }
+  if (is_ours("reconnect.backoff.max.ms"))
+    set("reconnect.backoff.max.ms",
+        std::max(get("reconnect.backoff.max.ms"), get("reconnect.backoff.ms")));
+  if (type != RD_KAFKA_PRODUCER) return;
+
+  constexpr std::int64_t k_in_flight_max = 5;
+  rd_kafka_conf_set(conf, "enable.idempotence", "true", nullptr, 0);
+  set("acks", -1);
+  set("retries", INT32_MAX);
+  set("queue.buffering.backpressure.threshold", 1);
+  set("max.in.flight", std::min(get("max.in.flight"), k_in_flight_max));
+  // A request must be able to time out before its transaction does.
+  const std::int64_t transaction_ms = get("transaction.timeout.ms");
+  set("socket.timeout.ms", std::min(get("socket.timeout.ms"), transaction_ms - 100));
+  set("message.timeout.ms", std::min(get("message.timeout.ms"), transaction_ms));
+}
+
 }  // namespace
 
 owned_list list_of(const std::vector<partition_id>& partitions, std::int64_t offset) {
@@ -116,6 +161,7 @@ result<rd_kafka_t*> kafka_link::open(rd_kafka_type_t type, const properties& own
               name, set == RD_KAFKA_CONF_UNKNOWN ? ""sv : advice_for_property(name, value))};
     }
   }
+  reconcile(conf.get(), type, given_);
   rd_kafka_conf_set_opaque(conf.get(), this);
   rd_kafka_conf_set_log_cb(conf.get(), note_log_line);
   // Only the client of check_address() has an address of its own.
