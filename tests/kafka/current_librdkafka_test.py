@@ -1,19 +1,38 @@
-"""Exactly-once programs go on without their coordinator. Unlike Debian's, this librdkafka drops unlisted brokers."""
+"""What Debian's librdkafka lacks: this one drops unlisted brokers, and has the new group protocol."""
 
 import subprocess
 from pathlib import Path
 
 from harness.buckets import fetched
 from harness.case import Case, main, wait_until
-from harness.kafka.brokers import BrokerCluster
+from harness.kafka.brokers import Broker, BrokerCluster
 from harness.kafka.wire import METADATA, PATIENCE_S, Connection, Error
 from harness.streams import Streams
 
 NAMES = ("a", "b", "c")
 LIMIT_S = 180  # a program that hangs does so for ten minutes
+NEW_CONSUMER = """
+import sys, confluent_kafka
+consumer = confluent_kafka.Consumer({"bootstrap.servers": sys.argv[1], "group.id": "g", "group.protocol": "consumer"})
+consumer.subscribe(["a"])
+print(consumer.poll(60).error())
+consumer.close()
+"""
+
+
+class NewGroupProtocol(Case):
+    def test_a_consumer_gets_a_fatal_error(self):
+        python = fetched("librdkafka", "conda", "bin", "python")
+        node = self.enterContext(Broker(self.dir / "node")).start()
+        done = subprocess.run([python, "-I", "-c", NEW_CONSUMER, node.bootstrap], capture_output=True, text=True,
+                              timeout=LIMIT_S, check=False)
+        self.assertRegex(done.stdout, "FATAL.*ConsumerGroupHeartbeat.*not supported", done.stderr)
+        self.assertEqual(done.returncode, 0, done.stderr)
 
 
 class Failover(Case):
+    """Exactly-once programs go on without their coordinator."""
+
     def setUp(self):
         super().setUp()
         python = fetched("librdkafka", "conda", "bin", "python")

@@ -131,7 +131,7 @@ CALLS = {
     OPEN: [wire.API_VERSIONS, (wire.SASL_HANDSHAKE, {"mechanism": "none"}), wire.SASL_AUTHENTICATE],
     ANY: [(wire.METADATA, {"topics": None}), (tools.log_dirs_api(4), {"topics": None}), *tools.acl_apis(3),
           tools.LIST_REASSIGNMENTS, tools.DESCRIBE_QUOTAS[1], transactions.LIST_TRANSACTIONS, LIST_GROUPS,
-          DESCRIBE_CLUSTER],
+          DESCRIBE_CLUSTER, tools.NEW_HEARTBEAT[1]],
     VISIBLE: [(wire.METADATA, TOPIC), (wire.METADATA, {"topics": [{"id": None}]}), (DESCRIBE_CONFIGS, CONFIG)],
     "read": [(wire.FETCH, PARTITION), (wire.FETCH_BY_ID, {"topics": [{"id": None, "partitions": [{}]}]}),
              (wire.LIST_OFFSETS, PARTITION), (transactions.DESCRIBE_PRODUCERS, INDEXES)],

@@ -46,6 +46,13 @@ class Tools(WireCase):
             groups = self.kafka.call(tools.LIST_GROUPS_5, types=types).groups
             self.assertEqual([(group.id, group.type) for group in groups], [("old", "classic")] * count)
 
+    def test_the_new_group_protocol_is_refused_with_advice(self):
+        for api in tools.NEW_HEARTBEAT:
+            for fields in ({"owned": None}, {"topics": [self.name], "owned": [{"partitions": [0]}]}):
+                answer = self.kafka.call(api, group="g", **fields)
+                self.assertEqual((answer.error, answer.assignment), (Error.UNSUPPORTED_VERSION, -1))
+                self.assertIn("group.protocol=classic", answer.message)
+
     def test_a_refused_version_is_counted_and_logged_with_the_clients_id(self):
         for key, name in ((8, "OffsetCommit"), (55, "other")):
             kafka = self.connect()

@@ -1,5 +1,5 @@
-// Calls about what Cairn does not have: ACLs, quotas and reassignments. Tools ask for them in
-// passing, so they get the answers of a Kafka cluster that has none.
+// Calls about what Cairn does not have: ACLs, quotas, reassignments and the new group protocol.
+// They get the answers of a Kafka cluster that has none.
 #include "net/kafka/api/names.hpp"
 #include "net/kafka/api/table.hpp"
 
@@ -69,6 +69,43 @@ struct empty_list_reply {
   void fields(auto& f) { f(throttle_ms)(refused.code)(refused.message)(entries); }
 };
 
+struct new_heartbeat_request {
+  struct owned_topic {
+    uuid id{};
+    std::vector<std::int32_t> partitions;
+    void fields(auto& f) { f(id)(partitions); }
+  };
+  std::string group;
+  std::string member;
+  std::int32_t epoch = 0;
+  nullable_string instance;
+  nullable_string rack;
+  std::int32_t rebalance_timeout_ms = 0;
+  std::optional<std::vector<std::string>> topics;
+  nullable_string pattern;
+  nullable_string assignor;
+  std::optional<std::vector<owned_topic>> owned;
+  void fields(auto& f) {
+    f(group)(member)(epoch)(instance)(rack)(rebalance_timeout_ms)(topics)(pattern, since(1));
+    f(assignor)(owned);
+  }
+};
+
+/// If the call were not offered, librdkafka would wait for ever, without an error.
+struct new_heartbeat_refusal {
+  std::int32_t throttle_ms = 0;
+  error_code error = error_code::unsupported_version;
+  std::string_view message =
+      "Cairn has only the classic group protocol; set group.protocol=classic";
+  nullable_string member;
+  std::int32_t epoch = 0;
+  std::int32_t interval_ms = 0;
+  std::int8_t no_assignment = -1;
+  void fields(auto& f) {
+    f(throttle_ms)(error)(message)(member)(epoch)(interval_ms)(no_assignment);
+  }
+};
+
 template <class Request, class Reply>
 class fixed_answer final : public typed_exchange<Request, Reply> {
 public:
@@ -101,6 +138,10 @@ std::unique_ptr<exchange> make_list_reassignments(session& owner) {
 
 std::unique_ptr<exchange> make_describe_quotas(session& owner) {
   return std::make_unique<fixed_answer<describe_quotas_request, empty_list_reply>>(owner);
+}
+
+std::unique_ptr<exchange> make_consumer_group_heartbeat(session& owner) {
+  return std::make_unique<fixed_answer<new_heartbeat_request, new_heartbeat_refusal>>(owner);
 }
 
 }  // namespace cairn::net::kafka

@@ -61,6 +61,7 @@ std::span<const api> all_apis() {
       {61, "DescribeProducers", {0, 0}, 0, make_describe_producers},
       {65, "DescribeTransactions", {0, 0}, 0, make_describe_transactions},
       {66, "ListTransactions", {0, 0}, 0, make_list_transactions},
+      {68, "ConsumerGroupHeartbeat", {0, 1}, 0, make_consumer_group_heartbeat},
   };
   return k_all;
 }

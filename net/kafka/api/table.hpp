@@ -32,7 +32,7 @@ handler_maker make_describe_configs, make_alter_configs, make_incremental_alter_
 handler_maker make_describe_log_dirs;  // log_dirs.cpp
 // absent.cpp
 handler_maker make_describe_acls, make_create_acls, make_delete_acls, make_list_reassignments,
-    make_describe_quotas;
+    make_describe_quotas, make_consumer_group_heartbeat;
 // login.cpp
 handler_maker make_api_versions, make_sasl_handshake, make_sasl_authenticate, make_bare_login;
 

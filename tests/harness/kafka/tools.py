@@ -22,5 +22,9 @@ def log_dirs_api(version):
 EMPTY = "throttle:i32 error:i16 message:str entries:[i8]"
 LIST_REASSIGNMENTS = Api(46, 0, "timeout_ms:i32 topics:{name:str partitions:[i32]}", EMPTY, True)
 DESCRIBE_QUOTAS = [Api(48, n, "components:{entity:str match:i8 name:str=null} strict:i8", EMPTY, n > 0) for n in (0, 1)]
+NEW_HEARTBEAT = [Api(68, n, f"""group:str member:str epoch:i32 instance:str=null rack:str=null timeout_ms:i32
+                     topics:[str]=null {"pattern:str=null" * n} assignor:str=null owned:{{id:uuid partitions:[i32]}}""",
+                     "throttle:i32 error:i16 message:str member:str epoch:i32 interval_ms:i32 assignment:i8", True)
+                 for n in (0, 1)]
 LIST_GROUPS_5 = Api(16, 5, "states:[str] types:[str]",
                     "throttle:i32 error:i16 groups:{id:str kind:str state:str type:str}", True)
