@@ -53,8 +53,9 @@ public:
   caller login;               ///< without a subject before one
   producer_order producers;
   stall_watch stall;
-  bool is_java = false;        ///< as its ApiVersions request says
-  bool is_librdkafka = false;  ///< likewise, also under another name
+  /// As its ApiVersions request says. Programs can rename other libraries, so those get no
+  /// treatment by name.
+  bool is_java = false;
   std::size_t fetches = 0;
   bool waits_for_room = false;       ///< it is in port_context::waiting
   queue_key queue = k_shared_queue;  ///< of its open requests

@@ -4,6 +4,7 @@
 // If it has dropped that broker, it waits until any of its connections closes (its issue 5511).
 // That hits a producer which was idle during a failover, or whose coordinator was silent or
 // removed. Closing this connection makes it look again, and does not affect its transaction.
+// Programs rename the library, so this applies to every client. The others just connect again.
 #pragma once
 
 #include <chrono>
@@ -17,7 +18,6 @@ public:
   /// librdkafka does not look again in its first second.
   static constexpr std::chrono::seconds k_patience{3};
 
-  void client_named(bool is_librdkafka) { may_be_stale_ = is_librdkafka; }
   /// A producer that starts on this connection has known no other coordinator.
   void producer_started() { may_be_stale_ = false; }
   void group_added() { is_suspect_ = std::exchange(may_be_stale_, false); }
@@ -27,7 +27,7 @@ public:
   [[nodiscard]] bool is_suspect() const { return is_suspect_; }
 
 private:
-  bool may_be_stale_ = false;
+  bool may_be_stale_ = true;
   bool is_suspect_ = false;
 };
 

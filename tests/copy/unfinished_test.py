@@ -60,7 +60,7 @@ class Unfinished(BackupCase):
 
     def test_consumers_continue_after_a_rebalance_during_the_copy(self):
         self.interrupt("undo", "t")
-        client = Rdkafka(self, self.bootstrap)
+        client = Rdkafka(self, self.bootstrap, client_software_name="renamed", client_software_version="1")
         groups = {"eager": {}, "cooperative": {"partition_assignment_strategy": "cooperative-sticky"},
                   "uncommitted": {"isolation_level": "read_uncommitted"}}
         first = [client.member(group, ["t"], **settings) for group, settings in groups.items()]
@@ -72,10 +72,10 @@ class Unfinished(BackupCase):
         for members in zip(first, second, strict=True):
             wait_consumed(members, 2 * EACH)
 
-    def test_only_a_librdkafka_that_wants_stable_offsets_is_told_to_ask_again(self):
+    def test_a_client_that_wants_stable_offsets_is_told_to_ask_again_unless_it_is_java(self):
         self.interrupt("undo", "t")
-        for software, needs_stable, expected in (("librdkafka", 1, (0, [(88, -1000)])), ("librdkafka", 0, (14, [])),
-                                                 ("apache-kafka-java", 1, (14, [(14, -1)]))):
+        for software, needs_stable, expected in (("any", 1, (0, [(88, -1000)])), ("any", 0, (14, [])),
+                                                 ("apache-kafka-java", 1, (14, []))):
             kafka = self.enterContext(Connection(address_of(self.node.ports, "kafka"))).introduce(software)
             answer = kafka.call(STABLE_OFFSETS, group="g", topics=partitions_of("t"), needs_stable=needs_stable)
             partitions = [(each.error, each.offset) for topic in answer.topics for each in topic.partitions]

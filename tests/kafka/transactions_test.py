@@ -104,7 +104,8 @@ class Transactions(ClientCase):
                                                 self.rd.consumer(self.name).consumer_group_metadata(), LIMIT_S)
         members = []
         for each in (2, 1):
-            members.append(self.rd.member(self.name, [source]))
+            members.append(self.rd.member(self.name, [source], client_software_name="renamed",
+                                          client_software_version="1"))
             wait_shared(members, each)
         time.sleep(1.5)  # longer than librdkafka's pause before it repeats the overtaken request
         self.writer.commit_transaction(LIMIT_S)

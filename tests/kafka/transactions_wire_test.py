@@ -177,14 +177,13 @@ class Rules(WireCase):
         self.assertEqual([(by_offset(got), made_up(got)) for got in (*answers, only(waiting()))],
                          [({0: b"first"}, 0), ({}, 0), ({}, 1), ({3: b"next"}, 0)])
 
-    def test_only_a_librdkafka_that_may_wait_for_a_former_coordinator_is_disconnected(self):
-        def connect(software):
-            return Transactor(self.connect().introduce(software), **self.ada.identity)
-        new, java, stalled = connect("librdkafka"), connect("apache-kafka-java"), connect("librdkafka")
+    def test_only_a_producer_that_may_wait_for_a_former_coordinator_is_disconnected(self):
+        new, busy, stalled = (Transactor(self.connect(), **self.ada.identity) for _ in range(3))
         new.identity["transaction"] += "-new"
-        self.ok(new.init(), *(each.add_group(self.name) for each in (new, java, stalled)))
+        self.ok(new.init(), new.add_group(self.name), busy.add_group(self.name),
+                busy.send_offset(self.name, 0, group=self.name), stalled.add_group(self.name))
         self.assertTrue(stalled.kafka.is_closed())
-        self.ok(new.commit(), java.commit())
+        self.ok(new.commit(), busy.commit())
 
     def test_a_fenced_producer_gets_the_code_that_its_version_knows(self):
         self.ok(self.ada.write(self.name, b"old"))
@@ -273,7 +272,7 @@ class Rules(WireCase):
     def test_a_pending_offset_is_unstable(self):
         for end, old, sent in ((self.ada.commit, -1, 5), (self.ada.abort, 5, 9)):
             self.ok(self.ada.add_group(self.name), self.ada.send_offset(self.name, sent, group=self.name))
-            self.assertEqual([self.offset(), self.offset(topics=None)], [(Error.UNSTABLE_OFFSET_COMMIT, -1)] * 2)
+            self.assertEqual([self.offset(), self.offset(topics=None)], [(Error.UNSTABLE_OFFSET_COMMIT, -1000)] * 2)
             self.assertEqual(self.offset(needs_stable=False), (OK, old))
             self.assertEqual(self.offset(topics=partitions_of(self.name, 1)), (OK, -1))
             self.assertEqual([end(), self.offset()], [OK, (OK, 5)])

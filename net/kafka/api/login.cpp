@@ -38,9 +38,6 @@ private:
   void start() override {
     if (!called->offered.has(version)) reply.error = error_code::unsupported_version;
     client.is_java = asked.software == "apache-kafka-java";
-    client.is_librdkafka = asked.software.starts_with("confluent-kafka") ||
-                           asked.software.contains("rdkafka") || asked.release.contains("rdkafka");
-    client.stall.client_named(client.is_librdkafka);
     for (const api& one : client.port.apis) {
       if (one.kind == api_kind::bare_login) continue;
       reply.apis.push_back({one.key, static_cast<std::int16_t>(one.offered.first),

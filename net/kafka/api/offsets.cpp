@@ -383,19 +383,22 @@ private:
 
   // librdkafka does not repeat a request that a rebalance has overtaken. After error 88 it starts
   // the partition at the offset in the answer, so -1 would make it skip or repeat records.
-  void mark_unstable(offset_fetch_reply::partition& one) const {
+  // Other clients ignore the offset beside an error.
+  static void mark_unstable(offset_fetch_reply::partition& one) {
     if (one.error != error_code::none) return;
     one.error = error_code::unstable_offset;
-    if (client.is_librdkafka) one.offset = k_librdkafka_asks_again;
+    one.offset = k_librdkafka_asks_again;
   }
 
-  // Java expects only error 14 and not_coordinator here, and tries again after both. But if a
-  // rebalance overtakes the request, librdkafka gives up each partition with any error but 88.
-  // Without `needs_stable`, this may be its admin client, which must get an error for the group.
+  // If a rebalance overtakes the request, librdkafka gives up each partition with any error but 88.
+  // A client that wants stable offsets waits after that error, except Java's admin client, which
+  // would leave the partition out. The rest get an error for the group.
   void put_off(offset_fetch_reply::group& answer) const {
-    if (client.is_librdkafka && !asked.needs_stable && version >= 2) answer.topics.clear();
-    if (!client.is_librdkafka || answer.topics.empty() || !asked.needs_stable)
+    if (!asked.needs_stable || client.is_java || answer.topics.empty()) {
+      // Kafka lists no partitions here from version 2 on, but older clients may look only at those.
+      if (version >= 7) answer.topics.clear();
       return fail(answer, error_code::coordinator_loading);
+    }
     for (auto& topic : answer.topics) {
       for (offset_fetch_reply::partition& one : topic.partitions)
         mark_unstable(one);
