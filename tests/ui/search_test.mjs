@@ -59,6 +59,64 @@ const steps = {
     await click(page, "value.id=12");
     await shows(page, [12]);
   },
+
+  async "joined and quoted conditions find their records, or the page says what to type"(page) {
+    const values = [{ a: 1, b: 2, c: "some text" }, { a: "x" }, { a: 1, b: 3 }, "x", { a: "x, value.b=2" }];
+    await node.fill("few", values.length, (n) => values[n]);
+    await page.goto(`${node.url}/ui/#/streams/few`);
+    for (const [text, ...found] of [
+      ["value.a=1 AND value.b=2", 0],
+      ['value.a="x"', 1],
+      ["value.a=1, value.b=2", 0],
+      ['value="x"', 3],
+      ["value.a='1'&&value.b!=2", 2],
+      ["value.b=2 OR value.b=3", 0, 2],
+      ['value.a="x, value.b=2"', 4],
+      ["value.c=some text", 0],
+    ]) {
+      await search(page, text);
+      await shows(page, found);
+    }
+    for (const [text, offered, ...found] of [
+      ["value.a=1 text", "value.a=1 value*=text", 0],
+      ["a=1", "value.a=1", 0, 2],
+      ["a = 1 and b: 3", "value.a=1 value.b=3", 2],
+      ["value.a=1&b=2", "value.a=1 value.b=2", 0],
+    ]) {
+      await search(page, text);
+      await sees(page, ".progress", `Did you mean ${offered}?`);
+      if (text.endsWith("text")) await audit(page, "misread");
+      await click(page, offered);
+      await shows(page, found);
+    }
+    for (const [text, advice] of [
+      ["value.a=x OR value.b=2", "one side at a time"],
+      ["value.a=1 AND value.a=x", "alternatives"],
+      ["value.b>2", "cannot compare"],
+    ]) {
+      await search(page, text);
+      await sees(page, ".progress", advice);
+    }
+  },
+
+  async "a search goes on to the end while an early record is selected"(page) {
+    // Each page has more matches than fit on the screen.
+    await node.fill("long", 10_000, (n) => ({ n, is: n % 10 ? "other" : "tenth" }));
+    await page.goto(`${node.url}/ui/#/streams/long?offset=10`);
+    await search(page, "tenth");
+    await sees(page, ".progress", "10,000 of 10,000 records, 1,000 found");
+    await sees(page, "#record-10[aria-selected=true]");
+  },
+
+  async "go to leads to the next match, also the second time"(page) {
+    for (let i = 0; i < 2; i++) {
+      await page.getByLabel("Go to").fill("5005");
+      await page.keyboard.press("Enter");
+      await sees(page, "#record-5010");
+      await page.locator(".records").evaluate((list) => (list.scrollTop = 0));
+      await sees(page, "#record-0");
+    }
+  },
 };
 
 test("search of the console", (t) =>

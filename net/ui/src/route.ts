@@ -30,3 +30,12 @@ export function change(query: Query) {
   location.replace(withQuery(`#${now.path}`, { ...now.query, ...query }));
   route.value = parse();
 }
+
+/** Counts the calls of visit(). */
+export const visits = signal(0);
+
+/** Selects a record and scrolls to it, even if the URL names it already. */
+export function visit(query: Query) {
+  change(query);
+  visits.value++;
+}

@@ -15,7 +15,8 @@ type State = { progress?: Progress; saved?: string; problem?: Problem };
 
 /** Reads from the first record up to the end that the first page names. Throws unless it gets there. */
 async function collect(source: Source, text: string, stop: AbortSignal, tell: (progress: Progress) => void) {
-  const { where, needle } = searchOf(text);
+  const { where, needle, refusal } = searchOf(text);
+  if (refusal) throw refusal;
   const parts: Blob[] = [];
   let [records, bytes] = [0, 0];
   for (let from: number | undefined, end = Infinity; (from ?? 0) < end;) {

@@ -4,6 +4,7 @@ import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { clock, day } from "../format";
 import { useKeys } from "../hooks";
 import { Num } from "../parts";
+import { visits } from "../route";
 import { remembered } from "../settings";
 import { fields } from "./json";
 import type { Records } from "./records";
@@ -17,10 +18,10 @@ addEventListener("resize", () => (viewport.value = measure()));
 
 /** Keeps the same record under the reader's eyes while rows come and go at both ends. */
 function useScroll(records: Records, rowHeight: number, selected?: number) {
-  const { rows } = records.view.value;
+  const { rows, from, to } = records.view.value;
   const following = records.following.value;
   const box = useRef<HTMLDivElement>(null);
-  const last = useRef({ rows, top: 0, rowHeight, revealed: -1, centred: false }).current;
+  const last = useRef({ rows, top: 0, rowHeight, revealed: -1, centred: false, visits: 0 }).current;
   const [first, setFirst] = useState(0);
   function look() {
     const { scrollTop, scrollHeight, clientHeight } = box.current!;
@@ -49,7 +50,11 @@ function useScroll(records: Records, rowHeight: number, selected?: number) {
     const moved = indexOf(last.rows[anchor]?.place);
     if (records.following.peek()) list.scrollTop = list.scrollHeight;
     else if (moved >= 0 && moved !== anchor) list.scrollTop = last.top + (moved - anchor) * rowHeight;
-    const y = indexOf(selected) * rowHeight;
+    if (last.visits !== visits.value) Object.assign(last, { visits: visits.value, revealed: -1 });
+    // A search or a gap may leave the selected record out. Then the list goes to the next one, or else the last.
+    const next = rows.findIndex((one) => one.place >= selected!);
+    const isLoaded = selected !== undefined && from <= selected && selected < to;
+    const y = (!isLoaded ? -1 : next < 0 ? rows.length - 1 : next) * rowHeight;
     if (y >= 0 && last.revealed !== selected) {
       const nearest = Math.min(y, Math.max(list.scrollTop, y + rowHeight - list.clientHeight));
       // After a jump it stays in the middle while its neighbours load.
@@ -60,7 +65,7 @@ function useScroll(records: Records, rowHeight: number, selected?: number) {
     if (y >= 0 || !rows.length || selected === undefined) last.revealed = y >= 0 ? selected! : -1;
     last.rows = rows;
     look();
-  }, [rows, following, selected, viewport.value]);
+  }, [rows, following, selected, visits.value, viewport.value]);
   return { box, first, onScroll };
 }
 

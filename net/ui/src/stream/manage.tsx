@@ -16,7 +16,7 @@ import {
 } from "../format";
 import { useAction, useField, useLoad } from "../hooks";
 import { Change, Num, Pending, Table, Wrong } from "../parts";
-import { change, go, withQuery } from "../route";
+import { go, visit, withQuery } from "../route";
 import type { Cursors, Stream, StreamList } from "../types";
 import { fields } from "./json";
 import { locate, readRows, recordsPath, sourceOf } from "./source";
@@ -96,7 +96,7 @@ export function Trim({ stream, keep, done }: Props & { keep?: number }) {
   const preview = useAction(async () => {
     const offset = await locate(sourceOf(stream), text);
     setText(`${offset}`);
-    change({ offset });
+    visit({ offset });
   });
   const going = (keep ?? 0) - stream.lowest_offset;
   // Two forms, so that Enter in the field shows the effects and never trims.

@@ -124,6 +124,11 @@ export class Records {
     return Math.min(Math.ceil(PAGE_BYTES / each), this.text ? ROWS_MAX / 2 : PAGE_RECORDS);
   }
 
+  /** A search goes on at both ends, wherever the reader is, until it has found enough. */
+  private get isSearching() {
+    return !!this.text && this.view.peek().rows.length < ROWS_MAX / 2;
+  }
+
   private get wantsNewest() {
     if (!this.following.peek() || this.text) return false;
     if (!this.source.stream) return this.isBehind && this.hasLast;
@@ -132,7 +137,8 @@ export class Records {
 
   private async read(start: Query, limit: number, wait_ms = 0) {
     const { signal } = this.reads;
-    const { where, needle } = searchOf(this.text);
+    const { where, needle, refusal } = searchOf(this.text);
+    if (refusal) throw refusal;
     const path = pathOf(this.source, { ...start, limit, wait_ms, max_bytes: PAGE_BYTES, where });
     const page = await readRows(path, signal, needle);
     signal.throwIfAborted();
@@ -147,10 +153,9 @@ export class Records {
   // These return how many milliseconds to rest.
 
   private async loadEarlier() {
-    const { from: end, rows: had } = this.view.peek();
+    const { from: end } = this.view.peek();
     const { lowest, stream } = this.source;
-    const searching = this.text && had.length < ROWS_MAX / 2;
-    if (lowest >= end || this.stopped.peek() || !(searching || this.near.top)) return 50;
+    if (lowest >= end || this.stopped.peek() || !(this.isSearching || this.near.top)) return 50;
     if (!stream && this.wantsNewest) return 50;
     const found = await this.backwards.step(lowest, end, this.pageRecords, (from, limit) => this.read({ from }, limit));
     if (!found) return 500;
@@ -183,7 +188,7 @@ export class Records {
   private async loadLater() {
     const { to } = this.view.peek();
     const following = this.following.peek();
-    if (!following && (!(this.near.bottom || this.lacksShown) || this.stopped.peek())) return 50;
+    if (!following && (!(this.isSearching || this.near.bottom || this.lacksShown) || this.stopped.peek())) return 50;
     if (this.wantsNewest) return this.loadNewest();
     const page = await this.read({ from: to }, this.pageRecords, 1000);
     this.isBehind = to >= this.newestEnd && page.next < page.end && page.rows.length > 0;

@@ -2,25 +2,68 @@
 import type { Problem } from "../api";
 import { bare, fields, partsOf } from "./json";
 
-const START = String.raw`(?:key|header|value)(?:[.[][^=]*)?[!^*]?=`;
+const FIELD = String.raw`(?:key|header|value)(?:[.[][^=]*?)?`;
+const START = `${FIELD}[!^*]?=`;
+const QUOTED = `"[^"]*"|'[^']*'|“[^”]*”`;
+const JOINT = String.raw`[\s,;]+(?:(?:AND|and|OR|or)\s+)?|\s*(?:&&|\|\|)\s*`;
+/** A text without quotes may have spaces, so only the start of the next condition ends it. */
+const CONDITION = new RegExp(`(${FIELD})([!^*]?=)(?:(${QUOTED})|(.*?))(?:$|(${JOINT})(?=${START}))`, "gsy");
 /** Of one step of a search by the node. Each examines up to 16 MiB. */
 const READS_MAX = 4;
 
-/** The node checks the conditions in `where`. The browser looks for `needle`, which is in lower case. */
-export type Search = { where: string[]; needle: string };
+/**
+ * The node checks the conditions in `where`. The browser looks for `needle`, which is in lower case. With a `refusal`,
+ * the node would combine the conditions in another way than the text says.
+ */
+export type Search = { where: string[]; needle: string; refusal?: Problem };
 
-export const searchOf = (text: string): Search =>
-  new RegExp(`^\\s*${START}`).test(text)
-    ? { where: text.trim().split(new RegExp(`\\s+(?=${START})`)), needle: "" }
-    : { where: [], needle: text.toLowerCase() };
+export function searchOf(text: string): Search {
+  const where: string[] = [];
+  // The fields of which any one condition must hold. All other conditions must hold together.
+  const choices: (string | undefined)[] = [];
+  let [joint, detail] = ["", ""];
+  for (const [, field, sign, quoted, plain, next = ""] of text.trim().matchAll(CONDITION)) {
+    where.push(field + sign + (plain ?? quoted.slice(1, -1)));
+    // The whole value is compared as it is stored, and a JSON string is stored with its quotes.
+    if (quoted && field === "value" && sign !== "*=") where.push(`value${sign}"${quoted.slice(1, -1)}"`);
+    const choice = sign === "=" || sign === "^=" ? field.replace(/^header.*/, (all) => all.toLowerCase()) : undefined;
+    if (/or|\|/i.test(joint) && !(choice && choice === choices.at(-1)))
+      detail = "OR works only with = or ^= on one field, as in key=a OR key=b. Search for one side at a time.";
+    if (/and|&/i.test(joint) && choice && choices.includes(choice))
+      detail = `Conditions with = or ^= on ${field} are alternatives. Type OR for any of them, or use *= for all.`;
+    choices.push(choice);
+    joint = next;
+  }
+  const refusal = detail ? { status: 400, detail } : undefined;
+  return { where, needle: where.length ? "" : text.toLowerCase(), refusal };
+}
 
 /** Whether a condition has `[]` or `*=`, or tests the whole value. */
 export const hasNewForm = (condition: string) => /^[^=]*(\[\]|\*=)|^value[!^]?=/.test(condition);
 
+/** Each word as a condition: `a=1 text` becomes `value.a=1 value*=text`. Undefined: that is no other search. */
+export function wordsAsConditions(text: string) {
+  const tight = text.replace(/\s*([!^*]?)==?\s*/g, "$1=").replace(/(["\w]):\s+/g, "$1:");
+  const words = tight.match(new RegExp(`(?:${QUOTED}|[^\\s,;&])+`, "g")) ?? [];
+  const conditions = words
+    .filter((word) => !/^and$/i.test(word))
+    .map((word) => {
+      const [, name, sign, value] = /^"?([\p{L}_][\p{L}\d_.[\]-]*)"?(:(?!\/)|[!^*]?=)(.*)/u.exec(word) ?? [];
+      if (!name) return /^or$/i.test(word) ? "OR" : `value*=${word}`;
+      const isField = /^(key$|header\.|value($|[.[]))/.test(name);
+      return `${isField ? "" : "value."}${name}${sign === ":" ? "=" : sign}${value}`;
+    })
+    .join(" ");
+  const [typed, meant] = [searchOf(text), searchOf(conditions)];
+  if (meant.refusal || !meant.where.length || `${meant.where}` === `${typed.where}`) return undefined;
+  return typed.needle && meant.where.length === 1 && conditions.startsWith("value*=") ? undefined : conditions;
+}
+
 /** The conditions that may be meant by a text. `id=7`, `"id": 7` and `id 7` look like a field. */
 export function conditionsLike(text: string) {
-  const [, name, value] = /^"?([a-z_][\w.[\]-]*)"?\s*[:=\s]\s*"?([^"]+)"?$/i.exec(text.trim()) ?? [];
-  return [...(name ? [`value.${name}=${value}`] : []), `value*=${text.trim()}`];
+  const [, name, value] = /^([a-z_][\w.[\]-]*)\s+([^"=:]+)$/i.exec(text.trim()) ?? [];
+  const like = name ? `value.${name}=${value}` : wordsAsConditions(text);
+  return [...(like ? [like] : []), `value*=${text.trim()}`];
 }
 
 /** Hides how a writer has spelled its JSON: escaped letters, and spaces after colons and commas. */

@@ -1,10 +1,10 @@
 // The records of a stream, a folder or a topic: the tools, the list, and the selected record beside it.
 import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useMemo, useRef } from "preact/hooks";
-import { about, count, counted, literal } from "../format";
+import { about, count, counted } from "../format";
 import { useAction, useField, useKeys } from "../hooks";
 import { Wrong } from "../parts";
-import { change, route } from "../route";
+import { change, route, visit, visits } from "../route";
 import { DownloadState, useDownload } from "./download";
 import { RecordList } from "./list";
 import { RecordPanel } from "./record";
@@ -28,9 +28,7 @@ function Tools({ source, records, choice }: Props & { choice?: ComponentChildren
   const field = useRef<HTMLInputElement>(null);
   const download = useDownload(source, filter);
   const jump = useAction(async () => {
-    const place = await locate(source, typed);
-    change({ [unitOf(source)]: place });
-    records.show(place);
+    visit({ [unitOf(source)]: await locate(source, typed) });
     document.querySelector<HTMLElement>(".records")?.focus();
   });
   const following = records.following.value;
@@ -97,10 +95,7 @@ function Searched({ source: { stream, lowest }, records, text }: Props & { text:
             {stopped.value ? "Continue search" : "Stop"}
           </button>
         ))}
-      <span class="hint warn" role="status">
-        {literal(warning.value)}
-      </span>
-      <SearchHint text={text} total={next - lowest} />
+      <SearchHint text={text} total={next - lowest} found={rows.length} isOver={!goesOn} warning={warning.value} />
     </>
   );
 }
@@ -148,7 +143,7 @@ export function RecordsView({ source: given, choice, invitation, form }: { sourc
     records.filter(filter);
     if (selected !== undefined) records.show(selected);
     if (trimming) records.unfollow();
-  }, [records, filter, selected, trimming, selected !== undefined && selected < end]);
+  }, [records, filter, selected, trimming, visits.value, selected !== undefined && selected < end]);
   useLayoutEffect(() => records.start(), [records]);
   // A stray click must not throw away a half-written record.
   const select = (place: number) =>
