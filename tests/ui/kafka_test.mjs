@@ -142,6 +142,7 @@ test("the console shows tombstones, headers, partitions and groups", () =>
     await page.getByLabel("Type orders to confirm").fill("orders");
     await click(page, "Delete 2 partitions and 6 records");
     await until(async () => (await node.ask("/v1/streams/orders~1")).status === 404);
+    await sees(page, "#way-back", "undo orders --position");
   }));
 
 test("the overview shows an open transaction, and aborts it", (t) =>

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { execSync } from "node:child_process";
 import { test } from "node:test";
-import { audit, click, load, sees, startNode, until, withPage } from "./rig.mjs";
+import { audit, cairn, click, load, sees, startNode, until, withPage } from "./rig.mjs";
 
 const EU = "/v1/streams/payments%2Feu";
 const SELECTED = ".row[aria-selected=true]";
@@ -174,7 +174,7 @@ const steps = {
   async "a missing stream can be created"(page) {
     await open(page, "/payments/eu2");
     await sees(page, ".lead a", "payments/eu");
-    await sees(page, "p", "cairn restore");
+    await sees(page, "p", "restore BACKUPS");
     await audit(page, "missing");
     await click(page, "Create it");
     await click(page, "Append one");
@@ -205,15 +205,38 @@ const steps = {
   async "deleting asks for the name"(page) {
     await click(page, "Delete");
     assert(await page.isDisabled(".danger"));
-    await sees(page, ".panel", /1 h.*cairn undo payments\/eu2/);
+    await sees(page, ".panel", /1 h.*cairn --server http.* undo payments\/eu2 --merge/);
     await enter(page, "to confirm", "payments/eu2");
     await until(async () => (await node.ask(`${EU}2`)).status === 404);
+    await sees(page, "#way-back", /It was deleted.*undo payments\/eu2 --position \d+ --merge/);
+    await audit(page, "deleted");
   },
 
   async "recent removals are listed with their commands"(page) {
-    await sees(page, "#removals tr", /deleted.*cairn undo payments\/eu2 --position \d+/);
-    await sees(page, "#removals tr", /trimmed.*cairn undo payments\/eu --as old\/payments\/eu /);
+    await open(page, "");
+    await sees(page, "#removals tr", /deleted.*cairn --server \S+ undo payments\/eu2 --position \d+ --merge/);
+    await sees(page, "#removals tr", /trimmed.*undo payments\/eu --position \d+ --as old\/payments\/eu/);
     await audit(page, "removals");
+  },
+
+  async "a stream that was created again shows the way back, which works as it is shown"(page) {
+    await node.append("again", '"old"');
+    await node.ask("/v1/streams/again", "DELETE");
+    // The removals of longer names must not hide it.
+    for (let n = 0; n < 11; n++) {
+      await node.append(`again${n}`, "1");
+      await node.ask(`/v1/streams/again${n}`, "DELETE");
+    }
+    await node.append("again", '"new"');
+    await open(page, "/again");
+    await sees(page, "#way-back", "An earlier stream");
+    await audit(page, "recreated");
+    cairn(...(await page.textContent("#way-back pre")).split(" ").slice(1), "--yes");
+    await sees(page, "#record-0", "old");
+    await sees(page, "#record-1", "new");
+    await page.locator("#way-back").waitFor({ state: "detached" });
+    await open(page, "?prefix=again");
+    await sees(page, "#removals tr", /again: deleted.*was undone/);
   },
 
   async "the bucket is shown only if there is one, and its trouble stays text"(page) {

@@ -155,9 +155,11 @@ export async function listen(path: string, stop: AbortSignal, take: (event: Reco
   }
 }
 
+/** For a shell. */
+export const quoted = (text: string) => (/^[\w:/.%-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`);
+
 /** Never contains the token. */
 export function curl({ path, method, headers = {}, body }: Call) {
-  const quoted = (text: string) => (/^[\w:/.%-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`);
   return [
     "curl",
     method && `-X ${method}`,
@@ -168,4 +170,14 @@ export function curl({ path, method, headers = {}, body }: Call) {
   ]
     .filter(Boolean)
     .join(" ");
+}
+
+/** The start of a `cairn` command for this cluster. It takes no path, so it must bypass a proxy that adds one. */
+export function cairn() {
+  const { protocol, hostname, port, pathname } = new URL(base.value);
+  const own = pathname !== "/" && cluster.value?.members.find((one) => one.id === through.value);
+  const server = own
+    ? `${nodeScheme}//${own.http}`
+    : `${protocol}//${hostname}:${port || (protocol === "https:" ? 443 : 80)}`;
+  return `cairn --server ${quoted(server)}`;
 }

@@ -16,7 +16,7 @@ import {
 } from "../format";
 import { useAction, useField, useLoad } from "../hooks";
 import { Change, Num, Pending, Table, Wrong } from "../parts";
-import { go, visit, withQuery } from "../route";
+import { visit, withQuery } from "../route";
 import type { Cursors, Stream, StreamList } from "../types";
 import { fields } from "./json";
 import { locate, readRows, recordsPath, sourceOf } from "./source";
@@ -211,7 +211,7 @@ export const Close = ({ stream, done }: Props) => (
   </Change>
 );
 
-export function Delete({ stream }: { stream: Stream }) {
+export function Delete({ stream, done }: Props) {
   const [typed, bound] = useField();
   const others = useLoad<StreamList>(
     stream.partitions ? withQuery("/v1/streams", { prefix: `${stream.stream}~`, limit: stream.partitions }) : undefined,
@@ -232,7 +232,7 @@ export function Delete({ stream }: { stream: Stream }) {
       label={`Delete ${partitions || "the stream"} and ${records}`}
       danger
       disabled={typed !== stream.stream}
-      done={() => go("/streams")}
+      done={done}
     >
       <p>
         This deletes the {partitions ? `Kafka topic with all ${partitions}` : "stream"}, its settings, its cursors and{" "}

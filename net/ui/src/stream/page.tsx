@@ -11,7 +11,7 @@ import type { Stream, StreamList } from "../types";
 import { AppendForm, formatsFor } from "./append";
 import { Close, Delete, expiryOf, Settings, Trim } from "./manage";
 import { Crumbs, PrefixFacts, usePrefix } from "./prefix";
-import { Removals } from "./removals";
+import { WayBack } from "./removals";
 import { sourceOf } from "./source";
 import { PartitionChoice, topicOf, useTopic } from "./topic";
 import { RecordsView, selectedIn } from "./view";
@@ -102,7 +102,7 @@ function formOf(stream: Stream, reload: () => void) {
     ["trim", "Trim", <Trim stream={stream} keep={selectedIn(sourceOf(stream))} done={done} />],
     ["settings", "Settings of", <Settings stream={stream} done={done} />],
     ["close", "Close", <Close stream={stream} done={done} />],
-    ["delete", "Delete", <Delete stream={stream} />],
+    ["delete", "Delete", <Delete stream={stream} done={done} />],
   ];
   const [, title, form] = forms.find(([id]) => id === panel) ?? [];
   if (!form) return undefined;
@@ -165,14 +165,8 @@ function Missing({ name, reload }: { name: string; reload: () => void }) {
         )}
         {similar.map(({ stream }, i) => [i ? ", " : ". Similar names: ", <a href={`#/streams/${stream}`}>{stream}</a>])}
       </p>
-      <p>
-        If it was deleted by mistake, do not create it or append to it: the name must stay free. Run{" "}
-        <code>cairn undo {topicOf(name) || name}</code>. If it is too late for that, run{" "}
-        <code>cairn restore BACKUPS --prefix {topicOf(name) || name} --skip-existing --time TIME</code> with a time
-        before the deletion.
-      </p>
       <Wrong problem={create.problem} />
-      <Removals prefix={topicOf(name) || name} />
+      <WayBack name={name} exists={false} />
     </>
   );
 }
@@ -200,6 +194,7 @@ export function StreamPage({ name }: { name: string }) {
       ) : data ? (
         <>
           <Wrong problem={problem} />
+          <WayBack key={data.stream_id} name={name} exists />
           <Contents key={`${data.stream_id} ${data.created}`} stream={data} growth={growth} reload={reload} />
         </>
       ) : (
