@@ -94,6 +94,10 @@ v1::Election& raft_chronicle::record_of(const raft::election_step& step) {
 
 void raft_chronicle::take(const raft::election_step& step) {
   const bool known = !elections_.empty() && elections_.back().leader().empty();
+  // A node that has just started may learn of an election, but not of its cause.
+  if (step.stage == raft::election_stage::vacant && step.cause == raft::election_cause::start &&
+      !known)
+    return;
   auto& about = record_of(step);
   const auto candidate = name(step.candidate);
   switch (step.stage) {
@@ -186,10 +190,17 @@ void raft_chronicle::lead(const raft::leadership& now) {
   std::string_view cause;
   if (!elections_.empty() && elections_.back().leader().empty()) {
     auto& election = elections_.back();
-    election.set_leader(leader);
-    election.set_term(now.term.value());
-    previous = election.previous();
-    cause = election.cause();
+    // If this node had only missed a leader that was in office, its reason is not why that one won.
+    const bool was_starting = election.cause() == to_string(raft::election_cause::start);
+    const bool has_stayed = leader == election.previous() && now.term.value() < election.term();
+    if (has_stayed || (was_starting && now.leader != number_)) {
+      elections_.pop_back();
+    } else {
+      election.set_leader(leader);
+      election.set_term(now.term.value());
+      previous = election.previous();
+      cause = election.cause();
+    }
   }
   events_.info(event_kind::leader)
       .field("term", now.term.value())

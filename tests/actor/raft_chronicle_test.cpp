@@ -115,6 +115,29 @@ TEST_CASE("chronicle: learning of the first leader is not an election") {
   CHECK(n2.chronicle.elections().empty());
 }
 
+TEST_CASE("chronicle: a node that starts gives no cause for the election of another") {
+  for (const bool has_stood : {false, true}) {
+    history_of_two n2;
+    if (has_stood) n2.step(election_stage::stands, 4, election_cause::start, 0);
+    n2.fresh();
+    n2.step(election_stage::vacant, 4, election_cause::start, 0, 0);
+    CHECK(n2.fresh() == 0);
+    n2.lead(raft::role::follower, 4, 1);
+    CHECK(event_field(n2.last(), "cause") != "start");
+    CHECK(n2.chronicle.elections().empty());
+  }
+}
+
+TEST_CASE("chronicle: finding the same leader again is not an election") {
+  history_of_two n2;
+  n2.lead(raft::role::follower, 4, 1);
+  n2.step(election_stage::stands, 5, election_cause::link_closed, 1);
+  n2.lead(raft::role::pre_candidate, 4, 0);
+  n2.lead(raft::role::follower, 4, 1);
+  CHECK(event_field(n2.last(), "cause") != "link-closed");
+  CHECK(n2.chronicle.elections().empty());
+}
+
 TEST_CASE("chronicle: a node that is isolated for an hour adds few events") {
   history_of_two n2;
   n2.lead(raft::role::follower, 4, 1);

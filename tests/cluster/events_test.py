@@ -89,6 +89,13 @@ class Events(Case):
                                         and data["fields"]["state"] == "started"][1:], 30, "started again")[0]
             self.assertEqual(again["fields"]["clean"], "false")
             watchers[0].wait("reachability", node=leader.node_id, state="alive")
+            # The restarted node has not seen the election, so it gives no cause. It may have stood itself.
+            learned = wait_until(lambda: [one for one in self.events_of(leader) if one["kind"] == "leader"], 30,
+                                 "a leader")[0]
+            if learned["fields"]["leader"] != leader.node_id:
+                self.assertNotIn("cause", learned["fields"])
+            self.assertEqual([one["text"] for one in self.events_of(leader) if one["fields"].get("cause") == "start"
+                              and "attempt" not in one["fields"]], [])
 
             # A client that reconnects to the same node resumes after its last event. Ids are per node.
             last_id = watchers[0].last_id
