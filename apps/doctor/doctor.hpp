@@ -26,6 +26,12 @@ inline constexpr std::uint64_t k_free_bytes_min = 1'000'000'000;
 [[nodiscard]] status check_cluster(cli::command_session& session, const std::string& only_node,
                                    std::vector<finding>& into);
 
+/// True for the problem that the cluster has no leader, or one without a majority.
+[[nodiscard]] bool is_about_no_leader(const finding& one);
+/// Leaves one problem for each member that is down, and one for a missing leader, each with its
+/// runbook. `explain` repeats them under each topic that they affect.
+void sum_up_outage(const std::vector<cli::listed_member>& members, std::vector<finding>& all);
+
 /// Reports the other clusters that `node` has found. `metrics` is its GET /metrics.
 void check_other_clusters(const std::string& node, std::string_view metrics,
                           std::vector<finding>& into);

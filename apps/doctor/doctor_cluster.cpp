@@ -567,13 +567,8 @@ status check_cluster(cli::command_session& session, const std::string& only_node
     facts[node] = told->fields;
     check_member(member, session, into);
   }
-  const auto no_leader = std::ranges::find_if(into, [](const finding& one) {
-    return one.topic == k_topic_leader && one.how == weight::bad;
-  });
-  if (no_leader != into.end()) {
-    if (!no_leader->advice.empty()) no_leader->advice += ' ';
-    no_leader->advice += "If a majority is lost permanently, see 'cairnd recover --help'.";
-  } else if (version > proto::k_cluster_version_first) {
+  const bool lacks_leader = std::ranges::any_of(into, is_about_no_leader);
+  if (!lacks_leader && version > proto::k_cluster_version_first) {
     const bool has_bucket = std::ranges::any_of(facts, [](const auto& one) {
       return !net::text_of(net::object_of(one.second, "flags"), "history-target").empty();
     });
@@ -590,6 +585,7 @@ status check_cluster(cli::command_session& session, const std::string& only_node
   check_tokens(api, into);
   check_links(facts, into);
   check_clocks(clocks, into);
+  sum_up_outage(cluster->members, into);
   into.push_back({"fdatasync", weight::note, "Mount options were not checked.",
                   "Run 'cairn doctor DATA_DIR' on each machine."});
   return {};

@@ -22,6 +22,8 @@ constexpr std::size_t k_troubles_told = 6;
 constexpr std::uint64_t k_stuck_ms = 1'500;
 /// A node is reachable if it was heard from within this time.
 constexpr std::uint64_t k_heard_ms = 2'000;
+/// A node that is refused ends sooner. Only that tells it apart, as repeated refusals get no event.
+constexpr std::int64_t k_refused_start_ms = 5'000;
 
 /// Bytes that the follower is missing; empty if the logs cannot be compared.
 std::string left_text(const node_view& leader, const node_view* follower) {
@@ -40,6 +42,41 @@ std::string contact_text(const v1::RaftPeer& peer) {
 std::uint64_t behind_of(const node_view& leader, const v1::RaftPeer& peer) {
   const auto last = leader.raft.last_index();
   return last > peer.match_index() ? last - peer.match_index() : 0;
+}
+
+/// True if the node's latest start was refused, because it did not come with the member's data.
+bool has_lost_its_data(const situation& seen, const std::string& node) {
+  return std::ranges::any_of(seen.nodes, [&](const node_view& witness) {
+    bool is_refused = false;
+    std::int64_t linked_ms = 0;  // since when it has been linked without a refusal; 0: it is not
+    const auto has_stayed = [&](std::int64_t until_ms) {
+      return linked_ms != 0 && until_ms - linked_ms > k_refused_start_ms;
+    };
+    for (const auto& event : witness.events) {
+      const auto field = [&](const char* name) {
+        return event.fields().contains(name) ? event.fields().at(name) : std::string();
+      };
+      if (field("node") != node) continue;
+      // At another address than the member's, it may be a stranger with the same id.
+      if (event.text().contains("another data directory, at " + field("address") + '.')) {
+        is_refused = true;
+        linked_ms = 0;
+      } else if (event.kind() == "link") {
+        is_refused = is_refused && !has_stayed(event.time_ms());
+        linked_ms = field("state") == "up" ? event.time_ms() : 0;
+      }
+    }
+    return is_refused && !has_stayed(seen.now_ms);
+  });
+}
+
+constexpr std::string_view k_lost_data = "It was started without its data, and was refused.";
+
+std::string advice_for_lost_data(const std::string& node) {
+  return fmt::format(
+      "Mount the right disk. If the data is lost, run 'cairn cluster remove {}', and start it "
+      "again.",
+      node);
 }
 
 /// Why the peer lags; empty: it does not. `advice` goes with it.
@@ -68,10 +105,14 @@ std::string why_behind(const situation& seen, const node_view& leader, const v1:
   const auto* member = member_in(seen, who);
   const bool given_up = member != nullptr && member->state() == "failed";
   if (!here && (late || given_up || !peer.linked())) {
-    advice = fmt::format("Restart {} or check the network.", who);
+    const bool is_empty = has_lost_its_data(seen, who);
+    advice =
+        is_empty ? advice_for_lost_data(who) : fmt::format("Restart {} or check the network.", who);
     return fmt::format(
-        "{} is unreachable: {}; last contact {}. It {} and will catch up when it returns.", who,
-        absence_text(seen, who), contact_text(peer), lag);
+        "{} is unreachable: {}; last contact {}. {}", who, absence_text(seen, who),
+        contact_text(peer),
+        is_empty ? std::string(k_lost_data)
+                 : fmt::format("It {}, and can catch up only if it still has its data.", lag));
   }
   if (late) {
     advice = "Check the network between them.";
@@ -315,9 +356,11 @@ static void explain_reloads(const node_view& one, std::vector<finding>& into) {
 void explain_nodes(const situation& seen, std::vector<finding>& into) {
   for (const auto& one : seen.nodes) {
     if (one.silent) {
-      into.push_back({k_topic_nodes, weight::bad,
-                      fmt::format("{} is unreachable: {}.", one.node, absence_text(seen, one.node)),
-                      k_advice_down});
+      auto text = fmt::format("{} is unreachable: {}.", one.node, absence_text(seen, one.node));
+      const bool is_empty = has_lost_its_data(seen, one.node);
+      if (is_empty) text.append(" ").append(k_lost_data);
+      into.push_back({k_topic_nodes, weight::bad, std::move(text),
+                      is_empty ? advice_for_lost_data(one.node) : k_advice_down});
       continue;
     }
     for (const auto& why : one.facts.unready()) {

@@ -3,6 +3,7 @@
 
 import json
 import os
+import re
 import resource
 import shutil
 import subprocess
@@ -36,6 +37,19 @@ def expect(*words, env=None, **wanted):
     wait_until(matches, 60, lambda: f"{wanted} in {cairn('doctor', *words, env=env).stdout.decode()}")
 
 
+def expect_outage(at, *patterns):
+    """Each pattern matches one problem, and no other problem is about the outage."""
+    def problems():
+        found = json.loads(cairn("doctor", "-q", "-o", "json", *at).stdout)["findings"]
+        return sorted(text for text in (f"{one['text']} {one['advice']}" for one in found)
+                      if re.search("unreachable|Cannot check|no leader|No leader|Appends stop", text))
+
+    def matches():
+        found = problems()
+        return len(found) == len(patterns) and all(map(re.match, patterns, found))
+    wait_until(matches, 60, lambda: f"{patterns} in {problems()}")
+
+
 class Nodes(Case):
     def test_a_wrong_clock_a_low_limit_and_a_dead_node(self):
         clocks = Clocks(self.dir)
@@ -49,9 +63,12 @@ class Nodes(Case):
         expect(*at, "--node", "n2", files="note", clocks="note")
         self.assertEqual(cairn("doctor", *at, "--node", "n9").returncode, 2)
         cluster["n3"].kill()
-        expect(*at, nodes="bad", unchecked="bad")
+        expect_outage(at, "Appends stop", r"n3 is unreachable.*only if it still has its data.*node_down\.md")
+        shutil.rmtree(cluster["n3"].directory)
+        self.assertNotEqual(cluster["n3"].spawn().wait(60), 0)
+        expect_outage(at, "Appends stop", r"n3 .*without its data.*'cairn cluster remove n3'.*node_down\.md")
         cluster["n2"].kill()
-        expect(*at, leader="bad")
+        expect_outage(at, r"There is no leader.*majority_lost\.md", "n2 is unreachable", "n3 is unreachable")
         cluster["n1"].kill()
         self.assertEqual(cairn("doctor", *at).returncode, 3)
 

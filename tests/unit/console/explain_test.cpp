@@ -2,6 +2,8 @@
 #include "net/explain/explain_trace.hpp"
 #include "tests/unit/console/situations.hpp"
 
+#include <algorithm>
+
 using namespace cairn;
 using namespace cairn::console;
 
@@ -174,6 +176,40 @@ TEST_CASE_FIXTURE(
   peer.set_match_index(40);
   peer.set_last_contact_ms(0);
   show("replicas");
+}
+
+TEST_CASE_FIXTURE(explained, "explain: a replica lacks its data only while that is the last news") {
+  take_away(seen, "n1");
+  peer_of_leader(seen, "n1").set_last_contact_ms(180'000);
+  auto& events = node(seen, "n2").events;
+  const auto refuse = [&](const char* address) {
+    events.push_back(from_text<v1::Event>(fmt::format(
+        R"(kind: "fault" text: "a member with another data directory, at a:1. If"
+           fields {{ key: "node" value: "n1" }} fields {{ key: "address" value: "{}" }})",
+        address)));
+  };
+  const auto is_told = [&] {
+    return std::ranges::any_of(
+        explain(seen), [](const finding& one) { return one.advice.contains("cluster remove n1"); });
+  };
+  refuse("b:1");
+  CHECK_FALSE(is_told());
+  refuse("a:1");
+  show("replicas");
+  CHECK(is_told());
+  const auto link = [&](const char* state, std::int64_t ago_ms) {
+    events.push_back(from_text<v1::Event>(fmt::format(
+        R"(kind: "link" time_ms: {} fields {{ key: "node" value: "n1" }}
+           fields {{ key: "state" value: "{}" }})",
+        k_now_ms - ago_ms, state)));
+  };
+  link("up", 300'000);  // another refused start
+  link("down", 299'900);
+  CHECK(is_told());
+  link("up", 240'000);
+  CHECK_FALSE(is_told());
+  link("down", 180'000);
+  CHECK_FALSE(is_told());
 }
 
 TEST_CASE_FIXTURE(explained, "explain: a replica runs, and the leader hears nothing from it") {
