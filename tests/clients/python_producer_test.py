@@ -27,17 +27,20 @@ class Producing(ProxyCase):
         return producer
 
     def test_callers_that_wait_for_room_keep_their_order_and_may_leave(self):
-        async def run(client):
-            async with client.producer(queue_bytes=50) as producer:
-                calls = []
-                for n in range(300):
-                    calls.append(asyncio.create_task((producer.send if n % 7 else producer.append)(self.name, n)))
-                    await asyncio.sleep(0.001 if n > 100 else 0)
-                    if n == 100:
-                        calls.pop().cancel()
-            await asyncio.gather(*calls)
-        self.use(run)
-        self.assertEqual(self.stored(), [n for n in range(300) if n != 100])
+        async def run():
+            async with cairn.AsyncClient(self.node.url) as client, client.producer(queue_bytes=500) as producer:
+                calls = [asyncio.create_task(producer.send(self.name, n)) for n in range(200)]
+                await asyncio.sleep(0)
+                calls[-1].cancel()
+                # New callers come in every turn, so also just when a batch has made room.
+                while producer.stored < 150 and len(calls) < 5000:
+                    method = producer.send if len(calls) % 7 else producer.append
+                    calls.append(asyncio.create_task(method(self.name, len(calls))))
+                    await asyncio.sleep(0)
+                await asyncio.wait(calls)
+            return len(calls)
+        count = within_limit(asyncio.run, run())
+        self.assertEqual(self.stored(), [n for n in range(count) if n != 199])
 
     def test_send_refuses_what_a_node_would_and_nothing_else(self):
         names = ["", "a b", "_a", "a//b", "/a", "a/", "a/./b", "a/..", "é", "a\n", "a" * 513, "a~0", "a~10000", "a~",

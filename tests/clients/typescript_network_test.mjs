@@ -132,9 +132,15 @@ test("reads of any clients use 100 connections, and hold up no append", async (t
   assert.equal(new Set(seen.map(({ socket }) => socket)).size, 101);
 });
 
-test("a burst of appends gets no 429", async () => {
-  const receipts = await appends(new Cairn({ servers: node.url, retryForMs: 0 }), "burst", 40_000);
-  assert.equal(new Set(receipts.map(({ offset }) => offset)).size, 40_000);
+test("a burst has only ten full requests in flight, so that it does not overflow the node's queue", async (t) => {
+  const release = gate();
+  const { cairn, sizes } = await proxied(t, ({ method }, pass) => (method === "GET" ? pass() : release.then(pass)));
+  const receipts = appends(cairn, "burst", 12_000);
+  await until(() => sizes().length >= 10);
+  await cairn.stream("default").get(0);
+  const inFlight = sizes().length;
+  release.open();
+  assert.deepEqual([inFlight, new Set((await receipts).map(({ offset }) => offset)).size], [10, 12_000]);
 });
 
 test("followers leave half of the file descriptors free, and further ones poll", async () => {
