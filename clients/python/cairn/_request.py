@@ -25,7 +25,7 @@ def segment(name: str) -> str:
     return quote(name, safe="")
 
 
-@dataclass
+@dataclass(slots=True)
 class Call:
     method: str
     path: str

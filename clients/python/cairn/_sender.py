@@ -16,7 +16,7 @@ _LANE_ROOM = {"append": 100, "read": 100, "other": 100, "poll": 8}
 # A large request takes the room of up to ten small ones. Otherwise a burst would overflow the node's write queue.
 _WEIGHT_MAX, _APPENDS_PER_WEIGHT, _BYTES_PER_WEIGHT = 10, 100, 256 << 10
 # An append counts as so many, by the number of its 429s. So fewer are in flight if the node's queue is small or shared.
-_OVERLOAD_FACTORS = (1, 1, 10, 100)
+_OVERLOAD_FACTORS, _OVERLOAD_FACTOR_MAX = {0: 1, 1: 1, 2: 10}, 100
 _BULK_PAUSE_S = 60.0  # after an address has refused /v1/bulk
 _LONE_RETRIES = 200  # after a bulk request got no answer from a node, in case a proxy fails only on that route
 _BULK_REFUSED = Response(0, {})  # an item's result if it must be sent alone
@@ -48,7 +48,7 @@ class Sender:
         if self._shares and (item := call.bulk_item) and self._may_share(call):
             if (lane := self._lanes["append"]).is_full:  # those that wait wake up together, and so share a request
                 await lane.enter(0, self._timeout)
-            factor = _OVERLOAD_FACTORS[min(call.overloads, len(_OVERLOAD_FACTORS) - 1)]
+            factor = _OVERLOAD_FACTORS.get(call.overloads, _OVERLOAD_FACTOR_MAX)
             shared = await self._sharing.join(item, lambda items: self._send_bulk(items, identity, factor),
                                               (identity, factor), len(item) + len(_bulk.ENVELOPE),
                                               call.append_count * factor)
@@ -68,7 +68,7 @@ class Sender:
         if self._lone_retries and call.is_retry:
             self._lone_retries -= 1
             return False
-        return self._no_bulk_until < now()
+        return not self._no_bulk_until or self._no_bulk_until < now()
 
     async def _send_bulk(self, items: list[bytes], identity: Identity, factor: int) -> list[Response]:
         call = Call("POST", "/v1/bulk", _bulk.ENVELOPE % b",".join(items), lane="append",
