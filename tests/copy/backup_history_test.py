@@ -91,6 +91,7 @@ class LargerThanTheDisk(WithHistory):
                                                      stderr=subprocess.PIPE, text=True, env=clean_environment()))
         self.addCleanup(restore.kill)
         self.assertIn("using backup", restore.stderr.readline())
+        self.assertIn("that backup was taken", restore.stderr.readline())
         self.assertIn("waiting for uploads", restore.stderr.readline())
         (self.history / "owner").unlink()
         self.assertIn("restored and compared 100 records", restore.stderr.read())
