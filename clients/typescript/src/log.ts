@@ -3,7 +3,7 @@ import { checkFields } from "./errors.js";
 import { fromApi } from "./json.js";
 import { escaped, type Link, type Query } from "./link.js";
 import type { QueryOptions } from "./options.js";
-import { endable, type Item, READ_OPTIONS, type ReadOptions, readPages } from "./pages.js";
+import { endable, type Item, lazily, READ_OPTIONS, type ReadOptions, readPages } from "./pages.js";
 import { decodeRecord, type StoredRecord } from "./records.js";
 
 export interface LogRecord<T = unknown> extends StoredRecord<T> {
@@ -53,7 +53,7 @@ export class Log<T = unknown> {
   read(options?: LogReadOptions & { events?: false }): AsyncGenerator<LogRecord<T>, void>;
   read(options: LogReadOptions): AsyncGenerator<LogRecord<T> | LogEvent, void>;
   read(options: LogReadOptions = {}): AsyncGenerator<LogRecord<T> | LogEvent, void> {
-    return endable(options.signal, (signal) => this.#records(options, signal, false));
+    return lazily(() => this.#records(options, options.signal, false));
   }
 
   /** As read(), but waits for further records. Once it has started, it outlasts any outage. */
@@ -65,7 +65,7 @@ export class Log<T = unknown> {
 
   async #records(
     options: LogReadOptions,
-    signal: AbortSignal,
+    signal: AbortSignal | undefined,
     follows: boolean,
   ): Promise<AsyncGenerator<LogRecord<T> | LogEvent, void>> {
     checkFields("options", options, [...READ_OPTIONS, "events", "last"]);

@@ -5,7 +5,7 @@ import { checkFields } from "./errors.js";
 import { fromApi } from "./json.js";
 import { type Call, escaped, type Link } from "./link.js";
 import type { CallOptions, QueryOptions } from "./options.js";
-import { endable, READ_OPTIONS, type ReadOptions, readPages } from "./pages.js";
+import { endable, lazily, READ_OPTIONS, type ReadOptions, readPages } from "./pages.js";
 import { Producer, type ProducerOptions } from "./producer.js";
 import { allowSharing, appendCall, decodeRecord, encodeRecord, receiptOf } from "./records.js";
 import type { ApiRecord, NewRecord, Receipt, RecordFields, StreamRecord, Tombstone, WriteOptions } from "./records.js";
@@ -151,7 +151,7 @@ export class Stream<T = unknown> {
 
   /** The records up to the end that the stream has when the iteration starts. */
   read(options: StreamReadOptions = {}): AsyncGenerator<StreamRecord<T>, void> {
-    return endable(options.signal, (signal) => this.#records(options, signal, false));
+    return lazily(() => this.#records(options, options.signal, false));
   }
 
   /** As read(), but waits for the stream and for further records. Once it has started, it outlasts any outage. */
@@ -161,7 +161,7 @@ export class Stream<T = unknown> {
 
   async #records(
     options: StreamReadOptions,
-    signal: AbortSignal,
+    signal: AbortSignal | undefined,
     follows: boolean,
   ): Promise<AsyncGenerator<StreamRecord<T>, void>> {
     checkFields("options", options, [...READ_OPTIONS, "streamId"]);
