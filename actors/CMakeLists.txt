@@ -180,6 +180,7 @@ cairn_library(replica
     history/pack_confirmer.cpp
     history/pack_rebuilder.cpp
     history/pack_sweep.cpp
+    history/rewrite_watch.cpp
     history/takeover_before_proofs.cpp
     history/takeover_planner.cpp
     history/takeover_proof.cpp

@@ -62,12 +62,17 @@ maybe_command bucket_leader::step(const history_facts& now, history_effects& out
     cancel.mutable_begin()->set_last_job(now.head.last_job());
     return cancel;
   }
+  const bool has_checks = rewrites_.advance();
   // First, because the bucket may be full.
   if (maybe_command deleted = trash_.collect(settings_)) {
     warn_of_versions(now, out);
     return deleted;
   }
-  if (!job_) return choose_job(now);
+  if (!job_) {
+    maybe_command chosen = choose_job(now);
+    has_more_ |= has_checks;  // only now, because choose_job() would take it for a search
+    return chosen;
+  }
   // An expired pack must not wait for the pause after another job's failure.
   if (job_->failures > 0 && !backoff_of(job_->kind).is_due(now_ns())) return std::nullopt;
   return advance_job(now, *job_, out);
@@ -145,7 +150,7 @@ std::string bucket_leader::job_trouble() const {
                                        &tidying_.trouble, &compactor_.trouble()}) {
     if (!one->empty()) return *one;
   }
-  return sweep_->trouble();
+  return sweep_->trouble().empty() ? rewrites_.trouble() : sweep_->trouble();
 }
 
 // --- choosing a job ------------------------------------------------------------------------------
@@ -218,9 +223,24 @@ maybe_command bucket_leader::mend_losses(const history_facts& now) {
     still_here = missing.back();
   if (still_here && tenure_.may_write() && uploads_.is_due(now_ns()))
     return begin_job(now, job_kind::upload, span_of(*still_here));
+  if (maybe_command repeated = repeat_rewrite(now)) return repeated;
   if (!still_here && !now.upload) uploads_.trouble.clear();
   if (!tenure_.may_drop() || tenure_.is_contested()) return std::nullopt;
   return act_on(now, job_kind::give_up, losses_.advance(missing, now.head));
+}
+
+maybe_command bucket_leader::repeat_rewrite(const history_facts& now) {
+  if (!tenure_.may_write() || tenure_.is_contested()) return std::nullopt;
+  std::vector<pack_row> lost = rewrites_.lost();
+  lost.append_range(tenure_.found().missing);
+  for (const pack_row& pack : lost) {
+    std::vector<pack_row> sources = rewrites_.find_sources(*pack);
+    if (sources.empty()) continue;
+    maybe_command begun = begin_job(now, job_kind::tidy, span_of(*pack));
+    if (job_) job_->plan.sources = std::move(sources);
+    return begun;
+  }
+  return std::nullopt;
 }
 
 maybe_command bucket_leader::act_on(const history_facts& now, job_kind kind, search_step searched) {
@@ -256,9 +276,18 @@ maybe_command bucket_leader::tidy(const history_facts& now) {
   const std::pair version(now.head.last_commit(), now.applied.expired_below);
   if (!now.has_expired_packs && (version == tidy_at_ || now_ns() < tidy_retry_ns_))
     return std::nullopt;
+  // A node could not upload a merged pack again from its own copy of one half.
+  bool waits = false;
+  const auto may_rewrite = [&](const v1::PackRow& pack) {
+    const bool is_safe =
+        node_.ages.is_trusted() ||
+        (node_.ages.is_settled(pack) && pack.end() <= node_.streams->confirmed_to().value());
+    waits |= !is_safe;
+    return is_safe;
+  };
   if (const auto chosen =
           choose_packs(node_.packs_in(now.has_expired_packs ? 0 : tidy_from_, UINT64_MAX),
-                       now.applied.kept_below, now.applied.expired_below, now.pack))
+                       now.applied.kept_below, now.applied.expired_below, now.pack, may_rewrite))
     return begin_job(
         now, chosen->second <= now.applied.kept_below.value() ? job_kind::expire : job_kind::tidy,
         *chosen);
@@ -266,7 +295,12 @@ maybe_command bucket_leader::tidy(const history_facts& now) {
     tidy_retry_ns_ = now_ns() + backoff::k_pause_ns_max;
     return std::nullopt;
   }
-  tidy_at_ = version;
+  if (waits) {
+    tidy_retry_ns_ =
+        now_ns() + std::min(node_.config.settle_ms * 1'000'000, backoff::k_pause_ns_max);
+  } else {
+    tidy_at_ = version;
+  }
   tidying_ = {};
   return std::nullopt;
 }
@@ -368,7 +402,8 @@ status bucket_leader::build(const history_facts& now, own_job& job, history_effe
   v1::HistoryCommand::Commit& c = *job.commit.emplace().mutable_commit();
   *c.mutable_pack() = job.row;
   c.set_open_bytes(now.head.open_bytes());
-  const bool is_unread = uploads || adopts || job.kind == job_kind::give_up;
+  const bool is_unread =
+      uploads || adopts || job.kind == job_kind::give_up || !job.plan.sources.empty();
   c.set_repairs(now.has_catalogs() && is_unread && job.row.begin() < now.packs_end);
   c.set_may_have_holes(adopts);
   return {};
@@ -409,7 +444,7 @@ status bucket_leader::add_packs(const history_facts& now, own_job& job, rewriter
     return pack_rebuilder(node_, *own.front(), tenure_.found().missing, job.plan, to)
         .run(k_pack_step_bytes);
   }
-  for (const pack_row& pack : own) {
+  for (const pack_row& pack : job.plan.sources.empty() ? own : job.plan.sources) {
     if (pack->end() <= now.applied.kept_below.value()) continue;
     live_scan scan = node_.scan_of(*pack);
     if (job.kind == job_kind::compact) compactor_.filter(scan);

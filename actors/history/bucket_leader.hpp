@@ -79,7 +79,7 @@ private:
   struct own_job {
     job_kind kind = job_kind::upload;
     v1::PackRow row{};    // its number, token and positions
-    rebuild_plan plan{};  // only to adopt
+    rebuild_plan plan{};  // to adopt, or to repeat a rewrite whose pack is lost
     // Built once, so that a late PUT cannot bring other bytes.
     maybe_command commit{};
     std::string bytes{};
@@ -100,6 +100,7 @@ private:
   [[nodiscard]] bool plan_takeover(const history_facts& now, std::uint64_t local_from);
   [[nodiscard]] maybe_command finish_takeover(const history_facts& now);
   [[nodiscard]] maybe_command mend_losses(const history_facts& now);
+  [[nodiscard]] maybe_command repeat_rewrite(const history_facts& now);
   [[nodiscard]] maybe_command act_on(const history_facts& now, job_kind kind, search_step searched);
   [[nodiscard]] maybe_command sweep(const history_facts& now);
   [[nodiscard]] bool has_no_other_packs();
@@ -123,7 +124,8 @@ private:
   const pack_confirmer& confirmer_;
   bucket_tenure tenure_{node_};
   catalog_writer catalogs_{node_, tenure_};
-  trash_collector trash_{node_, tenure_};
+  rewrite_watch rewrites_{node_, tenure_};
+  trash_collector trash_{node_, tenure_, rewrites_};
   loss_watch losses_{node_};
   pack_compactor compactor_{node_};
   cluster_settings settings_ = node_.streams->settings();

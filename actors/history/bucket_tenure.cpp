@@ -198,7 +198,7 @@ status bucket_tenure::check_place(bool lacks_owner, bool may_lag) const {
   const bool lacks_catalog = std::ranges::none_of(found_.catalogs, is_recent);
   const bool is_suspect = lacks_catalog && ((head_.has_catalog() && !may_lag) ||
                                             (lacks_owner && !found_.has_known_pack));
-  if (!is_suspect) return {};
+  if (!is_suspect || has_lost_last_writes(lacks_owner)) return {};
   // An emptied bucket lacks the trash too, but has no older catalog.
   const bool lacks_trash = !found_.catalogs.empty() && !found_.has_known_pack &&
                            node_.history(&history_table::packs_in_trash) > 0;
@@ -209,6 +209,16 @@ status bucket_tenure::check_place(bool lacks_owner, bool may_lag) const {
           "{} and some packs are missing. Check --history-target. If it is right, "
           "see docs/runbooks/bucket.md, or run 'cairn history takeover' to upload there",
           node_.bucket.objects().describe(lacks_owner ? k_owner_name : name_of(head_.catalog())))};
+}
+
+// A power cut takes the newest catalog along with the packs. It is still the right place if this
+// node has found there what is missing now. An empty one may be a mount that is away.
+bool bucket_tenure::has_lost_last_writes(bool lacks_owner) const {
+  if (node_.ages.is_trusted() || found_.missing.empty() || (lacks_owner && !found_.has_known_pack))
+    return false;
+  const std::uint64_t first = found_.missing.front()->begin();
+  return node_.found_catalog >= head_.catalog().job() ||
+         (first >= node_.local_from() && first < node_.found_to);
 }
 
 // For a bucket without `owner`. locked: this leader may not write yet.

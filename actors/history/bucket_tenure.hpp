@@ -107,6 +107,7 @@ private:
   [[nodiscard]] status read_foreign();
   void follow_takeover(std::uint64_t looked_ns);
   [[nodiscard]] status check_place(bool lacks_owner, bool may_lag) const;
+  [[nodiscard]] bool has_lost_last_writes(bool lacks_owner) const;
   [[nodiscard]] status claim();
   [[nodiscard]] status judge_foreign();
   [[nodiscard]] std::string about_foreign() const;

@@ -3,6 +3,7 @@
 
 #include "actors/history/backoff.hpp"
 #include "actors/history/owned_bucket.hpp"
+#include "actors/history/pack_ages.hpp"
 #include "actors/state/stream_state.hpp"
 #include "actors/state/upkeep/history_table.hpp"
 #include "actors/streams/live/live_scan.hpp"
@@ -31,9 +32,13 @@ struct history_context {
   std::shared_ptr<applied_streams> streams;  ///< a stream_store has loaded them
   std::shared_ptr<const storage::log_reader> log;
   owned_bucket bucket;
-  std::uint64_t key_table_bytes = history_config{}.key_table_bytes;
+  history_config config{};
+  pack_ages ages{config.settle_ms};
   std::shared_ptr<pack_reader> packs = streams->tables()->history->reader;
   std::map<raft::node_id, std::string> standbys{};  ///< with their names
+  // What this node has once found at its target. Only the pack_confirmer sets these.
+  std::uint64_t found_to = 0;       ///< the packs below this position
+  std::uint64_t found_catalog = 0;  ///< a job
 
   auto with_state(auto look) const {
     return streams->with_state([&](const stream_state& state, const auto&) { return look(state); });
@@ -49,6 +54,18 @@ struct history_context {
   }
   [[nodiscard]] std::uint64_t local_from() const { return streams->tables()->local_from; }
   [[nodiscard]] std::uint64_t now_ns() const { return env.monotonic_ns(); }
+
+  /// Downloads and checks all of the pack. The cache may have what the store has lost.
+  [[nodiscard]] status read_anew(const v1::PackRow& pack) const {
+    return pack_reader(env, {.target = config.target, .cache_bytes = 0}, "").open(pack)->verify();
+  }
+  /// True if a read that has ended so, after `attempts`, calls for another upload. A store that has
+  /// kept an object's name, but not its bytes, may answer with a server error for ever.
+  [[nodiscard]] bool shows_loss(const status& read, const backoff& attempts) {
+    if (read.code() == errc::not_found || read.code() == errc::corruption) return true;
+    return !read && !ages.is_trusted() && attempts.pause_ns > backoff::k_pause_ns_min &&
+           bucket.open() && bucket.objects().list(k_catalog_prefix);
+  }
 
   [[nodiscard]] live_scan scan_of(const v1::PackRow& pack, std::uint64_t from = 0) const {
     return {*streams, *packs, pack, from};

@@ -19,7 +19,7 @@ std::uint64_t earlier(std::uint64_t time_ms, std::uint64_t by_ms) {
 history_keeper_config keeper_config(const log_store_config& log, std::string cluster_id) {
   const pack_limits pack{std::min(log.log.segment_bytes, applied_streams::k_checkpoint_bytes_max),
                          log.retention.segment_ms};
-  return {log.history, pack, log.directory, std::move(cluster_id)};
+  return {log.history, pack, log.directory, std::move(cluster_id), log.log.segment_bytes};
 }
 
 history_keeper::history_keeper(storage::env& env, history_keeper_config config,
@@ -30,7 +30,7 @@ history_keeper::history_keeper(storage::env& env, history_keeper_config config,
             streams,
             std::move(log),
             {config_.history.target, config_.cluster_id, *streams},
-            config_.history.key_table_bytes} {}
+            config_.history} {}
 
 void history_keeper::set_leading(bool leads) {
   if (!leads) leader_.reset();
@@ -61,7 +61,10 @@ history_effects history_keeper::work() {
   history_effects out;
   out.due_ns = node_.now_ns() + erasure_schedule(now.settings.erase_within_ms).look_ns();
   survey(now, out);
-  bool has_more = confirmer_.advance(now.head, !now.has_catalogs());
+  node_.ages.watch(now.head, now.packs_end, now.settings.erase_within_ms,
+                   node_.now_ns() / 1'000'000);
+  bool has_more = confirmer_.advance(now.head);
+  const bool has_checks = confirmer_.confirm(now.head, !now.has_catalogs(), lacks_room_to_wait());
 
   maybe_command command;
   const bool may_submit = node_.now_ns() >= command_until_ns_;
@@ -76,6 +79,7 @@ history_effects history_keeper::work() {
     out.command = proto::encode_write({&write, 1});
     out.command->deadline_ns = command_until_ns_ = node_.now_ns() + k_command_ns;
   }
+  has_more |= has_checks;
   if (has_more) out.due_ns = node_.now_ns();
 
   out.status.behind_since_ns = behind_since_ns_;
@@ -88,7 +92,7 @@ history_effects history_keeper::work() {
       (now.packs_round < now.round && !node_.streams->rounds.progress().misses_member) ||
       (now.has_catalogs() && now.head.last_commit() >= now.head.catalog().job());
   if (out.status.trouble.empty() && !has_more && !expects_job && may_submit && !command &&
-      node_.streams->confirmed_to().value() >= now.packs_end)
+      (node_.streams->confirmed_to().value() >= now.packs_end || confirmer_.waits()))
     out.idle_at = now.applied.entry.index;
   return out;
 }
@@ -165,6 +169,15 @@ std::uint64_t history_keeper::bytes_only_on_disk() const {
     bytes -= table->info.disk_bytes();
   }
   return bytes;
+}
+
+// The next wait will hold as many bytes again. Eight segments are about twice the disk's reserve.
+bool history_keeper::lacks_room_to_wait() const {
+  if (node_.ages.is_trusted()) return false;
+  const auto free = node_.env.free_bytes(config_.log_directory);
+  const std::uint64_t all_bytes = node_.streams->tables()->files.disk_bytes();
+  const std::uint64_t held_bytes = all_bytes - std::min(all_bytes, bytes_only_on_disk());
+  return disk_is_full_ || (free && *free < held_bytes + 8 * config_.segment_bytes);
 }
 
 }  // namespace cairn::actors

@@ -17,6 +17,7 @@ struct history_keeper_config {
   pack_limits pack;        ///< the span holds only while the cluster has a retention by age
   std::string log_directory;
   std::string cluster_id;
+  std::uint64_t segment_bytes = 0;  ///< of the log
 };
 
 struct log_store_config;
@@ -37,6 +38,8 @@ public:
   void set_voters(raft::node_id self, std::vector<raft::node_id> voters);
   /// Call it before set_leading(), and whenever the members change.
   void set_standbys(const raft::configuration& members);
+  /// True while this node refuses appends for lack of space.
+  void set_disk_full(bool is_full) { disk_is_full_ = is_full; }
   /// With any outcome.
   void command_ended(errc code);
   /// Does the work that is due, up to about one pack's worth.
@@ -47,12 +50,14 @@ private:
   [[nodiscard]] std::string worst_trouble(const history_facts& now) const;
   void survey(history_facts& now, history_effects& out);
   [[nodiscard]] std::uint64_t bytes_only_on_disk() const;
+  [[nodiscard]] bool lacks_room_to_wait() const;
 
   const history_keeper_config config_;
   history_context node_;
   pack_confirmer confirmer_{node_};
   std::optional<bucket_leader> leader_;  // exactly while this node leads
   std::uint64_t command_until_ns_ = 0;   // no other is submitted before
+  bool disk_is_full_ = false;
 
   upload_survey survey_{0, config_.pack};
   cluster_settings surveyed_with_;

@@ -64,7 +64,7 @@ void pack_compactor::begin_search(std::uint64_t passed, search_scope scope,
   for (const auto& [end, pack] : skipped_)
     scope.skipped[end] = pack->begin();
   search_.emplace(node_.env, *node_.streams, *node_.log, node_.packs.get(), passed,
-                  node_.key_table_bytes, std::move(scope));
+                  node_.config.key_table_bytes, std::move(scope));
 }
 
 bool pack_compactor::is_in_use(const v1::PackRow& pack) const {

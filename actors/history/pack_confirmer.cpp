@@ -21,11 +21,12 @@ void pack_confirmer::set_voters(raft::node_id self, std::vector<raft::node_id> v
   voters_ = std::move(voters);
 }
 
-bool pack_confirmer::advance(const v1::HistoryRow& head, bool alone) {
+bool pack_confirmer::advance(const v1::HistoryRow& head) {
   const std::uint64_t confirmed =
       std::max(node_.streams->confirmed_to().value(), node_.local_from());
   const bool was_repaired = std::exchange(last_repair_, head.last_repair()) != head.last_repair();
   read_to_ = was_repaired ? confirmed : std::max(read_to_, confirmed);
+  checked_to_ = was_repaired ? confirmed : std::max(checked_to_, confirmed);
   const std::uint64_t written = std::max(head.last_commit(), head.catalog().job());
   if (std::exchange(last_written_, written) != written) reading_.at_ns = 0;
 
@@ -46,10 +47,42 @@ bool pack_confirmer::advance(const v1::HistoryRow& head, bool alone) {
                    seen.error().detail + "; check that all nodes share this --history-target"};
     reading_.settle(node_.now_ns(), attempted, seen);
   }
-  const std::uint64_t shared = alone || planted(85) ? read_to_ : read_by_majority(head, read_to_);
-  CAIRN_CHECK(read_to_ >= confirmed, "position {} is confirmed, but was not read", read_to_);
-  node_.streams->confirm_to(record_offset(std::clamp(shared, confirmed, read_to_)));
+  node_.found_to = std::max(read_to_, reported_by(head, self_));
+  node_.streams->confirm_to(record_offset(confirmed));
   return has_more;
+}
+
+bool pack_confirmer::confirm(const v1::HistoryRow& head, bool alone, bool lacks_room) {
+  const bool has_more = check_again(lacks_room);
+  const std::uint64_t confirmed = node_.streams->confirmed_to().value();
+  const std::uint64_t shared = alone || planted(85) ? read_to_ : read_by_majority(head, read_to_);
+  CAIRN_CHECK(confirmed <= checked_to_ && checked_to_ <= read_to_,
+              "position {} is confirmed, {} is checked, and {} was read", confirmed, checked_to_,
+              read_to_);
+  node_.streams->confirm_to(record_offset(std::clamp(shared, confirmed, checked_to_)));
+  return has_more;
+}
+
+bool pack_confirmer::check_again(bool lacks_room) {
+  const pack_row pack = node_.history(&history_table::object_after, checked_to_);
+  if (std::exchange(suspect_, pack) != pack) {
+    checking_ = {};
+    damaged_ = nullptr;
+  }
+  waits_ = false;
+  if (node_.ages.is_trusted() || !pack || pack->begin() >= read_to_) {
+    checked_to_ = read_to_;
+    return false;
+  }
+  if (pack->end() > read_to_) return false;
+  waits_ = !lacks_room && !node_.ages.is_settled(*pack);
+  if (waits_ || !checking_.is_due(node_.now_ns())) return false;
+  const status seen = node_.read_anew(*pack);
+  const bool is_here = pack->begin() >= node_.local_from();
+  damaged_ = is_here && node_.shows_loss(seen, checking_) ? pack : nullptr;
+  if (seen) checked_to_ = pack->end();
+  return checking_.settle(node_.now_ns(), "read a pack again, so this node keeps its records",
+                          seen);
 }
 
 status pack_confirmer::read(const pack_row& pack) {
@@ -59,8 +92,7 @@ status pack_confirmer::read(const pack_row& pack) {
   std::vector<storage::run> first;
   status seen = file->scan(0, 0, 1, false, first);
   node_.packs->used(file, seen);
-  const bool is_lost = seen.code() == errc::not_found || seen.code() == errc::corruption;
-  if (is_lost && pack->begin() >= node_.local_from()) lost_ = pack;
+  if (pack->begin() >= node_.local_from() && node_.shows_loss(seen, reading_)) lost_ = pack;
   return seen;
 }
 
@@ -83,7 +115,7 @@ status pack_confirmer::check_target(const v1::HistoryRow& head) {
                     node_.bucket.objects().describe(name_of(head.catalog())) + " is missing"};
     }
   }
-  if (found) seen_catalog_ = head.catalog().job();
+  if (found) node_.found_catalog = seen_catalog_ = head.catalog().job();
   // An outage says nothing about the target, and neither does a refusal after it has worked.
   if (!std::exchange(has_checked_, true) || found || hints_at_wrong_target(found))
     node_.streams->set_target_is_wrong(!found && found.code() != errc::unavailable);
@@ -104,8 +136,9 @@ maybe_command pack_confirmer::report(const v1::HistoryRow& head) const {
   // During a copy, this node may have let go of packs that its state does not name yet.
   const std::uint64_t position = std::min(read_to_, node_.history(&history_table::end));
   const std::uint64_t reported = reported_by(head, self_);
-  if (std::ranges::count(voters_, self_) == 0 ||
-      position <= std::max(reported, read_by_majority(head, reported)))
+  // After a restart, its own report tells a node that its target once had the packs.
+  const std::uint64_t known = node_.ages.is_trusted() ? read_by_majority(head, reported) : 0;
+  if (std::ranges::count(voters_, self_) == 0 || position <= std::max(reported, known))
     return std::nullopt;
   v1::HistoryCommand c;
   c.mutable_read()->set_node(self_.value());

@@ -34,7 +34,8 @@ std::uint64_t deadline_ms(const cluster_settings& settings) {
 }  // namespace
 
 std::optional<pack_span> choose_packs(std::span<const pack_row> packs, record_offset kept_below,
-                                      record_offset expired_below, const pack_limits& limits) {
+                                      record_offset expired_below, const pack_limits& limits,
+                                      const std::function<bool(const v1::PackRow&)>& may_rewrite) {
   std::optional<pack_span> expired;
   const v1::PackRow* older = nullptr;
   for (const pack_row& pack : packs) {
@@ -44,6 +45,10 @@ std::optional<pack_span> choose_packs(std::span<const pack_row> packs, record_of
       continue;
     }
     if (expired) break;
+    if (!may_rewrite(*pack)) {
+      older = nullptr;
+      continue;
+    }
     if (pack->end() <= expired_below.value() && !pack->spared()) return span_of(*pack);
     if (older != nullptr && are_worth_merging(*older, *pack, limits))
       return pack_span{older->begin(), pack->end()};

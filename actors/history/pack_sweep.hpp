@@ -9,11 +9,10 @@
 namespace cairn::actors {
 
 /// The packs that lie wholly below `kept_below`; else one that has expired but for its spared
-/// streams; else two to merge.
-[[nodiscard]] std::optional<pack_span> choose_packs(std::span<const pack_row> packs,
-                                                    record_offset kept_below,
-                                                    record_offset expired_below,
-                                                    const pack_limits& limits);
+/// streams; else two to merge. It rewrites only packs that `may_rewrite` accepts.
+[[nodiscard]] std::optional<pack_span> choose_packs(
+    std::span<const pack_row> packs, record_offset kept_below, record_offset expired_below,
+    const pack_limits& limits, const std::function<bool(const v1::PackRow&)>& may_rewrite);
 
 /// The sweeps of one leader. Owner: one thread. Nothing here is durable.
 class pack_sweep {

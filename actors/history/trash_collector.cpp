@@ -130,7 +130,11 @@ std::vector<due_object> trash_collector::find_due(const cluster_settings& settin
   const unix_ms wall_ms = std::max<unix_ms>(node_.env.now_ms(), 0);
   std::vector<due_object> due = node_.with_state([&](const stream_state& state) {
     watch_trash(state);
-    return find_due_trash(state, tenure_.found(), settings, wall_ms, waits_for_standby);
+    return find_due_trash(state, tenure_.found(), settings, wall_ms, [&](std::uint64_t job) {
+      const v1::TrashRow& row = state.history().trash().at(job);
+      return waits_for_standby(job) || (!row.deleted() && row.rewritten_by() != 0 &&
+                                        !rewrites_.has_lasted(row.rewritten_by()));
+    });
   });
   node_.streams->rounds.await_standbys(newest_);
   if (late.empty()) return due;

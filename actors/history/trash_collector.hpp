@@ -3,7 +3,7 @@
 // may have been recovered, and shows that in the bucket only with its takeover.
 #pragma once
 
-#include "actors/history/bucket_tenure.hpp"
+#include "actors/history/rewrite_watch.hpp"
 
 namespace cairn::actors {
 
@@ -19,8 +19,9 @@ struct due_object {
 /// For one leader. Owner: one thread, which waits for the network. Nothing here is durable.
 class trash_collector {
 public:
-  /// Both must outlive this.
-  trash_collector(history_context& node, bucket_tenure& tenure) : node_(node), tenure_(tenure) {}
+  /// All must outlive this.
+  trash_collector(history_context& node, bucket_tenure& tenure, const rewrite_watch& rewrites)
+      : node_(node), tenure_(tenure), rewrites_(rewrites) {}
 
   /// Deletes some objects, and returns the command that says so.
   [[nodiscard]] maybe_command collect(const cluster_settings& settings);
@@ -44,6 +45,7 @@ private:
 
   history_context& node_;
   bucket_tenure& tenure_;
+  const rewrite_watch& rewrites_;
   std::map<std::uint64_t, sighting> sightings_;  // by job; only of what waits for standbys
   log_index newest_;                             // of the sightings
   backoff deleting_;

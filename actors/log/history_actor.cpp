@@ -45,6 +45,7 @@ void history_state::drive() {
   if (config_.admission->closing() || config_.admission->halted()) return;
   const auto busy = stats_.enter();
   config_.admission->bucket_idle_at = log_index{};
+  keeper_->set_disk_full(config_.admission->disk_full());
   history_effects out = keeper_->work();
   if (config_.admission->closing()) return;  // its requests were interrupted
   config_.admission->uploads.set(out.status);

@@ -23,6 +23,7 @@ struct history_config {
   std::uint64_t table_block_bytes = 16 * k_mib_bytes;   ///< for decoded blocks of run tables
   std::uint64_t open_tables_max = 128;    ///< run tables and cleaned segments that stay open
   std::uint64_t listed_tables_max = 256;  ///< see file_set
+  std::uint64_t settle_ms = 0;            ///< see pack_ages; a node has the default of its flag
 };
 
 /// The bucket as one node sees it.

@@ -5,6 +5,7 @@
 
 #include <cmath>
 #include <condition_variable>
+#include <deque>
 #include <random>
 
 namespace cairn::apps {
@@ -12,8 +13,8 @@ namespace {
 
 class backup_schedule : public std::enable_shared_from_this<backup_schedule> {
 public:
-  backup_schedule(backup_config config, std::string cluster_id)
-      : config_(std::move(config)), cluster_id_(std::move(cluster_id)) {}
+  backup_schedule(const node_config& node, std::string cluster_id)
+      : config_(node.backup), settle_(node.history.settle_ms), cluster_id_(std::move(cluster_id)) {}
 
   void run(net::backend& node, const std::stop_token& token) {
     const std::stop_callback on_stop(token, [this] {
@@ -87,7 +88,12 @@ private:
     return due;
   }
 
+  [[nodiscard]] bool has_settled() const {
+    return !settle_at_.empty() && settle_at_.front() <= std::chrono::steady_clock::now();
+  }
+
   status back_up_if_due(const backup::cluster_access& cluster, net::backend_port& port) {
+    prune_owed_ |= has_settled();
     if (const auto due = watch(); !due || !(*due || prune_owed_))
       return due ? status() : due.error();
     const auto target = backup::open_target(config_.target, stop_);
@@ -112,6 +118,9 @@ private:
     const auto made = backup::take_backup(cluster, target, "", full, pace);
     if (!made) return made.error();
     newest_ms_ = made->taken_ms;
+    // Cairn syncs a directory itself.
+    if (config_.target.starts_with("s3://"))
+      settle_at_.push_back(std::chrono::steady_clock::now() + settle_);
     if (!made->warning.empty()) log_warning(log_component::node).say("{}", made->warning);
     log_info(log_component::node)
         .field("position", made->position)
@@ -140,7 +149,9 @@ private:
     if (!log) return log.error();
     if (log->history && !log->history->foreign.empty()) return backup::prune_summary{};
     backup::pacer pace{stop_, config_.rate_bytes};
-    return backup::prune(target, *keep, [&](auto& page) -> status {
+    backup::keep_rule for_now = *keep;
+    for_now.newest += settle_at_.size();
+    return backup::prune(target, for_now, [&](auto& page) -> status {
       if (auto passed = pace.pass(page); !passed) return passed;
       const auto now = backups_to_keep(port);
       if (!now) return now.error();
@@ -150,6 +161,8 @@ private:
   }
 
   status prune(backup::target& target, net::backend_port& port) {
+    while (has_settled())
+      settle_at_.pop_front();
     const auto pruned = prune_by_setting(target, port);
     // Damage takes a full backup, which must not be repeated every minute.
     prune_owed_ = !pruned && pruned.code() != errc::corruption;
@@ -200,11 +213,14 @@ private:
   }
 
   const backup_config config_;
+  const std::chrono::milliseconds settle_;
   const std::string cluster_id_;
   std::atomic<bool> stop_ = false;
   std::unique_ptr<backup::target> watched_;  // never locked
   bool warned_of_versions_ = false;
-  bool prune_owed_ = false;  // the latest prune has failed
+  bool prune_owed_ = false;  // the latest prune has failed, or a backup has settled since
+  // A power cut may still cost the bucket these backups, so they push out no older one.
+  std::deque<std::chrono::steady_clock::time_point> settle_at_;
   std::atomic<unix_ms> newest_ms_ = 0;
   std::atomic<std::uint64_t> failures_ = 0;
   std::atomic<bool> failing_ = false;
@@ -215,7 +231,7 @@ private:
 
 }  // namespace
 
-std::jthread start_backup_schedule(const backup_config& config, const std::string& cluster_id,
+std::jthread start_backup_schedule(const node_config& config, const std::string& cluster_id,
                                    net::backend& node, node_registry& registry) {
   const auto schedule = std::make_shared<backup_schedule>(config, cluster_id);
   registry.add_source([schedule](metric_families& to) { schedule->report(to); });

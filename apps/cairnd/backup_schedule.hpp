@@ -12,7 +12,7 @@ namespace cairn::apps {
 
 /// Starts the thread, and adds the metrics. Failures are logged and tried again. `node` must
 /// outlive the thread, which ends soon after a stop request unless the target's disk hangs.
-[[nodiscard]] std::jthread start_backup_schedule(const backup_config& config,
+[[nodiscard]] std::jthread start_backup_schedule(const node_config& config,
                                                  const std::string& cluster_id, net::backend& node,
                                                  node_registry& registry);
 

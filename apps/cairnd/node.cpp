@@ -484,8 +484,7 @@ int serve(running_node& node, data_directory& data) {
   jobs.cursor_watch = watch_cursors(*node.registry, *node.sampler->sources.get(), *node.backend);
   jobs.migrated_start = share_migrated_start(*node.env, data, *node.backend);
   if (!config.backup.target.empty())
-    jobs.backups =
-        start_backup_schedule(config.backup, member.cluster_id, *node.backend, *node.registry);
+    jobs.backups = start_backup_schedule(config, member.cluster_id, *node.backend, *node.registry);
   if (auto up = start_gateway(node, data); !up) return failed("cannot serve HTTP", up.error());
   caf::anon_send(actors.cluster(), actors::serves_clients{advertised(config, http_address(node))});
   const auto took = std::chrono::duration_cast<milliseconds>(clock::now() - node.begun);

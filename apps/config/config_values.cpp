@@ -171,6 +171,13 @@ result<std::string> parse_web_origin(std::string_view text) {
   return origin;
 }
 
+result<double> parse_share(const std::string& text) {
+  double share = -1;
+  const char* const end = text.data() + text.size();
+  if (std::from_chars(text.data(), end, share).ptr == end && share >= 0 && share <= 1) return share;
+  return error{errc::invalid_argument, "'" + text + "': expected a number from 0 to 1"};
+}
+
 result<bool> parse_bool(std::string_view text) {
   if (text == "true") return true;
   if (text == "false") return false;

@@ -38,6 +38,8 @@ namespace cairn::apps {
 [[nodiscard]] result<std::string> parse_reachable_host(std::string_view text);
 /// `https://app.example:8443`, normalised as browsers do: lower case, no default port. Or `*`.
 [[nodiscard]] result<std::string> parse_web_origin(std::string_view text);
+/// A number from 0 to 1.
+[[nodiscard]] result<double> parse_share(const std::string& text);
 /// true or false.
 [[nodiscard]] result<bool> parse_bool(std::string_view text);
 

@@ -12,7 +12,6 @@
 
 #include <algorithm>
 #include <cctype>
-#include <charconv>
 #include <limits>
 
 namespace cairn::apps {
@@ -414,18 +413,17 @@ std::vector<node_option> history_options() {
        "space than is free. See 'cairn settings'",
        cluster_flag(
            "history_after_ms", [](node_config & c) -> auto& { return c.history.upload_after_ms; })},
+      {"bucket-settle-ms", "TIME", "5m",
+       "a bucket may lose a write for this long, so keep what the write replaces, and then check "
+       "it again; at most 1d, 0: the bucket syncs every write",
+       parsed(
+           time_between(0, 86'400'000),
+           [](node_config & c) -> auto& { return c.history.settle_ms; })},
       {"history-cache-bytes", "SIZE", "1GiB",
        "disk space for what was read from --history-target; 0: keep a little in memory only",
        parsed(
            bytes(0), [](node_config & c) -> auto& { return c.history.cache_bytes; })},
   };
-}
-
-result<double> parse_share(const std::string& text) {
-  double share = -1;
-  const char* const end = text.data() + text.size();
-  if (std::from_chars(text.data(), end, share).ptr == end && share >= 0 && share <= 1) return share;
-  return error{errc::invalid_argument, "'" + text + "': expected a number from 0 to 1"};
 }
 
 std::vector<node_option> trace_options() {

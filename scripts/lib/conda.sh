@@ -24,6 +24,8 @@ fetch_from_conda() { # NAME FOLDER PROGRAM PACKAGE...
 
 fetch_minio() { fetch_from_conda MinIO minio minio minio-server=2025.01.20.14.49.07; }
 
+fetch_seaweedfs() { fetch_from_conda SeaweedFS seaweedfs weed seaweedfs=4.18; }
+
 fetch_librdkafka() { fetch_from_conda "librdkafka 2.14" librdkafka python python-confluent-kafka=2.14 librdkafka=2.14; }
 
 fetch_aiokafka() { fetch_from_conda aiokafka aiokafka python aiokafka=0.10; }

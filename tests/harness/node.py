@@ -62,7 +62,9 @@ class Node:
         """The prefill is a variable, so that a test's flag overrides it. Tests of disks keep the default."""
         tests_disk = mounts.holds(self.directory) or "CAIRN_SHIM_CONTROL" in self.env
         small = {"CAIRN_PREFILL_BYTES": self.prefill} if self.prefill and not tests_disk else {}
-        return {**clean_environment(), **small, **self.env}
+        # No test waits five minutes for a bucket. Earlier releases would warn of the variable.
+        quick = {"CAIRN_BUCKET_SETTLE_MS": "0"} if Path(self.cairnd) == bin_dir() / "cairnd" else {}
+        return {**clean_environment(), **small, **quick, **self.env}
 
     def spawn(self, command=None):
         """Starts the process and returns at once."""

@@ -56,7 +56,8 @@ class Reader(Case):
         # An HTTP error fails the command. The retries are for a test that types faster than a policy is reloaded.
         (self.dir / ".curlrc").write_text("fail\nsilent\nshow-error\nretry = 5\nretry-all-errors\n")
         self.env = {"PATH": f"{self.dir}/bin:{bin_dir().resolve()}:{os.environ['PATH']}", "HOME": str(self.dir),
-                    "LANG": "C.UTF-8", "CAIRN_PREFILL_BYTES": "1MiB", "CAIRN_ELECTION_MS": "2000"}
+                    "LANG": "C.UTF-8", "CAIRN_PREFILL_BYTES": "1MiB", "CAIRN_ELECTION_MS": "2000",
+                    "CAIRN_BUCKET_SETTLE_MS": "0"}
 
     def attempt(self, script):
         return subprocess.run(["bash", "-eo", "pipefail", "-c", f"{self.exports}\n{script}"], cwd=self.dir, text=True,

@@ -76,6 +76,7 @@ node_config node::config() const {
   files.undo_ms = flags.undo_ms;
   files.history = {s[opt::compress_ms], flags.erase_within_ms, owner.bucket, flags.history_after_ms,
                    s[opt::cache_bytes]};
+  files.history.settle_ms = s[opt::settle_ms];
   files.history.key_table_bytes = s[opt::key_table_bytes];
   files.history.table_block_bytes = index * 32 * k_kib_bytes;  // none, or a few blocks
   files.history.open_tables_max = 2 * index;

@@ -49,6 +49,7 @@ void draw_flags(swarm& s, dice& d) {
   s.set(opt::undo_ms, d.one_of({0, d.between(300, 8000), k_undo_ms_default}));
   s.set(opt::upload_ms, d.sometimes(3, 100, 5000));
   s.set(opt::cache_bytes, d.sometimes(2, 1000, 200'000));
+  s.set(opt::settle_ms, s[opt::upload_ms] % 2 * (s[opt::upload_ms] % 1000));
 }
 
 }  // namespace

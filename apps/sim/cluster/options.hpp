@@ -45,6 +45,7 @@ inline constexpr option erase_ms{"erase_ms"};          ///< the deadline for dea
 inline constexpr option undo_ms{"undo_ms"};
 inline constexpr option upload_ms{"upload_ms"};  ///< older records go to a bucket; 0: there is none
 inline constexpr option cache_bytes{"cache_bytes"};  ///< for that bucket
+inline constexpr option settle_ms{"settle_ms"};      ///< likewise; see pack_ages
 
 }  // namespace opt
 

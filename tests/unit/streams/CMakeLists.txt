@@ -5,7 +5,7 @@ cairn_test(stream_tests PROGRAM state_suite
     replace_test.cpp late_checkpoint_test.cpp
     slow_lease_test.cpp index_test.cpp slices_test.cpp compression_test.cpp erasure_test.cpp bucket_test.cpp
     bucket_tenure_test.cpp bucket_loss_test.cpp last_test.cpp lost_reads_test.cpp idle_test.cpp
-    access_test.cpp
+    access_test.cpp bucket_settle_test.cpp
     redelivery_test.cpp retention_test.cpp error_text_test.cpp settings_test.cpp request_rules_test.cpp
     planner_test.cpp file_set_test.cpp live_scan_test.cpp gap_test.cpp compactor_test.cpp takeover_test.cpp
     transaction_test.cpp rounds_test.cpp cut_test.cpp table_cache_test.cpp packed_runs_test.cpp
