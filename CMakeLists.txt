@@ -1,6 +1,6 @@
 cmake_minimum_required(VERSION 4.4)
 # C++ comes first, or CMake would prefer the compiler beside the system's cc to the first in PATH.
-project(cairn VERSION 0.19.0 LANGUAGES CXX C)
+project(cairn VERSION 0.20.0 LANGUAGES CXX C)
 
 set(CMAKE_C_STANDARD 23)
 set(CMAKE_C_STANDARD_REQUIRED ON)

@@ -48,7 +48,9 @@ inline constexpr std::uint32_t k_cluster_version_replace = 17;
 inline constexpr std::uint32_t k_cluster_version_breaks = 18;
 /// After a disaster, a result is proven or refused: takeovers, saved positions, a standby's tail.
 inline constexpr std::uint32_t k_cluster_version_proofs = 19;
+/// Removals become final when the state needs their memory.
+inline constexpr std::uint32_t k_cluster_version_memory = 20;
 /// This program supports all versions up to this one.
-inline constexpr std::uint32_t k_cluster_version_max = 19;
+inline constexpr std::uint32_t k_cluster_version_max = 20;
 
 }  // namespace cairn::proto
